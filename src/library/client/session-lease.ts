@@ -40,6 +40,10 @@ export class SessionLease implements HeldLease {
     return this.#timers.now() < this.confirmedAt + this.lengthMs / 2
   }
 
+  checkValid(): boolean {
+    return this.isValid
+  }
+
   confirm(sentAt: number): void {
     if (!this.hasSession) this.renewed(sentAt)
   }

@@ -6,6 +6,7 @@ import { escapeControls } from '../../base/printable.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import type { AvailabilityReading } from '../../runtime/observe/availability-reading.js'
 import { ReplicaDeparture } from './departure.js'
+import type { NodePauses } from './engine-connection.js'
 import type { Reconnector } from './reconnector.js'
 import { SYSTEM_TIMERS, type Timers } from './timers.js'
 
@@ -40,6 +41,8 @@ export class ClusterContext {
   unlistedGroups: () => readonly string[] = () => []
   /** Set once this handle uses the availability manager. */
   availabilityReading: (() => AvailabilityReading | undefined) | undefined
+  /** Set for an embedded node. */
+  nodePauses: NodePauses | undefined
   /** A test cluster replaces these timers before any feature starts. */
   timers: Timers = SYSTEM_TIMERS
   readonly departure = new ReplicaDeparture()

@@ -22,6 +22,11 @@ export interface EngineListener {
  */
 export type EngineKind = 'native' | 'dgram' | 'daemon' | 'agent'
 
+export interface NodePauses {
+  /** For how long the node did not run, if such a pause overlaps the last `periodMs`; otherwise 0. */
+  pauseWithin(periodMs: number): number
+}
+
 export interface EngineConnection {
   readonly engine: EngineKind
   readonly nodeId: number
@@ -31,6 +36,7 @@ export interface EngineConnection {
   readonly services: ServiceAccess
   /** Present for embedded nodes only. */
   readonly peers?: PeerControl
+  readonly pauses?: NodePauses
   /** The engine's counters and membership changes. Present for embedded nodes only. */
   readonly monitor?: NodeMonitor | undefined
   /**

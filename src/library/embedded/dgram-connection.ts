@@ -6,7 +6,9 @@ import type { LogSink } from '../../base/log-types.js'
 import { createDeathNotice } from '../../runtime/executive/death-notice.js'
 import { DeathNoticeKeeper } from '../../runtime/executive/death-notice-keeper.js'
 import { NameLookups } from '../../runtime/executive/name-service.js'
+import { PauseRecord } from '../../runtime/executive/pause-record.js'
 import { type ExecutiveSetup, openRingIdStore, ringIdFileName } from '../../runtime/executive/setup.js'
+import { sleepMaxMs } from '../../runtime/executive/stall-watch.js'
 import { LogFilter } from '../../runtime/log/filter.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import { EngineRecorder } from '../../runtime/recorder/engine-recorder.js'
@@ -36,12 +38,14 @@ export function createDgramConnection(
   const keeper = new DeathNoticeKeeper(sink)
   const lookups = new NameLookups((...answer) => answered(...answer))
   let over = false
+  let pauseTimer: NodeJS.Timeout | undefined
   const end = async (error: Error | undefined): Promise<void> => {
     if (over) return
     over = true
     forgetSignal(stop)
     keeper.keep(undefined)
     lookups.close()
+    clearInterval(pauseTimer)
     watch.close()
     await driver.close()
     await ringId.close()
@@ -123,8 +127,11 @@ export function createDgramConnection(
   })
   transport.defineStats(node.cmap.stats)
   watch.defineStats()
+  const pauses = new PauseRecord(setup.totem.tokenTimeoutMs)
+  pauses.mark()
+  pauseTimer = setInterval(() => pauses.mark(), sleepMaxMs(setup.totem.tokenTimeoutMs)).unref()
   leaveAtSignal(stop)
   const opening = file?.read().then(() => driver.open(driven)) ?? driver.open(driven)
   opening.catch(fail)
-  return connection
+  return Object.assign(connection, { pauses })
 }

@@ -3,6 +3,7 @@
 import { type EmbeddedListener, ExecutiveThread } from '../../runtime/executive/handle.js'
 import type { SharedMemory } from '../../runtime/executive/mailbox.js'
 import { mailboxBells } from '../../runtime/executive/mailbox-bell.js'
+import { PauseRecord } from '../../runtime/executive/pause-record.js'
 import type { ExecutiveSetup } from '../../runtime/executive/setup.js'
 import { StallWatch, stallThresholdMs } from '../../runtime/executive/stall-watch.js'
 import type { ExecutiveEnd } from '../../runtime/executive/types.js'
@@ -27,6 +28,7 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
   readonly peers: LocalPeers
   readonly services: LocalAccess
   readonly monitor: NodeMonitor
+  readonly pauses: PauseRecord
   readonly #executive: ExecutiveThread
   readonly #ended: Promise<void>
   readonly #mailboxes: Mailboxes
@@ -72,6 +74,7 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
       },
     }
     this.#executive = new ExecutiveThread(setup, embedded, recording)
+    this.pauses = new PauseRecord(setup.totem.tokenTimeoutMs, this.#executive.pauseSlots)
     this.monitor = new NodeMonitor({ snapshot: () => this.#executive.snapshot(), stalls: () => this.#stallWatch })
     this.#mailboxes = new Mailboxes(this, mailboxBells(this.#executive.bells))
     this.services = new LocalAccess(message => this.#executive.program(message))

@@ -328,6 +328,7 @@ async function onRing(
     }
   })
   cluster.context.logger = log
+  cluster.context.nodePauses = connection?.pauses
   healthSourceOf(cluster).monitor = connection?.monitor
   engineControlOf(cluster).peers = connection?.peers
   await new Promise<void>((resolve, reject) => {

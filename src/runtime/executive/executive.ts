@@ -30,6 +30,7 @@ import type { MainThreadPort } from './main-thread-port.js'
 import { MtuEcho } from './mtu-echo.js'
 import { MtuWatch } from './mtu-watch.js'
 import { takeSnapshot } from './node-snapshot.js'
+import { PauseRecord } from './pause-record.js'
 import { Peers } from './peers.js'
 import { type FromExecutive, StopWish, type ToExecutive, type WorkerData } from './protocol.js'
 import { Reconfiguration } from './reconfiguration.js'
@@ -169,6 +170,7 @@ export class Executive {
       log: this.#log.log,
       shutdownRequested: reason => this.#main.leaveWanted(reason),
       heartbeat: this.#main.heartbeat,
+      pauses: new PauseRecord(setup.totem.tokenTimeoutMs, this.#main.pauseSlots),
       sleepMaxMs: sleepMaxMs(setup.totem.tokenTimeoutMs),
       ...(setup.legacyWire === undefined ? {} : { rings: ringsParts(wire, setup.legacyWire.security) }),
     })

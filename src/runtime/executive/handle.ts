@@ -21,6 +21,7 @@ import { NameLookups } from './name-service.js'
 import type { FromPeers, ToPeers } from './peers.js'
 import {
   type FromExecutive,
+  PAUSES_OFFSET,
   SHARED_BYTES,
   SharedWord,
   StopWish,
@@ -64,6 +65,7 @@ function startThread(options: WorkerOptions): Worker {
 
 export class ExecutiveThread implements ExecutiveHandle {
   readonly heartbeat: Int32Array
+  readonly pauseSlots: BigInt64Array
   /** Shared memory for the queues of changed mailboxes (mailbox-bell.ts). */
   readonly bells = new SharedArrayBuffer(BELLS_BYTES)
   readonly #worker: Worker
@@ -91,6 +93,7 @@ export class ExecutiveThread implements ExecutiveHandle {
     const shared = new SharedArrayBuffer(SHARED_BYTES)
     this.#words = new Int32Array(shared)
     this.heartbeat = this.#words.subarray(SharedWord.HEARTBEAT, SharedWord.HEARTBEAT + 1)
+    this.pauseSlots = new BigInt64Array(shared, PAUSES_OFFSET)
     this.#listener = listener
     this.#recording = recording
     this.#isDaemon = setup.ipc !== undefined

@@ -13,6 +13,7 @@ import { closeFd } from '../../base/sys/thread-fd.js'
 import type { DrivenNode, NodeOutput } from '../../engine/node/types.js'
 import type { DriverOptions } from '../net/driver.js'
 import type { TransportConfig } from '../net/transport.js'
+import type { PauseRecord } from './pause-record.js'
 import { KnetTransport } from './transport/knet.js'
 import { PlainTransport } from './transport/plain.js'
 import { type RingsParts, RingsTransport } from './transport/rings.js'
@@ -30,6 +31,7 @@ const EXPIRATIONS_PER_TURN = 16
 export interface RingLoopOptions extends DriverOptions {
   /** A counter in shared memory that is incremented on every turn, so that another thread can detect stalls. */
   readonly heartbeat?: Int32Array
+  readonly pauses?: PauseRecord
   /** Required by the `rings` transport (wires 1.4 and 2.4). */
   readonly rings?: RingsParts
   /** How long `run` sleeps when nothing is due, in ms. Defaults to 250. */
@@ -175,10 +177,11 @@ export class RingLoop implements TransportEnvironment {
 
   /** Runs turns until `shouldStop` returns true, yielding to Node.js in between. Rejects if a turn throws. */
   run(shouldStop: () => boolean): Promise<void> {
-    const { sleepMaxMs = SLEEP_MAX_MS } = this.#options
+    const { sleepMaxMs = SLEEP_MAX_MS, pauses } = this.#options
     return new Promise((resolve, reject) => {
       const slice = () => {
         try {
+          pauses?.mark()
           const until = this.clock() + YIELD_INTERVAL_MS
           for (;;) {
             if (shouldStop() || this.#closed) return resolve()

@@ -8,6 +8,7 @@ import type { FromService } from './local-programs.js'
 import type { FromPeers } from './peers.js'
 import {
   type FromExecutive,
+  PAUSES_OFFSET,
   SERVICE_WAITING_MAX,
   SharedWord,
   SIDE_WAITING_MAX,
@@ -20,6 +21,7 @@ export class MainThreadPort implements MainThread {
   /** Signalled by the main thread when there are messages, or when in-process members have requests. */
   readonly wakerFd: number
   readonly heartbeat: Int32Array
+  readonly pauseSlots: BigInt64Array
   readonly linesWaiting: Int32Array
   /** The reasons for a graceful shutdown and for an immediate exit. The first reason of each kind is kept. */
   leaveReason: string | undefined
@@ -32,6 +34,7 @@ export class MainThreadPort implements MainThread {
     this.#words = new Int32Array(shared)
     this.wakerFd = wakerFd
     this.heartbeat = this.#words.subarray(SharedWord.HEARTBEAT, SharedWord.HEARTBEAT + 1)
+    this.pauseSlots = new BigInt64Array(shared, PAUSES_OFFSET)
     this.linesWaiting = this.#words.subarray(SharedWord.LINES_WAITING, SharedWord.LINES_WAITING + 1)
   }
 

@@ -34,6 +34,8 @@ export const SharedWord = {
   SIDE_WAITING: 7,
 } as const
 export const SHARED_BYTES = 64
+/** The memory from this byte on belongs to pause-record.ts. */
+export const PAUSES_OFFSET = 40
 
 /** An in-process client with more unread responses and events than this is disconnected. */
 export const SERVICE_WAITING_MAX = 65_536

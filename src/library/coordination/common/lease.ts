@@ -111,6 +111,7 @@ export type HeldLease = Readonly<Pick<Lease, keyof Lease>>
 
 export class Lease {
   isValid = true
+  readonly #cluster: ClusterHandle
   readonly #length: LeaseLength
   readonly #timers: Timers
   readonly #holder: LeaseHolder
@@ -123,6 +124,7 @@ export class Lease {
   #timer: Timer | undefined
 
   constructor(cluster: ClusterHandle, holder: LeaseHolder) {
+    this.#cluster = cluster
     this.#length = LeaseLength.of(cluster)
     this.#timers = cluster.context.timers
     this.#holder = holder
@@ -144,6 +146,21 @@ export class Lease {
   /** When the lease ends, on the monotonic clock. */
   get end(): number {
     return this.#confirmedAt + this.#length.ms
+  }
+
+  /**
+   * Like `isValid`, but first expires a lease that has run out while the node itself was paused, for long enough to be
+   * excluded. The expiry is final, so that a holder that stops working also releases what it holds.
+   */
+  checkValid(): boolean {
+    if (this.hasTimeLeft || this.#cluster.nodes.length === 1) return this.isValid
+    const now = this.#timers.now()
+    const pauseMs = this.#cluster.context.nodePauses?.pauseWithin(now - this.#confirmedAt) ?? 0
+    if (pauseMs > Math.max(this.#length.ms - SLACK_MS, DEFAULT_RING_CHANGE_MS)) {
+      this.#graceUntil = Number.NEGATIVE_INFINITY
+      this.#expireIfDue(now)
+    }
+    return this.isValid
   }
 
   /** Records that a majority confirmed the request or heartbeat sent at `sentAt`. */

@@ -31,7 +31,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
 
   /** False as soon as the lease or the time to live is known to be over, even if their timers are late. */
   isHeld(claim: Claim<Request, Held>): boolean {
-    return claim.state === 'held' && this.lease.isValid && this.access.timers.now() < claim.expiresAtMs
+    return claim.state === 'held' && this.lease.checkValid() && this.access.timers.now() < claim.expiresAtMs
   }
 
   /** Throws if the claim was lost rather than released, even if its signal has not aborted yet. */

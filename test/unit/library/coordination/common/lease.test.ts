@@ -6,6 +6,7 @@ import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import { ServerConnection } from '../../../../../src/library/coordination/compat/server-connection.js'
 import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
+import { createTestCluster } from '../../../../../src/testing.js'
 import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
 
 /** The default of a ring without readable timers. */
@@ -148,4 +149,27 @@ describe('a client of the coordination server that does not read', { timeout: 24
     await nodes.run(connection.sync())
     assert.deepEqual([snapshots, machine.find('m', 'k')!.value[0]], [2, 79])
   })
+})
+
+describe('isHeld, read before any timer has run', () => {
+  for (const [what, nodes, stallMs, pauseMs, isHeld] of [
+    ['a busy event loop', 3, 60_000, 0, true],
+    ['a freeze within the lease', 3, 3000, 3000, true],
+    ['a freeze of the only node', 1, 60_000, 60_000, true],
+    ['a freeze beyond the lease', 3, 60_000, 60_000, false],
+  ] as const) {
+    it(`is ${isHeld} after ${what}`, async t => {
+      const cluster = await createTestCluster({ nodes })
+      t.after(() => cluster.close())
+      const lock = await cluster.node(1).lock('a')
+      const { context } = cluster.node(1)
+      const resumedAt = context.timers.now() + stallMs
+      const clock = t.mock.method(context.timers, 'now', () => resumedAt)
+      context.nodePauses = { pauseWithin: () => pauseMs }
+      const seen = [lock.isHeld, lock.signal.aborted]
+      clock.mock.restore()
+      assert.deepEqual(seen, [isHeld, !isHeld])
+      if (!isHeld) assert.ok((await cluster.node(1).lock('a')).isHeld)
+    })
+  }
 })
