@@ -7,8 +7,6 @@ import { lineOf, linesOf, ready } from '../network.js'
 import { median } from '../readings.js'
 import type { Reading } from './rows.js'
 
-const PINGS = 51
-
 let compiled: string | undefined
 
 export class LinkLoad {
@@ -44,13 +42,14 @@ export class LinkLoad {
    * The median latency on node 2, in ms. Messages are sent at fixed intervals: one that waited for its predecessor
    * would always just miss the token.
    */
-  async latency(seconds: number): Promise<Reading> {
+  async latency(messages: number, intervalMs: number): Promise<Reading> {
     const client = this.#clients[1]!
-    for (let i = 0; i < PINGS; i++) {
+    const startMs = performance.now()
+    for (let sent = 1; sent <= messages; sent++) {
       client.child.stdin!.write('p')
-      await pause((seconds * 1000) / PINGS)
+      await pause(Math.max(0, startMs + sent * intervalMs - performance.now()))
     }
-    await lineOf(client, 'latency', PINGS - 1)
+    await lineOf(client, 'latency', messages - 1)
     return this.#reading(median(linesOf(client, 'latency').flat()))
   }
 

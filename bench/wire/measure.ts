@@ -11,6 +11,7 @@ import { LinkLoad } from './link-load.js'
 import type { Load, Reading, Result, WireRing } from './rows.js'
 
 const ROUNDS = 3
+const LIGHT_INTERVAL_MS = 100
 const SMALL_BYTES = 64
 const LARGE_BYTES = 65_536
 
@@ -44,6 +45,7 @@ export function measureRing(plan: Plan): Promise<void> {
   const totem = megabits === undefined ? '' : 'ring_forwarding: yes\n'
   return withRings(['c', 'daemon'], { nodes, transport, offload, crypto, totem }, async ([c, ours]) => {
     const rings = [c!, ours!] as const
+    if (plan.loads.includes('light')) return measureLight(rings, plan)
     if (megabits === undefined) return measureUnshaped(rings, plan)
     for (const host of rings.flatMap(hostsOf)) host.network('tc', tokenBucket('eth0', megabits, HOST_QUEUE_BYTES))
     if (plan.loads.includes('idle')) await measureIdle(rings, plan)
@@ -64,6 +66,18 @@ async function medianOf(measure: () => Promise<number>): Promise<number> {
   const values: number[] = []
   while (values.length < ROUNDS) values.push(await measure())
   return median(values)
+}
+
+/** The two rings alternate message by message, so that they have the same age and never work at the same time. */
+async function measureLight([c, ours]: Pair<Ring>, { seconds, report }: Plan): Promise<void> {
+  const loads = [new LinkLoad(hostsOf(c)), new LinkLoad(hostsOf(ours))] as const
+  await Promise.all(loads.map(load => load.joined()))
+  const result = await atOnce(loads, async load => {
+    await pause((loads.indexOf(load) * LIGHT_INTERVAL_MS) / 2)
+    const { value, note } = await load.latency((seconds * 1000) / LIGHT_INTERVAL_MS, LIGHT_INTERVAL_MS)
+    return { value: value * 1000, note }
+  })
+  report('light', result)
 }
 
 async function measureIdle(rings: Pair<Ring>, { seconds, report }: Plan): Promise<void> {
@@ -103,7 +117,7 @@ async function readShaped(
   readings.set('start', await load.throughput(seconds))
   await pause((warmUpSeconds - seconds) * 1000)
   if (loads.includes('one')) readings.set('one', await load.throughput(seconds))
-  if (loads.includes('wait')) readings.set('wait', await load.latency(warmUpSeconds / 2))
+  if (loads.includes('wait')) readings.set('wait', await load.latency(51, warmUpSeconds * 10))
   if (loads.includes('all')) {
     load.flood(ring.nodes)
     await pause((warmUpSeconds / 2) * 1000)
