@@ -177,7 +177,7 @@ static int greet(int fd, const char *path, int64_t deadline_ms)
 		return error;
 	error = transport_receive(fd, &hello, deadline_ms) ? 0 : errno;
 	if (error == 0 && !is_text(field(hello.root, "event"), "hello"))
-		error = EBUSY;
+		error = is_text(field(field(hello.root, "error"), "code"), "CS_ERR_ACCESS") ? EACCES : EBUSY;
 	message_free(&hello);
 	return error;
 }
@@ -189,7 +189,7 @@ static const char *advice_for(int error)
 	case ECONNREFUSED:
 		return "; start it with 'systemctl start corosync-services' or 'corosync-services serve'";
 	case EACCES:
-		return "; check the group and the mode of the socket";
+		return "; name the user or its primary group in a uidgid section, or add it to the socket's group";
 	case EPROTO:
 		return "; restart it if it runs an older release";
 	default:

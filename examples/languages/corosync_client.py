@@ -64,7 +64,13 @@ class Client:
             weakref.finalize(self, self._sessions.stop)
             return
         self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.connect(os.environ.get("COROSYNC_SERVICES_SOCKET", "/run/corosync-services.sock"))
+        try:
+            self.socket.connect(os.environ.get("COROSYNC_SERVICES_SOCKET", "/run/corosync-services.sock"))
+        except PermissionError as error:
+            self.socket.close()
+            error.code = "CS_ERR_ACCESS"
+            error.strerror += "; name the user or its primary group in a uidgid section"
+            raise
         self.socket.sendall(GREETING)
         self.last_id = 0
         self._buffer = bytearray()
@@ -76,7 +82,10 @@ class Client:
             return self._sessions.call(call, timeout, args)
         self.last_id += 1
         self.socket.settimeout(timeout)
-        self.socket.sendall(encode({"id": self.last_id, "call": call, "args": args}))
+        try:
+            self.socket.sendall(encode({"id": self.last_id, "call": call, "args": args}))
+        except BrokenPipeError:
+            pass  # The server may have sent the reason.
         while True:
             while (message := take_message(self._buffer)) is None:
                 if not (chunk := self.socket.recv(1 << 16)):

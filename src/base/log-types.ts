@@ -5,6 +5,9 @@
 export const LOG_LEVELS = ['emerg', 'alert', 'crit', 'error', 'warning', 'notice', 'info', 'debug', 'trace'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
 
+/** The tags of the SA Forum services and EVS, which run outside the daemon. */
+export const SA_SUBSYSTEMS = ['AMF', 'CKPT', 'CLM', 'EVS', 'EVT', 'LCK', 'MSG', 'TMR'] as const
+
 /** Subsystem tags, as printed between brackets. */
 export type Subsystem =
   | 'MAIN'
@@ -23,6 +26,7 @@ export type Subsystem =
   | 'PLOAD'
   | 'MON'
   | 'WD'
+  | (typeof SA_SUBSYSTEMS)[number]
 
 /** Receives the log lines of a protocol core. Lines are formatted only when they are logged, never per packet. */
 export type LogSink = (level: LogLevel, subsystem: Subsystem, message: string) => void

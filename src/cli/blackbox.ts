@@ -6,12 +6,12 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { printableJson } from '../base/printable.js'
 import { type FlightData, FlightDataError, readFlightData } from '../base/wire/flight-data.js'
+import { configurationSource } from '../daemon/configuration-source.js'
 import { WRITING_FLIGHT_DATA } from '../daemon/flight-files.js'
-import { errorText, findStateDirectory, mainFilePath } from '../engine/config/index.js'
+import { errorText, findStateDirectory } from '../engine/config/index.js'
 import { ConfigurationMap } from '../library/core/cmap.js'
 import { pause } from '../library/core/service-client.js'
 import { daemonAccess, daemonOptions } from '../library/remote/daemon-access.js'
-import { HOST_FILES } from '../runtime/executive/host.js'
 import { flightLine, levelOf, recordedObjects } from '../runtime/log/flight-text.js'
 import { taggedSubsystem } from '../runtime/log/subsystem-tags.js'
 import { membershipSentence } from '../runtime/observe/explain-membership.js'
@@ -96,16 +96,14 @@ async function askDaemon(terminal: Terminal): Promise<Answer> {
   } finally {
     map.close()
   }
-  return { file: flightDataFile(directory), asked }
+  return { file: await flightDataFile(directory), asked }
 }
 
 /**
  * The path of the local daemon's flight data file. The directory defaults to the state directory in the configuration.
  */
-export function flightDataFile(directory?: string): string {
-  const environment = process.env
-  const path = mainFilePath(undefined, environment, HOST_FILES.read)
-  return join(directory ?? findStateDirectory({ path, read: HOST_FILES.read, environment }), 'fdata')
+export async function flightDataFile(directory?: string): Promise<string> {
+  return join(directory ?? findStateDirectory(await configurationSource(undefined, process.env)), 'fdata')
 }
 
 /**

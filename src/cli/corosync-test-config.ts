@@ -3,6 +3,7 @@
 // opens the log files and changes into the state directory.
 
 import { closeSync, openSync } from 'node:fs'
+import { type ConfigurationSource, configurationSource } from '../daemon/configuration-source.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import {
   effectiveTable,
@@ -26,6 +27,8 @@ import { agentRunner } from './run-agent.js'
 export interface TestOptions {
   /** The file named by -c. */
   readonly path?: string
+  /** Takes the place of `path`. */
+  readonly source?: ConfigurationSource
   /** Print the effective values as well. */
   readonly verbose: boolean
   readonly environment: Readonly<Record<string, string | undefined>>
@@ -43,6 +46,7 @@ export function testConfiguration(options: TestOptions): number {
   const result = loadConfiguration({
     path: mainFilePath(options.path, options.environment, HOST_FILES.read),
     ...HOST_FILES,
+    ...options.source,
     runAgent: agentRunner(),
     host: options.host,
     environment: options.environment,
@@ -84,9 +88,11 @@ function printed(lines: readonly ReportLine[], style: LoggingConfiguration, time
 export async function testConfigurationHere(
   options: Pick<TestOptions, 'path' | 'verbose' | 'environment'>,
 ): Promise<number> {
-  const host = await resolveHost(mainFilePath(options.path, options.environment, HOST_FILES.read), console.error)
+  const source = await configurationSource(options.path, options.environment)
+  const host = await resolveHost(source.path, console.error, source.read)
   return testConfiguration({
     ...options,
+    source,
     host,
     stdout: text => process.stdout.write(text),
     stderr: text => process.stderr.write(text),

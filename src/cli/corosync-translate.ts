@@ -4,6 +4,7 @@
 
 import { textBytes } from '../base/wire/text.js'
 import { textFileBytes } from '../base/wire/text-file.js'
+import { type ConfigurationSource, configurationSource } from '../daemon/configuration-source.js'
 import { numericAddress } from '../engine/config/addresses.js'
 import { parseText } from '../engine/config/grammar.js'
 import {
@@ -12,12 +13,11 @@ import {
   type LoadOptions,
   type LoadResult,
   loadConfiguration,
-  mainFilePath,
   problemLines,
   type TranslationNote,
   translateConfiguration,
 } from '../engine/config/index.js'
-import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
+import { resolveHost } from '../runtime/executive/host.js'
 import { nameOfAddress } from '../runtime/executive/name-service.js'
 import { votesAtStart } from './effective-votes.js'
 
@@ -85,23 +85,21 @@ export async function translateHere(
   option: string | undefined,
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<number> {
-  const path = mainFilePath(option, environment, HOST_FILES.read)
+  const { identityOf, ...source } = await configurationSource(option, environment)
   return translate({
-    path,
-    ...HOST_FILES,
-    host: await hostWithNames(path),
-    environment,
+    ...source,
+    host: await hostWithNames(source),
     stdout: text => process.stdout.write(text),
     stderr: text => process.stderr.write(text),
   })
 }
 
 /** Host information, including reverse lookups of the addresses in the file. */
-async function hostWithNames(path: string): Promise<HostInfo> {
-  const host = await resolveHost(path, console.error)
+async function hostWithNames(source: ConfigurationSource): Promise<HostInfo> {
+  const host = await resolveHost(source.path, console.error, source.read)
   const names = new Map<string, string>()
   await Promise.all(
-    addressesIn(path).map(async address => {
+    addressesIn(source).map(async address => {
       const name = await nameOfAddress(address, { timeoutMs: NAMES_TIMEOUT_MS })
       if (name !== undefined) names.set(address, name)
     }),
@@ -109,9 +107,9 @@ async function hostWithNames(path: string): Promise<HostInfo> {
   return { ...host, reverse: address => names.get(address) ?? host.reverse?.(address) }
 }
 
-function addressesIn(path: string): string[] {
+function addressesIn({ path, read }: ConfigurationSource): string[] {
   try {
-    const { events } = parseText(textFileBytes(HOST_FILES.read(path)))
+    const { events } = parseText(textFileBytes(read(path)))
     const values = events.flatMap(event =>
       event.kind === 'item' && /^(memberaddr|ring0_addr)$/.test(event.key) ? [event.value] : [],
     )

@@ -141,7 +141,7 @@ async function leftChanges(terminal: Terminal, count: number): Promise<Membershi
   const { flightDataFile, leftBehind } = await import('./blackbox.js')
   let data: FlightData
   try {
-    data = readFlightData(readFileSync(flightDataFile()))
+    data = readFlightData(readFileSync(await flightDataFile()))
   } catch {
     return []
   }

@@ -1,7 +1,7 @@
 // `corosync-services backup FILE` and `restore FILE` (docs/how-to/operations.md). In: the subcommand's arguments. Out:
 // the backup file or this node's state directory, and a summary line.
 
-import { mainFilePath } from '../engine/config/default-files.js'
+import { configurationModulePath, mainFilePath } from '../engine/config/default-files.js'
 import { U32_MAX } from '../library/core/arguments.js'
 import type { BackupInfo } from '../library/services/backup.js'
 import { backupStoppedNodeLazily } from '../library/startup/lazy-start.js'
@@ -76,6 +76,9 @@ async function restore(
   const stateDir = values.get('state-dir') ?? process.env[STATE_DIR_VARIABLE]
   if (stateDir === '') throw wrong(`${STATE_DIR_VARIABLE} is empty, so this node keeps no state on disk`)
   const [file, clusterName, id] = [values.get('config'), values.get('cluster-name'), values.get('node-id')]
+  const module = configurationModulePath(process.env)
+  if (module !== undefined && (file ?? clusterName ?? id) === undefined)
+    throw wrong(`restore does not run the configuration module ${module}: save its text in a file, and pass --config`)
   const { restoreOnHost } = await import('../library/startup/restore.js')
   let config: StartOptions['config'] = mainFilePath(file, process.env, HOST_FILES.read)
   if (clusterName !== undefined || id !== undefined) {

@@ -6,7 +6,6 @@ import { ArgumentError } from '../library/core/arguments.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import { isMisspelling } from '../library/core/nearest-option.js'
 import { connect } from '../library/startup/connect.js'
-import type { LogRecord } from '../runtime/log/record.js'
 import { getopt } from './getopt.js'
 import { targetSettings } from './services/admin-connection.js'
 import { administer, type ClusterAdministration } from './services/administration.js'
@@ -83,7 +82,7 @@ options of --ready:
 
 options of serve:
   --socket PATH         the socket for clients (/run/corosync-services.sock)
-  --mode MODE           the permissions of the socket (${SOCKET_MODE})
+  --mode MODE           the permissions of the socket (${SOCKET_MODE}); users in uidgid may also connect
   --group GROUP         the group of the socket, by name or number (the server's group)
                         the availability manager also requires root, the server's user, or a uidgid entry
   --state-dir DIR       where to store the state (the daemon's state directory)
@@ -230,10 +229,11 @@ function misuse(message: string): Failure {
 async function runServer(args: readonly string[], terminal: Terminal): Promise<void> {
   const options = parseServeOptions(args, USAGE)
   if (options === 'help') return terminal.out(USAGE)
-  const log = ({ level, message }: LogRecord): void => terminal.err(`${PROGRAM}: ${level}: ${message}`)
-  const cluster = await connect({ log, handOverMs: options.handOverMs ?? HAND_OVER_MS })
+  const { ServerLog } = await import('./services/server-log.js')
+  const log = new ServerLog(line => terminal.err(line), process.env.COROSYNC_LOGGED_BY_DAEMON === undefined)
+  const cluster = await connect({ log: log.record, handOverMs: options.handOverMs ?? HAND_OVER_MS })
   try {
-    await serve(cluster, options, terminal)
+    await serve(cluster, options, terminal, log)
   } finally {
     await cluster.close()
   }

@@ -113,7 +113,7 @@ export class AvailabilityAgent {
   }
 
   #log(level: LogLevel, message: string): void {
-    this.#options.logger.log(level, 'MAIN', message)
+    this.#options.logger.log(level, 'AMF', message)
   }
 
   #start(): void {

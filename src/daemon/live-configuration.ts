@@ -11,11 +11,12 @@ import type { Configuration, LoggingConfiguration, SubsystemLogging } from '../e
 import type { ConfigurationRead, MapEntry } from '../engine/services/cfg/types.js'
 import { LiveMap } from '../engine/services/cmap/live-map.js'
 import { readFeatures, readSettings } from '../engine/services/votequorum/settings.js'
-import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
+import { resolveHost } from '../runtime/executive/host.js'
 import { withHostCrypto } from '../runtime/executive/host-crypto.js'
 import type { LogFilterState } from '../runtime/log/filter.js'
 import type { Logger } from '../runtime/log/logger.js'
 import { LogFileError } from '../runtime/log/targets.js'
+import { configurationSource } from './configuration-source.js'
 
 export interface LiveConfigurationOptions {
   /** The configuration that was loaded when the daemon started. */
@@ -38,16 +39,19 @@ export class LiveConfiguration {
   }
 
   /**
-   * Rereads the configuration file. Host names are resolved first and asynchronously, so only this call waits for DNS.
+   * Rereads the configuration. A module and name lookups run asynchronously, so only this call waits for them.
    */
   async read(): Promise<ConfigurationRead> {
     const { path, start, directory, environment } = this.#options
+    const source = await configurationSource(path, environment)
     const reread = rereadConfiguration(
       {
-        path,
-        ...HOST_FILES,
-        host: await resolveHost(path, message => this.#options.logger.log('warning', 'CFG', message)),
-        environment,
+        ...source,
+        host: await resolveHost(
+          source.path,
+          message => this.#options.logger.log('warning', 'CFG', message),
+          source.read,
+        ),
         openLogFile: file => tryLogFile(resolve(directory, file)),
       },
       start,

@@ -5,11 +5,14 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { LOG_LEVELS, type LogLevel, SA_SUBSYSTEMS, type Subsystem } from '../base/log-types.js'
 import { inheritedNodeFlags } from '../base/sys/jit.js'
 import type { Logger } from '../runtime/log/logger.js'
 import type { DaemonPrograms } from './service-programs.js'
 
 const PROGRAM = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
+/** A line of the server about an SA Forum service (cli/services/server-log.ts). */
+const TAGGED_LINE = new RegExp(`^corosync-services: (${LOG_LEVELS.join('|')}): \\[(${SA_SUBSYSTEMS.join('|')})\\] (.*)`)
 const PAUSE_MS = 250
 const PAUSE_MAX_MS = 60_000
 /** The same stop timeout as under systemd and the init script. */
@@ -69,7 +72,7 @@ export class ServerProcess implements DaemonPrograms {
     // A separate session, so that signals of the terminal reach only the daemon.
     const child: ChildProcess = spawn(process.execPath, [...inheritedNodeFlags(), PROGRAM, 'serve', ...options], {
       cwd: '/',
-      env: { ...environment, COROSYNC_IPC_PREFIX: ipcPrefix, NOTIFY_SOCKET: undefined },
+      env: { ...environment, COROSYNC_IPC_PREFIX: ipcPrefix, COROSYNC_LOGGED_BY_DAEMON: '1', NOTIFY_SOCKET: undefined },
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
     })
@@ -79,12 +82,17 @@ export class ServerProcess implements DaemonPrograms {
       logger.log('notice', 'MAIN', `Started the coordination server. pid=${child.pid}`)
       clients.start()
     })
-    if (child.stderr) createInterface(child.stderr).on('line', line => logger.log('warning', 'MAIN', line))
+    if (child.stderr) createInterface(child.stderr).on('line', line => this.#forward(line))
     child.on('error', error => logger.log('error', 'MAIN', `Cannot start the coordination server: ${error.message}`))
     child.on('close', (code, signal) => {
       if (performance.now() - begun > PAUSE_MAX_MS) this.#pauseMs = PAUSE_MS
       this.#exited(`The coordination server exited ${signal === null ? `with status ${code}` : `on ${signal}`}.`)
     })
+  }
+
+  #forward(line: string): void {
+    const [, level = 'warning', subsystem = 'MAIN', message = line] = TAGGED_LINE.exec(line) ?? []
+    this.#options.logger.log(level as LogLevel, subsystem as Subsystem, message)
   }
 
   #exited(message: string): void {

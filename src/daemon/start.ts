@@ -41,6 +41,7 @@ import { TraceFile } from '../runtime/recorder/trace-file.js'
 import { AvailabilityAgent } from './availability-agent.js'
 import { startInBackground } from './background.js'
 import { CodeLock } from './code-lock.js'
+import { type ConfigurationSource, configurationSource } from './configuration-source.js'
 import { Daemon, type DaemonParts, exitWithStatus } from './daemon.js'
 import { absoluteLogFiles, LiveConfiguration, mapRules } from './live-configuration.js'
 import { watchMarker } from './marker-watch.js'
@@ -93,7 +94,8 @@ export async function start({
   }
   const directory = here.path
   const warn = (message: string): void => logger.plain('warning', message)
-  const loaded = await loadWithOwnAddress(() => load(path, environment, here, warn), warn)
+  const source = await configurationSource(path, environment)
+  const loaded = await loadWithOwnAddress(() => load(source, here, warn), warn)
   if (!loaded.ok) return refuseFile(loaded, directory, logger)
   const logging = absoluteLogFiles(loaded.configuration.logging, directory)
   const configuration = withHostCrypto({
@@ -132,7 +134,7 @@ export async function start({
   const clients = agent === undefined ? programs : together(agent, programs)
   new Daemon({
     logger,
-    configFile,
+    configFile: resolve(directory, source.path),
     live: new LiveConfiguration({ start: configuration, path: configFile, directory, environment, logger }),
     stateDirectory: configuration.stateDir,
     tokenTimeoutMs: configuration.totem.tokenTimeoutMs,
@@ -185,18 +187,15 @@ function currentDirectory(): CurrentDirectory {
 }
 
 async function load(
-  path: string,
-  environment: DaemonStartOptions['environment'],
+  source: ConfigurationSource,
   here: CurrentDirectory,
   warn: (message: string) => void,
 ): Promise<LoadResult> {
   // An earlier attempt has changed to the state directory.
   if (here.error === undefined && process.cwd() !== here.path) process.chdir(here.path)
   return loadConfiguration({
-    path,
-    ...HOST_FILES,
-    host: await resolveHost(path, warn),
-    environment,
+    ...source,
+    host: await resolveHost(source.path, warn, source.read),
     openLogFile: file => {
       if (here.error !== undefined && !isAbsolute(file)) throw here.error
       closeSync(openSync(file, 'a'))

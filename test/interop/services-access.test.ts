@@ -19,7 +19,7 @@ import { interopSkip } from '../support/testbed/testbed.js'
 const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
 const [OUTSIDER, ADMINISTRATOR, SOCKET_GROUP] = [61_001, 61_002, 61_003]
 
-it('admits the group of the socket, and only uidgid to the manager', { skip: interopSkip() }, async t => {
+it('admits the group of the socket and uidgid, and only uidgid to the manager', { skip: interopSkip() }, async t => {
   const prefix = `corosync-services-access-${process.pid}-`
   const daemon = await SingleDaemon.start(prefix, { more: `uidgid {\nuid: ${ADMINISTRATOR}\n}` })
   await daemon.child.until(READY)
@@ -40,7 +40,8 @@ it('admits the group of the socket, and only uidgid to the manager', { skip: int
   chmodSync(daemon.folder, 0o711)
 
   /** The kernel records the ids when `askServer` connects, which it does before it returns. */
-  const open = async (service: string, uid: number, gid = SOCKET_GROUP) => {
+  const open = async (service: string, uid: number, gid = SOCKET_GROUP, groups: number[] = []) => {
+    process.setgroups!(groups)
     process.setegid!(gid)
     process.seteuid!(uid)
     const asking = askServer(path, { kind: 'open', version: SERVER_VERSION, service })
@@ -52,6 +53,25 @@ it('admits the group of the socket, and only uidgid to the manager', { skip: int
   }
   assert.equal(await open('locks', OUTSIDER, OUTSIDER), 'no connection')
   assert.equal(await open('locks', OUTSIDER), 'admitted')
+  assert.equal(await open('locks', OUTSIDER, OUTSIDER, [1, 2, SOCKET_GROUP]), 'admitted')
+  assert.equal(await open('locks', ADMINISTRATOR, OUTSIDER), 'admitted')
+  const becomes = (result: string) =>
+    until(result, WAIT_MS, async () => (await open('locks', OUTSIDER, OUTSIDER)) === result || undefined)
+  await cluster.cmap.set(`uidgid.gid.${OUTSIDER}`, { type: 'u8', value: 1 })
+  await becomes('admitted')
+  assert.match(await open('locks', OUTSIDER, 1, [OUTSIDER]), /user 61001 with group 1 may not connect; .* uidgid/)
+  await cluster.cmap.delete(`uidgid.gid.${OUTSIDER}`)
+  await becomes('no connection')
+
+  // The daemon admits group 0, but this server does not.
+  const program = `const cluster = await (await import('${new URL('../../src/index.js', import.meta.url)}')).connect()
+    process.setgroups([])
+    process.setuid(${OUTSIDER})
+    await cluster.lock('a').catch(error => console.log(error.code, error.message))
+    process.exit()`
+  const { stdout } = await daemon.run('--input-type=module', '-e', program)
+  assert.match(stdout, /^CS_ERR_ACCESS this user may not use the coordination server .* uidgid/)
+
   assert.match(await open('amf', OUTSIDER), /denied access to the availability manager: user 61001 with group 61003/)
   assert.equal(await open('amf', 0), 'admitted')
   assert.equal(await open('amf', ADMINISTRATOR), 'admitted')

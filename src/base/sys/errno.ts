@@ -21,6 +21,7 @@ export const Errno = {
   EMFILE: 24,
   ENOSPC: 28,
   EPIPE: 32,
+  ERANGE: 34,
   ENAMETOOLONG: 36,
   ENOSYS: 38,
   EBADMSG: 74,

@@ -47,6 +47,7 @@ export interface Native {
   posix_fallocate(fd: number, offset: number, length: number): number
   openat(directory: number, path: string, flags: number, mode: number): number
   unlinkat(directory: number, path: string, flags: number): number
+  setxattr(path: string, name: string, value: Pointer, size: number, flags: number): number
   sem_init(semaphore: Pointer, shared: number, value: number): number
   sem_post(semaphore: Pointer): number
   sem_trywait(semaphore: Pointer): number
@@ -102,6 +103,7 @@ const SIGNATURES: Readonly<Record<Exclude<keyof Native, keyof typeof OPTIONAL>, 
     posix_fallocate: ['int', ['int', 'int64_t', 'int64_t']],
     openat: ['int', ['int', 'str', 'int', 'uint']],
     unlinkat: ['int', ['int', 'str', 'int']],
+    setxattr: ['int', ['str', 'str', 'void *', 'size_t', 'int']],
     sem_init: ['int', ['void *', 'int', 'uint']],
     sem_post: ['int', ['void *']],
     sem_trywait: ['int', ['void *']],

@@ -112,6 +112,20 @@ export function peerCredentials(fd: number): PeerCredentials {
   }
 }
 
+/** The supplementary groups of that process at the same moment. Throws SysError, always before Linux 4.13. */
+export function peerGroups(fd: number): Uint32Array {
+  const length = new NativeMemory(8)
+  const ask = (into: bigint | null): number =>
+    native().getsockopt(fd, SocketOption.SOL_SOCKET, SocketOption.SO_PEERGROUPS, into, length.pointer)
+  if (ask(null) === 0) return new Uint32Array()
+  const reason = errno()
+  if (reason !== Errno.ERANGE) throw sysError(reason, 'getsockopt')
+  const bytes = length.words[0]!
+  const groups = new NativeMemory(bytes)
+  checkResult(ask(groups.pointer), 'getsockopt')
+  return Uint32Array.from(groups.words.subarray(0, length.words[0]! >> 2))
+}
+
 /** Returns the accepted descriptor, or the negated errno (EAGAIN: no pending connection). */
 export function acceptUnix(listener: number): number {
   const fd = native().accept4(listener, null, null, Socket.NONBLOCK | Socket.CLOEXEC)

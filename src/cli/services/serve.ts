@@ -12,11 +12,14 @@ import { spaceOf } from '../../library/coordination/replica/service-space.js'
 import { storageOf } from '../../library/coordination/replica/service-storage.js'
 import { awaitFolder } from '../../library/coordination/replica/storage-wait.js'
 import { AdministratorCheck } from '../../library/coordination/server/server-access.js'
+import { SocketAdmission } from '../../library/coordination/server/socket-admission.js'
 import { loadedReplicas } from '../../library/coordination/service/service-replica.js'
 import { unlessAborted } from '../../library/core/wait-options.js'
 import { holdServices } from '../../library/services/services.js'
 import { Failure, type Terminal } from '../tool.js'
+import { followKeys, type KeyFollower } from './followed-keys.js'
 import type { ServeOptions } from './serve-options.js'
+import type { ServerLog } from './server-log.js'
 import { deleteSharedCounts, publishSharedCounts } from './shared-counts.js'
 import { hasDaemonAgent, nodeFolderOf, useNodeFolder } from './state-directory.js'
 
@@ -32,7 +35,12 @@ async function laterCopyOf(cluster: Cluster, folder: string): Promise<Error | un
 }
 
 /** Runs the coordination server until it is stopped. The caller then closes the cluster, which hands over the state. */
-export async function serve(cluster: Cluster, options: ServeOptions, terminal: Terminal): Promise<void> {
+export async function serve(
+  cluster: Cluster,
+  options: ServeOptions,
+  terminal: Terminal,
+  serverLog: ServerLog,
+): Promise<void> {
   const path = options.socket ?? cluster.context.serverSocket
   if (path === undefined) throw new Failure(`${PROGRAM}: --socket is missing`)
   // This process is the server, so it holds the replicas itself.
@@ -50,6 +58,12 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     lost = error
     stopped.abort()
   })
+  const log = (line: string): void => terminal.err(`${PROGRAM}: ${escapeControls(line)}`)
+  const update: KeyFollower['update'] = keys => {
+    serverLog.update(keys)
+    cluster.context.logSaCall = serverLog.logsCalls ? serverLog.call : undefined
+  }
+  await followKeys(cluster.cmap, 'logging.', { update }, { signal: stopped.signal, log })
   // Exit for an invalid hold, with which no replica would start.
   await LevelHold.of(cluster)
   const folder = await nodeFolderOf(cluster, options.stateDir)
@@ -59,12 +73,13 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     (await unlessAborted(late.signal, useNodeFolder(cluster, folder, { chosen: options.stateDir, except }))) ??
     (folder && (await unlessAborted(late.signal, laterCopyOf(cluster, folder))))
   if (problem) throw new Failure(`${PROGRAM}: ${problem.message}`)
-  const log = (line: string): void => terminal.err(`${PROGRAM}: ${escapeControls(line)}`)
+  const admission = new SocketAdmission(log)
+  await followKeys(cluster.cmap, 'uidgid.', admission, { signal: stopped.signal, log })
   const access = new AdministratorCheck({ cmap: cluster.cmap, log })
   const { mode, gid, hasSessions } = options
   // This process has no application, and each client has its own limit.
   commandLimitOf(cluster).max = Number.POSITIVE_INFINITY
-  const sharedSocket = { mode, gid, hasSessions, authorize: access.authorize.bind(access), log }
+  const sharedSocket = { mode, gid, hasSessions, admission, authorize: access.authorize.bind(access), log }
   const { ClientListener } = await import('../../library/access/listener.js')
   const server = await ClientListener.start(cluster, { ...options.listen, socket: path }, { sharedSocket }).catch(
     error => {

@@ -3,6 +3,7 @@
 
 import { hostClock } from '../../library/availability/agent/host-clock.js'
 import { CallClient } from '../../library/calls/client.js'
+import { ACCESS_ADVICE } from '../../library/coordination/client/server-refusal.js'
 import { completeResult } from '../../library/coordination/common/call-protocol.js'
 import { ConnectionLostError } from '../../library/core/errors.js'
 import { serverSocket } from '../../library/remote/connect.js'
@@ -16,7 +17,7 @@ const START_ADVICE = "start it with 'systemctl enable --now corosync-services' o
 const ADVICE: Readonly<Record<string, string>> = {
   ENOENT: START_ADVICE,
   ECONNREFUSED: START_ADVICE,
-  EACCES: "run this as root, or as a member of the socket's group",
+  EACCES: `run this as root, or ${ACCESS_ADVICE}`,
 }
 const CLAIM_CALLS = { lock: 'lock.acquire', election: 'election.campaign', job: 'queue.take' } as const
 

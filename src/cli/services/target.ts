@@ -2,6 +2,7 @@
 // standalone node. In: --server, --credential-file and the environment. Out: options for the client.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { configurationModulePath } from '../../engine/config/default-files.js'
 import { localSocketPath } from '../../library/client/local-socket.js'
 import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/service-directories.js'
 import { ArgumentError } from '../../library/core/arguments.js'
@@ -63,6 +64,7 @@ function hostHasDaemon(): boolean {
     () => readdirSync(DEFAULT_STATE_DIR).some(name => /^(marker-)?services-/.test(name)),
     // Its state may be elsewhere.
     () => Boolean(process.env.COROSYNC_RUN_DIR || process.env.COROSYNC_MAIN_CONFIG_FILE),
+    () => configurationModulePath(process.env) !== undefined,
     () => /^\s*state_dir\s*:/m.test(readFileSync('/etc/corosync/corosync.conf', 'latin1')),
   ]
   return signs.some(isPresent => {

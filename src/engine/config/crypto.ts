@@ -104,7 +104,7 @@ function isVisible(path: string, { modeOf }: KeyFiles): boolean {
   }
 }
 
-function keyFilePath(keyfile: string | undefined, { environment, read }: KeyFiles): string {
+export function keyFilePath(keyfile: string | undefined, { environment, read }: KeyFiles): string {
   return keyfile ?? environment.COROSYNC_TOTEM_AUTHKEY_FILE ?? defaultFile('authkey', read)
 }
 

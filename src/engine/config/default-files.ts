@@ -4,7 +4,7 @@
 import { asSystemError } from './errors.js'
 
 const DIRECTORY = '/etc/corosync'
-const OLD_DIRECTORY = '/etc/ais'
+export const OLD_DIRECTORY = '/etc/ais'
 
 type ReadFile = (file: string) => Uint8Array
 
@@ -23,6 +23,17 @@ export function mainFilePath(
   read: ReadFile,
 ): string {
   return option ?? (environment.COROSYNC_MAIN_CONFIG_FILE || defaultFile('corosync.conf', read))
+}
+
+/** The JavaScript module that supplies the daemon's configuration, if the environment names one. */
+export function configurationModulePath(environment: Readonly<Record<string, string | undefined>>): string | undefined {
+  return /^\/.*\.[cm]?js$/.exec(environment.COROSYNC_DEFAULT_CONFIG_IFACE ?? '')?.[0]
+}
+
+/** Returns the path of `name` in the directory of the main file, even if a module replaces that file. */
+export function besideMainFile(files: { readonly path: string; readonly replacedFile?: string }, name: string): string {
+  const path = files.replacedFile ?? files.path
+  return path.slice(0, path.lastIndexOf('/') + 1) + name
 }
 
 function isMissing(file: string, read: ReadFile): boolean {

@@ -4,6 +4,7 @@
 import { textBytes } from '../../base/wire/text.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
 import type { RunAgent } from './amf/check-resource-agents.js'
+import { besideMainFile } from './default-files.js'
 import { errorText } from './errors.js'
 import { ExitCode } from './exit-codes.js'
 import type { HostInfo } from './localnode.js'
@@ -13,14 +14,22 @@ import { oldSettingsFinding, SET_WIRE, wireAdvice } from './old-settings.js'
 import { createReadState, type ReadState, readIdFile, readMainFile, readServiceFile } from './read.js'
 import { Settings } from './settings.js'
 import { type ConfigProblem, InvalidConfiguration, type LoadResult, type LoggingConfiguration } from './types.js'
+import { unusedConfigurationWarnings } from './unused-files.js'
 import { stateDirectoryOf, validate } from './validate.js'
 import { generationOf } from './wire-choice.js'
+
+const MODULE_HELP =
+  "the module in COROSYNC_DEFAULT_CONFIG_IFACE must have a default export that is the text of a corosync.conf, or a function that returns it; only root or the daemon's user may be able to write the module and the folders above it"
 
 export interface LoadOptions {
   /**
    * The path of the main file. The `uidgid.d` directory next to it is also read, as is `service.d` for legacy files.
    */
   readonly path: string
+  /** Set if `path` is a configuration module, whose text `read` returns. The directories are next to this file. */
+  readonly replacedFile?: string
+  /** Equal for all names of a file, and undefined if it is missing. Without it, unused files cause no warning. */
+  readonly identityOf?: (file: string) => string | undefined
   /** Content of a file; throws a system error with a `code`, as `readFileSync` does. */
   readonly read: (file: string) => Uint8Array
   /** Names of the regular files in a directory; empty when there is none. */
@@ -58,14 +67,9 @@ export function loadConfiguration(options: LoadOptions): LoadResult {
 
 const asWritten = (text: string): string => text
 
-function configurationFiles({ path, list }: LoadOptions): string[] {
-  const ids = besides(path, 'uidgid.d')
-  return [path, ...list(ids).map(name => `${ids}/${name}`)]
-}
-
-/** Returns the path of `name` in the directory of the main file. */
-function besides(path: string, name: string): string {
-  return path.slice(0, path.lastIndexOf('/') + 1) + name
+function configurationFiles(options: LoadOptions): string[] {
+  const ids = besideMainFile(options, 'uidgid.d')
+  return [options.path, ...options.list(ids).map(name => `${ids}/${name}`)]
 }
 
 function hasOddBlanks(read: LoadOptions['read'], file: string): boolean {
@@ -83,6 +87,7 @@ type Change = (text: string) => string
 function loadText(options: LoadOptions, change: Change, state: ReadState = createReadState()): LoadResult {
   let logging: LoggingConfiguration | undefined
   try {
+    state.warnings.push(...unusedConfigurationWarnings(options))
     readFiles(state, options, change)
     options.afterReading?.(state.map)
     const settings = new Settings(state, options.path, generationOf(state))
@@ -156,14 +161,18 @@ function readFiles(state: ReadState, options: LoadOptions, change: Change): void
     try {
       return textBytes(change(textFileText(read(file))))
     } catch (error) {
+      const isModule = file === path && options.replacedFile !== undefined
+      const message = isModule
+        ? `Can't use the configuration module ${file}: ${(error as Error).message}`
+        : `Can't read file ${file}: ${errorText(error)}`
       return end([
         {
           stage: 'parser',
           file,
           line: 0,
           column: 0,
-          message: `Can't read file ${file}: ${errorText(error)}`,
-          help: 'check that the file exists and is readable, or choose another one with -c',
+          message,
+          help: isModule ? MODULE_HELP : 'check that the file exists and is readable, or choose another one with -c',
         },
       ])
     }
@@ -175,7 +184,7 @@ function readFiles(state: ReadState, options: LoadOptions, change: Change): void
     if (state.problems.length > 0) end(state.problems)
   }
   if (!state.legacy) return
-  const services = besides(path, 'service.d')
+  const services = besideMainFile(options, 'service.d')
   for (const name of options.list(services)) {
     const file = `${services}/${name}`
     readServiceFile(state, file, readOne(file))

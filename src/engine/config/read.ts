@@ -205,6 +205,7 @@ class Reader {
     if (meant !== undefined) {
       this.#warn(`${path} is not a known section and is ignored. Did you mean ${meant}?`)
     }
+    if (path === 'timeout') this.#warn('The timeout section is ignored: timeouts belong in the totem section.')
     if (role === 'nodelist') this.#node = -1
     if (role === 'node') this.#node++
     this.#sections.push({ path, role, pending: [], members: [] })

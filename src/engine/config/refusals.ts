@@ -6,6 +6,7 @@ import { ExitCode } from './exit-codes.js'
 import { integer, schemaOf } from './keys.js'
 import { ONE_RING } from './legacy.js'
 import type { ConfiguredNetwork } from './links.js'
+import type { LoadOptions } from './load.js'
 import type { Settings } from './settings.js'
 import type { LinkConfiguration, SchedulingConfiguration, ServiceDeclaration, StartRefusal, WireName } from './types.js'
 
@@ -87,12 +88,14 @@ export function readPriority(text: string): SchedulingConfiguration['priority'] 
 export function warnAboutOldKeys(
   settings: Settings,
   services: readonly ServiceDeclaration[],
-  environment: Readonly<Record<string, string | undefined>>,
+  { environment, replacedFile }: LoadOptions,
   wire: WireName,
 ): void {
   const parser = environment.COROSYNC_DEFAULT_CONFIG_IFACE
-  if (parser !== undefined && parser !== 'corosync_parser') {
-    settings.warn(`COROSYNC_DEFAULT_CONFIG_IFACE=${parser} is ignored: configuration plug-ins are not supported.`)
+  if (parser !== undefined && parser !== 'corosync_parser' && replacedFile === undefined) {
+    settings.warn(
+      `COROSYNC_DEFAULT_CONFIG_IFACE=${parser} is ignored: configuration plug-ins are not supported. Only the daemon accepts the absolute path of a .js, .mjs or .cjs module.`,
+    )
   }
   const ignored = (key: string, unless: readonly string[], why: string) => {
     const value = settings.given(key)

@@ -2,7 +2,7 @@
 // result. Validation stops at the first failure. Each step is in its own file.
 
 import { readAvailability } from './availability.js'
-import { type CryptoRequest, readCrypto, withoutEncryption } from './crypto.js'
+import { type CryptoRequest, keyFilePath, readCrypto, withoutEncryption } from './crypto.js'
 import {
   checkTimers,
   deriveTimers,
@@ -36,6 +36,7 @@ import { PARSE_ERROR, type Settings } from './settings.js'
 import { checkSharedStateKey } from './shared-state-key.js'
 import { readStatusListen } from './status.js'
 import type { Configuration, IpVersion, LoggingConfiguration, Transport } from './types.js'
+import { unusedKeyAndModelWarnings } from './unused-files.js'
 import { chooseWire } from './wire-choice.js'
 
 /** The maximum length of totem.link_mode, in bytes. */
@@ -82,7 +83,7 @@ export function validate(
   if (transport === 'iba') checkIba(settings, network)
   warnAboutHeartbeat(settings, timers)
   warnAboutSlowNodes(settings, timers)
-  warnAboutOldKeys(settings, state.services, environment, wire)
+  warnAboutOldKeys(settings, state.services, options, wire)
   const memberCount = network.memberAddresses[0]?.length ?? 0
   if (settings.legacy) countVotesForPacemaker(settings, state.services, memberCount)
   checkSharedStateKey(settings, memberCount)
@@ -112,6 +113,10 @@ export function validate(
   const clusterName = settings.given('totem.cluster_name')
   const quorumProvider = settings.given('quorum.provider')
   const availability = readAvailability(settings, options, memberCount, { wire, transport, usesKey })
+  const namedKey = settings.map.getString('totem.keyfile')
+  const hasKeyFile = usesKey && (written.has('totem.keyfile') || !written.has('totem.key'))
+  const keyFile = hasKeyFile && options.identityOf ? keyFilePath(namedKey, options) : undefined
+  settings.warnings.push(...unusedKeyAndModelWarnings(options, keyFile, availability?.file))
   // Skip the totem.wire advice for files without a nodelist: they get a separate warning that names the protocols.
   const advice = settings.legacy ? undefined : wireAdvice(state)
   if (advice !== undefined)

@@ -54,7 +54,7 @@ interface NetworkLimits {
 
 export interface ListenerSetup {
   /** For a socket that other users may open. By default, it is private. */
-  readonly sharedSocket?: Pick<CoordinationServerOptions, 'mode' | 'gid' | 'authorize' | 'log'> & {
+  readonly sharedSocket?: Pick<CoordinationServerOptions, 'mode' | 'gid' | 'admission' | 'authorize' | 'log'> & {
     readonly hasSessions: boolean
   }
   readonly table?: CallTable

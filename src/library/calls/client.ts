@@ -173,7 +173,12 @@ export class CallClient {
     if (event === 'hello') this.#settle(0)?.resolve(message as never)
     else if (event === 'error') {
       const cause = errorOfCallFailure(error)
-      this.close(new ConnectionLostError(`${this.name} closed the connection: ${cause.message}`, { cause }))
+      const text = `${this.name} closed the connection: ${cause.message}`
+      // Clients of a local server retry after a lost connection, which cannot help a refused user.
+      const isRefused = this.name === SERVER && cause instanceof ClusterError && cause.number === CsError.ACCESS
+      this.close(
+        isRefused ? new ClusterError(CsError.ACCESS, text, { cause }) : new ConnectionLostError(text, { cause }),
+      )
     } else if (event !== undefined) this.onEvent(message)
     else if (error !== undefined) this.#settle(id)?.reject(errorOfCallFailure(error))
     else this.#settle(id)?.resolve(result as never)

@@ -37,11 +37,15 @@ export function readHost(
 /**
  * Reads the host information and resolves every name that the configuration file needs; none if the file is unreadable.
  */
-export async function resolveHost(path: string, warn?: LookupOptions['warn']): Promise<HostInfo> {
+export async function resolveHost(
+  path: string,
+  warn?: LookupOptions['warn'],
+  read = HOST_FILES.read,
+): Promise<HostInfo> {
   const plain = readHost()
   let bytes: Uint8Array
   try {
-    bytes = readFileSync(path)
+    bytes = read(path)
   } catch {
     return plain
   }

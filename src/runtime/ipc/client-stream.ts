@@ -142,7 +142,7 @@ function refusal(errno: number): IpcError {
     case Errno.EAGAIN:
       return new IpcError(errno, 'the daemon is not ready yet')
     case Errno.EACCES:
-      return new IpcError(errno, 'the daemon does not allow this user to connect')
+      return new IpcError(errno, 'the daemon does not allow this user to connect; name it in a uidgid section')
     case Errno.EMFILE:
       return new IpcError(errno, 'the daemon has as many connections as it may open files, its limit (LimitNOFILE)')
     case Errno.ENFILE:

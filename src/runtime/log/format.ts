@@ -45,6 +45,14 @@ const SOURCES: Readonly<Record<Subsystem, string>> = {
   PLOAD: 'services/pload',
   MON: 'services/mon',
   WD: 'services/wd',
+  AMF: 'availability',
+  CKPT: 'saforum/ckpt',
+  CLM: 'saforum/clm',
+  EVS: 'saforum/evs',
+  EVT: 'saforum/evt',
+  LCK: 'saforum/lck',
+  MSG: 'saforum/msg',
+  TMR: 'saforum/tmr',
 }
 
 export function sourceFolder(subsystem: Subsystem): string {

@@ -20,6 +20,15 @@ const TAGS: Readonly<Record<Subsystem, number>> = {
   WD: 14,
   TOTEM: 15,
   KNET: 16,
+  // The C daemon does not use these numbers.
+  AMF: 24,
+  CKPT: 25,
+  CLM: 26,
+  EVS: 27,
+  EVT: 28,
+  LCK: 29,
+  MSG: 30,
+  TMR: 31,
 }
 /** libqb marks its own records with this bit. */
 const LIBQB = 0x80000000

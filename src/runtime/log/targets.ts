@@ -6,7 +6,7 @@ import { closeSync, openSync, writeSync } from 'node:fs'
 import { errorNumber, errorText } from '../../engine/config/errors.js'
 
 /** The permissions of a new log file before the umask is applied, as in the C engine. */
-const LOG_FILE_MODE = 0o666
+export const LOG_FILE_MODE = 0o666
 const STDERR = 2
 
 export class LogFileError extends Error {

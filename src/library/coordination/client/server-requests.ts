@@ -2,9 +2,10 @@
 // Out: its reply.
 
 import { connect } from 'node:net'
+import { CsError } from '../../../base/cs-errors.js'
 import type { ReplicaReading } from '../../../runtime/observe/metrics.js'
 import { FrameReader } from '../../calls/frame-reader.js'
-import { ConnectionLostError } from '../../core/errors.js'
+import { type ClusterError, ConnectionLostError } from '../../core/errors.js'
 import type { UpgradeState } from '../../replication/machine/types.js'
 import {
   type ClientFrame,
@@ -74,5 +75,6 @@ export function askServer(path: string, request: ClientFrame, signal?: AbortSign
 export async function askServerStatus(path: string, signal?: AbortSignal): Promise<ServerStatus | 'older' | undefined> {
   const reply = await askServer(path, { kind: 'open', version: SERVER_VERSION, service: STATUS_QUERY }, signal)
   if (reply === undefined) return undefined
+  if (reply.kind === 'failed' && (reply.error as ClusterError).number === CsError.ACCESS) throw reply.error
   return reply.kind === 'status' ? (JSON.parse(reply.json) as ServerStatus) : 'older'
 }

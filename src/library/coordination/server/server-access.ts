@@ -1,9 +1,9 @@
 // Decides which clients of the coordination server may use the availability manager, which starts programs as root on
 // every node. The rule is the daemon's: user 0, group 0, and the users and groups in `uidgid`. The server's own user is
 // admitted too. In: a client's socket, the daemon's configuration map. Out: an error for any other client, and a log
-// line. Administrative calls have the same rule. For all other services, the permissions of the socket decide.
+// line. Administrative calls have the same rule. For all other services, socket-admission.ts decides.
 
-import type { Socket } from 'node:net'
+import type { Server, Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import { type PeerCredentials, peerCredentials } from '../../../base/sys/unix-socket.js'
@@ -64,9 +64,13 @@ export class AdministratorCheck {
   }
 }
 
-/** Node.js has no public API for the credentials of a peer, or for the descriptor of a socket. */
 export function credentialsOfSocket(socket: Socket): PeerCredentials {
+  return peerCredentials(descriptorOf(socket))
+}
+
+/** Node.js has no public API for the descriptor of a socket. */
+export function descriptorOf(socket: Socket | Server): number {
   const fd = (socket as { _handle?: { fd?: number } | null })._handle?.fd
   if (fd === undefined) throw new Error('the connection is closed')
-  return peerCredentials(fd)
+  return fd
 }

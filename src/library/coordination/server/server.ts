@@ -36,6 +36,7 @@ import type { AnyServiceReplica } from '../service/service-replica.js'
 import { FIRST_CONNECTION } from '../state/connections.js'
 import { credentialsOfSocket } from './server-access.js'
 import { serveSnapshots } from './server-backup.js'
+import type { SocketAdmission } from './socket-admission.js'
 import { listenOnSocket, type SocketPermissions } from './socket-file.js'
 
 /** The first connection number is chosen from the lower half of the range, so that the counter has room to grow. */
@@ -65,7 +66,9 @@ export type OpenService = (service: string) => Promise<AnyServiceReplica | undef
 export interface CoordinationServerOptions extends SocketPermissions {
   /** Undefined if all clients come from `adopt`. */
   readonly path: string | undefined
-  /** Rejects if the client may not use the service. Without it, the permissions of the socket alone decide. */
+  /** Decides who may connect. Without it, the permissions of the socket alone decide. */
+  readonly admission?: SocketAdmission
+  /** Rejects if the client may not use the service. */
   readonly authorize?: (socket: Socket, service: string) => Promise<void>
   readonly replicaOf: OpenService
   /** The calls of the call protocol, and the cluster on which they run. Without it, clients can only replicate. */
@@ -102,7 +105,7 @@ export class CoordinationServer {
 
   constructor(options: CoordinationServerOptions) {
     this.#options = options
-    this.#server = createServer(socket => this.#accept(socket))
+    this.#server = createServer({ pauseOnConnect: true }, socket => this.#accept(socket))
     const drops = new SenderLog((_level, _tag, line) => options.log(line), 'warning', 'MAIN')
     this.#limits = {
       budget: new MemoryBudget(options.heldBytesMax ?? HELD_BYTES_MAX, this.#clients),
@@ -118,7 +121,9 @@ export class CoordinationServer {
   async listen(): Promise<void> {
     const { path } = this.#options
     try {
-      if (path !== undefined) this.#removeSocket = await listenOnSocket(this.#server, path, this.#options)
+      if (path === undefined) return
+      this.#removeSocket = await listenOnSocket(this.#server, path, this.#options)
+      this.#options.admission?.start(this.#server, path)
     } catch (error) {
       await this.close()
       throw error
@@ -133,6 +138,7 @@ export class CoordinationServer {
   async close(leaveMs = 0): Promise<void> {
     this.#removeSocket?.()
     this.#removeSocket = undefined
+    this.#options.admission?.close()
     const closed = new Promise(resolve => this.#server.close(resolve))
     const leaving = [...this.#clients].flatMap(client => client.askToLeave() ?? [])
     if (leaving.length > 0) await settledWithin(leaveMs, Promise.all(leaving))
@@ -149,7 +155,8 @@ export class CoordinationServer {
   }
 
   #accept(socket: Socket): void {
-    const client = this.#add(socket)
+    if (this.#options.admission?.admits(socket) === false) return
+    const client = this.#add(socket.resume())
     if (this.#options.calls !== undefined) this.#limitConnections(socket, client)
   }
 

@@ -5,6 +5,7 @@ import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.
 import { FeatureKey } from '../../core/context.js'
 import { ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { checkSocketAccess } from '../client/server-refusal.js'
 import type { ServiceBackend } from '../common/service-backend.js'
 import { ServerConnection, type ServerConnectionOptions } from '../compat/server-connection.js'
 import { SubmittingConnection } from '../compat/submitting-connection.js'
@@ -48,6 +49,7 @@ export async function connectToServer<Result>(
     }
     isThin = connection !== 'older' && thinServicesOf(cluster).has(service)
     if (connection === 'older') continue
+    if (connection === undefined) await checkSocketAccess(cluster, path)
     // A replica in this process would keep the client from returning to the server, and has no directory.
     if (context.awaitsServer) throw new ConnectionLostError(SERVER_IS_DOWN)
     if (connection === undefined && !(await isOnDiskOnly(options))) return undefined

@@ -113,7 +113,10 @@ export class SaConnection {
   call(name: string, args: readonly unknown[], running?: CancellableCall): Promise<SaReply> {
     if (this.client.handles.isFull && ALLOCATES.test(name)) return Promise.resolve({ rc: SA_AIS_ERR_NO_RESOURCES })
     if (name.startsWith('saLckResourceOpen')) this.client.thread = args.at(-1) as number | undefined
-    return this.client.run(() => (FUNCTIONS[name] as (...args: unknown[]) => Promise<SaReply>)(...args), running)
+    const reply = this.client.run(() => (FUNCTIONS[name] as (...args: unknown[]) => Promise<SaReply>)(...args), running)
+    const { logSaCall } = this.client.cluster.context
+    if (logSaCall !== undefined) reply.then(({ rc }) => logSaCall(name, this.client.pid, rc)).catch(() => {})
+    return reply
   }
 
   /** Programs written for openais expect that an asynchronous call has taken effect when it returns. */

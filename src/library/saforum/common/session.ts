@@ -7,6 +7,7 @@ import { LENIENT } from '../../core/ignored-input.js'
 import { checkOptions, unchecked } from '../../core/options.js'
 import { startTimer } from '../../core/wait-options.js'
 import {
+  SA_AIS_ERR_ACCESS,
   SA_AIS_ERR_BAD_FLAGS,
   SA_AIS_ERR_BAD_HANDLE,
   SA_AIS_ERR_INIT,
@@ -79,6 +80,7 @@ export function codeOf(error: unknown): SaAisErrorT {
   if (error instanceof ClusterError) {
     // Emit the message as a warning, because the code alone would suggest that the call's arguments are wrong.
     if (error.number === SA_AIS_ERR_INVALID_PARAM) warn(`SA_AIS_ERR_INVALID_PARAM: ${error.message}`)
+    if (error.number === SA_AIS_ERR_ACCESS) warn(`SA_AIS_ERR_ACCESS: ${error.message}`)
     return error.number
   }
   if (error instanceof TypeError || error instanceof RangeError) return SA_AIS_ERR_INVALID_PARAM
@@ -343,7 +345,8 @@ export class SaService<Session extends SaSession> {
       SESSIONS.set(handle, session)
       return { rc: SA_AIS_OK, handle, version: supported }
     } catch (error) {
-      return { rc: error instanceof SaError ? error.rc : SA_AIS_ERR_TRY_AGAIN, version: supported }
+      const isFinal = error instanceof SaError || (error instanceof ClusterError && error.number === SA_AIS_ERR_ACCESS)
+      return { rc: isFinal ? codeOf(error) : SA_AIS_ERR_TRY_AGAIN, version: supported }
     }
   }
 

@@ -30,6 +30,25 @@ describe('the main file', () => {
   })
 })
 
+describe('what is not used', () => {
+  const warnings = (identities: Record<string, string>, more = '') => {
+    const text = `totem {\nversion: 2\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\n${more}`
+    const result = loadText(text, fakeHost(), { identityOf: file => identities[file] })
+    assert.ok(result.ok)
+    return result.configuration.warnings.map(({ message }) => message).join('\n')
+  }
+
+  it('causes a warning for each file in /etc/ais, except a link to the one in use', () => {
+    for (const name of ['corosync.conf', 'openais.conf', 'authkey', 'amf.conf', 'uidgid.d', 'service.d'])
+      assert.match(warnings({ [`/etc/ais/${name}`]: 'a' }), new RegExp(`/etc/ais/${name} exists but is not used`))
+    assert.doesNotMatch(warnings({ '/etc/ais/corosync.conf': 'a', 'corosync.conf': 'a' }), /not used/)
+  })
+
+  it('causes a warning for the timeout section', () => {
+    assert.match(warnings({}, 'timeout {\ntoken: 200\n}\n'), /The timeout section is ignored/)
+  })
+})
+
 describe('the key', () => {
   const [usual, old] = ['/etc/corosync/authkey', '/etc/ais/authkey']
   const key = (factor: number) => Uint8Array.from({ length: 128 }, (_, i) => (i * i * factor + i) % 251)
