@@ -25,7 +25,7 @@ const SILENCE_MS = 15 * 60_000
  * Each names the installed tree of a peer that no package has. Without it, tests are skipped with 'VARIABLE is not
  * set'.
  */
-const OPTIONAL_PEERS = ['COROSYNC_LEGACY_14', 'COROSYNC_LEGACY_24']
+const OPTIONAL_PEERS = ['COROSYNC_LEGACY_14', 'COROSYNC_LEGACY_24', 'OPENAIS_LEGACY_080', 'OPENAIS_LEGACY_11']
 const names = []
 const options = []
 /** Options of the runner whose value may be an argument of its own. */

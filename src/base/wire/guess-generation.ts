@@ -8,6 +8,8 @@ const KNET_TYPES: readonly number[] = [0x00, 0x01, 0x81, 0x82, 0x83, 0x84]
 /** The length of knet's header: version, type, source, highest version and a zero. */
 const KNET_HEADER = 6
 const KNET_HIGHEST_VERSION_MAX = 15
+/** Openais 0.80 leaves the second byte of this message type uninitialised. */
+const HOLD_CANCEL = 5
 
 /**
  * Guesses the generation for the log, named as in `totem.wire` where there is such a value. Undefined for a datagram
@@ -22,7 +24,7 @@ export function guessGeneration(buf: Uint8Array, off: number, len: number): stri
   const fourth = buf[off + 3]!
   // Check the byte order detector first, because the other bytes are small numbers in several generations.
   const isDetector = (third === 0x22 && fourth === 0xff) || (third === 0xff && fourth === 0x22)
-  if (isDetector && first <= 7 && second <= 2) return '1.4'
+  if (isDetector && first <= 7 && (second <= 2 || first === HOLD_CANCEL)) return '1.4'
   if (third === 0 && fourth === 0) {
     if (first === 0xfe && second === 0xfe) return '2.4'
     if (first === 0xff && second === 0xff) return '2.2'

@@ -19,6 +19,7 @@ const JOIN_ADDRESS_TEXT = 40
 const JOIN_NAME = 104
 const JOIN_NAME_TEXT = 112
 const JOIN_MEMBER = 368
+const JOIN_BOOT_TIME = 376
 export const CLM_NODE_JOIN_LENGTH = 392
 const FAMILY_IPV4 = 1
 const FAMILY_IPV6 = 2
@@ -35,7 +36,7 @@ export type EvtOperationCode = (typeof EvtOperation)[keyof typeof EvtOperation]
 
 /**
  * Writes a CLM node join. `address` has the format used in ring ids (SyncRing), and also serves as the node's name. The
- * boot time is never read, and is written as 0.
+ * boot time is written as 0.
  */
 export function writeClmNodeJoin(
   nodeId: number,
@@ -59,6 +60,12 @@ export function writeClmNodeJoin(
   }
   writeU32(buf, off + JOIN_MEMBER, 1, little)
   return CLM_NODE_JOIN_LENGTH
+}
+
+/** Whether a CLM node join comes from corosync-ts. C daemons send their boot time. */
+export function isOwnClmNodeJoin(buf: Uint8Array, off: number, len: number): boolean {
+  const at = off + JOIN_BOOT_TIME
+  return len >= CLM_NODE_JOIN_LENGTH && buf.subarray(at, at + 8).every(byte => byte === 0)
 }
 
 /** Formats an IPv6 address, with the longest run of zeros compressed. */

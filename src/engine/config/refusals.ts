@@ -10,6 +10,10 @@ import type { LoadOptions } from './load.js'
 import type { Settings } from './settings.js'
 import type { LinkConfiguration, SchedulingConfiguration, ServiceDeclaration, StartRefusal, WireName } from './types.js'
 
+const OPENAIS_ADVICE =
+  'corosync-services provides the SA Forum services, and shares no state with openais nodes. Checkpoints, events, ' +
+  'locks and messages return TRY_AGAIN until all nodes have stopped running them in openais.'
+
 /** The built-in services, under the names that legacy files use. */
 export const BUILT_IN_SERVICES = [
   'corosync_evs',
@@ -110,7 +114,10 @@ export function warnAboutOldKeys(
   for (const { name, place } of services) {
     if (BUILT_IN_SERVICES.includes(name) || (settings.legacy && STARTED_PROGRAMS.has(name))) continue
     const why = settings.legacy ? 'are not supported' : 'are ignored in a file with a nodelist, as in corosync 2 and 3'
-    const message = `service ${name}: service sections ${why}. Start it as a separate program.`
+    const advice = name.startsWith('openais_')
+      ? OPENAIS_ADVICE
+      : `service sections ${why}. Start it as a separate program.`
+    const message = `service ${name}: ${advice}`
     settings.warnings.push({ message, key: 'service.name', place })
   }
 }

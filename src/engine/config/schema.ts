@@ -326,14 +326,15 @@ export const SCHEMA: readonly KeySchema[] = [
   key('cfg.shutdown_timeout', 'str', '3', '5000', 'none', 'silent', 'Takes effect only if set through cmap, as u32.'),
   // --- 1.x only
   key('compatibility', 'str', '1', 'whitetank', 'none', 'honour', 'How the services of 1.4 synchronise; must be the same on every node. Ignored with the protocols of 2.4 and 3.', { words: validatedWords("Invalid compatibility option '<value>' specified, must be none or whitetank.", 'whitetank', 'none') }),
-  key('service.name', 'str', '1', '', 'none', 'map', 'Plug-in of 1.x; ignored in files with a nodelist. Built-in services are always loaded. pacemaker is started as a separate program, see ver. Other names are ignored with a warning.'),
+  key('service.name', 'str', '1', '', 'none', 'map', 'Plug-in of 1.x; ignored in files with a nodelist. Built-in services are always loaded. pacemaker is started as a separate program, see ver. The openais services are provided by corosync-services, and share no state with openais nodes. Other names are ignored with a warning.'),
   key('service.ver', 'str', '1', '0', 'none', 'honour', 'For pacemaker: 0 starts and stops pacemakerd together with this daemon, 1 leaves that to the service manager of the host.'),
   key('aisexec.user', 'str', '1', '', 'none', 'silent', 'Unused since 1.0.'),
   key('aisexec.group', 'str', '1', '', 'none', 'silent', 'Unused since 1.0.'),
   key('aisexec.defaultservices', 'str', '1', 'yes', 'none', 'warn', '`no` disabled the built-in services in 1.x; ignored.'),
   key('amf.mode', 'str', '1 project', 'disabled', 'start', 'honour', '`enabled` starts the agent of the availability manager with the daemon. Without `totem.secauth`, any host that can reach the ring can then run commands as root, which causes a warning.', { words: { words: ['enabled', 'disabled'], check: 'warned', reason: '' } }),
   key('lock.orphan_on_close', 'str', 'project', 'no', 'live', 'honour', 'Whether `saLckResourceClose` and `saLckFinalize` leave a lock with `SA_LCK_LOCK_ORPHAN` as an orphan, as in openais, instead of releasing it. Each `saLckInitialize` reads the key. It needs feature level 5.', { words: YES_NO }),
-  key('event.**', 'str', '1', '', 'none', 'silent', 'Event service of openais.'),
+  key('event.delivery_queue_size', 'str', '1 project', '1000', 'live', 'honour', 'Unread events that a client of the SA Forum event service may have before it loses some. Read by saEvtInitialize.'),
+  key('event.delivery_queue_resume', 'str', '1 project', '(half of the size)', 'live', 'honour', 'A full queue of events accepts more when its length drops below this.'),
 ]
 
 /** Key prefixes that are read-only for clients, in addition to the keys marked in the table (spec: config 13.3). */

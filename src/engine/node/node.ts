@@ -101,13 +101,18 @@ export class ClusterNode {
         }),
       netMtu: config.totem.netMtu,
       generation: wire,
+      map: this.map,
+      openaisStore: options.openaisStore,
       compatibility: this.map.getString('compatibility') === 'none' ? 'none' : 'whitetank',
       log: output.log,
       ready: () => {
         this.cmap.retry()
         for (const callback of this.#readyCallbacks) callback()
       },
-      tokenReceived: () => options.tokenReceived?.(this.#now),
+      tokenReceived: () => {
+        this.layer.sync.tokenReceived(this.#now)
+        options.tokenReceived?.(this.#now)
+      },
       deliveredEarly: () => options.deliveredEarly?.(),
       membershipChanged: () => this.#announceMembership(),
     })
@@ -127,7 +132,7 @@ export class ClusterNode {
       hostReport: options.hostReport,
     })
     this.cfg = new CfgService({ port, map, log, host: options.host })
-    this.cpg = new CpgService({ port, log })
+    this.cpg = new CpgService({ port, log, hasWhitetankMember: () => layer.hasWhitetankMember })
     this.#servicesMajority = new ServicesMajority(this.cpg, map)
     // Register in the same order as the C daemon, because some services log when they are created.
     layer.register(this.cmap)

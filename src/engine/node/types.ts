@@ -8,6 +8,7 @@ import type { CfgEnvironment } from '../services/cfg/types.js'
 import type { LiveMap } from '../services/cmap/live-map.js'
 import type { AddressesOf } from '../services/cmap/member-keys.js'
 import type { HostReadings } from '../services/host-readings.js'
+import type { OpenaisStore } from '../services/openais/peers.js'
 import type { TrackingStore } from '../services/votequorum/service.js'
 import type { TotemEvent } from '../totem/events.js'
 import type { TotemParameters } from '../totem/parameters.js'
@@ -82,6 +83,8 @@ export interface NodeOptions {
   readonly dumpFlightData?: (() => void) | undefined
   /** Persistent storage for the highest expected votes, if votequorum tracks them across restarts. */
   readonly expectedVotes?: TrackingStore | undefined
+  /** Persistent storage for the list of nodes that run openais. */
+  readonly openaisStore?: OpenaisStore | undefined
   readonly observer?: TotemObserver | undefined
   /** Called each time this node receives the token. */
   readonly tokenReceived?: ((now: number) => void) | undefined

@@ -115,6 +115,14 @@ export class Reassembly {
     this.#current = this.#transitional
   }
 
+  /** Uses one buffer in both phases until the node leaves. Openais 0.80 continues a message across them. */
+  useOneBuffer(node: number): void {
+    const assembly = this.#current.get(node)
+    if (assembly === undefined) return
+    this.#normal.set(node, assembly)
+    this.#transitional.set(node, assembly)
+  }
+
   /** Discards the partial messages of nodes that have left. */
   drop(nodes: readonly number[]): void {
     for (const node of nodes) {

@@ -10,9 +10,11 @@ import { Reassembly } from '../pg/reassembly.js'
 import { type FrameQueue, GroupBits, type GroupReceiver, type GroupReceivers } from '../pg/types.js'
 import { Synchronisation } from '../sync/sync.js'
 import type { ConfigurationChange, TotemUpper } from '../totem/types.js'
+import { LiveMap } from './cmap/live-map.js'
 import type { GatePort } from './gate.js'
 import { ClmService } from './openais/clm.js'
 import { EvtService } from './openais/evt.js'
+import { OpenaisPeers, type OpenaisStore } from './openais/peers.js'
 import { ServiceOutbox } from './outbox.js'
 import { ServiceTable } from './table.js'
 import type { RingPort, Service } from './types.js'
@@ -35,6 +37,9 @@ export interface ServiceLayerOptions<Ring extends FrameQueue> {
   readonly generation?: RingGeneration | undefined
   /** The compatibility mode; used on 1.4 rings only. */
   readonly compatibility?: Compatibility | undefined
+  /** Where a node of a 1.4 ring publishes and stores the list of openais nodes. */
+  readonly map?: LiveMap
+  readonly openaisStore?: OpenaisStore | undefined
   readonly log: LogSink
   /** Called after a token visit or a synchronisation, when sends that were rejected with TRY_AGAIN can be retried. */
   readonly ready: () => void
@@ -55,7 +60,10 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
   readonly #options: ServiceLayerOptions<Ring>
   readonly #outbox: ServiceOutbox
   readonly #receivers: GroupReceivers
+  readonly #openais: OpenaisPeers | undefined
   #ykd: Ykd | undefined
+  /** True once a member of the current ring is known to run openais 0.80. */
+  hasWhitetankMember = false
 
   constructor(options: ServiceLayerOptions<Ring>) {
     const { nodeId, netMtu, log, ready, generation } = options
@@ -71,17 +79,38 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
       littleEndian,
       scheme: wire.sync,
       ringAddressOf: nodeId => generation?.ringAddressOf(nodeId),
-      send: (buf, off, len, v2) =>
-        this.packer.send(v2 ? GroupBits.syncV2 : GroupBits.sync, buf, off, len, NOTHING, 0, 0),
+      send: (buf, off, len, v2) => {
+        const isSent = this.packer.send(v2 ? GroupBits.syncV2 : GroupBits.sync, buf, off, len, NOTHING, 0, 0)
+        // Openais 0.80 discards the packet that interrupts a fragmented message. That must not be the first barrier's.
+        if (v2 && wire.sync.first !== undefined) this.packer.flush()
+        return isSent
+      },
       requestToken: () => ring.requestToken(),
       completed: () => this.#synchronised(),
+      whitetankMember: member => {
+        this.hasWhitetankMember = true
+        this.reassembly.useOneBuffer(member)
+        this.#openais?.whitetankMember(member)
+      },
+      listed: (member, services) => this.#openais?.listed(member, services),
       log,
     })
     const syncV2: GroupReceiver = {
       receive: (buf, off, len, origin, little) => this.sync.receiveV2(buf, off, len, origin, little),
     }
+    const send = (bytes: Uint8Array): boolean =>
+      this.packer.send(GroupBits.services, bytes, 0, bytes.length, NOTHING, 0, 0)
+    const { map = new LiveMap(), openaisStore: store } = options
+    const openais = wire.openais ? new OpenaisPeers({ port: this.port, map, log, store, send }) : undefined
+    this.#openais = openais
+    const inspected: GroupReceiver | undefined = openais && {
+      receive: (buf, off, len, origin, little) => {
+        openais.receive(buf, off, len, origin, little)
+        this.table.receive(buf, off, len, origin, little)
+      },
+    }
     this.#receivers = {
-      services: this.table,
+      services: inspected ?? this.table,
       sync: this.sync,
       ykd: undefined,
       syncV2: wire.sync.ownGroup ? syncV2 : undefined,
@@ -91,8 +120,14 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
       const mode = wire.sync.first === undefined ? ['none', 'V2'] : ['whitetank', 'V1 and V2']
       log('notice', 'MAIN', `Compatibility mode set to ${mode[0]}.  Using ${mode[1]} of the synchronization engine.`)
     }
-    if (wire.openais) {
-      this.register(new ClmService(this.port, () => generation?.ringAddressOf(nodeId)))
+    if (openais !== undefined) {
+      this.register(
+        new ClmService(
+          this.port,
+          () => generation?.ringAddressOf(nodeId),
+          () => openais.announce(),
+        ),
+      )
       this.register(new EvtService(this.port))
     }
   }
@@ -154,6 +189,7 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
   tokenSent(): void {
     this.#ykd?.tokenSent()
     this.sync.tokenSent()
+    this.#openais?.tokenSent()
     if (this.sent) this.#outbox.allSent()
     this.#outbox.tokenSent()
   }
@@ -187,6 +223,8 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
       this.sync.transitional(change.members)
       return
     }
+    this.hasWhitetankMember = false
+    this.#openais?.ringChanged(change.members)
     this.sync.regular(change.members, change.ring)
     this.#ykd?.configurationChanged(change.members, change.ring)
     this.#options.membershipChanged?.()
@@ -196,6 +234,7 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
    * Resumes normal operation and sends the held messages, once all members are at the same point in the total order.
    */
   #synchronised(): void {
+    this.#openais?.synchronised()
     this.packer.flush()
     this.reassembly.useNormal()
     this.ring.transitionalAck()

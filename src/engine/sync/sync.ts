@@ -42,6 +42,10 @@ export interface SyncOutput {
   requestToken(): void
   /** Called when all services are active and normal service resumes. */
   completed(): void
+  /** Called for each member that synchronises only the fixed list, as openais 0.80 does. */
+  whitetankMember?(nodeId: number): void
+  /** Called with each member's service list. */
+  listed?(nodeId: number, services: readonly number[]): void
   readonly log: LogSink
 }
 
@@ -52,6 +56,10 @@ const ABSENT: SyncSteps = {
   activate() {},
   abort() {},
 }
+
+/** A synchronisation that takes this long is logged, and again at the longer interval. */
+const STALL_MS = 10_000
+const STALL_REPEAT_MS = 60_000
 
 const SCHEME: SyncScheme = { layout: SYNC_LAYOUT, ownGroup: false }
 
@@ -79,7 +87,11 @@ export class Synchronisation {
   #state: SyncState = 'idle'
   #running = true
   #ring: RingIdentity = { nodeId: 0, seq: 0 }
+  /** The members that take part. After a fixed list, these are only the senders of a `determine` message. */
   #members: readonly number[] = []
+  readonly #determined = new Set<number>()
+  /** When this synchronisation is next logged as stalled. Undefined until its first token. */
+  #stalledAt: number | undefined
   #transitional: readonly number[] = []
   /**
    * For each service that has not been activated yet, the nodes that were in every transitional membership since its
@@ -144,6 +156,8 @@ export class Synchronisation {
     this.#running = true
     this.#ring = ring
     this.#members = members
+    this.#determined.clear()
+    this.#stalledAt = undefined
     this.#hasReportedNonMember = false
     const { first } = this.#scheme
     if (first === undefined) this.#enterBuild()
@@ -156,6 +170,23 @@ export class Synchronisation {
       this.#alongSince.set(service, along)
       service.sync.init(along, members, ring)
     }
+  }
+
+  /** Logs the nodes that a stalled synchronisation waits for. */
+  tokenReceived(now: number): void {
+    if (this.#state === 'idle') return
+    this.#stalledAt ??= now + STALL_MS
+    if (now < this.#stalledAt) return
+    this.#stalledAt = now + STALL_REPEAT_MS
+    const service = this.#state === 'build' ? undefined : this.#steps[this.#index]?.service
+    const ofService = service?.sync.awaited?.() ?? []
+    const awaited = ofService.length > 0 ? ofService : this.#members.filter(node => !this.#marked.has(node))
+    const step = service?.name ?? (this.#state === 'build' ? 'service list' : 'first barrier')
+    this.#output.log(
+      'warning',
+      'SYNC',
+      `Service synchronization is stalled, waiting for node ${awaited.join(', ')}. step="${step}"`,
+    )
   }
 
   /** Continues the synchronisation each time this node has forwarded the token. */
@@ -185,6 +216,7 @@ export class Synchronisation {
       else this.#buildFrom(origin)
     } else if (type !== -1 && readBarrier(buf, off, len, little, this.#barrier, layout)) {
       if (!this.#isCurrent(this.#barrier.ring, origin, 'barrier')) return
+      if (type === SyncMessage.determine) this.#determined.add(origin)
       if (type === SyncMessage.determine || v2 !== (ownGroup && !this.#fixed)) this.#otherBarrier(origin)
       else this.#barrierFrom(origin)
     } else {
@@ -206,7 +238,7 @@ export class Synchronisation {
   }
 
   /**
-   * Handles a `determine` message or a barrier of the other group. It is ignored with a fixed list, and unexpected
+   * Handles a `determine` message or a barrier of the other group. It is normal with a fixed list, and unexpected
    * otherwise.
    */
   #otherBarrier(origin: number): void {
@@ -232,6 +264,7 @@ export class Synchronisation {
       this.stats.rejectedMessages++
       return
     }
+    this.#output.listed?.(origin, this.#build.services)
     for (const id of this.#build.services) {
       const known = this.#steps.find(step => step.service.id === id)
       if (known !== undefined) known.listed = true
@@ -255,6 +288,8 @@ export class Synchronisation {
     if (this.#state !== 'barrier' || this.#marked.size !== this.#members.length) return
     const step = this.#steps[this.#index]
     if (step !== undefined) this.#activate(step.service)
+    // A node sends its `determine` message before its first barrier.
+    else for (const node of this.#members) if (!this.#determined.has(node)) this.#output.whitetankMember?.(node)
     this.#index++
     this.#enterProcess()
   }
@@ -280,6 +315,7 @@ export class Synchronisation {
   }
 
   #enterBuild(): void {
+    if (this.#fixed) this.#members = this.#members.filter(node => this.#determined.has(node))
     const done = this.#fixed ? this.#steps.map(step => step.service) : []
     this.#fixed = false
     this.#longLists = this.#tellsLongLists

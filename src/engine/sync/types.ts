@@ -20,6 +20,8 @@ export interface SyncSteps {
   activate(): void
   /** Called when another configuration change interrupts the round. `activate` will not be called for this ring. */
   abort(): void
+  /** The members whose messages `process` is waiting for, for the log. */
+  awaited?(): readonly number[]
 }
 
 export interface SyncService {

@@ -30,6 +30,7 @@ import type { MainThreadPort } from './main-thread-port.js'
 import { MtuEcho } from './mtu-echo.js'
 import { MtuWatch } from './mtu-watch.js'
 import { takeSnapshot } from './node-snapshot.js'
+import { openaisNodesFile } from './openais-nodes-file.js'
 import { PauseRecord } from './pause-record.js'
 import { Peers } from './peers.js'
 import { type FromExecutive, StopWish, type ToExecutive, type WorkerData } from './protocol.js'
@@ -92,7 +93,7 @@ export class Executive {
       prober: new MtuEcho(this.#loop),
       log: log.log,
     })
-    this.#node = this.#createNode(config, map, recording, setup.hostReport)
+    this.#node = this.#createNode(config, map, recording, setup)
     const { stateDir } = setup
     if (stateDir) this.#node.cmap.stats.defineUnlisted(STATE_DIR_KEY, () => ({ type: 'str', value: stateDir }))
     this.#reconfiguration.attach(this.#node)
@@ -241,7 +242,7 @@ export class Executive {
     config: NodeConfig,
     map: ReturnType<typeof liveMap>,
     recording: SharedArrayBuffer | undefined,
-    hostReport: string | undefined,
+    { hostReport, stateDir }: WorkerData['setup'],
   ): ClusterNode {
     const { transport } = this.#loop
     const links = transport.noticeLinks
@@ -276,6 +277,7 @@ export class Executive {
       map,
       host: this.#reconfiguration,
       expectedVotes: this.#expectedVotes,
+      openaisStore: stateDir === undefined ? undefined : openaisNodesFile(stateDir),
       readings: HOST_READINGS,
       addressesOf: nodeId => transport.addressesOf(nodeId),
       sendFailures: () => transport.stats.continuousSendFailures,

@@ -6,6 +6,7 @@ import type { Compatibility } from '../../../src/base/wire/service-wire.js'
 import { LiveMap } from '../../../src/engine/services/cmap/live-map.js'
 import { CmapService } from '../../../src/engine/services/cmap/service.js'
 import { CpgService } from '../../../src/engine/services/cpg/service.js'
+import type { OpenaisStore } from '../../../src/engine/services/openais/peers.js'
 import { quorumProvider } from '../../../src/engine/services/quorum/provider.js'
 import { QuorumService } from '../../../src/engine/services/quorum/service.js'
 import { type RingGeneration, ServiceLayer } from '../../../src/engine/services/service-layer.js'
@@ -23,6 +24,7 @@ export interface ServiceNodeOptions {
   readonly compatibility?: Compatibility | undefined
   /** The configuration map; with quorum.provider in it there is votequorum. */
   readonly map?: LiveMap
+  readonly openaisStore?: OpenaisStore | undefined
 }
 
 export class ServiceNode extends FakeNode {
@@ -47,7 +49,10 @@ export class ServiceNode extends FakeNode {
     const log = (level: LogLevel, subsystem: string, message: string) => {
       this.logged.push(`${level} ${subsystem} ${message}`)
     }
+    this.map = options.map ?? new LiveMap()
     this.layer = new ServiceLayer({
+      map: this.map,
+      openaisStore: options.openaisStore,
       nodeId: id,
       createRing: () => this.queue,
       netMtu: NET_MTU,
@@ -61,7 +66,6 @@ export class ServiceNode extends FakeNode {
       },
     })
     const { port } = this.layer
-    this.map = options.map ?? new LiveMap()
     if (options.configVersion !== undefined) {
       this.map.set('totem.config_version', { type: 'u64', value: options.configVersion })
     }

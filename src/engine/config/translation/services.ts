@@ -10,7 +10,6 @@ import type { FileSection } from './lines.js'
 const SECTIONS: Readonly<Record<string, string>> = {
   aisexec: 'Corosync 3 runs as root and always has its built-in services.',
   amf: 'It was disabled, as it is without the section.',
-  event: 'The event service was part of openais.',
 }
 
 /** Removes the 1.x-only sections, and returns whether one started Pacemaker. With `options`, also reads service.d. */
@@ -46,6 +45,7 @@ export function dropServices(draft: TranslationDraft, file: FileSection, options
 function reasonFor(name: string): string {
   if (name === 'pacemaker') return 'Start it with the system: systemctl enable pacemaker'
   if (BUILT_IN_SERVICES.includes(name)) return 'Corosync 3 always has it.'
+  if (name.startsWith('openais_')) return 'corosync-services provides the SA Forum services.'
   return 'Corosync 3 does not load services.'
 }
 

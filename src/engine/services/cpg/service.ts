@@ -21,6 +21,7 @@ import {
   readCpgPartialMcast,
   readCpgProc,
   writeCpgDownList,
+  writeCpgDownListOld,
   writeCpgJoinList,
 } from '../../../base/wire/cpg.js'
 import {
@@ -67,6 +68,8 @@ export interface CpgServiceOptions {
   readonly log: LogSink
   /** Whether a handle can rejoin after leaving; see LocalConnectionHost. Defaults to true, unlike the C engine. */
   readonly reusableHandles?: boolean
+  /** Whether a member of the ring that is being synchronised runs openais 0.80. */
+  readonly hasWhitetankMember?: () => boolean
 }
 
 export interface CpgStats {
@@ -94,6 +97,7 @@ export class CpgService implements Service, LocalConnectionHost {
   readonly reusableHandles: boolean
   readonly stats: CpgStats = { malformed: 0, unknownNode: 0, delivered: 0 }
   readonly #log: LogSink
+  readonly #hasWhitetankMember: (() => boolean) | undefined
 
   readonly #groups = new GroupTable<LocalConnection>()
   readonly #records = new MemberRecords<LocalConnection>()
@@ -133,6 +137,7 @@ export class CpgService implements Service, LocalConnectionHost {
   constructor(options: CpgServiceOptions) {
     this.port = options.port
     this.#log = options.log
+    this.#hasWhitetankMember = options.hasWhitetankMember
     this.reusableHandles = options.reusableHandles ?? true
     this.library = new CpgLibrary(this)
     // The handlers are indexed by function number (CpgFunction).
@@ -410,6 +415,11 @@ export class CpgService implements Service, LocalConnectionHost {
   #syncProcess(longLists: boolean): boolean {
     if (this.#toSend === 'downList') {
       const bytes = new Uint8Array(CPG_DOWN_LIST_LENGTH)
+      if (this.#hasWhitetankMember?.() && this.port.nodeId === Math.min(...this.#coming)) {
+        // Openais 0.80 reads only the old form, and relies on the lowest node id to send it.
+        const left = this.#downList.filter(node => !this.#coming.includes(node))
+        if (!this.port.sendInSync(bytes, 0, writeCpgDownListOld(left, bytes, 0, this.port.littleEndian))) return false
+      }
       writeCpgDownList({ oldMembers: this.#members.length, left: this.#downList }, bytes, 0, this.port.littleEndian)
       if (!this.port.sendInSync(bytes, 0, bytes.length)) return false
       this.#toSend = 'joinList'

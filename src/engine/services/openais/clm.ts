@@ -15,12 +15,13 @@ export class ClmService implements Service {
   readonly handlers: readonly RingHandler[] = [{ name: 'nodejoin', minLength: CLM_NODE_JOIN_LENGTH, receive() {} }]
   readonly sync: SyncSteps
 
-  /** `ringAddress` returns this node's ring address; see WireGeneration.ringAddressOf. */
-  constructor(port: RingPort, ringAddress: () => Uint8Array | undefined) {
+  /** For `ringAddress`, see WireGeneration.ringAddressOf; for `announce`, see OpenaisPeers. */
+  constructor(port: RingPort, ringAddress: () => Uint8Array | undefined, announce: () => boolean) {
     const bytes = new Uint8Array(CLM_NODE_JOIN_LENGTH)
     this.sync = {
       init() {},
       process: () => {
+        if (!announce()) return false
         const address = ringAddress() ?? NO_ADDRESS
         return port.sendInSync(bytes, 0, writeClmNodeJoin(port.nodeId, address, bytes, 0, port.littleEndian))
       },

@@ -51,6 +51,7 @@ export class EvtService implements Service {
       process: () => this.#process(),
       activate() {},
       abort() {},
+      awaited: () => this.#members.filter(node => this.#heard.get(ROUNDS[this.#round] ?? -1)?.has(node) === false),
     }
   }
 

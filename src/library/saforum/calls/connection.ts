@@ -17,6 +17,7 @@ import {
   type SaAisErrorT,
 } from '../common/ais.js'
 import { type CancellableCall, SaClient } from '../common/client.js'
+import { refusedBesideOpenais } from '../common/openais.js'
 import { findSaSession, resultWith, within } from '../common/session.js'
 import * as evs from '../evs/api.js'
 import * as evt from '../evt/api.js'
@@ -41,7 +42,7 @@ const COMMIT_MS = 250
 const ALLOCATES =
   /Initialize$|Open|reopen$|AttributesSet$|MessageGet$|Allocate$|EventSubscribe$|TimerStart$|^saEvtDispatch$/
 
-const FUNCTIONS: Readonly<Record<string, unknown>> = {
+const FUNCTIONS: Readonly<Record<string, unknown>> = refusedBesideOpenais({
   ...amf,
   ...ckpt,
   ...clm,
@@ -55,7 +56,7 @@ const FUNCTIONS: Readonly<Record<string, unknown>> = {
   saCkptCheckpointOpenAsync: openCheckpointLater,
   saCkptSectionIterationNext: nextSectionOf,
   saEvtEventDataGet: eventDataOf,
-}
+})
 
 /** Adds the id for `sa.reopen`. */
 async function openCheckpoint(...args: Parameters<typeof ckpt.saCkptCheckpointOpen>): Promise<SaReply> {

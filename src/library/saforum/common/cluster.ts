@@ -8,6 +8,7 @@ import { ClusterHandle } from '../../core/handle.js'
 import { RefCounted } from '../../core/ref-counted.js'
 import { connectHandle } from '../../remote/connect.js'
 import { callingClient } from './client.js'
+import { watchOpenais } from './openais.js'
 import type { SaSession } from './session.js'
 
 const SA_SESSIONS = new FeatureKey<Set<SaSession>>()
@@ -45,6 +46,7 @@ export async function acquireCluster(
   hasState = false,
 ): Promise<{ readonly cluster: ClusterHandle; release(): Promise<void> }> {
   const given = callingClient()?.cluster ?? chosen
+  if (given !== undefined && hasState) await watchOpenais(given)
   if (given !== undefined) return { cluster: given, release: async () => {} }
   const { kept, release } = await own.acquire()
   const { cluster } = kept
@@ -59,6 +61,12 @@ export async function acquireCluster(
     if (!isLast || !kept.hasState || kept.isOver || existsSync(cluster.context.serverSocket ?? '')) return release()
     cluster.context.loopHold?.hold(false)
     closeUnused = release
+  }
+  try {
+    if (hasState) await watchOpenais(cluster)
+  } catch (error) {
+    await releaseOrKeep()
+    throw error
   }
   return { cluster, release: releaseOrKeep }
 }

@@ -22,6 +22,7 @@ import {
 import type { SaClient } from '../common/client.js'
 import type { CommandOwner } from '../common/client-replica.js'
 import { clientAsOwner, reportExit } from '../common/client-replica.js'
+import { openaisRefusesGrant } from '../common/openais.js'
 import { SaError, within } from '../common/session.js'
 import { warn } from '../common/warnings.js'
 import {
@@ -294,6 +295,9 @@ export class LckState extends Claims<WantedLck, LckLock> {
       const { signal } = lock.control
       lock.mayWait &&= waitMs !== 0
       const claim = await this.claim(lock, waitMs === undefined ? { signal } : { signal, waitMs })
+      const refusal = openaisRefusesGrant()
+      if (refusal !== undefined && ((await refusal) || claim.signal.aborted))
+        lock.control.abort(new SaError(SA_AIS_ERR_TRY_AGAIN))
       lock.claim = claim
       if (signal.aborted) this.release(claim)
       signal.throwIfAborted()

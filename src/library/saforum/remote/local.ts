@@ -6,6 +6,7 @@ import * as ckpt from '../ckpt/api.js'
 import { reopenCheckpoint } from '../ckpt/session.js'
 import { SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
 import { chosenCluster, saUseCluster } from '../common/cluster.js'
+import { refusedBesideOpenais } from '../common/openais.js'
 import * as evt from '../evt/api.js'
 import { ownSaProcess } from '../fencing/process.js'
 import * as lck from '../lck/api.js'
@@ -14,7 +15,7 @@ import * as msg from '../msg/api.js'
 export type SaFunction = (...args: unknown[]) => Promise<SaReply>
 export type StatefulApi = typeof ckpt & typeof evt & typeof lck & typeof msg
 
-export const LOCAL_API: Readonly<Record<string, unknown>> = { ...ckpt, ...evt, ...lck, ...msg }
+export const LOCAL_API: Readonly<Record<string, unknown>> = refusedBesideOpenais({ ...ckpt, ...evt, ...lck, ...msg })
 
 /** All sessions of these services run in one place, here or on the server, where one guard sees them all. */
 export const FENCED_SERVICES: readonly string[] = ['saCkpt', 'saLck']

@@ -88,7 +88,7 @@ describe('the old two-node file', () => {
 
   it('says that other services have to be started otherwise', () => {
     const { warnings } = configured(SEED.replace('name: pacemaker', 'name: openais_ckpt'), host)
-    assert.match(warnings.at(-1)?.message ?? '', /^service openais_ckpt: .* Start it as a separate program/)
+    assert.match(warnings.at(-1)?.message ?? '', /^service openais_ckpt: .* shares no state with openais nodes/)
   })
 
   it('has members without duplicates, in the order of the file, this node among them', () => {

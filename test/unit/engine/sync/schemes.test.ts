@@ -50,9 +50,9 @@ function node(ids: readonly number[], silent: readonly number[] = []) {
       },
     })
   }
-  const barrier = (origin: number, v2 = false) => {
+  const barrier = (origin: number, v2 = false, id: 0 | 2 = SyncMessage.barrier) => {
     const bytes = new Uint8Array(layout.barrierLength)
-    writeBarrier({ ring: { rep: RING.nodeId, seq: RING.seq } }, bytes, 0, LITTLE, layout)
+    writeBarrier({ ring: { rep: RING.nodeId, seq: RING.seq } }, bytes, 0, LITTLE, layout, id)
     if (v2) sync.receiveV2(bytes, 0, bytes.length, origin, LITTLE)
     else sync.receive(bytes, 0, bytes.length, origin, LITTLE)
   }
@@ -79,6 +79,7 @@ describe('a synchronisation with a fixed list first', () => {
     const { sync, barrier, build, look } = node([1, 8, 30], [12])
     sync.regular([1, 2], RING)
     assert.deepEqual(look(), ['syncv2 determine', 'sync barrier'])
+    for (const origin of [1, 2]) barrier(origin, true, SyncMessage.determine)
     const steps: string[][] = []
     for (let step = 0; step < 6; step++) {
       for (const origin of [1, 2]) barrier(origin)
