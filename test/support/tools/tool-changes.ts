@@ -1,19 +1,19 @@
 // Recorded transcripts of tools that change the cluster: reload, shutdown, quorum devices. What is done between their
 // commands, and what of them is not repeated.
 
+import { WAIT_MS } from '../processes/eventually.js'
 import type { Client } from '../testbed/clients.js'
-import { type HostProcess, pause, until } from '../testbed/testbed.js'
+import { type HostProcess, until } from '../testbed/testbed.js'
 import { configure, DEFAULTS, type ToolSetup } from './tool-clusters.js'
-import { ofBeside, type ToolRun, type Verdict } from './tool-run.js'
+import { membersOf, RELOAD_FLAG } from './tool-effects.js'
+import { ofTracker, type ToolRun, type Verdict } from './tool-run.js'
 import { commandWords } from './tool-transcript.js'
 
 // Reload --------------------------------------------------------------------------------------------------------------
 
 const ALL = [1, 2, 3]
-const FLAG = 'config.totemconfig_reload_in_progress (u8)'
+const FLAG = `${RELOAD_FLAG} (u8)`
 const RELOADS = 'corosync-cmapctl -T config.'
-/** The time for a request to one node to reach all nodes. */
-const REACH_MS = 500
 
 /** The C daemon leaves its flag set after a file that it could not read. */
 function isOurs(run: ToolRun): boolean {
@@ -40,7 +40,6 @@ export const RELOAD: ToolSetup = {
     before: { '11-reload': run => run.startBeside([[RELOADS, 'finish']]) },
     rules: [
       {
-        // The reply comes when this node is done; other nodes are queried afterwards.
         command: 'corosync-cfgtool -R',
         verdict: (block, run) =>
           run.ours && isOurs(run) && block.exit !== '0'
@@ -50,11 +49,12 @@ export const RELOAD: ToolSetup = {
                 stderr: `${block.stderr}Errors in applying config, corosync.conf might not match the running system\n`,
               }
             : {},
-        run: async (run, block) => {
-          const done = await run.command(block.node, commandWords(block.command))
-          if (block.node !== 1) await pause(REACH_MS)
-          return done
-        },
+      },
+      {
+        // Node 3 stays a member for 4.4 s after its removal from the list: the token and consensus timeouts.
+        command: 'corosync-quorumtool -s',
+        verdict: {},
+        isTooLate: async run => !(await membersOf(run.cluster, 1)).includes(3),
       },
       {
         command: 'corosync-cfgtool -s',
@@ -62,7 +62,7 @@ export const RELOAD: ToolSetup = {
         // What was added comes up in its own time; the second link of node 3 stays down, as that node does not know of
         // it yet.
         run: async (run, block) => {
-          if (block.stdout.includes('LINK ID 1')) await run.cluster.links(1, 'n33', 'n31')
+          await run.cluster.links(1, ...(block.stdout.includes('LINK ID 1') ? ['n33', 'n31'] : ['n3']))
           return run.command(1, commandWords(block.command))
         },
       },
@@ -87,23 +87,16 @@ export const RELOAD: ToolSetup = {
           return { stdout: ours.map(line => `${line}\n`).join('') }
         },
       },
-      {
-        command: RELOADS,
-        verdict: (block, run) => {
-          if (!isOurs(run)) return {}
-          const lines = block.stdout.split('\n')
-          // The third reload is the one of a file that cannot be read: begun, and ended.
-          const third = lines.findIndex(
-            (line, i) => lines.slice(0, i).filter(other => other.endsWith(`${FLAG} = 1`)).length === 3 && line !== '',
-          )
-          lines.splice(third - 1, 0, `modify> ${FLAG} = 1`, `modify> ${FLAG} = 0`)
-          return { stdout: lines.join('\n') }
-        },
-        run: (run, block) => {
-          run.beside[0]!.child.stdin!.write('q\n')
-          return ofBeside(block.command, 0).run!(run, block)
-        },
-      },
+      ofTracker(RELOADS, 0, (block, run) => {
+        if (!isOurs(run)) return {}
+        const lines = block.stdout.split('\n')
+        // The third reload is the one of a file that cannot be read: begun, and ended.
+        const third = lines.findIndex(
+          (line, i) => lines.slice(0, i).filter(other => other.endsWith(`${FLAG} = 1`)).length === 3 && line !== '',
+        )
+        lines.splice(third - 1, 0, `modify> ${FLAG} = 1`, `modify> ${FLAG} = 0`)
+        return { stdout: lines.join('\n') }
+      }),
     ],
     remarks: {
       'token 1000 -> 2000': run => configure(run.cluster, ALL, { nodes: ALL, token: '2000' }),
@@ -124,13 +117,14 @@ export const RELOAD: ToolSetup = {
         configure(run.cluster, [1], { nodes: ALL, token: '2000', totem: '  token_warning: 200\n' })
       },
       'back to good': run => configure(run.cluster, ALL, { nodes: [1, 2], token: '2000' }),
-      'node 3 back': run => {
+      'node 3 back': async run => {
+        // A daemon refuses to reload while it synchronises a new ring.
+        await run.cluster.settled([1, 2])
+        await run.cluster.settled([3])
         configure(run.cluster, [1, 2], { nodes: ALL, links: 2, token: '2000' })
         configure(run.cluster, [3], { nodes: ALL, token: '2000' })
       },
       logging: async run => {
-        // Node 3 may have been away, if the token was with it when it left the list. While it joins, C daemons refuse
-        // to reload.
         await run.cluster.settled()
         configure(run.cluster, ALL, {
           nodes: ALL,
@@ -149,7 +143,7 @@ export const RELOAD: ToolSetup = {
 
 async function daemonEnded(run: ToolRun, node: number, status: string): Promise<void> {
   const daemon = run.cluster.daemon(node)
-  await until(`the daemon on node ${node} to end`, 15_000, () => (daemon.running ? undefined : true))
+  await until(`the daemon on node ${node} to end`, WAIT_MS, () => (daemon.running ? undefined : true))
   run.differ(`status of the daemon on node ${node}`, status, String(await daemon.exited))
 }
 
@@ -160,6 +154,7 @@ export const SHUTDOWN: ToolSetup = {
   scenario: {
     files: ['12-shutdown'],
     logLines: /\[(?:CFG|SERV|QUORUM|MAIN) *\]|A new membership/,
+    logEnd: /A processor failed/,
     mask: text =>
       text
         .replace(/membership \(\d+\.[0-9a-f]+\)/g, 'membership (#)')
@@ -175,9 +170,7 @@ export const SHUTDOWN: ToolSetup = {
       'node 1 kills node 2': () => {},
       'daemon on node 2 exit status: 255': async run => {
         await daemonEnded(run, 2, '255')
-        await until('node 1 to miss node 2', 10_000, () =>
-          /forming new configuration/.test(run.cluster.log(1)) ? true : undefined,
-        )
+        await run.cluster.settled([1])
       },
       'a shutdown tracker (testcfg) vetoes': () => {},
       'daemon on node 1 exit status: 0': run => daemonEnded(run, 1, '0'),
@@ -191,7 +184,7 @@ const asked = new WeakMap<ToolRun, Client>()
 function shutdownTracker(answer: '0' | '1' | 'none', restarted: boolean) {
   return async (run: ToolRun) => {
     if (restarted) {
-      await until('the daemon to end', 15_000, () => (run.cluster.daemon(1).running ? undefined : true))
+      await until('the daemon to end', WAIT_MS, () => (run.cluster.daemon(1).running ? undefined : true))
       run.cluster.start(1)
       await run.cluster.settled()
     } else {
@@ -319,7 +312,7 @@ export const QDEVICE: ToolSetup = {
         let last = ''
         await until(
           'the votes of the device',
-          30_000,
+          WAIT_MS,
           async () => {
             last = (await run.command(1, ['corosync-quorumtool', '-s'])).stdout
             return BOTH_VOTE.test(last) ? true : undefined
@@ -330,7 +323,7 @@ export const QDEVICE: ToolSetup = {
       'node 2 stopped': async run => {
         await run.cluster.stop(2)
         await run.cluster.settled([1])
-        await until('the vote of the device', 15_000, async () =>
+        await until('the vote of the device', WAIT_MS, async () =>
           (await run.command(1, ['corosync-quorumtool', '-s'])).code === 0 ? true : undefined,
         )
       },

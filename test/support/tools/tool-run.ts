@@ -3,19 +3,12 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { eventually, WAIT_MS } from '../processes/eventually.js'
 import type { ServiceCluster } from '../testbed/service-cluster.js'
-import { type CommandResult, type HostProcess, pause, until } from '../testbed/testbed.js'
+import type { CommandResult, HostProcess } from '../testbed/testbed.js'
+import { withEffects } from './tool-effects.js'
 import { type Block, commandWords, loadToolTranscript, masked } from './tool-transcript.js'
 
-/** Marks a standard input that stays open. */
-export const OPEN = 'open'
-/** How long a tool may take. */
-const TOOL_MS = 20_000
-
-/** The recorder waited a second before reading logs, so that the effects of a change had finished. */
-const RECORDER_PAUSE_MS = 600
-/** How long a line may take to the log file. */
-const LOG_MS = 3000
 /** Matches the optional time, process and host of a log line. */
 const LOG_PREFIX = /^.*?(?=(?:debug|info|notice|warning|error|crit|alert) +\[)/
 
@@ -28,6 +21,8 @@ export interface Rule {
   readonly verdict: Verdict | ((block: Block, run: ToolRun) => Verdict)
   /** Replaces running the command, for background commands. Returns their output. */
   readonly run?: (run: ToolRun, block: Block) => Promise<CommandResult>
+  /** For a block that shows a state which a timer of the daemons ends. If it has ended, the block is left out. */
+  readonly isTooLate?: (run: ToolRun, block: Block) => Promise<boolean>
 }
 
 export interface ToolScenario {
@@ -42,6 +37,8 @@ export interface ToolScenario {
   readonly mask?: (text: string) => string
   /** Lines of logs that are compared; none by default. */
   readonly logLines?: RegExp
+  /** A line at which the recorder read a log, while the daemon continued. */
+  readonly logEnd?: RegExp
 }
 
 export class ToolRun {
@@ -58,7 +55,10 @@ export class ToolRun {
   #section = ''
   /** Programs that run beside the others. */
   beside: readonly HostProcess[] = []
+  /** How much of each node's log has been compared or skipped. */
   readonly #logged: number[]
+  /** The lines of all recorded logs so far. */
+  readonly #recordedLines = new Set<string>()
 
   /** `path`: where our tools are, if they are to be used. */
   constructor(cluster: ServiceCluster, scenario: ToolScenario, path = '') {
@@ -72,16 +72,16 @@ export class ToolRun {
   async run(): Promise<void> {
     for (const file of this.scenario.files) {
       await this.scenario.before?.[file]?.(this)
-      this.#forgetLogs()
-      let afterLog = false
+      this.#skipLogs(this.cluster.nodes)
+      let compared: number[] = []
       for (const item of loadToolTranscript(file)) {
-        // The recorder read all logs together, one section after the other.
-        if (item.kind === 'remark' && afterLog) this.#forgetLogs()
-        if (item.kind === 'log' && !afterLog) await pause(RECORDER_PAUSE_MS)
-        afterLog = item.kind === 'log'
         if (item.kind === 'remark') {
+          // The recorder read all logs together, and kept some. In those, a surplus line fails the next comparison.
+          if (compared.length > 0) this.#skipLogs(this.cluster.nodes.filter(node => !compared.includes(node)))
+          compared = []
           await this.#remark(item.text)
         } else if (item.kind === 'log') {
+          compared.push(item.node)
           await this.#compareLog(item.node, item.text)
         } else {
           await this.#repeat(item)
@@ -99,17 +99,17 @@ export class ToolRun {
       return host.spawn(name!, args)
     })
     this.beside = started
-    await until('programs to be ready', TOOL_MS, () =>
-      started.every((program, i) => (program.stdout + program.stderr).includes(programs[i]![1])) ? true : undefined,
+    await eventually('programs to be ready', () =>
+      started.every((program, i) => (program.stdout + program.stderr).includes(programs[i]![1])),
     )
   }
 
-  /** Runs a command line of the record on a node; its input ends after these bytes, or stays open. */
+  /** Runs a command line of the record on a node; its input ends after these bytes. */
   command(node: number, words: readonly string[], stdin: string = ''): Promise<CommandResult> {
     const [name, ...args] = [...this.#path, ...words]
     const program = this.cluster.host(node).spawn(name!, args)
-    if (stdin !== OPEN) program.child.stdin!.end(Buffer.from(stdin, 'latin1'))
-    const late = setTimeout(() => program.signal('SIGKILL'), TOOL_MS)
+    program.child.stdin!.end(Buffer.from(stdin, 'latin1'))
+    const late = setTimeout(() => program.signal('SIGKILL'), WAIT_MS)
     return program.exited.then(result => {
       clearTimeout(late)
       return { code: typeof result === 'number' ? result : null, stdout: program.stdout, stderr: program.stderr }
@@ -137,6 +137,11 @@ export class ToolRun {
       this.differences.push(`${what}, after "${this.#section}"\n${difference(want.split('\n'), got.split('\n'))}`)
   }
 
+  /** Waits for output that is compared next, which reports a timeout better. A run that has failed waits no more. */
+  async awaitOutput(isComplete: () => boolean): Promise<void> {
+    if (this.differences.length === 0) await eventually(isComplete).catch(() => {})
+  }
+
   async #remark(text: string): Promise<void> {
     this.#section = text
     const known = Object.entries(this.scenario.remarks ?? {}).find(([start]) => text.startsWith(start))
@@ -154,10 +159,18 @@ export class ToolRun {
       return
     }
     const want: Block = { ...recorded, ...verdict }
-    const got = await (rule?.run?.(this, want) ?? this.command(want.node, commandWords(want.command), stdinOf(want)))
+    const got = await withEffects(
+      this.cluster,
+      want,
+      () => rule?.run?.(this, want) ?? this.command(want.node, commandWords(want.command), stdinOf(want)),
+    )
+    if (await rule?.isTooLate?.(this, want)) {
+      this.#leave('the recorded state had ended')
+      return
+    }
     this.repeated++
     const show = (exit: string, stdout: string, stderr: string) =>
-      `exit ${exit}\n${this.#masked(stdout)}--- on stderr\n${this.#masked(stderr)}`
+      `exit ${exit}\n${this.masked(stdout)}--- on stderr\n${this.masked(stderr)}`
     this.differ(
       `[node${want.node}] $ ${want.command}`,
       show(want.exit, want.stdout, want.stderr),
@@ -165,37 +178,39 @@ export class ToolRun {
     )
   }
 
-  #forgetLogs(): void {
-    for (const node of this.cluster.nodes) this.#logged[node - 1] = this.cluster.host(node).log().length
+  #skipLogs(nodes: readonly number[]): void {
+    for (const node of nodes) this.#logged[node - 1]! += this.#unread(node).length
+  }
+
+  /** Complete lines only. */
+  #unread(node: number): string {
+    const log = this.cluster.host(node).log()
+    return log.slice(this.#logged[node - 1], log.lastIndexOf('\n') + 1)
   }
 
   async #compareLog(node: number, recorded: string): Promise<void> {
-    const { logLines } = this.scenario
+    const { logLines, logEnd } = this.scenario
     if (logLines === undefined) return
-    const chosen = (text: string) =>
+    const chosen = (text: string): string[] =>
       text
+        .slice(0, logEnd?.exec(text)?.index)
         .split('\n')
         .map(line => line.replace(LOG_PREFIX, ''))
         .filter(line => logLines.test(line))
+        .map(line => this.masked(line))
     const want = chosen(recorded)
-    const since = () =>
-      chosen(
-        this.cluster
-          .host(node)
-          .log()
-          .slice(this.#logged[node - 1]),
-      )
-    // Other nodes may write their logs with a delay.
-    await until('lines of a log', LOG_MS, () => (since().length >= want.length ? true : undefined)).catch(() => {})
-    const got = since().map(line => this.#masked(line))
-    const masked = want.map(line => this.#masked(line))
-    // The C daemon loses lines that it logs while it configures its log.
-    const there = this.cluster.kinds[node - 1] === 'c' ? masked.filter(line => got.includes(line)) : masked
-    this.differ(`log of node ${node}`, there.join('\n'), got.join('\n'))
-    this.#logged[node - 1] = this.cluster.host(node).log().length
+    for (const line of want) this.#recordedLines.add(line)
+    // The C daemon loses its lines in about one of ten reloads. They cannot be awaited, so they may also come late.
+    const isC = this.cluster.kinds[node - 1] === 'c'
+    if (!isC) await this.awaitOutput(() => chosen(this.#unread(node)).length >= want.length)
+    const text = this.#unread(node)
+    this.#logged[node - 1]! += text.length
+    const got = chosen(text)
+    const expected = isC ? got.filter(line => this.#recordedLines.has(line)) : want
+    this.differ(`log of node ${node}`, expected.join('\n'), got.join('\n'))
   }
 
-  #masked(text: string): string {
+  masked(text: string): string {
     return masked(this.scenario.mask?.(text) ?? text)
   }
 
@@ -213,6 +228,21 @@ export function ofBeside(command: string, index: number, verdict: Rule['verdict'
       const program = run.beside[index]!
       const code = await program.exited
       return { code: typeof code === 'number' ? code : null, stdout: program.stdout, stderr: program.stderr }
+    },
+  }
+}
+
+/** Like `ofBeside`, for a corosync-cmapctl that still tracks keys. It quits when it has printed enough lines. */
+export function ofTracker(command: string, index: number, verdict: Rule['verdict'] = {}): Rule {
+  return {
+    command,
+    verdict,
+    run: async (run, block) => {
+      const program = run.beside[index]!
+      const lines = (text: string): number => run.masked(text).split('\n').length
+      await run.awaitOutput(() => lines(program.stdout) >= lines(block.stdout))
+      program.child.stdin!.write('q\n')
+      return ofBeside(command, index).run!(run, block)
     },
   }
 }

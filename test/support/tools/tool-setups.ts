@@ -1,10 +1,10 @@
 // Recorded transcripts of tools that ask and change values: what is done between their commands, and what of them is
 // not repeated.
 
+import { eventually, until, WAIT_MS } from '../processes/eventually.js'
 import type { Client } from '../testbed/clients.js'
-import { until } from '../testbed/testbed.js'
 import type { ToolSetup } from './tool-clusters.js'
-import { OPEN, ofBeside, type Rule, type ToolRun } from './tool-run.js'
+import { ofBeside, ofTracker, type Rule, type ToolRun } from './tool-run.js'
 
 // One node ------------------------------------------------------------------------------------------------------------
 
@@ -58,7 +58,7 @@ export const NODES_GO: ToolSetup = {
         await run.cluster.settled([1])
         await run.cluster.links(1, 'n11', 'n11')
         const [quorum, members] = run.beside
-        await until('the last notification', 10_000, () =>
+        await until('the last notification', WAIT_MS, () =>
           /Activity blocked.*\(local\)\n\n/s.test(quorum!.stdout) && /members\.2\.status.*\n/.test(members!.stdout)
             ? true
             : undefined,
@@ -71,8 +71,6 @@ export const NODES_GO: ToolSetup = {
 
 const LINK = 'corosync-cmapctl -m stats -T stats.knet.node3.link1.connected'
 const NOTIFYD = 'corosync-notifyd -f -o -n'
-/** corosync-notifyd is notified of statistics every 1.5 seconds. */
-const NOTIFYD_MS = 10_000
 
 /**
  * Extracts the link and node events of corosync-notifyd, ignoring their order, since each link is detected separately.
@@ -80,6 +78,11 @@ const NOTIFYD_MS = 10_000
 function linkEvents(text: string): string {
   const lines = text.split('\n').filter(line => / link \d to node | ip:/.test(line))
   return lines.length === 0 ? text : `${lines.toSorted().join('\n')}\n`
+}
+
+/** Statistics are sampled every 1.5 seconds, so a change that is undone sooner is never reported. */
+function linkReported(run: ToolRun, changes: number): Promise<void> {
+  return run.awaitOutput(() => run.beside[0]!.stderr.split(/ link \d to node /).length > changes)
 }
 
 export const UNPLUGGED: ToolSetup = {
@@ -90,7 +93,7 @@ export const UNPLUGGED: ToolSetup = {
   scenario: {
     files: ['08-faulty-link'],
     mask: linkEvents,
-    rules: [ofBeside(NOTIFYD, 0), ofBeside(LINK, 1)],
+    rules: [ofBeside(NOTIFYD, 0), ofTracker(LINK, 1)],
     before: {
       '08-faulty-link': async run => {
         await run.startBeside([
@@ -100,6 +103,7 @@ export const UNPLUGGED: ToolSetup = {
         run.cluster.host(3).cut(1)
         await run.cluster.links(1, 'n33', 'n31')
         await run.cluster.links(3, '33n', '11n')
+        await linkReported(run, 1)
       },
     },
     remarks: {
@@ -107,6 +111,7 @@ export const UNPLUGGED: ToolSetup = {
         run.cluster.host(3).heal(1)
         await run.cluster.links(1, 'n33', 'n33')
         await run.cluster.links(3, '33n', '33n')
+        await linkReported(run, 2)
       },
       'both links of node 3 unplugged': async run => {
         run.cluster.partition([1, 2], [3])
@@ -114,17 +119,19 @@ export const UNPLUGGED: ToolSetup = {
         await run.cluster.settled([3])
         await run.cluster.links(1, 'n31', 'n31')
         await run.cluster.links(3, '11n', '11n')
+        await linkReported(run, 4)
       },
       'plugged back': async run => {
         run.cluster.heal()
         await run.cluster.settled()
         await run.cluster.links(1, 'n33', 'n33')
-        const [notifyd, link] = run.beside
-        await until('links and nodes that are back', NOTIFYD_MS, () =>
-          notifyd!.stderr.split('is now operational').length > 3 ? true : undefined,
+        const [notifyd] = run.beside
+        await until('links and nodes that are back', WAIT_MS, () =>
+          notifyd!.stderr.split('is now operational').length > 3 && / left\n.* joined\n/s.test(notifyd!.stderr)
+            ? true
+            : undefined,
         )
         notifyd!.signal('SIGTERM')
-        link!.child.stdin!.write('q\n')
       },
     },
   },
@@ -168,17 +175,20 @@ export const CMAPCTL: ToolSetup = {
           '-D te.',
         ])
           await run.command(1, ['corosync-cmapctl', ...command.split(' ')])
-        for (const program of run.beside) program.child.stdin!.write('q\n')
       },
     },
     rules: [
-      ofBeside('corosync-cmapctl -T te.', 0),
-      ofBeside('corosync-cmapctl -b -t te.one', 1),
+      ofTracker('corosync-cmapctl -T te.', 0),
+      ofTracker('corosync-cmapctl -b -t te.one', 1),
       {
         command: /^timeout 3 /,
-        // The C program's buffered output is lost when it is killed.
-        verdict: (block, run) => ({ stdout: `${run.ours ? 'Type "q" to finish\n' : ''}${block.stdout}` }),
-        run: (run, block) => run.command(block.node, block.command.split(' '), OPEN),
+        // The recorded program was killed with this line in its buffer.
+        verdict: { ...SIGNALLED, stdout: 'Type "q" to finish\n' },
+        run: async (run, block) => {
+          await run.startBeside([[block.command.replace('timeout 3 ', ''), 'finish']])
+          await run.beside[0]!.stop()
+          return ofBeside(block.command, 0).run!(run, block)
+        },
       },
       { command: /\/tmp\//, verdict: block => ({ command: block.command.replace('/tmp/', '/run/') }) },
       halfRead('te.junk i32 12abc', 'te.junk is now 12, the beginning of "12abc"'),
@@ -223,6 +233,9 @@ export const CPGTOOL: ToolSetup = {
           await client.waitFor('to be a member', lines => lines.some(line => line.startsWith('CONFCHG')))
           clients.push(client)
         }
+        await eventually('node 1 to see the last join', async () =>
+          (await run.command(1, ['corosync-cpgtool'])).stdout.includes('GROUP'),
+        )
         members.set(run, clients)
       },
     },
@@ -236,7 +249,7 @@ export const CPGTOOL: ToolSetup = {
           await Promise.all(members.get(run)!.map(client => client.end()))
           const last = run.cluster.client(1, 'cpg')
           await last.connect()
-          await until('nobody to be a member', 5000, async () =>
+          await until('nobody to be a member', WAIT_MS, async () =>
             (await last.ask('iter 3')).some(line => line.startsWith('ITER ')) ? undefined : true,
           )
           await last.end()
