@@ -1,8 +1,8 @@
-// Runs tests with the test runner of Node.js, and reports skipped tests with their reasons. Tests are selected by tier
-// (unit, sim, mixed, mutations, interop), by a part of their path (engine/totem/membership/absent), or by the source
-// file that they check (src/engine/totem/membership/absent.ts). Without names, the first three tiers run. Options go to
-// the runner. With CI=true, a skipped interoperation test is a failure, unless it needs a peer that no package
-// provides.
+// Runs tests with the test runner of Node.js, and ends with the reasons for skipped tests and the errors of failed
+// ones. Tests are selected by tier (unit, sim, mixed, mutations, interop), by a part of their path
+// (engine/totem/membership/absent), or by the source file that they check (src/engine/totem/membership/absent.ts).
+// Without names, the first three tiers run. Options go to the runner. With CI=true, a skipped interoperation test is a
+// failure, unless it needs a peer that no package provides.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -14,6 +14,7 @@ import { fileURLToPath } from 'node:url'
 import { measuredCost, runPooled } from './interop-schedule.mjs'
 import { findTests, namesLike } from './test-files.mjs'
 import { groupModule } from './test-groups.mjs'
+import { failureSummary, skipSummary } from './test-outcomes.mjs'
 import { batchOf } from './test-schedule.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
@@ -114,7 +115,7 @@ async function runBatch({ tests, concurrency, isOrdered }, print) {
   }
   clearTimeout(watchdog)
   const [code] = await ended
-  const lines = existsSync(outcomesFile) ? readFileSync(outcomesFile, 'utf8').trimEnd().split('\n') : []
+  const lines = existsSync(outcomesFile) ? readFileSync(outcomesFile, 'utf8').split('\n').slice(0, -1) : []
   rmSync(folder, { recursive: true, force: true })
   return { code: code ?? 1, lines }
 }
@@ -139,18 +140,20 @@ const others = files.filter(file => !interop.includes(file))
 const hasNamePattern = options.some(option => option.startsWith('--test-name-pattern'))
 if (others.length > 0) results.push(await runBatch(batchOf(root, others, hasNamePattern), console.log))
 let status = results.find(({ code }) => code !== 0)?.code ?? 0
-const outcomes = results.flatMap(({ lines }) => lines)
-const skipped = outcomes.filter(line => line.startsWith('skipped: '))
-for (const line of skipped) console.log(line)
-if (failedFiles.length > 0) console.error(`failed: ${failedFiles.join(', ')}; search above for "failing tests"`)
+const outcomes = results.flatMap(({ lines }) => lines.map(line => JSON.parse(line)))
+const skipped = outcomes.flatMap(outcome => outcome.skipped ?? [])
+// All on one stream, which keeps the order in a pipe.
+for (const line of skipSummary(skipped)) console.log(line)
+for (const text of failureSummary(outcomes)) console.log(`\n${withSourcePlaces(text)}`)
+if (failedFiles.length > 0) console.log(`failed: ${failedFiles.join(', ')}`)
 
-const lacksOptionalPeer = line =>
-  OPTIONAL_PEERS.some(name => process.env[name] === undefined && line.endsWith(` # ${name} is not set`))
+const lacksOptionalPeer = reason =>
+  OPTIONAL_PEERS.some(name => process.env[name] === undefined && reason === `${name} is not set`)
 if (status === 0 && !skipped.every(lacksOptionalPeer) && withInterop && process.env.CI === 'true') {
   console.error('CI=true: a skipped interoperation test is a failure')
   status = 1
 }
-if (status === 0 && outcomes.every(line => line === '')) {
+if (status === 0 && outcomes.length === 0) {
   console.error('no test ran: the pattern matches no name')
   status = 1
 }

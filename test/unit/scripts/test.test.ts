@@ -104,7 +104,7 @@ describe('unit tests of one area', () => {
     const args = [join(folder, 'scripts/test.mjs'), 'unit']
     const { status, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
     assert.match(stdout, /✖ a in (\d+) .*✖ test\/unit\/area\/b.*✔ c in \1 .*✔ d in (?!\1 )/s)
-    assert.match(stdout, /while loading/)
+    assert.match(stdout, /✖ test\/unit\/area\/a.test.ts > a in .*in a hook.*while loading/s)
     assert.equal(status, 1)
   })
 })
@@ -119,9 +119,9 @@ describe('a skipped interoperation test where CI=true', () => {
   })
   after(() => rmSync(folder, { recursive: true }))
 
-  /** The runner's exit status and last words for one test that is skipped for this reason. */
+  /** The runner's exit status and last words for two tests that are skipped for this reason. */
   function run(reason: string, variables: NodeJS.ProcessEnv = {}) {
-    const test = `require('node:test').it('talks', { skip: ${JSON.stringify(reason)} }, () => {})`
+    const test = `for (const name of 'ab') require('node:test').it(name, { skip: ${JSON.stringify(reason)} }, () => {})`
     writeFileSync(join(folder, 'dist/test/interop/peer.test.js'), test)
     const { NODE_TEST_CONTEXT: _, COROSYNC_LEGACY_14: _14, COROSYNC_LEGACY_24: _24, ...env } = process.env
     const { status, stdout, stderr } = spawnSync(process.execPath, [join(folder, 'scripts/test.mjs'), 'interop'], {
@@ -137,9 +137,9 @@ describe('a skipped interoperation test where CI=true', () => {
     assert.equal(stderr, 'CI=true: a skipped interoperation test is a failure\n')
   })
 
-  it('is named and accepted when it lacks a peer that no package has', () => {
+  it('is counted and accepted when it lacks a peer that no package has', () => {
     const reason = 'COROSYNC_LEGACY_14 is not set'
-    assert.deepEqual(run(reason), { status: 0, last: `skipped: talks # ${reason}`, stderr: '' })
+    assert.deepEqual(run(reason), { status: 0, last: `skipped: 2 # ${reason}`, stderr: '' })
   })
 
   it('is a failure when that peer is there, or when a variable names something else', () => {
@@ -165,21 +165,25 @@ describe('interoperation tests', () => {
     assert.deepEqual(await Promise.all([0.5, 2, 3].map(mostAtOnce)), [1, 2, 3])
   })
 
-  it('start long files first, all run, and fail together', t => {
+  it('start long files first, all run, and repeat their errors at the end', t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-batches-'))
     t.after(() => rmSync(folder, { recursive: true }))
     cpSync(`${ROOT}scripts`, join(folder, 'scripts'), { recursive: true })
     mkdirSync(join(folder, 'dist/test/interop'), { recursive: true })
-    for (const [name, body] of Object.entries({ access: '', notifyd: 'throw 1', pacemaker: '' })) {
+    for (const [name, body] of Object.entries({
+      access: '',
+      notifyd: "throw Error('first' + ' x'.repeat(9000) + 'last')",
+      pacemaker: '',
+    })) {
       const test = `require('node:test').it('${name}', () => { ${body} })`
       writeFileSync(join(folder, `dist/test/interop/${name}.test.js`), test)
     }
     const { NODE_TEST_CONTEXT: _, ...env } = process.env
     const args = [join(folder, 'scripts/test.mjs'), 'interop']
-    const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
+    const { status, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
     assert.deepEqual(stdout.match(/\w+(?=: started)/g), ['pacemaker', 'notifyd', 'access'])
     for (const result of [/✔ pacemaker/, /✖ notifyd/, /✔ access/]) assert.match(stdout, result)
-    assert.match(stderr, /^failed: test\/interop\/notifyd;/)
+    assert.match(stdout.slice(-6100), /✖ notifyd .*first.*\[\.{3}\].*last.*\nfailed: test\/interop\/notifyd\n$/s)
     assert.equal(status, 1)
   })
 })
