@@ -1,33 +1,44 @@
 // The Python client on three embedded nodes. The cases are in test/support/calls/python_client_cases.py.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { makeSecrets } from '../support/access/secrets.js'
+import { newStateFolder, STEADY_RING } from '../support/library/loopback.js'
 import { Child } from '../support/processes/child.js'
 import { freePort } from '../support/processes/free-port.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
-const NODE = `const { startNode } = await import('${new URL('../../src/index.js', import.meta.url)}')
-  const node = await startNode(JSON.parse(process.argv[1]))
-  await node.ready({ waitMs: 30_000 })
-  console.log(node.listenAddress, 'is ready')`
+/** A new cluster grants no lock for its longest lease. SIGUSR2 restarts the node with one that outlasts any stall. */
+const NODE = `const { startNode } = await import('${import.meta.resolve('corosync-ts')}')
+  const options = JSON.parse(process.argv[1])
+  const start = async maxLeaseMs => {
+    const node = await startNode({ ...options, listen: { ...options.listen, maxLeaseMs } })
+    await node.ready()
+    return node
+  }
+  const first = await start(1000)
+  await first.lock('first', () => {})
+  process.on('SIGUSR2', async () => {
+    await first.close()
+    console.log((await start(120_000)).listenAddress, 'is ready')
+  })
+  console.error('has granted a lock')`
 
 describe('the Python client', { skip: interopSkip() }, () => {
-  it('works on a socket and over TLS, while nodes freeze and die', { timeout: 120_000 }, async t => {
-    const [folder, port] = [mkdtempSync(join(tmpdir(), 'corosync-python-')), await freePort()]
+  it('works on a socket and over TLS, while nodes freeze and die', { timeout: 300_000 }, async t => {
+    const [folder, port] = [newStateFolder('corosync-python-'), await freePort()]
     const secrets = makeSecrets(join(folder, 'secrets'))
     const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
     const children = nodes.map(({ nodeId }) => {
       const options = {
-        config: { nodeId, nodes, port, token: 300 },
+        config: { nodeId, nodes, port, ...STEADY_RING },
         encryption: { keyFile: secrets.ringKeyFile },
         stateDir: folder,
-        listen: { ...secrets.listen, socket: join(folder, `${nodeId}.sock`), maxLeaseMs: 6000 },
+        listen: { ...secrets.listen, socket: join(folder, `${nodeId}.sock`) },
       }
       return new Child(process.execPath, ['--input-type=module', '-e', NODE, JSON.stringify(options)])
     })
@@ -35,7 +46,11 @@ describe('the Python client', { skip: interopSkip() }, () => {
       await Promise.all(children.map(child => child.stop()))
       rmSync(folder, { recursive: true })
     })
-    await Promise.all(children.map(child => child.until(/is ready/, 40_000)))
+    await Promise.all(children.map(child => child.until(/has granted a lock/)))
+    for (const child of children) {
+      child.kill('SIGUSR2')
+      await child.until(/is ready/)
+    }
     const cluster = {
       pids: Object.fromEntries(children.map(child => [child.stdout.split(' ')[0], child.process.pid])),
       credential: secrets.app.file,

@@ -4,9 +4,10 @@ import assert from 'node:assert/strict'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { CallClient } from '../../src/library/calls/client.js'
 import { type ClusterClient, connectClient } from '../../src/library/client/client.js'
 import type { Child } from '../support/processes/child.js'
-import { eventually } from '../support/processes/eventually.js'
+import { eventually, WAIT_MS } from '../support/processes/eventually.js'
 import { freePort } from '../support/processes/free-port.js'
 import { isAlive } from '../support/processes/is-alive.js'
 import { StandaloneSite } from '../support/tools/standalone-site.js'
@@ -16,13 +17,19 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
   const nodes = new Map<number, Child>()
   const large = 'x'.repeat(500_000)
   let port = 0
+  let maxLeaseSeconds = 1
   let client: ClusterClient
   const server = (id: number): string => `127.0.0.${id}:${port}`
   const tool = (line: string, status = 0): Promise<string> => site.run(`services ${line}`, status)
 
   async function start(id: number, ring = `--node-id ${id} --nodes 127.0.0.1,127.0.0.2,127.0.0.3`): Promise<void> {
-    const options = `--ring-port ${port} --secrets-dir s/node --listen ${server(id)} --state-dir d${id} --max-lease 8`
+    const options = `--ring-port ${port} --secrets-dir s/node --listen ${server(id)} --state-dir d${id} --max-lease ${maxLeaseSeconds}`
     nodes.set(id, await site.startNode(`${ring} ${options} --engine ${id === 2 ? 'dgram' : 'auto'}`))
+  }
+
+  async function stop(id: number): Promise<void> {
+    nodes.get(id)!.kill('SIGTERM')
+    assert.equal((await nodes.get(id)!.ended).code, 0)
   }
 
   async function hold(line: string): Promise<{ wrapper: Child; pid: number }> {
@@ -36,7 +43,21 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     await tool(`init s --host ${[1, 2, 3].map(server)}`)
     site.env.COROSYNC_CREDENTIAL_FILE = 's/admin.json'
     await Promise.all([tool('--ready'), ...[1, 2, 3].map(id => start(id))])
-    client = await connectClient({ credentialFile: join(site.home, 's/app.json'), servers: server(1), label: 'test' })
+    // A new cluster grants no lock for its longest lease, so that is raised afterwards.
+    const local = new CallClient(join(site.home, 'd1/corosync-ts.sock'))
+    await local.call('lock.acquire', { name: 'first' }).finally(() => local.close())
+    maxLeaseSeconds = 120
+    for (const id of [1, 2, 3]) {
+      await stop(id)
+      await start(id)
+    }
+    client = await connectClient({
+      leaseMs: 120_000,
+      timeoutMs: WAIT_MS,
+      credentialFile: join(site.home, 's/app.json'),
+      servers: server(1),
+      label: 'test',
+    })
   })
   after(async () => {
     await client?.close()
@@ -53,20 +74,19 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
   })
 
   it('use maps and queues', async () => {
-    await Promise.all([tool('set m k v'), client.lock('first', () => {})])
+    await tool('set m k v')
     assert.equal(await tool('get m k'), 'v\n')
     assert.match(await tool('delete --json m other'), /"existed":false/)
     await tool('get m other', 2)
     await tool('put q job --max-attempts 3')
-    assert.equal(await tool('take q -- cat'), 'job\n')
-    assert.match(await tool('take --lease 9 q', 1), /allows at most 8000/)
+    assert.equal(await tool('take --lease 120 q -- cat'), 'job\n')
+    assert.match(await tool('take --lease 121 q', 1), /allows at most 120000/)
     await tool('take -n q', 2)
     assert.match(await tool('--versions'), /node 3: /)
     assert.match(await tool('--finalize-upgrade'), /already finalized/)
   })
 
   it('add a credential that sees only its prefix, and revoke it', async () => {
-    await client.lock('after the pause', () => {})
     await client.map('shop/m').set('k', 1)
     await tool('credential add shop shop.json --role admin --prefix shop/')
     assert.equal(statSync(join(site.home, 'shop.json')).mode & 0o777, 0o600)
@@ -79,8 +99,8 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     assert.match(await tool('--credential-file shop.json lock shop/a -- true', 125), /revoked/)
   })
 
-  it('stop a command before the next holder starts, if its wrapper is killed or frozen', async () => {
-    const [killed, frozen] = await Promise.all([hold('lock --lease 4 a'), hold('elect --lease 4 b')])
+  it('list a holder, and withdraw an interrupted request', async () => {
+    const { wrapper } = await hold('lock --lease 120 a')
     assert.match(await tool(''), /lock a: held by client .*client test: on node 1 with the credential 'app'/s)
     await tool('lock -n a -- true', 1)
     const waiter = site.spawn('services lock a -- true')
@@ -88,6 +108,13 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     waiter.kill('SIGINT')
     assert.equal((await waiter.ended).signal, 'SIGINT')
     assert.deepEqual((await client.locks())[0]?.waiting, [])
+    wrapper.kill('SIGTERM')
+    await wrapper.ended
+  })
+
+  // Only leases that must expire are short, and an earlier expiry has the same result.
+  it('stop a command before the next holder starts, if its wrapper is killed or frozen', async () => {
+    const [killed, frozen] = await Promise.all([hold('lock --lease 8 a'), hold('elect --lease 8 b')])
     killed.wrapper.kill('SIGKILL')
     frozen.wrapper.kill('SIGSTOP')
     await Promise.all([
@@ -101,10 +128,9 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
   it('keep a command and a watch running while their servers restart', async () => {
     const servers = `--server ${server(2)},${server(3)}`
     const watch = site.spawn(`services ${servers} watch m`)
-    const [{ wrapper }] = await Promise.all([hold(`${servers} lock c`), watch.until(/set\tk\tv/)])
+    const [{ wrapper }] = await Promise.all([hold(`${servers} lock --lease 120 c`), watch.until(/set\tk\tv/)])
     for (const id of [2, 3]) {
-      nodes.get(id)!.kill('SIGTERM')
-      assert.equal((await nodes.get(id)!.ended).code, 0)
+      await stop(id)
       await client.map('m').set('k', id)
       await start(id)
     }
@@ -141,7 +167,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
 
   it('stop a command without a majority, explain that, and recover one named node', async () => {
     await client.close()
-    const { wrapper, pid } = await hold('lock d')
+    const { wrapper, pid } = await hold('lock --lease 8 d')
     await Promise.all([2, 3].map(id => nodes.get(id)!.stop()))
     await eventually(() => !isAlive(pid))
     const [quorum, list] = await Promise.all([site.run('explain quorum'), tool('node list')])

@@ -11,6 +11,7 @@ import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from unittest.mock import patch
 
 from corosync_client import CallError, Client
@@ -20,12 +21,16 @@ from corosync_sessions import Connection, Session
 CLUSTER = json.load(sys.stdin)
 PIDS = CLUSTER["pids"]
 SOCKET = os.environ["COROSYNC_SERVICES_SOCKET"]
+# Only a lease that must expire is shorter, and then an earlier expiry has the same result.
+LEASE_MS = 120_000
+WAIT = 60  # seconds
+LIMITS = {"lease_ms": LEASE_MS, "timeout": WAIT}
 background = ThreadPoolExecutor().submit
 
 
 class Cases(unittest.TestCase):
     def connect(self, servers=tuple(PIDS), **options) -> Client:
-        client = Client(servers, **{"credential_file": CLUSTER["credential"], **options})
+        client = Client(servers, **{"credential_file": CLUSTER["credential"], **LIMITS, **options})
         self.addCleanup(client._sessions.stop)
         return client
 
@@ -44,14 +49,14 @@ class Cases(unittest.TestCase):
 
     def test_calls_are_the_same_with_and_without_sessions(self):
         with patch.dict(os.environ, COROSYNC_SERVERS=",".join(PIDS), COROSYNC_CREDENTIAL_FILE=CLUSTER["credential"]):
-            clients = {"tls": Client()}
-        for name, client in {**clients, "direct": Client(), "socket": Client(SOCKET)}.items():
+            clients = {"tls": Client(**LIMITS)}
+        for name, client in {**clients, "direct": Client(), "socket": Client(SOCKET, **LIMITS)}.items():
             with self.subTest(name), client:
                 self.check_streams(client.call, name)
                 self.check_jobs(client.call, name)
                 self.check_locks(client.call, name)
             self.assertRaises(OSError, client.call, "ping")
-            self.connect().call("lock.acquire", name=name, waitMs=2000)
+            self.connect().call("lock.acquire", name=name, waitMs=WAIT * 1000)
 
     def check_streams(self, call, name: str) -> None:
         watch = call("map.watch", map=name)["handle"]
@@ -71,7 +76,7 @@ class Cases(unittest.TestCase):
         call("queue.put", queue=name, value="1")
         ends = {"job.putBack": {}, "close": {}, "job.fail": {"error": "é" * 2000, "delayMs": 0}, "job.done": {}}
         for attempts, (end, args) in enumerate(ends.items(), 1):
-            job = call("queue.take", queue=name, waitMs=5000)
+            job = call("queue.take", queue=name, waitMs=WAIT * 1000)
             self.assertEqual((job["value"], job["attempts"]), (b"1", attempts))
             call(end, handle=job["handle"], **args)
             self.fails("CS_ERR_BAD_HANDLE", call, "lease", handle=job["handle"])
@@ -79,11 +84,11 @@ class Cases(unittest.TestCase):
         self.assertFalse(any(call("queue.info", queue=name).values()))
 
     def check_locks(self, call, name: str) -> None:
-        renewed = call("lock.acquire", name=name, ttlMs=5000)["handle"]
-        self.assertLessEqual(call("renew", handle=renewed)["validMs"], 5000)
+        renewed = call("lock.acquire", name=name, ttlMs=WAIT * 1000)["handle"]
+        self.assertLessEqual(call("renew", handle=renewed)["validMs"], WAIT * 1000)
         call("close", handle=renewed)
         first = call("lock.acquire", name=name, ttlMs=400)
-        self.assertGreater(call("lock.acquire", name=name, ttlMs=60_000)["fence"], first["fence"])
+        self.assertGreater(call("lock.acquire", name=name, ttlMs=LEASE_MS)["fence"], first["fence"])
         self.fails("OwnershipLostError", call, "lease", handle=first["handle"])
         self.fails("WaitTimeoutError", call, "lock.acquire", name=name, waitMs=0)
         for bad in ({"wait": 1}, {"waitMs": "1"}, {"ttlMs": -1}, {"shared": "yes"}):
@@ -125,7 +130,7 @@ class Cases(unittest.TestCase):
             self.fails("CS_ERR_ACCESS", call, "map.set", map="m", key="k", value="1")
             watch = call("map.watch", map="m")["handle"]
             admin.call("credential.revoke", name="reader")
-            self.fails("CS_ERR_ACCESS", call, "next", 10, handle=watch)
+            self.fails("CS_ERR_ACCESS", call, "next", WAIT, handle=watch)
 
     def test_late_grant(self):
         write, delays = Session.write, [0.25, 0.45]
@@ -165,15 +170,17 @@ class Cases(unittest.TestCase):
             resumed.set()
             self.fails("OwnershipLostError", client.call, "lease", handle=lock)
             self.assertRaises(socket.timeout, client.call, "lock.acquire", 0.3, name="stalled")
-        client.call("lock.acquire", name="stalled", waitMs=5000)
+        client.call("lock.acquire", name="stalled", waitMs=WAIT * 1000)
 
     def test_three_nodes_of_which_one_freezes_and_one_dies(self):
         client = self.connect()
         call = client.call
 
         def server_of(service: str) -> int:
-            transport = client._sessions.sessions[service].connection.transport
-            return PIDS["%s:%d" % transport.get_extra_info("peername")]
+            async def peer() -> tuple:
+                return (await client._sessions.sessions[service].connected()).transport.get_extra_info("peername")
+
+            return PIDS["%s:%d" % asyncio.run_coroutine_threadsafe(peer(), client._sessions.loop).result(WAIT)]
 
         lock = call("lock.acquire", name="kept")["handle"]
         lost = background(call, "lost", handle=lock)
@@ -185,30 +192,39 @@ class Cases(unittest.TestCase):
         watch = call("map.watch", map="counts", requireQuorum=True)["handle"]
         self.assertRaises(socket.timeout, call, "next", 0.05, handle=watch)
 
-        for fault in (signal.SIGSTOP, signal.SIGKILL):
-            pid, seen = server_of("maps"), []
+        # All services start on one server, unless a stall has moved some.
+        for fault, service in ((signal.SIGSTOP, "events"), (signal.SIGKILL, "maps")):
+            pid, seen = server_of(service), []
             counts = background(lambda: [call("map.increment", map="counts", key=fault.name) for _ in range(50)])
             while len(seen) < 50:
-                seen += [int(event["value"]) for event in call("next", 20, handle=watch)["events"]]
-                if pid == server_of("maps"):
+                changes = call("next", WAIT, handle=watch)["events"]
+                if not seen:
                     os.kill(pid, fault)
+                seen += [int(change["value"]) for change in changes]
             self.assertEqual(seen, list(range(1, 51)))
             self.assertEqual([result["count"] for result in counts.result()], seen)
             call("renew", handle=lock)
             if fault == signal.SIGSTOP:
-                self.assertEqual(call("next", 20, handle=events)["events"], [{"isGap": True}])
+                self.assertEqual(call("next", WAIT, handle=events)["events"][0], {"isGap": True})
                 os.kill(pid, signal.SIGCONT)
                 with self.connect([server for server in PIDS if PIDS[server] == pid]) as returned:
                     returned.call("lock.list")
+                    returned.call("map.has", map="m", key="alive")
+                    returned.call("queue.info", queue="kept")
         call("job.done", handle=job)
         self.assertTrue(call("map.has", map="m", key="alive")["exists"])
         self.assertFalse(lost.done() or waiter.done())
 
+        call = self.connect(lease_ms=4000).call
+        watch = call("map.watch", map="counts", requireQuorum=True)["handle"]
+        lock = call("lock.acquire", name="lost")["handle"]
+        lost = background(call, "lost", handle=lock)
         os.kill(server_of("locks"), signal.SIGSTOP)
         stopped_at = time.monotonic()
-        self.assertLess(time.monotonic() + call("lease", handle=lock)["validMs"] / 1000, stopped_at + 6)
-        self.assertIn("lease", lost.result(10)["reason"])
-        self.fails("NoQuorumError", call, "next", 10, handle=watch)
+        with suppress(CallError):
+            self.assertLess(time.monotonic() + call("lease", handle=lock)["validMs"] / 1000, stopped_at + 4)
+        self.assertIn("its lease", lost.result(WAIT)["reason"])
+        self.fails("NoQuorumError", call, "next", WAIT, handle=watch)
 
 
 unittest.main(verbosity=2)

@@ -14,7 +14,11 @@ client.on('end', error => console.log('ended', (error as NodeJS.ErrnoException).
 // Any input renews the lease, which then starts no earlier than `sentAt`.
 process.stdin.on('data', async () => {
   const sentAt = now()
-  await client.lock(`renewal ${sentAt}`, () => {})
+  await client
+    .lock(`renewal ${sentAt}`, () => {})
+    .catch(error => {
+      if (!signal.aborted) throw error
+    })
   console.log('renewed', sentAt)
 })
 const { fence, signal } = await client.lock(process.argv[3]!)
@@ -28,3 +32,4 @@ while (!signal.aborted) {
   if (!signal.aborted) heldAt = at
 }
 console.log('aborted', heldAt)
+console.log('noticed', now())

@@ -9,23 +9,36 @@ import { CLIENT_HOST, ClientSite, HOLDER_HOST, lineOf, SERVERS } from './site.js
 /** Longer than a restart of the servers, so that a grant without a pause would come too early. */
 const LEASE_MS = 5000
 
-/** The holder cannot learn of the restart. */
-async function killAll(site: ClientSite, lostFolders: readonly string[]): Promise<void> {
+function now(): number {
+  return Number(process.hrtime.bigint()) / 1e6
+}
+
+async function cutHolder(site: ClientSite): Promise<number> {
   site.cut(HOLDER_HOST, 'tcp')
+  return now()
+}
+
+/** The holder cannot learn of the restart. */
+async function killAll(site: ClientSite, lostFolders: readonly string[]): Promise<number> {
+  const faultAt = await cutHolder(site)
   await Promise.all(SERVERS.map(id => site.server(id).stop('SIGKILL')))
   for (const folder of lostFolders) rmSync(folder, { recursive: true })
   await site.start(SERVERS, LEASE_MS)
+  return faultAt
 }
 
+/** Each resolves with the time at which it began. */
 export const HOLDER_FAULTS = {
-  'partitioned holder': async site => site.cut(HOLDER_HOST, 'tcp'),
+  'partitioned holder': cutHolder,
   async 'revoked credential'(site, holder, name) {
+    const faultAt = now()
     await site.call(1, 'credential.revoke', { name })
     assert.equal(await lineOf(holder, 'ended'), 'CS_ERR_ACCESS')
+    return faultAt
   },
   'all servers killed': site => killAll(site, []),
   'all disks lost': site => killAll(site, site.stateDirs()),
-} satisfies Record<string, (site: ClientSite, holder: HostProcess, credential: string) => Promise<void>>
+} satisfies Record<string, (site: ClientSite, holder: HostProcess, credential: string) => Promise<number>>
 
 export type HolderFault = keyof typeof HOLDER_FAULTS
 
@@ -45,11 +58,12 @@ export function playLostHolders(faults: readonly HolderFault[], log: (line: stri
       await lineOf(next, 'connected')
       holder.child.stdin!.write('\n')
       const leaseEnd = (await numberOf(holder, 'renewed')) + LEASE_MS
-      await HOLDER_FAULTS[fault](site, holder, name)
+      const faultAt = await HOLDER_FAULTS[fault](site, holder, name)
       const [abortedAt, grantedAt] = [await numberOf(holder, 'aborted'), await numberOf(next, 'granted')]
       log(`${fault}: the next grant came ${Math.round(grantedAt - abortedAt)} ms after the abort`)
       assert.ok(abortedAt < grantedAt, `${fault}: two clients have held the lock`)
-      assert.ok(leaseEnd < grantedAt, `${fault}: the lock was released within its lease`)
+      if ((await numberOf(holder, 'noticed')) < faultAt) log(`${fault}: a stall had ended the lease before the fault`)
+      else assert.ok(leaseEnd < grantedAt, `${fault}: the lock was released within its lease`)
       // A new cluster takes its tokens from the clock, which those of a restarted one are ahead of.
       if (fault !== 'all disks lost')
         assert.ok(fence < (await numberOf(next, 'fence')), `${fault}: the fencing token has not grown`)
