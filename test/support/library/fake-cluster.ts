@@ -1,5 +1,6 @@
 // The library's cluster handle on a node of the fake ring: everything of the library is real, only the ring is not.
 
+import type { TestContext } from 'node:test'
 import { CsError } from '../../../src/base/cs-errors.js'
 import { Cluster } from '../../../src/library/cluster/cluster.js'
 import type { EngineListener } from '../../../src/library/core/engine-connection.js'
@@ -9,6 +10,7 @@ import type { Group } from '../../../src/library/core/group.js'
 import { InlineConnection } from '../../../src/library/embedded/inline-connection.js'
 import { pause, WAIT_MS } from '../processes/eventually.js'
 import type { FakeCpg, FakeNode } from './fake-cpg.js'
+import { SkippingTimers } from './skipping-timers.js'
 
 export interface FakeCluster {
   readonly cluster: Cluster
@@ -17,6 +19,15 @@ export interface FakeCluster {
 }
 
 const links = new Map<FakeNode, InlineConnection>()
+let skippingTimers: SkippingTimers | undefined
+
+/** For a test that waits for a timeout, and runs alone. The clusters that it creates next skip idle time. */
+export function skipIdleTime(t: TestContext): void {
+  skippingTimers = new SkippingTimers()
+  t.after(() => {
+    skippingTimers = undefined
+  })
+}
 
 interface FakeClusterOptions {
   readonly maxQueuedBytes?: number
@@ -49,6 +60,7 @@ export function fakeCluster(cpg: FakeCpg, nodeId: number, options: FakeClusterOp
       link.open = rung => InlineConnection.prototype.open.call(link, () => whenRunning(rung))
     return link
   })
+  if (skippingTimers !== undefined) cluster.context.timers = skippingTimers
   // The lock service looks for the groups of listeners, and the fake ring has none.
   Object.assign(cluster.cpg, { groups: async () => [] })
   return { cluster, node, listener: engine! }
@@ -85,7 +97,10 @@ export async function runUntil(cpg: FakeCpg, isTrue: () => unknown): Promise<voi
   for (let idle = 0; !isTrue(); idle++) {
     if (await turn(cpg)) idle = 0
     else if (idle * IDLE_PAUSE_MS > WAIT_MS) throw new Error(`the ring is idle; gave up waiting for ${isTrue}`)
-    else if (idle > BUSY_TURNS) await pause(IDLE_PAUSE_MS)
+    else if (idle > BUSY_TURNS) {
+      skippingTimers?.skip()
+      await pause(IDLE_PAUSE_MS)
+    }
   }
 }
 

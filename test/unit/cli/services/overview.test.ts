@@ -8,7 +8,7 @@ import type { Cluster } from '../../../../src/index.js'
 import { serviceReplica } from '../../../../src/library/services/services.js'
 import * as sa from '../../../../src/sa.js'
 import { CoordinationServers } from '../../../support/coordination/shared-hosts.js'
-import { quiesce } from '../../../support/library/fake-cluster.js'
+import { quiesce, skipIdleTime } from '../../../support/library/fake-cluster.js'
 
 const VERSION = { releaseCode: 'B', majorVersion: 1, minorVersion: 1 }
 const LONG = 100n * sa.SA_TIME_ONE_SECOND
@@ -135,6 +135,7 @@ describe('the list of what programs share', { timeout: 300_000 }, () => {
   })
 
   it('has what this node knows while it is cut off, and says so', async t => {
+    skipIdleTime(t)
     const { cpg, list, program, run } = await threeHosts(t, 'locks', 'maps')
     const a = program(2)
     await run(a.lock('printer'))

@@ -13,7 +13,7 @@ import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import { JSON_VALUES, type ValueFormat } from '../../../../src/library/core/values.js'
 import { serviceReplica } from '../../../../src/library/services/services.js'
 import { threePrograms } from '../../../support/coordination/fake-programs.js'
-import { fakeCluster, quiesce } from '../../../support/library/fake-cluster.js'
+import { fakeCluster, quiesce, skipIdleTime } from '../../../support/library/fake-cluster.js'
 
 const locks = () => threePrograms(cluster => cluster.locks())
 const maps = () => threePrograms(cluster => cluster.map('m').entries())
@@ -55,7 +55,8 @@ describe('a lock', () => {
     )
   })
 
-  it('is lost by a program that got it in the moment in which its node was cut off', async () => {
+  it('is lost by a program that got it in the moment in which its node was cut off', async t => {
+    skipIdleTime(t)
     const { a, b, cpg, run } = await locks()
     const asked = a.lock('x')
     let got: Awaited<typeof asked> | undefined

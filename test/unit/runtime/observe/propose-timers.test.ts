@@ -127,7 +127,7 @@ describe('proposed timers', () => {
         fc.integer({ min: 1, max: max * 100 }).map(n => n / 100),
       )
     const sites = fc.record({
-      nodes: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.constantFrom(100, 384)),
+      nodes: fc.oneof({ arbitrary: fc.integer({ min: 1, max: 40 }), weight: 7 }, fc.constantFrom(100, 384)),
       rotationMs: time(500),
       latencyMs: time(20),
       standstillMs: time(20_000),

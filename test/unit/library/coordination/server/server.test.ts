@@ -22,7 +22,7 @@ import {
 import { NoQuorumError, QueueFullError } from '../../../../../src/library/core/errors.js'
 import type { StateLostEvent } from '../../../../../src/library/core/handle.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
-import { fakeCluster, quiesce } from '../../../../support/library/fake-cluster.js'
+import { fakeCluster, quiesce, skipIdleTime } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 import { eventually, WAIT_MS } from '../../../../support/processes/eventually.js'
 
@@ -98,6 +98,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
   })
 
   it('passes errors on as they are', async t => {
+    skipIdleTime(t)
     const { cpg, program, run } = await threeHosts(t)
     const a = program(1)
     assert.equal((await run(a.map('m').entries())).size, 0)

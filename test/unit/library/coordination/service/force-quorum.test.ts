@@ -8,11 +8,12 @@ import { forceReplicaQuorum } from '../../../../../src/library/coordination/serv
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
-import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
+import { fakeCluster, quiesce, settled, skipIdleTime } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
 describe('locks of which a node is missing', () => {
-  it('begin by order, and not without a need', async () => {
+  it('begin by order, and not without a need', async t => {
+    skipIdleTime(t)
     const cpg = new FakeCpg()
     const [a, b] = [1, 2].map(id => fakeCluster(cpg, id).cluster) as [Cluster, Cluster]
     cpg.reconfigure([[1, 2]])
@@ -35,7 +36,8 @@ describe('locks of which a node is missing', () => {
     })
   })
 
-  it('begin by order to a host', async () => {
+  it('begin by order to a host', async t => {
+    skipIdleTime(t)
     const cpg = new FakeCpg()
     const shared = new CoordinationServers(cpg)
     cpg.reconfigure([[1, 2]])
