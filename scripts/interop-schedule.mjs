@@ -42,6 +42,7 @@ const COSTS = {
   'c-libraries': [35, 1],
   cuts: [35, 0.5],
   maintenance: [30, 1],
+  manual: [30, 0.3],
   portable: [30, 1],
   reload: [30, 0.3],
   replicas: [30, 1],

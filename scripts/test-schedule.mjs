@@ -7,7 +7,7 @@ const CONCURRENCY = Math.min(availableParallelism() + 3, 8)
 /** A file of simulations takes about as long as this many files of unit tests. */
 const SIMULATION_WEIGHT = 10
 /** Unit tests that take over ten seconds, mostly in real timeouts. */
-const LONG_TESTS = /^test\/unit\/(manual|stored-state|cli\/services|.*\/(start|restarts|stop-of-all|upgrade))$/
+const LONG_TESTS = /^test\/unit\/(stored-state|cli\/services|.*\/(start|restarts|stop-of-all|upgrade))$/
 
 /**
  * Starts long jobs first. Simulations and groups mostly compute, so they are spread among the files that also wait.

@@ -42,7 +42,7 @@ export class Nodes {
   options(nodeId: number, listed: readonly number[] = [1, 2, 3]): StartOptions & { config: NodeDescription } {
     const nodes = listed.map(id => ({ nodeId: id, address: `127.0.0.${id}` }))
     return {
-      config: { nodeId, nodes, port: this.#port, clusterName: 'shop', token: 10_000 },
+      config: { nodeId, nodes, port: this.#port, clusterName: 'shop', token: 10_000, totem: { hold: 180 } },
       stateDir: this.stateDir,
       engine: 'dgram',
       handOverMs: 0,

@@ -7,18 +7,18 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
-import { cfgtool } from '../../../src/cli/cfgtool.js'
-import { cmapctl } from '../../../src/cli/cmapctl.js'
-import { explain } from '../../../src/cli/explain.js'
-import { quorumtool } from '../../../src/cli/quorumtool.js'
-import type { Tool } from '../../../src/cli/tool.js'
-import { ConfigurationError, startNode } from '../../../src/index.js'
-import { callTool } from '../../support/daemon/call-tool.js'
-import { READY } from '../../support/daemon/single-daemon.js'
-import { Child } from '../../support/processes/child.js'
-import { eventually } from '../../support/processes/eventually.js'
-import { freePort } from '../../support/processes/free-port.js'
+import { isSupportedPlatform } from '../../src/base/sys/layout.js'
+import { cfgtool } from '../../src/cli/cfgtool.js'
+import { cmapctl } from '../../src/cli/cmapctl.js'
+import { explain } from '../../src/cli/explain.js'
+import { quorumtool } from '../../src/cli/quorumtool.js'
+import type { Tool } from '../../src/cli/tool.js'
+import { ConfigurationError, startNode } from '../../src/index.js'
+import { callTool } from '../support/daemon/call-tool.js'
+import { READY } from '../support/daemon/single-daemon.js'
+import { Child } from '../support/processes/child.js'
+import { eventually } from '../support/processes/eventually.js'
+import { freePort } from '../support/processes/free-port.js'
 
 const TOO_MANY = /The nodelist has 385 nodes; a ring can have 384/
 const ENVIRONMENT = { PATH: process.env.PATH, COROSYNC_IPC_PREFIX: `corosync-limit-${process.pid}-` }
@@ -55,7 +55,7 @@ async function site(t: TestContext, transport: string, links: number) {
         'logging {\nto_syslog: no\n}\n',
     )
   const run = (program: string, ...args: string[]): Child => {
-    const path = fileURLToPath(new URL(`../../../../bin/${program}`, import.meta.url))
+    const path = fileURLToPath(new URL(`../../../bin/${program}`, import.meta.url))
     const child = new Child(process.execPath, [path, ...args], { env: ENVIRONMENT })
     children.push(child)
     return child

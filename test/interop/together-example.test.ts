@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterEach, describe, it } from 'node:test'
-import { Child } from '../../support/processes/child.js'
-import { eventually } from '../../support/processes/eventually.js'
-import { freePort } from '../../support/processes/free-port.js'
+import { Child } from '../support/processes/child.js'
+import { eventually } from '../support/processes/eventually.js'
+import { freePort } from '../support/processes/free-port.js'
 
-const EXAMPLES = new URL('../../../examples/together/', import.meta.url)
-const SOURCES = new URL('../../../../examples/together/', import.meta.url)
+const EXAMPLES = new URL('../../examples/together/', import.meta.url)
+const SOURCES = new URL('../../../examples/together/', import.meta.url)
 const LINES_MAX = 20
 
 const children: Child[] = []

@@ -4,12 +4,12 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { Child } from '../../support/processes/child.js'
-import { eventually } from '../../support/processes/eventually.js'
-import { freePort } from '../../support/processes/free-port.js'
-import { editedExample } from '../../support/tools/edited-example.js'
+import { Child } from '../support/processes/child.js'
+import { eventually } from '../support/processes/eventually.js'
+import { freePort } from '../support/processes/free-port.js'
+import { editedExample } from '../support/tools/edited-example.js'
 
-const EXAMPLES = new URL('../../../examples/', import.meta.url)
+const EXAMPLES = new URL('../../examples/', import.meta.url)
 const SOURCES = ['failover.ts', 'failover/node.ts', 'failover/counter.ts']
 
 /** The example's own leases expire at every stall, and its client keeps a core busy. */
