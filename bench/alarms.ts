@@ -1,6 +1,5 @@
 // Counts false alarms of the failure detector over a day of virtual time, on a lossy network with overloaded hosts. No
-// node fails, so every detected failure is false. Needs no privileges. --write records the table in
-// docs/reference/measurements.md.
+// node fails, so every detected failure is false. Needs no privileges.
 
 import { chooseFirewall } from '../src/sim/choose-fault.js'
 import type { Fault, ScheduledFault } from '../src/sim/faults.js'
@@ -10,7 +9,6 @@ import { formatFailure } from '../src/sim/trace.js'
 import { eventsOf, type Setting, watchCluster } from '../test/support/sim/watched-cluster.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
-import { record } from './record.js'
 
 const NODES = 5
 const LOSS = 0.05
@@ -19,7 +17,7 @@ const RUN_MS = 20 * 60_000
 const FAULT_EVERY_MS = 30_000
 const { tokenTimeoutMs } = defaultTimers(NODES)
 
-const options = readOptions({ hours: { type: 'string', default: '24' }, write: { type: 'boolean', default: false } })
+const options = readOptions({ hours: { type: 'string', default: '24' } })
 const runs = Math.ceil((Number(options.hours) * 3_600_000) / RUN_MS)
 if (!(runs > 0)) throw new RangeError(`--hours ${options.hours}: a number above 0 is needed`)
 
@@ -84,4 +82,3 @@ const how =
   `A fault every ${FAULT_EVERY_MS / 1000} s, which lasts for up to a token timeout.`
 const table = markdownTable(['ring', 'faults', 'false alarms', 'membership changes'], rows)
 console.log(`${how}\n\n${table}`)
-if (options.write) record('alarms', `${how}\n\n${table}`)

@@ -1,9 +1,4 @@
-// Command-line helpers for benchmarks that use WatchedRing: option validation, and the line above a table that records
-// the command. An invalid option exits with status 2 before any daemon starts.
-
-import { spawnSync } from 'node:child_process'
-import { benchCommand } from './options.js'
-import { machine } from './record.js'
+// Validates the options of benchmarks. An invalid option exits with status 2 before any daemon starts.
 
 export function refuse(reason: string): never {
   console.error(reason)
@@ -63,10 +58,4 @@ export function usingOption<T>(option: string, text: string | undefined, use: (t
 /** The part of an error that fits into a cell of a table. */
 export function firstLine(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).split('\n')[0]!.replaceAll('|', '/')
-}
-
-/** The line above a table: the command, the method (`how`), the version of C corosync, and the machine. */
-export function methodLine(how: string, command: string = benchCommand()): string {
-  const [, version] = /version '(.*)'/.exec(spawnSync('corosync', ['-v'], { encoding: 'utf8' }).stdout) ?? []
-  return `\`${command}\`: ${how}; C is corosync ${version}; ${machine()}.`
 }

@@ -1,17 +1,16 @@
 // Checks whether everyday disturbances affect a corosync-ts or mixed ring more than a C ring. Real daemons with default
 // settings run in namespaces, so it needs root. comparison/ has the disturbances, the measurement and the margins.
-// --write records the table in docs/reference/measurements.md.
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { interopSkipReason } from '../test/support/testbed/testbed.js'
-import { byName, methodLine, parsed, refuse, usingOption, wholeNumber } from './command-line.js'
+import { byName, parsed, refuse, usingOption, wholeNumber } from './command-line.js'
 import { DISTURBANCES } from './comparison/disturbances.js'
 import { comparisonTable, objections, type Row, rowText } from './comparison/table.js'
 import { RING_KINDS, runTrials } from './comparison/trials.js'
+import { methodLine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
-import { record, recordedTable } from './record.js'
 
 const USAGE = `Usage: npm run bench compare -- [options]
 
@@ -21,7 +20,6 @@ Runs everyday disturbances on a ring of C daemons, a ring of this program and tw
   --jobs N     disturbances at a time, each with four rings; floods run alone (5)
   --rounds N   total rounds of a disturbance whose first round was worse than C, or failed (3)
   --logs DIR   keep the logs of the daemons and their clients in this folder
-  --write      record the table in docs/reference/measurements.md after each batch; other rows are kept
   --help       print this text
 
 The exit status is 1 if a ring is worse than the C ring, or a measurement failed.
@@ -30,12 +28,7 @@ Disturbances:
 ${DISTURBANCES.map(({ name, title }) => `  ${name.padEnd(28)}${title}`).join('\n')}`
 
 /** Runs one round of each row; a row may be listed more than once. */
-async function runRounds(
-  rows: readonly Row[],
-  jobs: number,
-  logs: string | undefined,
-  afterBatch: () => void,
-): Promise<void> {
+async function runRounds(rows: readonly Row[], jobs: number, logs: string | undefined): Promise<void> {
   const idle = rows.filter(({ disturbance }) => !disturbance.floodSeconds && !disturbance.isSick)
   // Neighbours in the list go to different batches: restarts at the same time would delay each other.
   const count = Math.ceil(idle.length / jobs)
@@ -55,7 +48,6 @@ async function runRounds(
       results.push(result)
     }
     for (const row of new Set(batch)) console.error(rowText(row))
-    afterBatch()
   }
 }
 
@@ -66,7 +58,6 @@ const { values: options } = parsed(() =>
       jobs: { type: 'string', default: '5' },
       rounds: { type: 'string', default: '3' },
       logs: { type: 'string' },
-      write: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   }),
@@ -81,25 +72,15 @@ const rounds = wholeNumber('rounds', options.rounds, 1)
 const blocker = interopSkipReason()
 if (blocker) refuse(blocker)
 usingOption('logs', options.logs, folder => mkdirSync(folder, { recursive: true }))
-await expectQuiet(options.write)
+await expectQuiet(false)
 
 const rows = disturbances.map((disturbance): Row => ({ disturbance, results: [] }))
 const objected = (): Row[] => rows.filter(row => objections(row).length > 0)
 const how = `default settings, ${jobs} disturbances at a time and floods alone`
 
-function recordRows(): void {
-  if (!options.write) return
-  const kept = DISTURBANCES.length - rows.filter(({ results }) => results.length > 0).length
-  const method = methodLine(
-    kept === 0 ? how : `${how}; the last run left out ${kept} disturbances`,
-    'npm run bench compare',
-  )
-  record('compare', `${method}\n\n${comparisonTable(rows, recordedTable('compare'))}`)
-}
-
-await runRounds(rows, jobs, options.logs, recordRows)
+await runRounds(rows, jobs, options.logs)
 const repeats = objected().flatMap(row => Array<Row>(rounds - 1).fill(row))
-await runRounds(repeats, jobs, options.logs, recordRows)
+await runRounds(repeats, jobs, options.logs)
 
-console.log(`${methodLine(how)}\n\n${comparisonTable(rows)}`)
+console.log(`${methodLine(how, ['corosync'])}\n\n${comparisonTable(rows)}`)
 if (objected().length > 0) process.exitCode = 1

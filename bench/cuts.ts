@@ -2,8 +2,7 @@
 // still reach. C, corosync-ts and mixed rings run the same patterns with short timers. It reports how often each node
 // changes configuration, whether the ring stabilises, whether a majority still delivers messages, and the cost of
 // healing. Needs root for namespaces. Several rings run at once in fixed time windows, so a busy machine can only add
-// changes; the pattern without a cut shows whether it did. --write records the tables in
-// docs/reference/measurements.md.
+// changes; the pattern without a cut shows whether it did.
 
 import { spawnSync } from 'node:child_process'
 import { loadavg } from 'node:os'
@@ -21,7 +20,7 @@ import {
 import type { PeerKind } from '../test/support/testbed/peers.js'
 import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { readOptions } from './options.js'
-import { machine, record } from './record.js'
+import { machine } from './provenance.js'
 
 /**
  * The final window of a cut. A ring counts as settled if, in this window, it has no changes, its members agree, and it
@@ -38,7 +37,6 @@ const options = readOptions({
   /** Run only the patterns whose name contains this text. */
   only: { type: 'string', default: '' },
   parallel: { type: 'string', default: '4' },
-  write: { type: 'boolean', default: false },
 })
 const cutMs = Number(options.seconds) * 1000
 const healMs = Number(options.heal) * 1000
@@ -277,5 +275,4 @@ const head =
   `Cut for ${options.seconds} s, watched for ${options.heal} s after healing; token 400 ms, consensus 480 ms.\n`
 const text = [head, table(runs)].join('\n')
 console.log(text)
-if (options.write) record('cuts', text.trimEnd())
 if (runs.some(run => run.failed !== '')) process.exitCode = 1

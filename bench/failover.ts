@@ -4,17 +4,17 @@
 
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { loadavg } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { ADDRESS, CLIENT, RedisSite } from '../test/support/failover/redis-site.js'
 import { interopSkipReason, pause, until } from '../test/support/testbed/testbed.js'
 import type { ServerSeen } from './failover/client.js'
 import { KEEPALIVED, startKeepalived } from './failover/keepalived.js'
 import { type StartManager, startOurs, startPacemaker, startUnfenced } from './failover/managers.js'
-import { benchCommand, readOptions } from './options.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
+import { machine } from './provenance.js'
 import { median } from './readings.js'
-import { machine, record } from './record.js'
+import { recordTable } from './record.js'
 
 const CLIENT_PROGRAM = fileURLToPath(new URL('failover/client.js', import.meta.url))
 const RETURN_MS = 120_000
@@ -117,15 +117,17 @@ function timesOf(
   return samples.filter(each => each.side === side && each.fault === fault).map(each => each[key])
 }
 
-function row(title: string, ours: number[], theirs: number[], baseline = theirs): string[] {
+function row(title: string, ours: number[], theirs: number[]): string[] {
   const seconds = (ms: number) => (ms / 1000).toFixed(2)
   const cell = (times: number[]) =>
-    `${seconds(median(times))} (${seconds(Math.min(...times))} to ${seconds(Math.max(...times))})`
-  return [title, cell(ours), cell(theirs), (median(ours) / median(baseline)).toFixed(2)]
+    times.length === 1
+      ? seconds(times[0]!)
+      : `${seconds(median(times))} (${seconds(Math.min(...times))} to ${seconds(Math.max(...times))})`
+  return [title, cell(ours), cell(theirs), (median(ours) / median(theirs)).toFixed(2)]
 }
 
 interface Comparison {
-  /** The table's place in the measurements page. */
+  /** The table's place in the performance page. */
   readonly place: string
   readonly sides: readonly Side[]
   readonly faults: readonly Fault[]
@@ -158,16 +160,14 @@ const COMPARISONS: Readonly<Record<string, Comparison>> = {
     faults: ['corosync is killed', 'the host loses power', 'the public cable is pulled'],
     needed: [KEEPALIVED],
     table(samples) {
-      const deadHost = timesOf(samples, 'keepalived', 'the host loses power')
       const rows = this.faults.map(fault =>
         row(
           fault.replace('corosync', 'the daemon'),
           timesOf(samples, 'unfenced', fault),
           timesOf(samples, 'keepalived', fault),
-          deadHost,
         ),
       )
-      return markdownTable(['fault', 'ours, s', 'keepalived, s', "ratio to keepalived's dead host (goal: ≤ 1.5)"], rows)
+      return markdownTable(['fault', 'ours, s', 'keepalived, s', 'ratio'], rows)
     },
   },
 }
@@ -181,7 +181,7 @@ function blockerTo(rounds: number, chosen: readonly Comparison[]): string | unde
 }
 
 const options = readOptions({
-  rounds: { type: 'string', default: '3' },
+  rounds: { type: 'string', default: '1' },
   only: { type: 'string' },
   write: { type: 'boolean' },
 })
@@ -195,15 +195,11 @@ if (blocker !== undefined) {
 
 for (const comparison of chosen) {
   const samples: Sample[] = []
-  const loads: number[] = []
   for (let round = 0; round < rounds; round++)
     for (const fault of comparison.faults)
-      for (const side of comparison.sides) {
-        samples.push(...(await measure(side, fault)))
-        loads.push(loadavg()[0]!)
-      }
-  const how = `medians and ranges of ${rounds} rounds in turns, at a load average of ${median(loads).toFixed(1)}`
-  const text = `\`${benchCommand()}\`: ${how}; ${machine()}.\n\n${comparison.table(samples)}`
-  console.log(text)
-  if (options.write) record(comparison.place, text)
+      for (const side of comparison.sides) samples.push(...(await measure(side, fault)))
+  const how = rounds === 1 ? 'one round' : `medians and ranges of ${rounds} rounds in turns`
+  const table = comparison.table(samples)
+  console.log(`${how}; ${machine()}\n\n${table}`)
+  if (options.write) recordTable(comparison.place, how, table)
 }

@@ -1,17 +1,17 @@
-// Measures what a large map costs the application that embeds a node, beside etcd on the same disk (see contest.ts for
-// prerequisites). `--only` and `--systems` select rows. `--write` records them in docs/reference/measurements.md, and
-// keeps the other rows.
+// Measures what a large map costs the application that embeds a node, beside etcd on the same disk (see store.ts for
+// prerequisites). `--only` and `--systems` select rows. `--write` records them in docs/reference/performance.md.
 
-import { closeSync, fdatasyncSync, mkdirSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
+import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
 import { byName, choices, refuse, wholeNumber } from './command-line.js'
-import { type EtcdServers, startEtcd } from './commit-servers.js'
-import type { StoreReading } from './commit-store.js'
-import { blockerOf, checkDirectory, clients, DISK, end, Store } from './contest.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
+import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
-import { median, memoryKibibytes } from './readings.js'
-import { isTrial, machine, recordedTable, recordTable } from './record.js'
+import { median } from './readings.js'
+import { isTrial, recordTable } from './record.js'
+import { checkDirectory, DISK, etcdBlocker, type Store } from './store.js'
+import type { StoreReading } from './store-process.js'
+import { Trio } from './trio.js'
 
 const SIZES = [
   { name: '100k', entries: 100_000, bytes: 100 },
@@ -30,14 +30,12 @@ const COLUMNS = [
   '64 in flight, writes/s',
   'one at a time, ms',
   'bare `fdatasync`, ms',
-  'rounds',
 ]
 /** Gives all keys the same, realistic length. */
 const FIRST_KEY = 1e13
 const KEY_BYTES = `k${FIRST_KEY}`.length
 const ETCD_OVERWRITE_SECONDS = 20
 const SYNCS = 300
-const METHOD = 'medians of alternating rounds, with the range of the longest times in brackets'
 
 interface Round {
   readonly blockMs: number
@@ -49,66 +47,6 @@ interface Round {
   readonly perSecond: number
   readonly singleMs: number
   readonly syncMs: number
-}
-
-/** Three nodes, or three etcd servers and a client of their leader. */
-class Trio {
-  readonly #directory: string
-  readonly #port = 25_000 + Math.floor(Math.random() * 4000)
-  readonly #etcd: EtcdServers | undefined
-  readonly #stores: Store[] = []
-
-  constructor(directory: string, isEtcd: boolean) {
-    this.#directory = directory
-    this.#etcd = isEtcd ? startEtcd(directory, this.#port) : undefined
-  }
-
-  /** Returns the writer. */
-  async start(): Promise<Store> {
-    await Promise.all((this.#etcd ? [1] : [1, 2, 3]).map(nodeId => this.#begin(nodeId)))
-    return this.#stores[0]!
-  }
-
-  async #begin(nodeId: number): Promise<void> {
-    const directory = `${this.#directory}/node${nodeId}`
-    mkdirSync(directory)
-    const endpoints = this.#etcd ? [await this.#etcd.leader()] : []
-    const system = this.#etcd ? 'etcd' : 'shared'
-    const store = new Store()
-    this.#stores[nodeId - 1] = store
-    await store.call({
-      system,
-      nodeId,
-      port: this.#port,
-      replica: { directory },
-      endpoints,
-      clients,
-      measuresBlocks: true,
-    })
-  }
-
-  /** Stops a follower and deletes its data. The result starts it again, and waits until it has the state. */
-  async removeFollower(): Promise<() => Promise<void>> {
-    const leader = await this.#etcd?.leader()
-    if (this.#etcd) return this.#etcd.remove(this.#etcd.addresses.find(address => address !== leader)!)
-    await end(this.#stores[2]!.process, 'SIGTERM')
-    rmSync(`${this.#directory}/node3`, { recursive: true })
-    return () => this.#begin(3)
-  }
-
-  memoryBytes(field: 'VmRSS' | 'VmHWM'): number[] {
-    const nodes = this.#etcd?.processes ?? this.#stores.map(store => store.process)
-    return nodes.map(({ pid }) => memoryKibibytes(pid!, field) * 1024)
-  }
-
-  blocks(): Promise<StoreReading[]> {
-    return Promise.all(this.#stores.map(store => store.call({ blocks: true })))
-  }
-
-  async stop(): Promise<void> {
-    const children = [...this.#stores.map(store => store.process), ...(this.#etcd?.processes ?? [])]
-    await Promise.all(children.map(child => end(child)))
-  }
 }
 
 function durationsOf(blocks: readonly StoreReading[]): number[] {
@@ -148,7 +86,7 @@ async function longestWriteDuring(writer: Store, bytes: number, work: Promise<vo
 async function measure(isEtcd: boolean, entries: number, bytes: number): Promise<Round> {
   const directory = mkdtempSync(`${options.directory}/corosync-large-`)
   const syncMs = bareSyncMs(directory, bytes)
-  const trio = new Trio(directory, isEtcd)
+  const trio = new Trio(directory, isEtcd, { measuresBlocks: true })
   try {
     const writer = await trio.start()
     const emptyBytes = median(trio.memoryBytes('VmRSS'))
@@ -204,12 +142,11 @@ function cellsOf(measured: readonly Round[], isEtcd: boolean, dataBytes: number)
     medianOf('perSecond').toFixed(0),
     medianOf('singleMs').toFixed(2),
     medianOf('syncMs').toFixed(2),
-    String(measured.length),
   ]
 }
 
 const options = readOptions({
-  only: { type: 'string', default: SIZES.map(({ name }) => name).join() },
+  only: { type: 'string', default: '500mb' },
   systems: { type: 'string', default: SYSTEMS.join() },
   rounds: { type: 'string', default: '1' },
   /** Divides the number of entries, for a trial. */
@@ -226,15 +163,12 @@ const divisor = wholeNumber('divide', options.divide, 1)
 const seconds = Number(options.seconds)
 if (!(seconds > 0)) refuse(`--seconds: '${options.seconds}' is not a positive number`)
 if (options.write && divisor > 1 && !isTrial) refuse('--write records only the full sizes')
-checkDirectory(options.directory, true)
-const blocker = systems.includes('etcd') && blockerOf({ name: 'etcd', system: 'etcd', start: startEtcd })
+checkDirectory(options.directory)
+const blocker = systems.includes('etcd') && etcdBlocker()
 if (blocker) refuse(`${blocker}; --systems corosync-ts leaves etcd out`)
 await expectQuiet(options.write)
 
-const rows = new Map(
-  Array.from(options.write ? recordedTable('large-state') : [], ([title, cells]) => [title, [...cells.values()]]),
-)
-const table = (): string => markdownTable(COLUMNS, [...rows.values()])
+const rows = new Map<string, string[]>()
 for (const size of sizes) {
   const entries = Math.ceil(size.entries / divisor)
   const results = new Map(systems.map(system => [system, [] as Round[]]))
@@ -246,6 +180,8 @@ for (const size of sizes) {
       rows.set(title, [title, ...cellsOf(measured, system === 'etcd', entries * (KEY_BYTES + size.bytes))])
     }
   }
-  if (options.write) recordTable('large-state', METHOD, table(), 'npm run bench large-state')
 }
-console.log(`${machine()}\n\n${table()}`)
+const how = rounds === 1 ? 'one round' : `medians of ${rounds} alternating rounds, with the range of the longest times`
+const table = markdownTable(COLUMNS, [...rows.values()])
+console.log(`${how}; ${machine()}\n\n${table}`)
+if (options.write) recordTable('large-state', how, table)

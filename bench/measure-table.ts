@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { replaceFile } from '../src/cli/replace-file.js'
-import { MEASUREMENTS_PAGE, measuredText, withKept } from './page.js'
+import { measuredText, PERFORMANCE_PAGE, withKept } from './page.js'
 
 /** How much of the end of a benchmark's standard error is kept. */
 const STDERR_CHARS = 10_000
@@ -14,7 +14,7 @@ const STDERR_CHARS = 10_000
 export interface Measurement {
   readonly command: readonly [program: string, ...args: string[]]
   readonly environment: NodeJS.ProcessEnv
-  /** The directory that contains docs/reference/measurements.md. */
+  /** The directory that contains docs/reference/performance.md. */
   readonly pages: string
   /** The names of the page's `bench:NAME` sections that the benchmark writes. */
   readonly places: readonly string[]
@@ -24,7 +24,7 @@ export interface Measurement {
 }
 
 function pageIn(pages: string): string {
-  return join(pages, MEASUREMENTS_PAGE)
+  return join(pages, PERFORMANCE_PAGE)
 }
 
 /** Runs the benchmark. Returns the reason for its failure, or undefined on success. */

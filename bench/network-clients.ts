@@ -1,5 +1,5 @@
 // Compares clients over TLS with those of etcd: three servers each, on one disk, with encrypted traffic between them.
-// Then it measures what idle sessions cost a node. See contest.ts for the prerequisites.
+// Then it measures what idle sessions cost a node. See store.ts for the prerequisites.
 
 import { type ChildProcess, fork, spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
@@ -8,14 +8,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { makeSecrets } from '../test/support/access/secrets.js'
 import { refuse, wholeNumber } from './command-line.js'
-import { startEtcd } from './commit-servers.js'
-import { blockerOf, checkDirectory, DISK, end } from './contest.js'
+import { startEtcd } from './etcd.js'
 import type { ClientLoad, ClientReading } from './network-client-process.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
+import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { median, memoryKibibytes, processorSeconds } from './readings.js'
-import { machine, recordTable } from './record.js'
+import { recordTable } from './record.js'
+import { checkDirectory, DISK, end, etcdBlocker } from './store.js'
 
 const CLIENT = fileURLToPath(new URL('./network-client-process.js', import.meta.url))
 const NODE = fileURLToPath(new URL('../../bin/corosync-node', import.meta.url))
@@ -33,7 +34,7 @@ interface Started {
 
 const options = readOptions({
   rounds: { type: 'string', default: '3' },
-  seconds: { type: 'string', default: '3' },
+  seconds: { type: 'string', default: '2' },
   sessions: { type: 'string', default: '5000' },
   /** A new cluster grants no lock for this many seconds. The default leaves the clients their default lease. */
   'max-lease': { type: 'string', default: '20' },
@@ -44,10 +45,10 @@ const seconds = Number(options.seconds)
 const rounds = wholeNumber('rounds', options.rounds, 0)
 const sessions = wholeNumber('sessions', options.sessions, 0)
 const leaseSeconds = wholeNumber('max-lease', options['max-lease'], 1)
-const blocker = blockerOf({ name: 'etcd', system: 'etcd', start: startEtcd })
+const blocker = etcdBlocker()
 if (blocker !== undefined && options.write) refuse(blocker)
 if (blocker !== undefined) console.error(`left out: etcd: ${blocker}`)
-checkDirectory(options.directory, true)
+checkDirectory(options.directory)
 await expectQuiet(options.write)
 
 const folder = mkdtempSync(join(options.directory, 'corosync-clients-'))
@@ -116,7 +117,7 @@ async function measureSpeed(run: Run, { addresses }: Started): Promise<number[][
 }
 
 /** The worst node's share of a core, without and with sessions, and its memory for each session that it serves. */
-async function measureIdle(run: Run, { addresses, processes }: Started, serving: number): Promise<string[]> {
+async function measureIdle(run: Run, { processes }: Started): Promise<string[]> {
   const pids = processes.map(({ pid }) => pid!)
   const cpuPercent = async (over: number): Promise<string> => {
     const before = pids.map(processorSeconds)
@@ -126,11 +127,11 @@ async function measureIdle(run: Run, { addresses, processes }: Started, serving:
   await run({ kind: 'lock', clients: 1, seconds: 0 })
   const empty = await cpuPercent(leaseSeconds / 4)
   const before = pids.map(pid => memoryKibibytes(pid, 'VmRSS'))
-  await run({ kind: 'hold', clients: sessions, seconds: leaseSeconds, servers: addresses.slice(0, serving) })
+  await run({ kind: 'hold', clients: sessions, seconds: leaseSeconds })
   await sleep(leaseSeconds * 500)
   const loaded = await cpuPercent(leaseSeconds)
   const kilobytes = Math.max(...pids.map((pid, i) => memoryKibibytes(pid, 'VmRSS') - before[i]!)) * 1.024
-  return [empty, loaded, (kilobytes / (sessions / serving)).toFixed(0)]
+  return [empty, loaded, (kilobytes / (sessions / IDS.length)).toFixed(0)]
 }
 
 function report(name: string, method: string, columns: readonly string[], rows: readonly string[][]): void {
@@ -163,15 +164,16 @@ async function compareSpeed(): Promise<void> {
     'lock and release, ms',
     'lock at the fastest server',
   ]
-  report('network-clients', `medians of ${rounds} alternating rounds`, columns, rows)
+  report(
+    'network-clients',
+    `medians of ${rounds} alternating rounds, with ${5 * seconds} s of writes to warm up`,
+    columns,
+    rows,
+  )
 }
 
 async function compareIdle(): Promise<void> {
-  const rows: string[][] = []
-  for (const serving of [IDS.length, 1]) {
-    const figures = await withSystem('ours', (run, started) => measureIdle(run, started, serving))
-    rows.push([`${sessions} on ${serving === 1 ? 'one node' : `${serving} nodes`}`, ...figures])
-  }
+  const rows = [[`${sessions} on ${IDS.length} nodes`, ...(await withSystem('ours', measureIdle))]]
   const columns = [
     'idle sessions',
     'CPU without them, % of a core',

@@ -1,16 +1,15 @@
 // Measures how cost grows with the number of nodes: formation, an idle ring, the loss of one daemon, and a rolling
 // restart. Real daemons with default timers run in namespaces, one ring at a time, so it needs root. Every step has a
 // time limit. A ring that is too large for this machine gets a row with the reason, and the run continues.
-// --write records the table in docs/reference/measurements.md.
 
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { interopSkipReason, pause } from '../test/support/testbed/testbed.js'
-import { choices, firstLine, itemsOf, methodLine, parsed, refuse, wholeNumber } from './command-line.js'
+import { choices, firstLine, itemsOf, parsed, refuse, wholeNumber } from './command-line.js'
 import { markdownTable } from './page.js'
+import { methodLine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { processorSeconds, residentMegabytes } from './readings.js'
-import { record } from './record.js'
 import {
   AFTERMATH_MS,
   type Engine,
@@ -36,7 +35,6 @@ Measures formation, idle cost, the loss of a daemon and a rolling restart, by th
   --transport LIST  knet, udpu (knet)
   --seconds N       how long the idle ring is measured (30)
   --restarts N      restart at most N nodes; 0 skips the rolling restart (all, for up to ${ROLLING_LIMIT_MS / 60_000} minutes)
-  --write           record the table in docs/reference/measurements.md
   --help            print this text
 
 The exit status is 1 if another node was lost or a step failed.`
@@ -200,7 +198,6 @@ const { values: options } = parsed(() =>
       transport: { type: 'string', default: 'knet' },
       seconds: { type: 'string', default: '30' },
       restarts: { type: 'string', default: String(NODES_MAX) },
-      write: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   }),
@@ -216,7 +213,7 @@ const idleSeconds = wholeNumber('seconds', options.seconds, 1)
 const restarts = wholeNumber('restarts', options.restarts, 0)
 const blocker = interopSkipReason()
 if (blocker) refuse(blocker)
-await expectQuiet(options.write)
+await expectQuiet(false)
 
 const runs: Run[] = []
 for (const transport of transports)
@@ -233,7 +230,6 @@ const how =
   `one run, default timers over ${transports.join(' and ')}, all daemons of a ring on one machine; ` +
   `idle figures are means per node over ${idleSeconds} s`
 const table = markdownTable(['ring', ...COLUMNS, 'other nodes lost, failed steps'], runs.map(rowOf))
-const text = `${methodLine(how)}\n\n${table}`
+const text = `${methodLine(how, ['corosync'])}\n\n${table}`
 console.log(text)
-if (options.write) record('nodes', text)
 if (runs.some(run => run.failure !== undefined || run.losses.length > 0)) process.exitCode = 1

@@ -1,15 +1,16 @@
 // How long a ring takes to notice a failed node: from the fault until every survivor has installed the ring without it.
 // Real daemons with default timers run in namespaces, so it needs root. Each measurement has a fresh ring.
 // Rings run in batches: all of a batch form, all get their faults, all end. So no daemon starts during a measurement.
-// --write records the table in docs/reference/measurements.md.
+// --write records the table in docs/reference/performance.md.
 
 import { parseArgs } from 'node:util'
 import { interopSkipReason, pause } from '../test/support/testbed/testbed.js'
-import { choices, firstLine, itemsOf, methodLine, parsed, refuse, wholeNumber } from './command-line.js'
+import { choices, firstLine, itemsOf, parsed, refuse, wholeNumber } from './command-line.js'
 import { markdownTable } from './page.js'
+import { methodLine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
-import { record } from './record.js'
+import { recordTable } from './record.js'
 import {
   AFTERMATH_MS,
   type Engine,
@@ -26,15 +27,15 @@ const USAGE = `Usage: npm run bench notice -- [options]
 
 Measures the time from a fault on one node until all survivors have a ring without it. Needs root.
 
-  --nodes LIST      sizes of the rings (3,8,16)
-  --rings LIST      c, ours, ours+key, mixed, mixed+key (all)
+  --nodes LIST      sizes of the rings (3,8)
+  --rings LIST      c, ours, ours+key, mixed, mixed+key (c,ours,ours+key)
                     mixed: nodes 3, 5, 7, ... are C; the node that fails is ours
                     +key: our nodes have remove_silent_hosts: yes
-  --faults LIST     kill, freeze, cut, power-off (all)
+  --faults LIST     kill, freeze, cut, power-off (kill,power-off)
   --transport LIST  knet, udpu (knet)
   --rounds N        measurements for each cell, which shows their median (1)
   --jobs N          rings at a time, with 64 daemons at most (10)
-  --write           record the table in docs/reference/measurements.md
+  --write           record the table in docs/reference/performance.md
   --help            print this text
 
 The exit status is 1 if another node was lost or a measurement failed.`
@@ -147,9 +148,9 @@ function cell(rounds: readonly Trial[]): string {
 const { values: options } = parsed(() =>
   parseArgs({
     options: {
-      nodes: { type: 'string', default: '3,8,16' },
-      rings: { type: 'string', default: Object.keys(RINGS).join(',') },
-      faults: { type: 'string', default: FAULTS.join(',') },
+      nodes: { type: 'string', default: '3,8' },
+      rings: { type: 'string', default: 'c,ours,ours+key' },
+      faults: { type: 'string', default: 'kill,power-off' },
       transport: { type: 'string', default: 'knet' },
       rounds: { type: 'string', default: '1' },
       jobs: { type: 'string', default: '10' },
@@ -201,7 +202,7 @@ const how =
   `from the fault on node ${VICTIM} until the last survivor has the new ring, ` +
   `${rounds === 1 ? 'one round' : `medians of ${rounds} rounds`}, default timers over ${transports.join(' and ')}, ` +
   `up to ${jobs} rings or ${DAEMONS_MAX} daemons at a time`
-const text = `${methodLine(how)}\n\n${table}`
-console.log(text)
-if (options.write) record('notice', text)
-if (trials.some(trial => trial.failure !== undefined)) process.exitCode = 1
+console.log(`${methodLine(how, ['corosync'])}\n\n${table}`)
+const failed = trials.find(trial => trial.failure !== undefined)
+if (failed !== undefined) throw new Error(`${failed.row.title}, ${failed.fault}: ${failed.failure}`)
+if (options.write) recordTable('notice', how, table)

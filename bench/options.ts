@@ -24,9 +24,12 @@ export function readOptions<const T extends Options>(options: T): Values<T> {
   }
 }
 
-/** The command that started this benchmark, without `--write`. */
-export function benchCommand(): string {
-  const options = process.argv.slice(2).filter(argument => argument !== '--write')
-  const name = basename(process.argv[1] ?? '', '.js')
+/** The command that started this benchmark, without `--write` and the leading options that `name` implies. */
+export function benchCommand(
+  name: string = basename(process.argv[1] ?? '', '.js'),
+  implied: readonly string[] = [],
+): string {
+  const all = process.argv.slice(2).filter(argument => argument !== '--write')
+  const options = implied.every((argument, i) => argument === all[i]) ? all.slice(implied.length) : all
   return ['npm run bench', name, ...(options.length > 0 ? ['--', ...options] : [])].join(' ')
 }

@@ -3,8 +3,6 @@
 // figures.
 
 /** The page that holds all generated tables, relative to the repository root. */
-export const MEASUREMENTS_PAGE = 'docs/reference/measurements.md'
-/** The page that describes the method, and opens with a generated chart. */
 export const PERFORMANCE_PAGE = 'docs/reference/performance.md'
 
 /** The note above a table that the last run could not measure. */
@@ -42,20 +40,24 @@ export function withKept(page: string, name: string): string {
   return !text.includes('|') || text.startsWith(KEPT) ? page : withMeasured(page, name, `${KEPT}\n\n${text}`)
 }
 
-/** The section that holds the summary, in both docs/reference/measurements.md and README.md. */
+/** The section that holds the figures of README.md. */
 export const ANSWERS_PLACE = 'answers'
 
 /** A table's cells, keyed by row title and then by column title. */
 export type MeasuredTable = ReadonlyMap<string, ReadonlyMap<string, string>>
 
-/** Parses the first table in the named section; empty if there is none. */
+/** Parses the tables in the named section. Rows with the same title are joined. */
 export function measuredTable(page: string, name: string): MeasuredTable {
-  const lines = (measuredText(page, name) ?? '').split('\n')
-  const first = lines.findIndex(line => line.startsWith('|'))
-  if (first < 0) return new Map()
-  const after = lines.findIndex((line, i) => i > first && !line.startsWith('|'))
-  const [columns = [], , ...rows] = lines.slice(first, after < 0 ? undefined : after).map(cellsOf)
-  return new Map(rows.map(cells => [cells[0] ?? '', new Map(columns.map((column, i) => [column, cells[i] ?? '']))]))
+  const table = new Map<string, Map<string, string>>()
+  for (const text of measuredText(page, name)?.match(/^\|.*(\n\|.*)*/gm) ?? []) {
+    const [columns = [], , ...rows] = text.split('\n').map(cellsOf)
+    for (const cells of rows) {
+      const row = table.get(cells[0]!) ?? new Map<string, string>()
+      for (const [i, column] of columns.entries()) row.set(column, cells[i] ?? '')
+      table.set(cells[0]!, row)
+    }
+  }
+  return table
 }
 
 function cellsOf(line: string): string[] {

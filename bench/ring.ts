@@ -2,25 +2,26 @@
 // loaded by `cpgload` on the stock C library, and the embedded engine. They alternate within one run, because only
 // ratios from the same run are meaningful. As root it uses namespaces, with and without segmentation offload, over udpu
 // or over knet with and without encryption; otherwise it measures only the embedded engine on loopback. --write records
-// the tables in docs/reference/measurements.md.
+// the tables in docs/reference/performance.md.
 
 import type { Crypto } from '../test/support/testbed/knet-ring.js'
+import { refuse } from './command-line.js'
 import { bytesTitle, measureLoad, type PathRow, pathTable } from './load-table.js'
 import { readOptions } from './options.js'
+import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
-import { machine, recordTable } from './record.js'
+import { recordTable } from './record.js'
 import { type BenchEngine, type BenchRing, loopbackReason, withRings } from './rings.js'
 
 const options = readOptions({
-  /** The ring sizes. Defaults to 3,1 over udpu and 3 over knet. */
-  nodes: { type: 'string' },
+  nodes: { type: 'string', default: '3' },
   rounds: { type: 'string', default: '3' },
   seconds: { type: 'string', default: '1' },
-  offload: { type: 'string', default: 'off,on' },
+  offload: { type: 'string', default: 'off' },
   transport: { type: 'string', default: 'udpu' },
   /** Ciphers and hashes; knet only. */
-  crypto: { type: 'string', default: 'none,aes256/sha256' },
-  sizes: { type: 'string', default: '64,1024,8192,65536' },
+  crypto: { type: 'string', default: 'aes256/sha256' },
+  sizes: { type: 'string', default: '64,1024,65536' },
   /** The engines to measure. Defaults to c,daemon,ours over udpu and c,daemon over knet. */
   only: { type: 'string' },
   write: { type: 'boolean', default: false },
@@ -29,7 +30,7 @@ const rounds = Number(options.rounds)
 const seconds = Number(options.seconds)
 const plan = { sizes: options.sizes.split(',').map(Number), rounds, seconds }
 const transport = options.transport === 'knet' ? 'knet' : 'udpu'
-const nodes = (options.nodes ?? (transport === 'knet' ? '3' : '3,1')).split(',').map(Number)
+const nodes = options.nodes.split(',').map(Number)
 const only = options.only ?? (transport === 'knet' ? 'c,daemon' : 'c,daemon,ours')
 const engines = loopbackReason ? (['ours'] as const) : (only.split(',') as BenchEngine[])
 if (loopbackReason) console.error(`on loopback, without the C engine: ${loopbackReason}`)
@@ -56,6 +57,8 @@ function rowTitle(ring: BenchRing, size: number): string {
   return `${bytesTitle(size)}${others}${ring.offload && ring.nodes > 1 ? ', offload' : ''}`
 }
 
+if (options.write && loopbackReason) refuse(loopbackReason)
+if (options.write && options.crypto !== 'aes256/sha256') refuse('--write records only the default --crypto')
 await expectQuiet(options.write)
 const how = `medians of ${rounds} runs of ${seconds} s after one to warm up, engines in turns`
 for (const crypto of transport === 'knet' ? (options.crypto.split(',') as Crypto[]) : (['none'] as const)) {

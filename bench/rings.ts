@@ -19,8 +19,6 @@ export interface BenchRing {
   /** Segmentation offload of the network. */
   readonly offload: boolean
   readonly crypto: Crypto
-  /** The network's MTU. Defaults to that of Ethernet. */
-  readonly mtu?: number
   /** Further lines of the totem section. */
   readonly totem?: string
 }
@@ -38,12 +36,7 @@ async function createRing(engine: BenchEngine, ring: BenchRing): Promise<Running
     return { engine, peers, down }
   }
   const kinds = Array.from({ length: ring.nodes }, () => engine)
-  const { offload, mtu } = ring
-  const { testbed, peers } = await createCluster(kinds, {
-    offload,
-    record: false,
-    ...(mtu === undefined ? {} : { mtu }),
-  })
+  const { testbed, peers } = await createCluster(kinds, { offload: ring.offload, record: false })
   const crypto = cryptoLines(ring.crypto, writeKey(join(testbed.directory, 'authkey'), 1))
   testbed.configure({ transport: ring.transport, totem: `${crypto}${ring.totem ?? ''}` })
   return { engine, peers, down: () => testbed.down() }

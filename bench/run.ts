@@ -1,4 +1,4 @@
-// Measures all tables of docs/reference/measurements.md, one after the other, each in a process of its own, on a quiet
+// Measures all tables of docs/reference/performance.md, one after the other, each in a process of its own, on a quiet
 // machine. In: which tables, if not all. Out: the page and the headlines of README.md with new figures. A table that
 // cannot be measured here keeps its old ones; it is named at the end, and the exit status is 1.
 
@@ -7,30 +7,25 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { keepFigures, measureTable } from './measure-table.js'
-import { MEASUREMENTS_PAGE, PERFORMANCE_PAGE } from './page.js'
+import { PERFORMANCE_PAGE } from './page.js'
 import { becomesQuiet } from './quiet.js'
 import { TRIAL_VARIABLE } from './record.js'
 import { type BenchTable, TABLES } from './tables.js'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 const TRIAL = join(ROOT, 'dist/bench-trial')
-const LIMIT_MS = 15 * 60_000
+const LIMIT_MS = 10 * 60_000
 const MINUTE_MS = 60_000
-
-function tableNames(isLong: boolean): string {
-  return TABLES.flatMap(table => ((table.isLong ?? false) === isLong ? [table.name] : [])).join(', ')
-}
 
 const HELP = `usage: npm run bench -- [--only NAME,...] [--wait MINUTES] [--quick]
 
-Measures the tables of docs/reference/measurements.md and writes them there: about 30 minutes.
+Measures the tables of docs/reference/performance.md and writes them there: about 30 minutes.
 
   --only NAME,...   only these tables
   --wait MINUTES    how long to wait for a quiet machine before each table (10)
   --quick           a trial of a few minutes: tiny rounds, on any machine, into copies of the pages in dist/bench-trial
 
-Tables: ${tableNames(false)}
-Only when named: ${tableNames(true)}
+Tables: ${TABLES.map(({ name }) => name).join(', ')}
 
 Root on Debian with corosync (scripts/install-interop.sh) can measure most of them. docs/reference/performance.md says what the
 others need.`
@@ -65,14 +60,13 @@ if (!(waitMs >= 0)) fail('--wait is a number of minutes')
 const names = options.only?.split(',')
 const unknown = names?.find(name => !TABLES.some(table => table.name === name))
 if (unknown !== undefined) fail(`no table '${unknown}'; there are ${TABLES.map(({ name }) => name).join(', ')}`)
-const chosen = TABLES.filter(({ name, isLong }) => names?.includes(name) ?? !isLong)
+const chosen = TABLES.filter(({ name }) => names?.includes(name) ?? true)
 
 const pages = options.quick ? TRIAL : ROOT
 const environment = { ...process.env }
 if (options.quick) {
   mkdirSync(join(TRIAL, 'docs/reference'), { recursive: true })
-  for (const page of ['README.md', MEASUREMENTS_PAGE, PERFORMANCE_PAGE])
-    copyFileSync(join(ROOT, page), join(TRIAL, page))
+  for (const page of ['README.md', PERFORMANCE_PAGE]) copyFileSync(join(ROOT, page), join(TRIAL, page))
   environment[TRIAL_VARIABLE] = TRIAL
 }
 
@@ -102,14 +96,14 @@ for (const table of chosen) {
   const reason = isQuiet ? await measure(table) : `the machine was busy for ${options.wait} minutes`
   if (interrupted.signal.aborted) break
   if (!isQuiet) keepFigures(pages, table.places)
-  console.log(reason === undefined ? secondsSince(started) : `left out after ${secondsSince(started)}`)
+  console.log(reason === undefined ? secondsSince(started) : `left out after ${secondsSince(started)}: ${reason}`)
   if (reason !== undefined) leftOut.push(`${table.name}: ${reason}`)
 }
 if (interrupted.signal.aborted) {
   console.error('\ninterrupted; the tables that were measured before are in the page')
   process.exit(1)
 }
-console.log(`${secondsSince(began)} in all; the tables are in ${join(pages, MEASUREMENTS_PAGE)}`)
+console.log(`${secondsSince(began)} in all; the tables are in ${join(pages, PERFORMANCE_PAGE)}`)
 if (leftOut.length > 0) {
   console.error(`\nWithout new figures:\n${leftOut.map(line => `  ${line}`).join('\n')}`)
   process.exitCode = 1

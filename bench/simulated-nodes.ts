@@ -1,5 +1,5 @@
 // Measures large clusters in the simulator, where nodes do not compete for CPU: formation, idle traffic, the loss of a
-// node, and a rolling restart. Needs no privileges. --write records the table in docs/reference/measurements.md.
+// node, and a rolling restart. Needs no privileges.
 
 import { QUIET_NETWORK } from '../src/sim/network.js'
 import { factoryFor } from '../src/sim/run.js'
@@ -10,7 +10,6 @@ import { wireOfHost } from '../src/sim/wire.js'
 import { IDLE } from '../test/support/sim/watched-cluster.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
-import { record } from './record.js'
 
 /** The nodes start within this time. */
 const START_MS = 100
@@ -20,7 +19,6 @@ const [ROLL_MS, AWAY_MS] = [10_000, 2000]
 
 const options = readOptions({
   nodes: { type: 'string', default: '3,16,32,64,128' },
-  write: { type: 'boolean', default: false },
 })
 const sizes = options.nodes.split(',').map(Number)
 if (!sizes.every(nodes => Number.isInteger(nodes) && nodes >= 2 && nodes <= LARGEST_CLUSTER)) {
@@ -104,4 +102,3 @@ const table = markdownTable(
 )
 const how = `\`npm run bench simulated-nodes\`: udpu, default timers, 0.25 ms from node to node; the nodes start within ${START_MS} ms.`
 console.log(`${how}\n\n${table}`)
-if (options.write) record('simulated-nodes', `${how}\n\n${table}`)

@@ -1,7 +1,6 @@
 // Measures memory under load on three of our nodes: one embedded sender and two daemons. It samples resident memory
 // every ten seconds for ten minutes (--minutes), and fails if a node grows by more than 10 % between the second and the
-// last minute, or if a daemon exceeds 120 MB. Needs root for namespaces. --write records the table in
-// docs/reference/measurements.md, unless the run fails.
+// last minute, or if a daemon exceeds 120 MB. Needs root for namespaces.
 
 import { fileURLToPath } from 'node:url'
 import { OurPeer } from '../test/support/testbed/peers.js'
@@ -9,7 +8,6 @@ import { interopSkipReason, pause, Testbed, until } from '../test/support/testbe
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median, residentMegabytes } from './readings.js'
-import { recordTable } from './record.js'
 
 const SAMPLE_MS = 10_000
 const GROWTH_MAX = 1.1
@@ -18,7 +16,7 @@ const MESSAGE_BYTES = 4096
 /** A steady load that leaves the machine room for others: 12 MB a second. */
 const PER_SECOND = 3000
 
-const options = readOptions({ minutes: { type: 'string', default: '10' }, write: { type: 'boolean', default: false } })
+const options = readOptions({ minutes: { type: 'string', default: '10' } })
 const minutes = Number(options.minutes)
 const blocker = interopSkipReason()
 if (blocker) {
@@ -80,7 +78,7 @@ try {
   if (errors > 0) failed = true
   const how = `${sent} messages of ${MESSAGE_BYTES} B in ${minutes} minutes, ${errors} errors`
   const table = markdownTable(['resident memory', 'second minute', 'last minute'], rows)
-  if (options.write && !failed) recordTable('soak', how, table)
+  console.log(`${how}\n\n${table}`)
 } finally {
   await testbed.down()
 }

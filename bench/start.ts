@@ -1,16 +1,11 @@
 // Measures the startup time of a three-node cluster whose nodes start at once, alternating between C daemons, our
 // daemons and embedded nodes. It times both full membership on every node and the delivery of each node's first
-// message. `short` timers are those of most tests; `default` timers apply when the file sets none. The goal is C's time
-// plus that of `node -e 0`. Needs root for namespaces. --rounds sets the number of rounds; --write records the table in
-// docs/reference/measurements.md.
+// message. Needs root for namespaces. --write records the table in docs/reference/performance.md.
 
-import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { startNode } from '../src/index.js'
 import { compileClient } from '../test/support/testbed/clients.js'
-import { SERVICE_TIMERS } from '../test/support/testbed/service-cluster.js'
 import { type Host, type HostProcess, interopSkipReason, Testbed, until } from '../test/support/testbed/testbed.js'
-import { besideGoal } from './goals.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
@@ -19,7 +14,6 @@ import { recordTable } from './record.js'
 const HOSTS = 3
 const LOOK_MS = 2
 const START_MS = 30_000
-const TIMERS = { short: SERVICE_TIMERS, default: '' }
 const COROSYNC = fileURLToPath(new URL('../../bin/corosync', import.meta.url))
 const THIS_FILE = fileURLToPath(import.meta.url)
 
@@ -66,10 +60,10 @@ const COMMANDS = {
 }
 type Kind = keyof typeof COMMANDS
 
-async function start(kind: Kind, timers: string): Promise<Start> {
+async function start(kind: Kind): Promise<Start> {
   const testbed = await Testbed.create({ hosts: HOSTS })
   try {
-    testbed.configure({ transport: 'udpu', totem: timers })
+    testbed.configure({ transport: 'udpu' })
     // Start the probes before the daemons, so that their own startup is not measured.
     const probes = kind === 'embedded engine' ? [] : testbed.hosts.map(host => host.spawn(probe, [String(HOSTS)]))
     const began = monotonicMs()
@@ -80,14 +74,8 @@ async function start(kind: Kind, timers: string): Promise<Start> {
   }
 }
 
-function bareStartMs(): number {
-  const began = monotonicMs()
-  spawnSync(process.execPath, ['-e', '0'])
-  return monotonicMs() - began
-}
-
 const options = readOptions({
-  rounds: { type: 'string', default: '11' },
+  rounds: { type: 'string', default: '5' },
   node: { type: 'string' },
   write: { type: 'boolean', default: false },
 })
@@ -100,23 +88,13 @@ if (blocker) throw new Error(blocker)
 const probe = compileClient('formed', ['quorum', 'cpg'])
 
 const kinds = Object.keys(COMMANDS) as Kind[]
-const rows: string[][] = []
-for (const [name, timers] of Object.entries(TIMERS)) {
-  const starts = new Map(kinds.map(kind => [kind, [] as Start[]]))
-  const bare: number[] = []
-  for (let round = 0; round < Number(options.rounds); round++) {
-    for (const kind of kinds) starts.get(kind)!.push(await start(kind, timers))
-    bare.push(bareStartMs())
-  }
-  const medianOf = (kind: Kind, of: keyof Start) => median(starts.get(kind)!.map(each => each[of]))
-  for (const kind of kinds) {
-    const cells = (['formedMs', 'messageMs'] as const).map(of => {
-      const goal = kind === 'C' ? {} : { most: Math.round(medianOf('C', of) + median(bare)) }
-      return besideGoal(medianOf(kind, of), goal, medianOf(kind, of).toFixed(0))
-    })
-    rows.push([`${kind}, ${name} timers`, ...cells])
-  }
-}
+const starts = new Map(kinds.map(kind => [kind, [] as Start[]]))
+for (let round = 0; round < Number(options.rounds); round++)
+  for (const [kind, times] of starts) times.push(await start(kind))
+const rows = [...starts].map(([kind, times]) => [
+  kind,
+  ...(['formedMs', 'messageMs'] as const).map(of => median(times.map(each => each[of])).toFixed(0)),
+])
 const table = markdownTable(['nodes', 'all members, ms', 'first message, ms'], rows)
 console.log(table)
 if (options.write) recordTable('start', `medians of ${options.rounds} rounds in turns, three nodes over udpu`, table)

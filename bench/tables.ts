@@ -1,4 +1,6 @@
-// The tables of docs/reference/measurements.md: which program measures each, and how it runs in a trial.
+// The tables of docs/reference/performance.md: which program measures each, and how it runs in a trial.
+
+import type { Product } from './provenance.js'
 
 export interface BenchTable {
   /** The name for `--only`. `npm run bench NAME` measures this table alone. */
@@ -11,86 +13,78 @@ export interface BenchTable {
   readonly quick: readonly string[]
   /** The names of the page's `bench:NAME` sections that the benchmark writes. */
   readonly places: readonly string[]
-  /** True for a slow benchmark, which runs only when it is named. */
-  readonly isLong?: boolean
+  /** The products whose versions are recorded with the table. */
+  readonly peers?: readonly Product[]
 }
 
 const QUICK_LOAD = ['--rounds', '1', '--seconds', '0.1']
-const QUICK_CONTEST = [...QUICK_LOAD, '--warmup', '0.1']
 
+/** The tables that README.md quotes come first. */
 export const TABLES: readonly BenchTable[] = [
   {
-    name: 'wire',
-    what: 'rings of 3 to 16 nodes, beside C and the limit of the network',
-    program: 'wire',
-    quick: ['--nodes', '3', '--seconds', '1'],
-    places: ['wire'],
+    name: 'sick',
+    what: 'writes on a healthy node while another is sick, beside C and etcd',
+    program: 'sick',
+    quick: ['--faults', 'freeze'],
+    places: ['sick'],
+    peers: ['corosync', 'etcd'],
   },
   {
-    name: 'ring',
-    what: 'a ring over udpu, C programs and the engine inside, beside C',
-    program: 'ring',
-    quick: [...QUICK_LOAD, '--sizes', '64,65536'],
-    places: ['udpu', 'embedded'],
+    name: 'wire',
+    what: 'new rings, idle daemons and slow links, beside C',
+    program: 'wire',
+    quick: ['--nodes', '3', '--seconds', '1'],
+    places: ['wire', 'links'],
+    peers: ['corosync'],
   },
   {
     name: 'knet',
-    what: 'a ring over knet, in the clear and encrypted, beside C',
+    what: 'messages over encrypted knet, beside C',
     program: 'ring',
-    options: ['--transport', 'knet'],
-    quick: [...QUICK_LOAD, '--sizes', '64,65536'],
-    places: ['knet', 'knet-sealed'],
-  },
-  {
-    name: 'jumbo',
-    what: 'large messages in jumbo frames, beside C',
-    program: 'jumbo',
-    quick: QUICK_LOAD,
-    places: ['jumbo'],
-  },
-  {
-    name: 'legacy',
-    what: 'rings on the protocols of 1.4 and 2.4, beside their daemons',
-    program: 'legacy',
-    quick: QUICK_LOAD,
-    places: ['legacy-1.4', 'legacy-2.4'],
-  },
-  {
-    name: 'ipc',
-    what: 'C programs on our server, beside one on libqb',
-    program: 'ipc',
-    options: ['--rounds', '5'],
-    quick: ['--rounds', '1'],
-    places: ['ipc'],
-  },
-  {
-    name: 'client',
-    what: 'the library as a client, beside libqb',
-    program: 'client',
-    options: ['--rounds', '3'],
-    quick: ['--rounds', '1'],
-    places: ['client'],
-  },
-  {
-    name: 'commit',
-    what: 'replicated writes beside etcd, ZooKeeper and NATS',
-    program: 'commit',
-    quick: QUICK_CONTEST,
-    places: ['commit'],
-  },
-  {
-    name: 'services',
-    what: 'locks, watchers and messages beside the same',
-    program: 'services',
-    quick: QUICK_CONTEST,
-    places: ['services'],
+    options: ['--transport', 'knet', '--offload', 'off,on'],
+    quick: [...QUICK_LOAD, '--sizes', '64'],
+    places: ['knet-sealed'],
+    peers: ['corosync'],
   },
   {
     name: 'durable',
-    what: 'maps and locks on a real disk beside etcd, and the restart of a node',
+    what: 'writes and locks of embedded nodes on a disk, beside etcd',
     program: 'durable',
-    quick: [...QUICK_CONTEST, '--entries', '1000'],
+    quick: QUICK_LOAD,
     places: ['durable'],
+    peers: ['etcd'],
+  },
+  {
+    name: 'network-clients',
+    what: 'writes and locks over TLS beside etcd, and the cost of idle sessions',
+    program: 'network-clients',
+    quick: [...QUICK_LOAD, '--sessions', '6', '--max-lease', '2'],
+    places: ['network-clients', 'idle-sessions'],
+    peers: ['etcd'],
+  },
+  {
+    name: 'ring',
+    what: 'messages over udpu, from C clients and embedded nodes, beside C',
+    program: 'ring',
+    quick: [...QUICK_LOAD, '--sizes', '64'],
+    places: ['udpu', 'embedded'],
+    peers: ['corosync'],
+  },
+  {
+    name: 'start',
+    what: 'the start of a ring of three nodes, beside C',
+    program: 'start',
+    quick: ['--rounds', '1'],
+    places: ['start'],
+    peers: ['corosync'],
+  },
+  {
+    name: 'notice',
+    what: 'how soon a failed node is removed, beside C',
+    program: 'notice',
+    quick: ['--nodes', '3', '--faults', 'kill'],
+    places: ['notice'],
+    peers: ['corosync'],
   },
   {
     name: 'large-state',
@@ -98,36 +92,25 @@ export const TABLES: readonly BenchTable[] = [
     program: 'large-state',
     quick: ['--divide', '200', '--seconds', '0.2'],
     places: ['large-state'],
-    isLong: true,
+    peers: ['etcd'],
   },
   {
-    name: 'network-clients',
-    what: 'writes and locks over TLS beside etcd, and the cost of idle sessions',
-    program: 'network-clients',
-    quick: ['--rounds', '1', '--seconds', '0.2', '--sessions', '6', '--max-lease', '2'],
-    places: ['network-clients', 'idle-sessions'],
-    isLong: true,
+    name: 'failover',
+    what: 'the failover of a service, beside Pacemaker',
+    program: 'failover',
+    options: ['--only', 'pacemaker'],
+    quick: [],
+    places: ['failover'],
+    peers: ['Pacemaker', 'corosync'],
   },
   {
-    name: 'increments',
-    what: 'increments of one key beside plain writes',
-    program: 'increments',
-    quick: ['--rounds', '1'],
-    places: ['increments'],
-  },
-  {
-    name: 'scale',
-    what: 'an operation beside 100 000 others',
-    program: 'scale',
-    quick: ['--many', '1000'],
-    places: ['scale'],
-  },
-  {
-    name: 'server-clients',
-    what: 'clients of the coordination server: start, memory and calls, beside etcd',
-    program: 'server-clients',
-    quick: ['--megabytes', '1', '--calls', '5', '--rounds', '1'],
-    places: ['server-clients'],
+    name: 'keepalived',
+    what: 'the failover of an address, beside keepalived',
+    program: 'failover',
+    options: ['--only', 'keepalived'],
+    quick: [],
+    places: ['keepalived'],
+    peers: ['keepalived'],
   },
   {
     name: 'checkpoints',
@@ -135,52 +118,5 @@ export const TABLES: readonly BenchTable[] = [
     program: 'checkpoints',
     quick: ['--rounds', '1', '--writes', '20'],
     places: ['checkpoints'],
-  },
-  {
-    name: 'scrape',
-    what: 'what it costs to scrape the metrics',
-    program: 'scrape',
-    options: ['--rounds', '5', '--pings', '5000'],
-    quick: ['--rounds', '1', '--pings', '100'],
-    places: ['scrape'],
-  },
-  {
-    name: 'tools',
-    what: 'tools beside the shortest program of Node.js',
-    program: 'tools',
-    options: ['--rounds', '11'],
-    quick: ['--rounds', '1'],
-    places: ['tools'],
-  },
-  {
-    name: 'start',
-    what: 'the start of a ring of three nodes, beside C',
-    program: 'start',
-    options: ['--rounds', '5'],
-    quick: ['--rounds', '1'],
-    places: ['start'],
-  },
-  {
-    name: 'idle',
-    what: 'idle daemons, and their memory after a load, beside C',
-    program: 'idle',
-    options: ['--seconds', '30'],
-    quick: ['--seconds', '1'],
-    places: ['idle'],
-  },
-  {
-    name: 'simulator',
-    what: 'the simulator beside real time',
-    program: 'simulator',
-    quick: ['--seeds', '1'],
-    places: ['simulator'],
-  },
-  {
-    name: 'soak',
-    what: 'memory in ten minutes of load',
-    program: 'soak',
-    quick: ['--minutes', '2'],
-    places: ['soak'],
-    isLong: true,
   },
 ]

@@ -5,7 +5,7 @@
 import { ReceiveBatch } from '../src/base/sys/datagrams.js'
 import { EncryptedPair, type PairOptions, pairPacket } from '../test/support/runtime/encrypted-pair.js'
 import { readOptions } from './options.js'
-import { machine } from './record.js'
+import { machine } from './provenance.js'
 
 const options = readOptions({ rounds: { type: 'string', default: '9' } })
 const ROUNDS = Number(options.rounds)

@@ -1,13 +1,13 @@
-// Measures rings beside the C daemon and the limit of their network. wire/ has the rows, the measurement and the chart.
-// Needs root. --write records the selected rows in docs/reference/measurements.md, keeps the others, and redraws the
-// chart. If a ring fails, the others are still measured, and the exit status is 1.
+// Measures new rings, idle daemons and slow links beside the C daemon. wire/ has the rows and the measurement. Needs
+// root. --write records each table whose rows are all selected in docs/reference/performance.md. If a ring fails, the
+// others are still measured, and the exit status is 1.
 
 import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { choices, firstLine, refuse, wholeNumber } from './command-line.js'
 import { readOptions } from './options.js'
+import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
-import { isTrial, machine, recordChart, recordedTable, recordTable } from './record.js'
-import { CHART_FILE, CHART_TITLE, throughputChart } from './wire/chart.js'
+import { isTrial, recordTable } from './record.js'
 import { measureRing, method } from './wire/measure.js'
 import {
   LOADS,
@@ -17,14 +17,19 @@ import {
   ringTitle,
   rowCells,
   TRANSPORT_TITLES,
-  throughputs,
-  WIRE_PLACE,
+  type WireRing,
   type WireRow,
   wireTable,
 } from './wire/rows.js'
 
 const SECONDS = 10
-const SIZES = [...new Set(ROWS.map(({ ring }) => `${ring.nodes}`))]
+const SIZES = [
+  ...new Set(
+    Object.values(ROWS)
+      .flat()
+      .map(({ ring }) => `${ring.nodes}`),
+  ),
+]
 
 const options = readOptions({
   rows: { type: 'string', default: Object.keys(LOADS).join() },
@@ -37,27 +42,20 @@ const loads = choices('rows', options.rows, Object.keys(LOADS))
 const sizes = choices('nodes', options.nodes, SIZES).map(Number)
 const transports = choices('transport', options.transport, Object.keys(TRANSPORT_TITLES))
 const seconds = wholeNumber('seconds', options.seconds, 1, 120)
-const selected = ROWS.filter(
-  ({ load, ring }) => loads.includes(load) && sizes.includes(ring.nodes) && transports.includes(ring.transport),
-)
-if (selected.length === 0) refuse('no row has this combination of --rows, --nodes and --transport')
-if (options.write && seconds !== SECONDS && !isTrial)
-  refuse('--write cannot be used with --seconds, because all recorded rows share one method')
+const isSelected = ({ load, ring }: WireRow): boolean =>
+  loads.includes(load) && sizes.includes(ring.nodes) && transports.includes(ring.transport)
+const tables = Object.entries(ROWS).filter(([, rows]) => rows.some(isSelected))
+if (tables.length === 0) refuse('no row has this combination of --rows, --nodes and --transport')
+if (options.write && !isTrial && !tables.every(([, rows]) => rows.every(isSelected)))
+  refuse('--write needs all rows of a table, because they share one version')
 const blocker = interopSkipReason()
 if (blocker) refuse(blocker)
 await expectQuiet(options.write)
 
 const results = new Map<WireRow, Result>()
-
-function recordResults(): void {
-  recordTable(WIRE_PLACE, method(seconds), wireTable(results, recordedTable(WIRE_PLACE)), 'npm run bench wire')
-  const points = throughputs(recordedTable(WIRE_PLACE))
-  if (points.length > 0) recordChart(CHART_FILE, CHART_TITLE, throughputChart(points))
-}
-
 const failures: string[] = []
-for (const ring of new Set(selected.map(row => row.ring))) {
-  const rows = selected.filter(row => row.ring === ring)
+
+async function measure(ring: WireRing, rows: readonly WireRow[]): Promise<void> {
   const report = (load: Load, result: Result): void => {
     const row = rows.find(each => each.load === load)
     if (row === undefined) return
@@ -69,9 +67,19 @@ for (const ring of new Set(selected.map(row => row.ring))) {
   } catch (error) {
     failures.push(`${ringTitle(ring)}: ${firstLine(error)}`)
   }
-  if (options.write && results.size > 0) recordResults()
 }
-console.log(`${method(seconds)}; ${machine()}\n\n${wireTable(results)}`)
+
+for (const [place, all] of tables) {
+  const rows = all.filter(isSelected)
+  for (const ring of new Set(rows.map(row => row.ring)))
+    await measure(
+      ring,
+      rows.filter(row => row.ring === ring),
+    )
+  const [how, table] = [method(place, seconds), wireTable(rows, results)]
+  console.log(`${how}; ${machine()}\n\n${table}\n`)
+  if (options.write && rows.every(row => results.has(row))) recordTable(place, how, table)
+}
 if (failures.length > 0) {
   console.error(`not measured completely: ${failures.join('; ')}`)
   process.exitCode = 1

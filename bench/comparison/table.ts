@@ -2,8 +2,8 @@
 // In: the results of all trials, repeated ones included. Out: Markdown, and what is wrong with a line.
 
 import { firstLine } from '../command-line.js'
-import { type MeasuredTable, markdownTable } from '../page.js'
-import { DISTURBANCES, type Disturbance } from './disturbances.js'
+import { markdownTable } from '../page.js'
+import type { Disturbance } from './disturbances.js'
 import type { Outcome } from './outcome.js'
 import { RING_KINDS, type RingKind, type TrialResult } from './trials.js'
 import { figureOf, MARGINS, MEASURES, type Measure, worseMeasures } from './verdict.js'
@@ -74,20 +74,13 @@ export function rowText(row: Row): string {
   return cells(row).join(' | ')
 }
 
-/** The summary, the legend and the table. A disturbance without results keeps its line of `recorded`, if it has one. */
-export function comparisonTable(rows: readonly Row[], recorded: MeasuredTable = new Map()): string {
-  const lines = DISTURBANCES.flatMap(disturbance => {
-    const row = rows.find(each => each.disturbance === disturbance && each.results.length > 0)
-    const kept = recorded.get(rowTitle(disturbance))
-    const texts = row ? cells(row) : kept && COLUMNS.map(column => kept.get(column) ?? '-')
-    return texts === undefined ? [] : [{ name: `\`${disturbance.name}\``, texts }]
-  })
-  const names = lines.filter(({ texts }) => !texts.at(-1)!.startsWith(NOT_WORSE)).map(({ name }) => name)
+/** The summary, the legend and the table. */
+export function comparisonTable(rows: readonly Row[]): string {
+  const names = rows.filter(row => objections(row).length > 0).map(({ disturbance }) => `\`${disturbance.name}\``)
   const summary =
     names.length === 0
-      ? `No ring is worse than the C ring in any of the ${lines.length} disturbances.`
-      : `**Worse than the C ring, or not measured, in ${names.length} of ${lines.length} disturbances:** ${names.join(', ')}.`
+      ? `No ring is worse than the C ring in any of the ${rows.length} disturbances.`
+      : `**Worse than the C ring, or not measured, in ${names.length} of ${rows.length} disturbances:** ${names.join(', ')}.`
   const legend = `Each cell has the rings ${RING_KINDS.map(({ name }) => name).join(' / ')}, or one figure if all are equal.`
-  const body = lines.map(({ texts }) => texts)
-  return [summary, `${legend} ${MARGINS}`, markdownTable(COLUMNS, body)].join('\n\n')
+  return [summary, `${legend} ${MARGINS}`, markdownTable(COLUMNS, rows.map(cells))].join('\n\n')
 }

@@ -3,8 +3,8 @@
 
 import { fileURLToPath } from 'node:url'
 import { type Host, type HostProcess, pause, type Testbed, until } from '../../test/support/testbed/testbed.js'
-import { etcdArguments } from '../commit-servers.js'
 import type { Period } from '../comparison/outcome.js'
+import { etcdArguments } from '../etcd.js'
 import { linesOf, ready } from '../network.js'
 import type { StoreRole, WriteOrder } from './store-process.js'
 import type { Losses, SickCluster } from './systems.js'

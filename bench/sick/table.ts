@@ -1,5 +1,5 @@
-// The goals and tables of the sick-node benchmark. In: the results of any subset of the trials. Out: Markdown with the
-// worst figures of each cell, and the goals that a result misses.
+// The tables and regression limits of the sick-node benchmark. In: the results of any subset of the trials. Out:
+// Markdown with the worst figures of each cell, and the limits that a result exceeds.
 
 import { isLater, stallsLonger } from '../comparison/verdict.js'
 import { markdownTable } from '../page.js'
@@ -60,44 +60,37 @@ export function misses(result: Result, all: readonly Result[]): string[] {
   return found
 }
 
-/** The worst of each figure among results for one fault, and the goals that they miss. */
-export function summary(results: readonly Result[], all: readonly Result[]): string {
+/** The worst of each figure among results for one fault. */
+export function summary(results: readonly Result[]): string {
   const figures = figuresOf(results)
+  if (results.length === 0) return 'not measured'
+  if (figures.length < results.length) return 'failed'
   const worst = (read: (figures: Figures) => number | undefined, digits: number, unit = ''): string => {
     const values = figures.flatMap(each => read(each) ?? [])
     return values.length === 0 ? '-' : `${Math.max(...values).toFixed(digits)}${unit}`
   }
   // Such a trial ends when writes resume, so a share of its time would mean nothing.
   const isFailure = SICK_FAULTS.some(({ name, kind }) => name === results[0]?.fault && kind === 'failure')
-  const text = [
+  return [
     isFailure ? '-' : worst(stalledPercent, 1, ' %'),
     worst(({ longestMs }) => longestMs, 0, ' ms'),
     worst(({ membersLost }) => membersLost, 0),
   ].join(' / ')
-  const missed = new Set(results.flatMap(result => misses(result, all)))
-  return missed.size === 0 ? text : `${text} **✗ ${[...missed].join('; ')}**`
 }
 
 function table(systems: readonly System[], all: readonly Result[]): string | undefined {
   const sizes = [...new Set(all.map(({ nodes }) => nodes))].sort((a, b) => a - b)
-  const text = (cell: readonly Result[]): string => {
-    const victims = [...new Set(cell.map(({ victim }) => victim))].sort((a, b) => a - b)
-    if (victims.length === 0) return 'not measured'
-    return `${summary(cell, all)} (${victims.length === cell[0]!.nodes ? 'all' : victims.join(' ')})`
-  }
   const rows = SICK_FAULTS.flatMap(fault =>
     sizes.flatMap(nodes => {
       const cells = systems.map(system => inCell(all, system.name, fault.name, nodes))
-      return cells.flat().length === 0 ? [] : [[`\`${fault.name}\`, ${nodes} nodes`, ...cells.map(text)]]
+      return cells.flat().length === 0 ? [] : [[`\`${fault.name}\`, ${nodes} nodes`, ...cells.map(summary)]]
     }),
   )
   return rows.length === 0 ? undefined : markdownTable(['fault', ...systems.map(({ title }) => title)], rows)
 }
 
 export function sickTables(all: readonly Result[]): string {
-  const legend =
-    `Each cell has the share of time in writes longer than ${STALL_MS} ms / the longest write / members lost. ` +
-    'Each figure is the worst among the victims in parentheses. ✗ marks a missed goal.'
+  const legend = `Each cell has the share of time in writes longer than ${STALL_MS} ms / the longest write / members lost.`
   const tables = Object.entries(CAPTIONS).flatMap(([write, caption]) => {
     const systems = SYSTEMS.filter(system => system.write === write)
     const text = table(systems, all)

@@ -8,30 +8,16 @@ const TIMEOUT_MS = 60_000
 
 let compiled: string | undefined
 
-/** The MB/s that each of the other hosts receives, if the first sends to all of them. */
-export function bareThroughput(hosts: readonly Host[], seconds: number): Promise<number> {
-  const sinks = hosts.slice(1).map(host => host.address())
-  return probe(hosts, i => (i === 0 ? ['flood', `${seconds}`, ...sinks] : ['sink']))
-}
-
-/** The median time in which a small datagram visits all hosts. */
-export function bareRotationUs(hosts: readonly Host[]): Promise<number> {
-  return probe(hosts, i => [i === 0 ? 'rotate' : 'pass', hosts[(i + 1) % hosts.length]!.address()])
-}
-
-async function probe(
-  [first, ...others]: readonly Host[],
-  argumentsOf: (position: number) => string[],
-): Promise<number> {
+/** The MB/s that the second host receives from the first. */
+export async function bareThroughput([from, to]: readonly Host[], seconds: number): Promise<number> {
   compiled ??= compileClient('bare-udp', [])
-  const program = compiled
-  const receivers = others.map((host, i) => host.spawn(program, argumentsOf(i + 1)))
+  const sink = to!.spawn(compiled, ['sink'])
   try {
-    await Promise.all(receivers.map(ready))
-    const { code, stdout, stderr } = await first!.run(program, argumentsOf(0), TIMEOUT_MS)
+    await ready(sink)
+    const { code, stdout, stderr } = await from!.run(compiled, ['flood', `${seconds}`, to!.address()], TIMEOUT_MS)
     if (code !== 0) throw new Error(`the limit could not be measured: ${stderr}`)
     return Number(stdout)
   } finally {
-    await Promise.all(receivers.map(receiver => receiver.stop('SIGKILL')))
+    await sink.stop('SIGKILL')
   }
 }

@@ -1,5 +1,5 @@
-// The load on a ring with shaped links: one client of link-load.c on each node. Floods are only ever added, because
-// the backlog of a daemon can take minutes to drain.
+// The load on a ring: one client of link-load.c on each node. A flood never ends, because the backlog of a daemon on a
+// slow link can take minutes to drain.
 
 import { compileClient } from '../../test/support/testbed/clients.js'
 import { type Host, type HostProcess, pause } from '../../test/support/testbed/testbed.js'
@@ -26,9 +26,9 @@ export class LinkLoad {
     await Promise.all(this.#clients.map(client => client.stop('SIGKILL')))
   }
 
-  /** Starts a flood on the first `senders` nodes. */
-  flood(senders: number): void {
-    for (const client of this.#clients.slice(0, senders)) client.child.stdin!.write('f')
+  /** Starts a flood on the first node. */
+  flood(): void {
+    this.#clients[0]!.child.stdin!.write('f')
   }
 
   /** The MB/s that the last node receives in the next `seconds`. */

@@ -4,16 +4,15 @@
 import { Host, pause } from '../../test/support/testbed/testbed.js'
 import { type LoadedRing, measureLoad, PINGS, processorTime } from '../load-table.js'
 import { HOST_QUEUE_BYTES, tokenBucket } from '../network.js'
-import { median } from '../readings.js'
+import { median, residentMegabytes } from '../readings.js'
 import { type BenchEngine, withRings } from '../rings.js'
-import { bareRotationUs, bareThroughput } from './limit.js'
+import { bareThroughput } from './limit.js'
 import { LinkLoad } from './link-load.js'
 import type { Load, Reading, Result, WireRing } from './rows.js'
 
 const ROUNDS = 3
 const LIGHT_INTERVAL_MS = 100
 const SMALL_BYTES = 64
-const LARGE_BYTES = 65_536
 
 export interface Plan {
   readonly ring: WireRing
@@ -30,26 +29,25 @@ const SHARED_MEGABITS_MAX = 500
 type Ring = LoadedRing<BenchEngine>
 type Pair<T> = readonly [c: T, ours: T]
 
-export function method(seconds: number): string {
-  return (
-    `shaped links have opt-in forwarding, and are counted at the last node over ${seconds} s, ` +
-    `after a warm-up of ${seconds} s for one sender and ` +
-    `${seconds / 2} s for all (twice that with more than 3 nodes over knet); other floods are medians of ${ROUNDS} runs of ` +
-    `${seconds / 10} s after one to warm up; idle daemons are measured for ${seconds} s, after ${4.5 * seconds} s`
-  )
+export function method(place: string, seconds: number): string {
+  return place === 'links'
+    ? `counted at the last node over ${seconds} s; the warm-up lasts ${seconds} s, and twice that with more than 3 nodes`
+    : `the light load lasts ${seconds} s; floods are medians of ${ROUNDS} runs of ${seconds / 10} s after one to warm up; ` +
+        `idle daemons are measured for ${seconds} s, after ${4.5 * seconds} s`
 }
 
 export function measureRing(plan: Plan): Promise<void> {
-  const { nodes, transport, megabits, offload = false } = plan.ring
+  const { nodes, transport, megabits } = plan.ring
   const crypto = transport === 'knet' ? 'aes256/sha256' : 'none'
   const totem = megabits === undefined ? '' : 'ring_forwarding: yes\n'
-  return withRings(['c', 'daemon'], { nodes, transport, offload, crypto, totem }, async ([c, ours]) => {
+  return withRings(['c', 'daemon'], { nodes, transport, offload: false, crypto, totem }, async ([c, ours]) => {
     const rings = [c!, ours!] as const
     if (plan.loads.includes('light')) return measureLight(rings, plan)
-    if (megabits === undefined) return measureUnshaped(rings, plan)
+    if (plan.loads.includes('cold')) return measureCold(rings, plan)
+    if (plan.loads.includes('small')) return measureSmall(rings, plan)
+    if (megabits === undefined) return measureIdle(rings, plan)
     for (const host of rings.flatMap(hostsOf)) host.network('tc', tokenBucket('eth0', megabits, HOST_QUEUE_BYTES))
-    if (plan.loads.includes('idle')) await measureIdle(rings, plan)
-    if (plan.loads.some(load => load !== 'idle')) await measureShaped(rings, plan)
+    return measureShaped(rings, plan)
   })
 }
 
@@ -89,69 +87,49 @@ async function measureIdle(rings: Pair<Ring>, { seconds, report }: Plan): Promis
     return { value: (100 * (processorTime(peers) - before)) / seconds / peers.length }
   })
   report('idle', result)
+  const memory = ({ peers }: Ring): Reading => ({
+    value: median(peers.map(({ engine }) => residentMegabytes(engine.pid()))),
+  })
+  report('memory', { c: memory(rings[0]), ours: memory(rings[1]) })
 }
 
 /** Each ring has its own links, so both run at the same time, unless they would saturate the processors. */
 async function measureShaped([c, ours]: Pair<Ring>, plan: Plan): Promise<void> {
   const { ring, seconds, report } = plan
-  const rotationMs = (await bareRotationUs(hostsOf(ours))) / 1000
-  const limit = await bareThroughput(hostsOf(ours).slice(0, 2), seconds / 5)
+  const limit = await bareThroughput(hostsOf(ours), seconds / 5)
   const first = readShaped(ours, plan)
   if (ring.nodes * ring.megabits! > SHARED_MEGABITS_MAX) await first
   const [ofOurs, ofC] = await Promise.all([first, readShaped(c, plan)])
   for (const [load, reading] of ofOurs) {
-    report(load, { c: ofC.get(load)!, ours: reading, limit: load === 'wait' ? rotationMs : limit })
+    report(load, { c: ofC.get(load)!, ours: reading, limit })
   }
 }
 
-async function readShaped(
-  measured: Ring,
-  { ring, loads, seconds }: Plan,
-): Promise<Map<Plan['loads'][number], Reading>> {
-  const readings = new Map<Plan['loads'][number], Reading>()
+async function readShaped(measured: Ring, { ring, loads, seconds }: Plan): Promise<Map<Load, Reading>> {
+  const readings = new Map<Load, Reading>()
   const load = new LinkLoad(hostsOf(measured))
   await load.joined()
   // With direct sends, one rotation of 16 nodes takes 7 s.
-  const warmUpSeconds = ring.nodes > 3 && ring.transport === 'knet' ? 2 * seconds : seconds
-  load.flood(1)
+  const warmUpSeconds = ring.nodes > 3 ? 2 * seconds : seconds
+  load.flood()
   readings.set('start', await load.throughput(seconds))
-  await pause((warmUpSeconds - seconds) * 1000)
-  if (loads.includes('one')) readings.set('one', await load.throughput(seconds))
-  if (loads.includes('wait')) readings.set('wait', await load.latency(51, warmUpSeconds * 10))
-  if (loads.includes('all')) {
-    load.flood(ring.nodes)
-    await pause((warmUpSeconds / 2) * 1000)
-    readings.set('all', await load.throughput(seconds))
+  if (loads.includes('one')) {
+    await pause((warmUpSeconds - seconds) * 1000)
+    readings.set('one', await load.throughput(seconds))
   }
   await load.stop()
   return readings
 }
 
-/** The processors are the bottleneck, so the rings and the probe take turns. */
-async function measureUnshaped(rings: Pair<Ring>, { loads, seconds, report }: Plan): Promise<void> {
-  const hosts = hostsOf(rings[1])
-  const turns = { rounds: ROUNDS, seconds: seconds / 10 }
-  const rotationUs = await medianOf(() => bareRotationUs(hosts))
-  const megabytes = await medianOf(() => bareThroughput(hosts, turns.seconds))
-  const result = (values: ReadonlyMap<BenchEngine, number>, limit: number, factor = 1): Result => ({
-    c: { value: values.get('c')! * factor },
-    ours: { value: values.get('daemon')! * factor },
-    limit,
+async function measureCold([c, ours]: Pair<Ring>, { report }: Plan): Promise<void> {
+  const read = async ({ peers }: Ring): Promise<Reading> => ({
+    value: await medianOf(async () => (await peers.at(-1)!.ping('cold', SMALL_BYTES, PINGS)).us_p50!),
   })
+  report('cold', { c: await read(c), ours: await read(ours) })
+}
 
-  if (loads.includes('cold')) {
-    const times = new Map<BenchEngine, number>()
-    for (const { engine, peers } of rings)
-      times.set(engine, await medianOf(async () => (await peers.at(-1)!.ping('cold', SMALL_BYTES, PINGS)).us_p50!))
-    report('cold', result(times, rotationUs))
-  }
-  if (loads.includes('small') || loads.includes('latency')) {
-    const [small] = await measureLoad(rings, { ...turns, sizes: [SMALL_BYTES] })
-    report('small', result(small!.flood, (megabytes * 1000) / SMALL_BYTES, 1 / 1000))
-    report('latency', result(small!.latency, rotationUs))
-  }
-  if (loads.includes('large')) {
-    const [large] = await measureLoad(rings, { ...turns, sizes: [LARGE_BYTES] })
-    report('large', result(large!.flood, megabytes, LARGE_BYTES / 1e6))
-  }
+async function measureSmall(rings: Pair<Ring>, { seconds, report }: Plan): Promise<void> {
+  const [small] = await measureLoad(rings, { rounds: ROUNDS, seconds: seconds / 10, sizes: [SMALL_BYTES] })
+  const read = (engine: BenchEngine): Reading => ({ value: small!.flood.get(engine)! / 1000 })
+  report('small', { c: read('c'), ours: read('daemon') })
 }

@@ -1,56 +1,61 @@
-// The generated summaries in docs/reference/measurements.md and README.md are current with the measured tables.
+// The figures and the chart of README.md are those of the tables in docs/reference/performance.md.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { answersTable } from '../../../bench/answers.js'
-import { ANSWERS_PLACE, markdownTable, measuredText, withMeasured } from '../../../bench/page.js'
+import { ANSWERS, readmeFigures } from '../../../bench/answers.js'
+import { ANSWERS_PLACE, markdownTable, measuredText, PERFORMANCE_PAGE, withMeasured } from '../../../bench/page.js'
+import { methodLine } from '../../../bench/provenance.js'
+import { CHART_FILE, sickChart } from '../../../bench/sick/chart.js'
 import { TABLES } from '../../../bench/tables.js'
+import { ROWS, wireTable } from '../../../bench/wire/rows.js'
 
-const text = (path: string) => readFileSync(fileURLToPath(new URL(`../../../../${path}`, import.meta.url)), 'utf8')
-const page = text('docs/reference/measurements.md')
+const text = (path: string): string => readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8')
+const [page, readme] = [text(PERFORMANCE_PAGE), text('README.md')]
 
-function pageWith(name: string, columns: readonly string[], ...rows: readonly (readonly string[])[]): string {
-  return withMeasured(`<!-- bench:${name} -->\n<!-- /bench:${name} -->\n`, name, markdownTable(columns, rows))
-}
-
-describe('the short answers', () => {
-  it('in docs/reference/measurements.md are those of its tables', () => {
-    assert.equal(measuredText(page, ANSWERS_PLACE), answersTable(page, '', 'all'))
+describe('README.md', () => {
+  it('has the figures of the tables', () => {
+    assert.equal(measuredText(readme, ANSWERS_PLACE), readmeFigures(page))
   })
 
-  it('in README.md are those of docs/reference/measurements.md', () => {
-    assert.equal(
-      measuredText(text('README.md'), ANSWERS_PLACE),
-      answersTable(page, 'docs/reference/measurements.md', 'headlines'),
-    )
+  it('has no typed time, rate or ratio', () => {
+    const prose = withMeasured(readme, ANSWERS_PLACE, '').replace(/```.*?```/gs, '')
+    assert.equal(prose.match(/[\d.]*\d (%|(ms|µs|s|MB|times|a second)\b)/g), null)
   })
 
-  it('span the ratios of three nodes, whether these miss their goals or not', () => {
-    const columns = ['message', 'messages, ours/C', 'latency, ours/C']
-    const rows = [
-      ['64 B', '✗ 1.04 (≥ 2.5)', '1.00 (≤ 1)'],
-      ['64 KiB, offload', '7.00 (≥ 6)', '0.26 (≤ 0.3)'],
-      ['64 B, 1 node', '9.00', '0.10'],
-    ]
-    assert.match(
-      answersTable(pageWith('udpu', columns, ...rows), '', 'all'),
-      /\| 1\.0 to 7\.0 times as many messages a second as C, at 0\.3 to 1\.0 times the latency \|/,
-    )
-  })
-
-  it('leave out what has no figures', () => {
-    assert.equal(answersTable('', '', 'all').split('\n').length, 2)
-    const column = 'messages of 4 KiB to three subscribers, per second'
-    const unmeasured = pageWith('services', ['system', column], ['corosync-ts', '-'], ['etcd', '-'])
-    assert.equal(answersTable(unmeasured, '', 'all').split('\n').length, 2)
+  it('quotes only rows that are measured', () => {
+    const results = new Map(ROWS.wire.map(row => [row, { c: { value: 1 }, ours: { value: 2 } }]))
+    const figures = readmeFigures(withMeasured(page, 'wire', wireTable(ROWS.wire, results)))
+    for (const { title } of ANSWERS) assert.ok(figures.includes(title), title)
+    assert.match(figures, /\| 2\.00 MB \| C daemon: 1\.00 MB \|/)
   })
 })
 
-describe('each table', () => {
-  for (const { name, places } of TABLES)
-    it(`${name} has its place in docs/reference/measurements.md`, () => {
-      for (const place of places) assert.notEqual(measuredText(page, place), undefined, place)
-    })
+describe('the chart', () => {
+  it('shows the recorded figures, without a gap', () => {
+    assert.equal(text(CHART_FILE), sickChart(page))
+    assert.doesNotMatch(sickChart(page), /not measured/)
+  })
+
+  it('draws bars in proportion to the times', () => {
+    const table = markdownTable(
+      ['fault', 'C daemon', 'our daemon'],
+      [['`freeze`, 3 nodes', '- / 900 ms / 1', '- / 2700 ms / 1']],
+    )
+    assert.match(sickChart(withMeasured(page, 'sick', table)), /width="270".*>2\.7 s<[\s\S]*width="90".*>900 ms</)
+  })
+})
+
+describe('the performance page', () => {
+  const places = TABLES.flatMap(table => table.places)
+  const VERSIONS = /corosync-ts \d+\.\d+\.\d+.*commit \w+.*Node\.js \d+/
+
+  it('has exactly the tables that `npm run bench` measures', () => {
+    assert.deepEqual(page.match(/(?<=<!-- bench:)\S+/g)?.sort(), places.toSorted())
+  })
+
+  it('names the versions above each table', () => {
+    assert.match(methodLine('once', []), VERSIONS)
+    for (const place of places) assert.match(measuredText(page, place)!, VERSIONS, place)
+  })
 })

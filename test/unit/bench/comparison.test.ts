@@ -7,7 +7,6 @@ import { type Downtime, type Outcome, outcomeOf, parseEvents } from '../../../be
 import { comparisonTable, objections, type Row } from '../../../bench/comparison/table.js'
 import { RING_KINDS } from '../../../bench/comparison/trials.js'
 import { worseMeasures } from '../../../bench/comparison/verdict.js'
-import { measuredTable } from '../../../bench/page.js'
 
 const PERIOD = { fromMs: 1000, untilMs: 21_000 }
 const UNHARMED: Outcome = { membersLost: 0, noQuorumMs: 0, twoQuorateMs: 0 }
@@ -122,14 +121,6 @@ describe('a line of the table', () => {
   it('marks the figure and the ring that are worse', () => {
     const table = comparisonTable([row(UNHARMED, UNHARMED, { ...UNHARMED, membersLost: 1 }, UNHARMED)])
     assert.match(table, /\| 0 \/ 0 \/ \*\*1\*\* \/ 0 \| 0 \| 0 \| - \|.*\| \*\*mixed-odd is worse\*\* \|$/)
-  })
-
-  it('is kept with its verdict until its disturbance has new results', () => {
-    const worse = comparisonTable([row(UNHARMED, { ...UNHARMED, membersLost: 1 }, UNHARMED, UNHARMED)])
-    const recorded = measuredTable(`<!-- bench:x -->\n${worse}\n<!-- /bench:x -->`, 'x')
-    assert.equal(comparisonTable([row()], recorded), worse)
-    const good = [row(UNHARMED, UNHARMED, UNHARMED, UNHARMED)]
-    assert.equal(comparisonTable(good, recorded), comparisonTable(good))
   })
 
   it('objects to a failed trial, unless it is one of several on the C ring', () => {

@@ -11,7 +11,7 @@ import { measuredText } from '../../../bench/page.js'
 const PAGE = '<!-- bench:one -->\n| old |\n<!-- /bench:one -->\n<!-- bench:two -->\n| old |\n<!-- /bench:two -->\n'
 
 const pages = mkdtempSync(join(tmpdir(), 'corosync-bench-'))
-const path = join(pages, 'docs/reference/measurements.md')
+const path = join(pages, 'docs/reference/performance.md')
 mkdirSync(join(pages, 'docs/reference'), { recursive: true })
 after(() => rmSync(pages, { recursive: true }))
 

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { besideGoal } from '../../../bench/goals.js'
 import { markdownTable, measuredTable, measuredText, withKept, withMeasured } from '../../../bench/page.js'
 
 const OLD = markdownTable(['size', 'ours'], [['64 B', '1']])
@@ -57,23 +56,5 @@ describe('the figures of a page', () => {
   it('are none without a table or a place', () => {
     assert.equal(measuredTable(PAGE, 'two').size, 0)
     assert.equal(measuredTable(PAGE, 'three').size, 0)
-  })
-})
-
-describe('a figure beside its goal', () => {
-  it('is marked when it misses it', () => {
-    assert.equal(besideGoal(2.4949, { least: 2.5 }), '✗ 2.49 (≥ 2.5)')
-    assert.equal(besideGoal(2.4951, { least: 2.5 }), '2.50 (≥ 2.5)')
-    assert.equal(besideGoal(1.11, { most: 1.1 }), '✗ 1.11 (≤ 1.1)')
-    assert.equal(besideGoal(1.104, { most: 1.1 }), '1.10 (≤ 1.1)')
-  })
-
-  it('may have a unit', () => {
-    assert.equal(besideGoal(65.4, { most: 65 }, '65 MB'), '65 MB (≤ 65)')
-    assert.equal(besideGoal(66, { most: 65 }, '66 MB'), '✗ 66 MB (≤ 65)')
-  })
-
-  it('stands alone where there is none', () => {
-    assert.equal(besideGoal(3), '3.00')
   })
 })

@@ -67,10 +67,10 @@ describe('the results of a partial run', () => {
     { ...result('c', 'loss-2', {}), outcome: 'no ring' },
   ]
 
-  it('show the worst figures, the victims, the failures and the gaps', () => {
+  it('show the worst figures, the failures and the gaps', () => {
     assert.equal(
       sickTables(results).split('\n').at(-1),
-      '| `loss-2`, 3 nodes | - / - / - **✗ failed: no ring** (1) | 3.0 % / 90 ms / 0 **✗ above 2 %** (1 3) | not measured |',
+      '| `loss-2`, 3 nodes | failed | 3.0 % / 90 ms / 0 | not measured |',
     )
   })
 

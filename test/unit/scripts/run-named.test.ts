@@ -52,9 +52,9 @@ describe('a named program', () => {
   })
 
   it('sets the exit status', () => {
-    const { status, stderr } = run('bench', 'simulator', '--sedes', '1')
+    const { status, stderr } = run('bench', 'alarms', '--huors', '1')
     assert.equal(status, 1)
-    assert.match(stderr, /'--sedes'.*--seeds VALUE \(default: 100\)/s)
+    assert.match(stderr, /'--huors'.*--hours VALUE \(default: 24\)/s)
   })
 
   it('prints its usage instead of running if it has only positional arguments', () => {

@@ -2,10 +2,8 @@
  *
  *   bare-udp sink                   acknowledges each burst that it receives
  *   bare-udp flood SECONDS ADDR...  sends bursts of full datagrams to each sink; prints the MB/s that one sink receives
- *   bare-udp pass NEXT              passes each small datagram on to NEXT
- *   bare-udp rotate NEXT            sends a small datagram around; prints the median time of a rotation in us
  *
- * `sink` and `pass` print "ready", and run until they are killed. Nothing is retransmitted, so a loss is an error.
+ * `sink` prints "ready", and runs until it is killed. Nothing is retransmitted, so a loss is an error.
  */
 #include <arpa/inet.h>
 #include <err.h>
@@ -17,14 +15,13 @@
 #include <time.h>
 
 /* A burst is the most that one system call can send. A few bursts in flight keep a link busy, and fit its queue. */
-enum { PORT = 5999, DATAGRAM = 1472, BURST = 44 * DATAGRAM, IN_FLIGHT = 4, SMALL = 64, ROTATIONS = 200, TIMEOUT_MS = 5000 };
+enum { PORT = 5999, DATAGRAM = 1472, BURST = 44 * DATAGRAM, IN_FLIGHT = 4, TIMEOUT_MS = 5000 };
 
 static char buffer[65536];
 static int fd;
 
 static double now_s(void) { struct timespec t; clock_gettime(CLOCK_MONOTONIC, &t); return t.tv_sec + t.tv_nsec / 1e9; }
 
-static int ascending(const void *a, const void *b) { double x = *(double *)a, y = *(double *)b; return (x > y) - (x < y); }
 
 static struct sockaddr_in address(const char *text) {
 	struct sockaddr_in result = { .sin_family = AF_INET, .sin_port = htons(PORT) };
@@ -70,26 +67,6 @@ static void flood(double seconds, int sinks, char **addresses) {
 	printf("%f\n", bursts * (BURST / 1e6) / (now_s() - start));
 }
 
-static void pass(struct sockaddr_in next) {
-	puts("ready");
-	for (;;) {
-		receive(-1);
-		transmit(next, SMALL);
-	}
-}
-
-static void rotate(struct sockaddr_in next) {
-	double times[ROTATIONS];
-	for (int i = 0; i < ROTATIONS; i++) {
-		double start = now_s();
-		transmit(next, SMALL);
-		receive(TIMEOUT_MS);
-		times[i] = now_s() - start;
-	}
-	qsort(times, ROTATIONS, sizeof *times, ascending);
-	printf("%f\n", times[ROTATIONS / 2] * 1e6);
-}
-
 int main(int argc, char **argv) {
 	struct sockaddr_in any = address("0.0.0.0");
 	setlinebuf(stdout);
@@ -98,8 +75,6 @@ int main(int argc, char **argv) {
 	if (bind(fd, (void *)&any, sizeof any) != 0) err(1, "bind");
 	if (argc == 2 && !strcmp(argv[1], "sink")) sink();
 	else if (argc > 3 && !strcmp(argv[1], "flood")) flood(atof(argv[2]), argc - 3, argv + 3);
-	else if (argc == 3 && !strcmp(argv[1], "pass")) pass(address(argv[2]));
-	else if (argc == 3 && !strcmp(argv[1], "rotate")) rotate(address(argv[2]));
-	else errx(2, "usage: sink | flood SECONDS ADDR... | pass NEXT | rotate NEXT");
+	else errx(2, "usage: sink | flood SECONDS ADDR...");
 	return 0;
 }

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define MESSAGE_MAX (1 << 20)
@@ -26,13 +25,6 @@ static struct {
 
 static qb_ipcc_connection_t *connection;
 static const char *name;
-
-static double microseconds(void)
-{
-	struct timespec t;
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return t.tv_sec * 1e6 + t.tv_nsec / 1e3;
-}
 
 static void fail(const char *what, long value)
 {
@@ -151,37 +143,6 @@ static void phase(const char *which)
 	}
 }
 
-static void bench(long rounds, size_t bytes)
-{
-	long i;
-	double begun = microseconds();
-	for (i = 0; i < rounds; i++)
-		ask(connection, ECHO, bytes);
-	printf("%.3f\n", (microseconds() - begun) / rounds);
-}
-
-static void bench_events(uint32_t count, uint32_t bytes)
-{
-	uint32_t i;
-	double begun = microseconds();
-	ask_for_events(count, bytes);
-	for (i = 0; i < count; i++)
-		take_event(i, bytes);
-	printf("%.3f\n", (microseconds() - begun) / count);
-}
-
-static void bench_flood(long count)
-{
-	long i;
-	double begun = microseconds();
-	for (i = 0; i < count; i++)
-		while (send_silent(1) == -EAGAIN)
-			usleep(10);
-	while (ask(connection, COUNT, 0) == -EAGAIN)
-		usleep(10);
-	printf("%.3f\n", (microseconds() - begun) / count);
-}
-
 int main(int argc, char **argv)
 {
 	long a = number(argc, argv, 3), b = number(argc, argv, 4), c = number(argc, argv, 5), i, refused = 0;
@@ -249,12 +210,6 @@ int main(int argc, char **argv)
 		}
 	} else if (strcmp(command, "phase") == 0) {
 		phase(argc > 3 ? argv[3] : "");
-	} else if (strcmp(command, "bench") == 0) {
-		bench(a, b);
-	} else if (strcmp(command, "bench-events") == 0) {
-		bench_events(a, b);
-	} else if (strcmp(command, "bench-flood") == 0) {
-		bench_flood(a);
 	} else {
 		fail("no such command", 0);
 	}

@@ -1,0 +1,72 @@
+// A durable store on loopback: three embedded nodes, or three etcd servers and a client of their leader.
+
+import { mkdirSync, rmSync } from 'node:fs'
+import { type EtcdServers, startEtcd } from './etcd.js'
+import { memoryKibibytes } from './readings.js'
+import { clients, end, Store } from './store.js'
+import type { StoreReading } from './store-process.js'
+
+export class Trio {
+  readonly #directory: string
+  readonly #measuresBlocks: boolean
+  readonly #port = 25_000 + Math.floor(Math.random() * 4000)
+  readonly #etcd: EtcdServers | undefined
+  readonly #stores: Store[] = []
+
+  constructor(
+    directory: string,
+    isEtcd: boolean,
+    { measuresBlocks = false }: { readonly measuresBlocks?: boolean } = {},
+  ) {
+    this.#measuresBlocks = measuresBlocks
+    this.#directory = directory
+    this.#etcd = isEtcd ? startEtcd(directory, this.#port) : undefined
+  }
+
+  /** Returns the writer. */
+  async start(): Promise<Store> {
+    await Promise.all((this.#etcd ? [1] : [1, 2, 3]).map(nodeId => this.#begin(nodeId)))
+    return this.#stores[0]!
+  }
+
+  async #begin(nodeId: number): Promise<void> {
+    const directory = `${this.#directory}/node${nodeId}`
+    mkdirSync(directory)
+    const endpoints = this.#etcd ? [await this.#etcd.leader()] : []
+    const system = this.#etcd ? 'etcd' : 'ours'
+    const store = new Store()
+    this.#stores[nodeId - 1] = store
+    await store.call({
+      system,
+      nodeId,
+      port: this.#port,
+      directory,
+      endpoints,
+      clients,
+      measuresBlocks: this.#measuresBlocks,
+    })
+  }
+
+  /** Stops a follower and deletes its data. The result starts it again, and waits until it has the state. */
+  async removeFollower(): Promise<() => Promise<void>> {
+    const leader = await this.#etcd?.leader()
+    if (this.#etcd) return this.#etcd.remove(this.#etcd.addresses.find(address => address !== leader)!)
+    await end(this.#stores[2]!.process, 'SIGTERM')
+    rmSync(`${this.#directory}/node3`, { recursive: true })
+    return () => this.#begin(3)
+  }
+
+  memoryBytes(field: 'VmRSS' | 'VmHWM'): number[] {
+    const nodes = this.#etcd?.processes ?? this.#stores.map(store => store.process)
+    return nodes.map(({ pid }) => memoryKibibytes(pid!, field) * 1024)
+  }
+
+  blocks(): Promise<StoreReading[]> {
+    return Promise.all(this.#stores.map(store => store.call({ blocks: true })))
+  }
+
+  async stop(): Promise<void> {
+    const children = [...this.#stores.map(store => store.process), ...(this.#etcd?.processes ?? [])]
+    await Promise.all(children.map(child => end(child)))
+  }
+}
