@@ -5,7 +5,7 @@
 import { fileURLToPath } from 'node:url'
 import { startNode } from '../src/index.js'
 import { compileClient } from '../test/support/testbed/clients.js'
-import { type Host, type HostProcess, interopSkipReason, Testbed, until } from '../test/support/testbed/testbed.js'
+import { type Host, type HostProcess, interopSkipReason, pause, Testbed, until } from '../test/support/testbed/testbed.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
@@ -31,7 +31,8 @@ async function embedded(config: string): Promise<void> {
   await group.send(new Uint8Array(1))
   for await (const event of group) if (event.type === 'message') break
   console.log(monotonicMs())
-  await cluster.close()
+  // The testbed stops this node. If it left now, a slower one might never see all members.
+  await pause(START_MS)
 }
 
 interface Start {
@@ -41,7 +42,8 @@ interface Start {
 
 /** The times of the slowest probe, relative to `began`. */
 async function slowest(programs: readonly HostProcess[], began: number): Promise<Start> {
-  await Promise.all(programs.map(program => program.exited))
+  const isDone = ({ stdout, result }: HostProcess): boolean => stdout.split('\n').length > 2 || Boolean(result)
+  await until('a message on each node', START_MS, () => programs.every(isDone) || undefined)
   const said = programs.map(({ stdout, stderr }) => {
     const [formed, message] = stdout.trim().split('\n').map(Number)
     if (formed === undefined || message === undefined) throw new Error(`no ring: ${stderr}`)
