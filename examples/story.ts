@@ -1,46 +1,31 @@
-// `npm start`: three processes on 127.0.0.1 to 127.0.0.3, each a node of a replicated key-value store (kv.ts). They
-// form a ring, replicate writes, lose a node to SIGKILL, continue, and let it rejoin. Then the three stores are
-// compared. With `--stay`, the cluster keeps running and takes commands.
+// `npm start`: three processes (story-node.ts) share a distributed lock and a durable map. The lock holder is killed,
+// and another node takes over. Then all are killed, and the map returns from their disks. The output fits one screen.
+// With `--stay`, the cluster keeps running and takes commands.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createSocket } from 'node:dgram'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 
 const ADDRESSES = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
-const KV = fileURLToPath(new URL('./kv.js', import.meta.url))
+const NODE = fileURLToPath(new URL('./story-node.js', import.meta.url))
 /** Timeouts of the whole demonstration, and of one step. */
 const STORY_MS = 60_000
 const STEP_MS = 20_000
 const PORT_ATTEMPTS = 20
 
-/** The final content of every store. Two colours are written concurrently, and green is written after both. */
-const EXPECTED = JSON.stringify({
-  animal: 'otter',
-  colour: 'green',
-  counter: '4',
-  greeting: 'hello again',
-  'written-while-away': '1',
-})
-
-const began = performance.now()
 const coloured = process.stdout.isTTY === true && !process.env.NO_COLOR
-
-function elapsed(): number {
-  return performance.now() - began
-}
-
-function inSeconds(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`
-}
 
 function paint(code: number, text: string): string {
   return coloured ? `\u001b[${code}m${text}\u001b[0m` : text
 }
 
 function print(who: string, code: number, text: string): void {
-  const seconds = (elapsed() / 1000).toFixed(2).padStart(6)
+  const seconds = (performance.now() / 1000).toFixed(2).padStart(6)
   console.log(`${paint(2, `${seconds} s`)}  ${paint(code, who.padEnd(6))}  ${text}`)
 }
 
@@ -48,8 +33,8 @@ function tell(text: string): void {
   print('', 0, paint(1, text))
 }
 
-/** A child process that runs kv.ts. */
-class KvNode {
+/** A child process that runs story-node.ts. */
+class StoryNode {
   readonly id: number
   readonly #process: ChildProcess
   readonly #lines: string[] = []
@@ -58,7 +43,7 @@ class KvNode {
 
   constructor(id: number, port: number) {
     this.id = id
-    this.#process = spawn(process.execPath, [KV, String(id), String(port), ...ADDRESSES])
+    this.#process = spawn(process.execPath, [NODE, String(id), String(port), stateDir, ...ADDRESSES])
     children.add(this.#process)
     this.#process.once('exit', () => {
       this.#over = true
@@ -67,7 +52,7 @@ class KvNode {
     })
     for (const stream of [this.#process.stdout!, this.#process.stderr!]) {
       createInterface({ input: stream }).on('line', line => {
-        print(`node ${id}`, 31 + id, line)
+        print(`node ${id}`, 31 + id, line.replace(/^> /, ''))
         this.#lines.push(line)
         this.#wake()
       })
@@ -87,15 +72,16 @@ class KvNode {
     }
   }
 
-  get mark(): number {
-    return this.#lines.length
-  }
-
   /** Sends a command, and resolves with the reply. */
   async type(command: string): Promise<string> {
-    const { mark } = this
+    const mark = this.#lines.length
     this.#process.stdin!.write(`${command}\n`)
     return (await this.line(/^> /, mark)).slice(2)
+  }
+
+  async expect(command: string, expected: string): Promise<void> {
+    const reply = await this.type(command)
+    if (reply !== expected) throw new Error(`node ${this.id} replied '${reply}' instead of '${expected}'`)
   }
 
   async kill(): Promise<void> {
@@ -116,9 +102,11 @@ class KvNode {
   }
 }
 
+const stateDir = mkdtempSync(join(tmpdir(), 'corosync-story-'))
 const children = new Set<ChildProcess>()
 process.on('exit', () => {
   for (const child of children) child.kill('SIGKILL')
+  rmSync(stateDir, { recursive: true, force: true, maxRetries: 5 })
 })
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => process.exit(1))
 
@@ -143,61 +131,40 @@ function canBind(address: string, port: number): Promise<boolean> {
   })
 }
 
-async function story(port: number): Promise<KvNode[]> {
-  tell(`Three nodes start on ${ADDRESSES.join(', ')}, UDP port ${port}, transport udpu.`)
-  const nodes = [1, 2, 3].map(id => new KvNode(id, port))
-  const [one, two, three] = nodes as [KvNode, KvNode, KvNode]
-  await Promise.all(nodes.map(node => node.line(/^active, replicas on nodes 1 2 3$/)))
+async function story(port: number): Promise<StoryNode[]> {
+  const startAll = () => [new StoryNode(1, port), new StoryNode(2, port), new StoryNode(3, port)] as const
 
-  tell('Each node writes; all nodes apply the same changes in the same order.')
-  await Promise.all([one.type('set colour red'), two.type('set colour blue'), three.type('set animal otter')])
-  await seen(nodes, ['colour = red', 'colour = blue', 'animal = otter'])
-  await Promise.all(nodes.map(node => node.type('list')))
-  const formedMs = elapsed()
+  tell(`Three nodes start on this machine, UDP port ${port}.`)
+  const [one, two, three] = startAll()
+  await Promise.all([one, two, three].map(node => node.expect('ready', 'is ready')))
 
-  let since = performance.now()
-  tell('Node 3 is killed (SIGKILL). Its host sends a death notice.')
-  const marks = [one.mark, two.mark]
-  await three.kill()
-  tell('Meanwhile they keep writing: their messages wait for the new ring.')
-  await Promise.all([one.type('set written-while-away 1'), two.type('set colour green')])
-  await one.line(/^ring of nodes 1 2$/, marks[0])
-  await two.line(/^ring of nodes 1 2$/, marks[1])
-  const lostMs = performance.now() - since
-  for (let i = 1; i <= 3; i++) await one.type(`set counter ${i}`)
+  tell('They share a lock, and a map that is stored on disk.')
+  await one.type('lock')
+  await one.line(/^holds the lock/)
+  await two.type('lock')
+  await one.expect('set order-1 paid', 'wrote order-1 = paid')
+  await three.expect('get order-1', 'reads order-1 = paid')
 
-  tell('Node 3 restarts without data. It receives the state while the others continue.')
-  since = performance.now()
-  const again = new KvNode(3, port)
-  await again.line(/^got the state: \d+ keys$/)
-  await again.line(/^active, replicas on nodes 1 2 3$/)
-  const backMs = performance.now() - since
-  const all = [one, two, again]
-  await Promise.all([one.type('set counter 4'), again.type('set greeting hello again')])
-  await seen(all, ['counter = 4', 'greeting = hello again'])
+  tell('Node 1 is killed (SIGKILL). Node 2 takes over.')
+  await one.kill()
+  await two.line(/^holds the lock/)
+  await two.expect('set order-2 sent', 'wrote order-2 = sent')
 
-  tell('The three stores now:')
-  const stores = await Promise.all(all.map(node => node.type('list')))
-  if (stores.some(store => store !== EXPECTED)) throw new Error(`the stores should be ${EXPECTED}`)
-  tell(
-    `All three are equal. Three nodes formed a ring in ${inSeconds(formedMs)}, the others continued ` +
-      `${inSeconds(lostMs)} after the loss of node 3, and it was back with the full state in ${inSeconds(backMs)}. No change was lost.`,
-  )
-  return all
-}
-
-/** Waits until every node has applied every one of these changes. */
-async function seen(nodes: readonly KvNode[], changes: readonly string[]): Promise<void> {
-  await Promise.all(nodes.flatMap(node => changes.map(change => node.line(new RegExp(`^${change}, said`)))))
+  tell('Nodes 2 and 3 are killed too. All restart from their disks.')
+  await Promise.all([two.kill(), three.kill()])
+  const nodes = startAll()
+  await Promise.all(nodes.map(node => node.expect('list', 'reads {"order-1":"paid","order-2":"sent"}')))
+  tell('No write was lost. The code: examples/story-node.ts')
+  return [...nodes]
 }
 
 const HELP = `The cluster keeps running. Commands:
-  1 set KEY VALUE    set a key on node 1 (also: delete KEY, get KEY, list)
+  1 set KEY VALUE    set a key on node 1 (also: delete KEY, get KEY, list, lock)
   kill 2             kill node 2
   start 2            start node 2 again
   quit               stop the cluster (also: Ctrl-C)`
 
-async function stay(nodes: KvNode[], port: number): Promise<void> {
+async function stay(nodes: StoryNode[], port: number): Promise<void> {
   console.log(HELP)
   const running = new Map(nodes.map(node => [node.id, node]))
   for await (const line of createInterface({ input: process.stdin })) {
@@ -211,7 +178,7 @@ async function stay(nodes: KvNode[], port: number): Promise<void> {
       running.delete(node.id)
       await node.kill()
     } else if (first === 'start' && node === undefined && ['1', '2', '3'].includes(second)) {
-      running.set(Number(second), new KvNode(Number(second), port))
+      running.set(Number(second), new StoryNode(Number(second), port))
     } else console.log(HELP)
   }
   await Promise.all([...running.values()].map(node => node.end()))
@@ -227,10 +194,7 @@ try {
   const nodes = await story(port)
   clearTimeout(limit)
   if (values.stay) await stay(nodes, port)
-  else {
-    tell('The nodes leave the ring.')
-    await Promise.all(nodes.map(node => node.end()))
-  }
+  else await Promise.all(nodes.map(node => node.end()))
 } catch (error) {
   console.error(`The demonstration failed: ${(error as Error).message}`)
   process.exitCode = 1

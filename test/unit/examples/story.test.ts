@@ -12,7 +12,7 @@ import { editedExample } from '../../support/tools/edited-example.js'
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
 const EDITS = {
   'story.js': { 'STORY_MS = 60': 'STORY_MS = 300', 'STEP_MS = 20': 'STEP_MS = 60' },
-  'kv.js': {},
+  'story-node.js': {},
 }
 const KV = fileURLToPath(new URL('kv.js', EXAMPLES))
 
@@ -42,32 +42,36 @@ function portOf(story: Child): string {
 const elsewhere = process.platform === 'linux' ? false : 'needs Linux'
 
 describe('the story of three nodes', { skip: elsewhere }, () => {
-  it('is told to its end, in plain text, and leaves nothing running', async t => {
+  it('fits one screen, in plain text, and leaves no process or file', async t => {
     const project = editedExample(t, EDITS)
-    const story = new Child(process.execPath, [join(project, 'story.js')])
+    const story = new Child(process.execPath, [join(project, 'story.js')], { env: { ...process.env, TMPDIR: project } })
     try {
       const { code } = await story.ended
       assert.equal(code, 0, story.stdout + story.stderr)
-      assert.match(story.stdout, /Node 3 is killed/)
-      assert.match(story.stdout, /node 3 {2}got the state: 4 keys/)
-      assert.match(story.stdout, /All three are equal/)
+      const [, first, second] = /node 1 .*token (\d+).*Node 1 is killed.*node 2 .*token (\d+)/s.exec(story.stdout) ?? []
+      assert.ok(Number(second) > Number(first), story.stdout)
+      assert.match(story.stdout, /No write was lost/)
+      // Of 24 lines, npm prints four, and the prompt takes one.
+      assert.match(story.stdout + story.stderr, /^(.{1,80}\n){1,19}$/)
+      assert.doesNotMatch(readdirSync(project).join(), /corosync-story-/)
       assert.ok(!story.stdout.includes('\u001b'), 'no colours where nobody looks')
-      assert.deepEqual(processes(join(project, 'kv.js'), portOf(story)), [])
+      assert.deepEqual(processes(join(project, 'story-node.js'), portOf(story)), [])
     } finally {
       await story.stop()
     }
   })
 
   it('takes its nodes along when it is interrupted', async t => {
-    const project = editedExample(t, EDITS)
-    const story = new Child(process.execPath, [join(project, 'story.js')])
+    // The story waits for a line that never comes, so it kills no node itself.
+    const project = editedExample(t, { ...EDITS, 'story-node.js': { 'holds the lock': 'waits' } })
+    const story = new Child(process.execPath, [join(project, 'story.js')], { env: { ...process.env, TMPDIR: project } })
     try {
-      await story.until(/ring of nodes/)
+      await story.until(/is ready/)
       const port = portOf(story)
-      assert.equal(processes(join(project, 'kv.js'), port).length, 3)
+      assert.equal(processes(join(project, 'story-node.js'), port).length, 3)
       story.kill('SIGINT')
       assert.equal((await story.ended).code, 1)
-      await eventually('the nodes to exit', () => processes(join(project, 'kv.js'), port).length === 0)
+      await eventually('the nodes to exit', () => processes(join(project, 'story-node.js'), port).length === 0)
     } finally {
       await story.stop()
     }
