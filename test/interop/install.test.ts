@@ -183,6 +183,8 @@ describe('the package, installed from a git URL', () => {
       await run('diff', '-r', join(ROOT, 'c', name), join(installed, 'c', name))
   })
 
+  it('has no test data', () => assert.ok(!readdirSync(installed).includes('test')))
+
   it('is small, and refers to no source map that it lacks', () => {
     const files = readdirSync(installed, { recursive: true, encoding: 'utf8' })
       .map(name => join(installed, name))
