@@ -14,8 +14,8 @@ import { parseArgs } from 'node:util'
 const ADDRESSES = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
 const NODE = fileURLToPath(new URL('./story-node.js', import.meta.url))
 /** Timeouts of the whole demonstration, and of one step. */
-const STORY_MS = 60_000
-const STEP_MS = 20_000
+const STORY_MS = 300_000
+const STEP_MS = 60_000
 const PORT_ATTEMPTS = 20
 
 const coloured = process.stdout.isTTY === true && !process.env.NO_COLOR

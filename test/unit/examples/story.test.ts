@@ -10,10 +10,7 @@ import { freePort } from '../../support/processes/free-port.js'
 import { editedExample } from '../../support/tools/edited-example.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
-const EDITS = {
-  'story.js': { 'STORY_MS = 60': 'STORY_MS = 300', 'STEP_MS = 20': 'STEP_MS = 60' },
-  'story-node.js': {},
-}
+const FILES = { 'story.js': {}, 'story-node.js': {} }
 const KV = fileURLToPath(new URL('kv.js', EXAMPLES))
 
 /** Ids of processes that run this script with this word among their arguments. */
@@ -43,7 +40,7 @@ const elsewhere = process.platform === 'linux' ? false : 'needs Linux'
 
 describe('the story of three nodes', { skip: elsewhere }, () => {
   it('fits one screen, in plain text, and leaves no process or file', async t => {
-    const project = editedExample(t, EDITS)
+    const project = editedExample(t, FILES)
     const story = new Child(process.execPath, [join(project, 'story.js')], { env: { ...process.env, TMPDIR: project } })
     try {
       const { code } = await story.ended
@@ -63,7 +60,7 @@ describe('the story of three nodes', { skip: elsewhere }, () => {
 
   it('takes its nodes along when it is interrupted', async t => {
     // The story waits for a line that never comes, so it kills no node itself.
-    const project = editedExample(t, { ...EDITS, 'story-node.js': { 'holds the lock': 'waits' } })
+    const project = editedExample(t, { ...FILES, 'story-node.js': { 'holds the lock': 'waits' } })
     const story = new Child(process.execPath, [join(project, 'story.js')], { env: { ...process.env, TMPDIR: project } })
     try {
       await story.until(/is ready/)
