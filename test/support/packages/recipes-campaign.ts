@@ -15,7 +15,7 @@ const WAIT_MS = 180_000
 const MANIFESTS = join(RECIPES, 'statefulset.yaml')
 
 const missing = TOOLS.filter(tool => !process.env.PATH?.split(':').some(folder => existsSync(join(folder, tool))))
-if (missing.length > 0) throw new Error(`not on the PATH: ${missing.join(', ')} (see docs/how-to/containers.md)`)
+if (missing.length > 0) throw new Error(`not on the PATH: ${missing.join(', ')} (see docs/internals/verification.md)`)
 
 describe('the Containerfile', () => {
   it('passes dockerfile-utils', () => {
