@@ -3,8 +3,7 @@ import { sections, values } from './config-reference.mjs'
 
 const TYPES = { text: 'Text', u8: 'Number', u16: 'Number', u32: 'Number', i32: 'Number', u64: 'Number' }
 
-/** Silently ignored keys are omitted from the manual page. */
-const USE = { warn: 'Ignored, with a warning.', later: 'Stored, but without effect.' }
+const USE = { silent: 'Ignored in the file.', warn: 'Ignored, with a warning.', later: 'Stored, but without effect.' }
 
 const DOCUMENTS = '/usr/share/doc/corosync-ts/reference/'
 
@@ -55,7 +54,7 @@ export function manual() {
       `.Ss ${title}`,
       ...(introduction ? [sentences(introduction)] : []),
       '.Bl -tag -width Ds',
-      ...keys.filter(schema => schema.use !== 'silent').map(item),
+      ...keys.map(item),
       '.El',
     ].join('\n'),
   )
@@ -118,7 +117,7 @@ is the item
 .Ic token
 of the section
 .Ic totem .
-Keys of older releases that have no effect are in
+The defaults of corosync 2.x are in
 .Pa ${DOCUMENTS}configuration.md .
 `
 

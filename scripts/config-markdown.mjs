@@ -1,82 +1,72 @@
-// Renders docs/reference/configuration.md: one row per key, with its default in each corosync generation.
+// Renders docs/reference/configuration.md: one row per key that has an effect, then the names of the others.
 import { sections, values } from './config-reference.mjs'
 
-const USE = {
-  honour: 'honoured',
-  map: 'mapped',
-  warn: 'ignored with a warning',
-  silent: 'ignored',
-  error: 'an error',
-  later: 'checked and stored only',
-}
+const UNUSED = { silent: 'Ignored', warn: 'Ignored with a warning', later: 'Only checked and stored' }
 
-const RELOAD = {
-  live: 'live',
-  refused: 'refused',
-  start: 'next start',
-  links: 'new links only',
-  crypto: 'reload, all crypto keys together',
-  none: '–',
-}
+const RELOAD = { live: 'live', crypto: 'live', links: 'new links only' }
 
-const GENERATIONS = { 1: '1.x', 2: '2.x', 3: '3.x', later: 'later 3.1', project: 'this project' }
+const VERSIONS = ['1.x', '2.x', '3.x']
 
+/** The default of the newest generation that has one, then those that differ from it. */
 function defaults(schema) {
-  const [old, two, three] = schema.defaults.map(text => (text === '' ? 'none' : text === '-' ? '–' : text))
-  return old === three && two === three ? three : `${old} / ${two} / ${three}`
+  const known = schema.defaults
+    .map((text, index) => ({ text, version: VERSIONS[index] }))
+    .filter(({ text }) => text !== '' && text !== '-')
+  const newest = known.at(-1)?.text
+  if (newest === undefined) return ''
+  const older = [...new Set(known.map(({ text }) => text))]
+    .filter(text => text !== newest)
+    .map(text => {
+      const versions = known.filter(each => each.text === text).map(each => each.version)
+      return `${versions.join(', ')}: ${text}`
+    })
+  return [newest, ...older].join('; ')
+}
+
+function origin({ generations }) {
+  if (generations.includes('later')) return 'after C 3.1.7'
+  if (generations.includes('project')) return generations.length === 1 ? 'extension' : ''
+  return generations.includes('3') ? '' : `from ${generations.map(each => `${each}.x`).join(' and ')}`
 }
 
 function row(schema) {
-  const cells = [
-    `\`${schema.path}\``,
-    values(schema),
-    defaults(schema),
-    schema.generations.map(each => GENERATIONS[each]).join(', '),
-    RELOAD[schema.reload] + (schema.readOnly ? ', read-only' : ''),
-    USE[schema.use],
-    schema.doc,
-  ]
+  const notes = [RELOAD[schema.reload], schema.readOnly && 'read-only', origin(schema)].filter(Boolean).join(', ')
+  const cells = [`\`${schema.path}\``, values(schema), defaults(schema), schema.doc + (notes && ` *(${notes})*`)]
   return `| ${cells.map(cell => cell.replaceAll('|', '\\|')).join(' | ')} |`
 }
 
-const HEAD =
-  '| key | values | default 1.x / 2.x / 3.x | known to | change at run time | here | meaning |\n|---|---|---|---|---|---|---|'
+const HEAD = '| key | values | default | meaning |\n|---|---|---|---|'
+
+function unusedKeys() {
+  const keys = sections().flatMap(section => section.keys)
+  const lists = Object.entries(UNUSED).map(([use, label]) => {
+    const names = keys.filter(schema => schema.use === use).map(schema => `\`${schema.path}\``)
+    return `- ${label}: ${names.join(', ')}.`
+  })
+  return `## Keys without effect\n\nThese have no effect in the file. \`man corosync.conf\` describes them.\n\n${lists.join('\n')}`
+}
 
 export function markdown() {
-  const body = sections().map(({ title, introduction, keys }) =>
-    [`## ${title}`, introduction, [HEAD, ...keys.map(row)].join('\n')].filter(Boolean).join('\n\n'),
-  )
-  return `${INTRODUCTION}\n${body.join('\n\n')}\n`
+  const body = sections().map(({ title, introduction, keys }) => {
+    const rows = keys.filter(schema => !(schema.use in UNUSED)).map(row)
+    return [`## ${title}`, introduction, [HEAD, ...rows].join('\n')].filter(Boolean).join('\n\n')
+  })
+  return `${INTRODUCTION}\n${[...body, unusedKeys()].join('\n\n')}\n`
 }
 
 const INTRODUCTION = `<!-- Written by scripts/generate-config-doc.mjs from src/engine/config/schema.ts. Change the table, not this file. -->
 
 # corosync.conf
 
-This page lists every key of corosync 1.x, 2.x and 3.x, and what corosync-ts does with it. \`corosync -t -c FILE\` checks a file without
-touching the network, \`-t -v\` also prints every effective value and its origin, and marks keys that have no effect. Examples for each transport are in
-\`conf/\`.
+Most clusters need only \`totem.version\`, \`totem.cluster_name\`, \`totem.secauth\`, a \`nodelist\` and \`quorum.provider\`: start from [the example](../../conf/corosync.conf.example.knet). \`corosync -t\` checks the file, and \`-t -v\` prints every effective value and its origin.
 
-- The file holds sections (\`name {\` ... \`}\`), items (\`key: value\`) and comments (lines that begin with \`#\`), one per line of
-  at most 510 bytes. The last value of a repeated key wins. Unknown keys are stored and have no effect; a warning
-  names those that look misspelt.
-- Numbers are decimal, without a unit. Times are in milliseconds unless stated otherwise.
-- The file is the one given with \`-c\`, else \`COROSYNC_MAIN_CONFIG_FILE\`, else \`/etc/corosync/corosync.conf\`; if that does not
-  exist, \`/etc/ais/corosync.conf\`. The state directory is
-  \`system.state_dir\`, else \`STATE_DIRECTORY\`, else \`COROSYNC_RUN_DIR\`, else \`/var/lib/corosync\`.
-- A comment needs a line of its own, and there are no quotes: after or around a value, both become part of it. \`corosync -t\`
-  names such values.
-- An address has no prefix length, brackets or port: write \`fd00::1\`, not \`[fd00::1]:5405\`. \`corosync -t\` names the part to remove.
-- The file may have a byte-order mark, be in UTF-16, or have DOS or old Mac line ends. No-break spaces count as blanks, except in
-  a file that the C daemon accepts with them. C nodes refuse most such files, so save a file for them as plain UTF-8.
-- **Old files**, with \`bindnetaddr\` or \`member\` in an interface section and no nodelist, are read as corosync 1.x did: its
-  defaults (the first column), node ids generated from the address as a little-endian word, peers from the member list, a section
-  \`network\` in place of \`totem\`. They use the wire protocol of 1.4, unless \`totem.wire\` names another one:
-  [from-1x-and-2x.md](../how-to/migrate.md#from-corosync-1x-and-2x).
-- The default of \`transport\` is **knet** in files with a nodelist and udp in old files.
-- \`-t\` exits with the status that the daemon would exit with at startup, and names the key.
+The file is the one given with \`-c\`, else \`COROSYNC_MAIN_CONFIG_FILE\`, else \`/etc/corosync/corosync.conf\`, else \`/etc/ais/corosync.conf\`. Unused files in \`/etc/ais\` cause a warning. The state directory is \`system.state_dir\`, else \`STATE_DIRECTORY\`, else \`COROSYNC_RUN_DIR\`, else \`/var/lib/corosync\`.
 
-Columns: *change at run time* says what happens when the key changes by a reload (corosync-cfgtool -R) or through cmap.
-*Read-only* keys cannot be written by clients of the configuration map; a default in parentheses is computed from
-the values named there; "–" means that this generation does not know the key.
+- Each line has at most 510 bytes, and holds \`section {\`, \`}\`, \`key: value\` or a \`#\` comment. Quotes and trailing comments become part of a value.
+- The last value of a repeated key wins. Unknown keys are only stored, with a warning if they look misspelt.
+- Numbers are decimal. Times are in milliseconds unless stated otherwise. Addresses have no prefix length, brackets or port.
+- For C nodes, save the file as [plain UTF-8](differences.md#configuration-and-reload).
+- [Old files](../how-to/migrate.md#from-corosync-1x-and-2x), with \`bindnetaddr\` or \`member\` and no nodelist, get the defaults and protocol of 1.x. Their node ids are the addresses as little-endian words, and \`network\` may replace \`totem\`.
+
+A default in parentheses is computed. *Live* keys can [change at run time](../how-to/operations.md#changing-a-running-cluster); the others need a restart. Writing a *read-only* key through the configuration map returns \`CS_ERR_ACCESS\`. The C daemon ignores *extensions*.
 `

@@ -41,7 +41,7 @@ const SECTIONS = [
     'The availability manager starts applications, monitors them and fails them over. They are defined in a separate file, named by `COROSYNC_AMF_CONFIG_FILE` or `OPENAIS_AMF_CONFIG_FILE`; the default is `/etc/ais/amf.conf`, or `/etc/corosync/amf.conf`. `corosync -t` also checks that file. The first node that starts loads its definitions into the cluster, and they apply until `corosync-amf load FILE` replaces them. A node whose file differs logs this at startup.',
     /^amf\./,
   ],
-  ['Keys of 1.x only', '', /./],
+  ['Keys of 1.x and openais', '', /./],
 ]
 
 export function values(schema) {
