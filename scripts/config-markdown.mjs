@@ -7,11 +7,11 @@ const RELOAD = { live: 'live', crypto: 'live', links: 'new links only' }
 
 const VERSIONS = ['1.x', '2.x', '3.x']
 
-/** The default of the newest generation that has one, then those that differ from it. */
+/** The default of the newest generation that knows the key, then those that differ from it. */
 function defaults(schema) {
   const known = schema.defaults
-    .map((text, index) => ({ text, version: VERSIONS[index] }))
-    .filter(({ text }) => text !== '' && text !== '-')
+    .map((text, index) => ({ text: text || 'none', version: VERSIONS[index] }))
+    .filter(({ text }) => text !== '-')
   const newest = known.at(-1)?.text
   if (newest === undefined) return ''
   const older = [...new Set(known.map(({ text }) => text))]

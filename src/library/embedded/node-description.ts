@@ -35,7 +35,7 @@ export interface NodeDescription {
    */
   readonly continueAfterMs?: number
   /**
-   * Sets `totem.remove_slow_nodes`: a majority continues without a stalled node after about 0.3 s. That node keeps its
+   * Sets `totem.remove_slow_nodes`: a majority continues without a stalled node within a second. That node keeps its
    * locks for a lease, but its groups and channels miss messages. Give all nodes the same value. Default: false.
    */
   readonly removeSlowNodes?: boolean
