@@ -1,0 +1,125 @@
+// Compares the C libraries with openais 0.80, libcpg and a Node.js client: EVS messages, events and checkpoint writes
+// of 1000 bytes. All clients take turns. Needs root, a C compiler and libcpg. OPENAIS_LEGACY_080 names the prefix of
+// openais; without it, those rows are left out. --write records the table in docs/reference/measurements.md.
+
+import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
+import { CLibraries, printed, startServerOn } from '../test/support/saforum/c-programs.js'
+import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
+import { type Host, type HostProcess, Testbed, until } from '../test/support/testbed/testbed.js'
+import { wholeNumber } from './command-line.js'
+import { besideGoal } from './goals.js'
+import { readOptions } from './options.js'
+import { markdownTable } from './page.js'
+import { expectQuiet } from './quiet.js'
+import { median } from './readings.js'
+import { isTrial, recordTable } from './record.js'
+
+const OPENAIS = process.env.OPENAIS_LEGACY_080
+const SOURCE = fileURLToPath(new URL('../../bench/c-libraries.c', import.meta.url))
+const LIBRARIES = ['-lSaCkpt', '-lSaEvt', '-levs', '-lcpg']
+/** V8 compiles a function after thousands of calls. */
+const WARMUPS = 5
+const RING_MS = 30_000
+
+type Comparison = readonly [load: string, ours: HostProcess, name: string, other: HostProcess | undefined, goal: number]
+
+const testbeds: { down(): Promise<void> }[] = []
+
+/** The counterpart of c-libraries.c. */
+async function writeMap(): Promise<void> {
+  const map = (await (await import('corosync-ts')).connect()).map('bench')
+  const value = 'x'.repeat(1000)
+  for await (const ms of createInterface(process.stdin)) {
+    const start = performance.now()
+    let writes = 0
+    for (; performance.now() < start + Number(ms); writes++) await map.set('a', value)
+    console.log(`${(writes * 1000) / (performance.now() - start)}`)
+  }
+}
+
+async function startOurs(nodes: number, ...serverOptions: readonly string[]): Promise<Host> {
+  const cluster = await ServiceCluster.form(Array(nodes).fill('ours'), { totem: '' })
+  testbeds.push(cluster)
+  await Promise.all(cluster.testbed.hosts.map(host => startServerOn(host, ...serverOptions)))
+  return cluster.host(1)
+}
+
+/** Like our daemon, it runs without encryption or realtime priority. */
+function startAisexec(prefix: string, host: Host): HostProcess {
+  const ring = 'interface {\nringnumber: 0\nbindnetaddr: 10.77.0.0\nmcastaddr: 239.192.1.1\nmcastport: 5405\n}'
+  const rest = 'logging {\nto_stderr: yes\nto_syslog: no\n}\naisexec {\nuser: root\ngroup: root\n}'
+  writeFileSync(host.configFile, `totem {\nversion: 2\ntoken: 3000\nsecauth: off\n${ring}\n}\n${rest}\n`)
+  const variables = { ...process.env, OPENAIS_MAIN_CONFIG_FILE: host.configFile, OPENAIS_RUN_DIR: host.directory }
+  const command = ['--rtprio=0', 'setpriv', '--bounding-set', '-sys_nice', `${prefix}/sbin/aisexec`, '-f']
+  return host.spawn('prlimit', command, variables)
+}
+
+/** Returns a function that starts a client. */
+async function startOpenais(prefix: string, nodes: number): Promise<(load: string) => HostProcess> {
+  const testbed = await Testbed.create({ hosts: nodes })
+  testbeds.push(testbed)
+  const program = join(testbed.directory, 'client')
+  const paths = [`-I${prefix}/include/openais`, `-L${prefix}/lib`, `-Wl,--disable-new-dtags,-rpath,${prefix}/lib`]
+  execFileSync('cc', ['-O2', '-DOPENAIS', '-pthread', ...paths, '-o', program, SOURCE, ...LIBRARIES])
+  const [first] = testbed.hosts.map(host => startAisexec(prefix, host))
+  const log = (): string => first!.stderr
+  const isJoined = (host: Host): boolean => log().includes(`nodejoin message ${host.address()}`)
+  await until('a ring of openais', RING_MS, () => testbed.hosts.every(isJoined) || undefined, log)
+  return load => testbed.host(1).spawn(program, [load])
+}
+
+async function startComparisons(nodes: number): Promise<readonly Comparison[]> {
+  const [memory, disk] = [await startOurs(nodes, '--memory-only'), await startOurs(nodes)]
+  const program = await (await new CLibraries(memory.directory, ['-O2']).install()).compile(SOURCE, ...LIBRARIES)
+  const openais = OPENAIS === undefined ? undefined : await startOpenais(OPENAIS, nodes)
+  const ours = (load: string, host: Host = memory): HostProcess => host.spawn(program, [load])
+  const [evs, map] = [ours('evs'), disk.spawn(process.execPath, [fileURLToPath(import.meta.url), 'map'])]
+  return [
+    ['EVS messages', evs, 'openais 0.80', openais?.('evs'), 1],
+    ['EVS messages', evs, 'libcpg on our daemon', ours('cpg'), 0.5],
+    ['events, in memory', ours('events'), 'openais 0.80', openais?.('events'), 1],
+    ['checkpoint writes, in memory', ours('checkpoint'), 'openais 0.80', openais?.('checkpoint'), 0.5],
+    ['checkpoint writes, on disk', ours('checkpoint', disk), 'map writes from Node.js', map, 0.8],
+  ]
+}
+
+function rowOf([load, ours, name, other, least]: Comparison): string[] {
+  const [own = 0, others = 0] = [ours, other!].map(({ stdout }) =>
+    median(stdout.trim().split('\n').slice(WARMUPS).map(Number)),
+  )
+  return [load, own.toFixed(0), name, others.toFixed(0), besideGoal(own / others, { least })]
+}
+
+async function measure(): Promise<void> {
+  const options = readOptions({
+    nodes: { type: 'string', default: '3' },
+    rounds: { type: 'string', default: '7' },
+    ms: { type: 'string', default: '1000' },
+    write: { type: 'boolean', default: false },
+  })
+  const [rounds, ms] = [wholeNumber('rounds', options.rounds, 1), wholeNumber('ms', options.ms, 1)]
+  if (options.write && !isTrial && OPENAIS === undefined) throw new Error('--write needs OPENAIS_LEGACY_080')
+  await expectQuiet(options.write)
+  try {
+    const all = await startComparisons(wholeNumber('nodes', options.nodes, 1))
+    const comparisons = all.filter(([, , , other]) => other !== undefined)
+    for (let round = 1; round <= WARMUPS + rounds; round++) {
+      for (const client of new Set(comparisons.flatMap(([, ours, , other]) => [ours, other!]))) {
+        client.child.stdin!.write(`${ms}\n`)
+        await printed(client, new RegExp(`^(.+\n){${round}}`))
+      }
+    }
+    const table = markdownTable(['load', 'ours, 1/s', 'compared with', 'its rate, 1/s', 'ratio'], comparisons.map(rowOf))
+    console.log(table)
+    if (options.write) recordTable('c-libraries', `medians of ${rounds} rounds of ${ms} ms, in turns`, table)
+  } finally {
+    await Promise.all(testbeds.map(testbed => testbed.down()))
+  }
+}
+
+if (process.argv[2] === 'map') await writeMap()
+else await measure()
