@@ -113,7 +113,12 @@ async function measure(): Promise<void> {
         await printed(client, new RegExp(`^(.+\n){${round}}`))
       }
     }
-    const table = markdownTable(['load', 'ours, 1/s', 'compared with', 'its rate, 1/s', 'ratio'], comparisons.map(rowOf))
+    // aisexec removes the System V memory of a client only if it outlives it.
+    for (const [, , , other] of comparisons) await other!.stop()
+    const table = markdownTable(
+      ['load', 'ours, 1/s', 'compared with', 'its rate, 1/s', 'ratio'],
+      comparisons.map(rowOf),
+    )
     console.log(table)
     if (options.write) recordTable('c-libraries', `medians of ${rounds} rounds of ${ms} ms, in turns`, table)
   } finally {

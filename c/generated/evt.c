@@ -95,16 +95,6 @@ SaAisErrorT saEvtEventAllocate(SaUint64T channelHandle, SaUint64T *eventHandle)
 	return call_end(&call);
 }
 
-SaAisErrorT saEvtEventFree(SaUint64T eventHandle)
-{
-	struct call call;
-
-	call_begin(&call, __func__);
-	put_handle(&call, "eventHandle", eventHandle);
-	call_run(&call);
-	return call_end(&call);
-}
-
 SaAisErrorT saEvtEventAttributesSet(
 	SaUint64T eventHandle,
 	const SaEvtEventPatternArrayT *patternArray,

@@ -23,6 +23,9 @@
 /* A call with a timeout of 0 waits for no other client, but it does wait for its commit. */
 #define COMMIT_MS 10000
 
+/* Counts the calls that close or free a handle. */
+static atomic_uint releases;
+
 static void append(struct call *call, struct buffer *buffer, const void *bytes, uint64_t size, size_t limit)
 {
 	check_limit(call, size, limit - buffer->size);
@@ -79,6 +82,9 @@ void call_begin(struct call *call, const char *name)
 
 	*call = (struct call){ .rc = SA_AIS_OK, .id = ++last_id, .is_watched = may_time_out(name) };
 	call->is_checkpoint_change = is_checkpoint_change(name);
+	if (strstr(name, "Close") != NULL || strstr(name, "Free") != NULL || strstr(name, "Finalize") != NULL)
+		releases++;
+	call->releases = releases;
 	begin_object(call, NULL);
 	put_number(call, "id", call->id);
 	put_word(call, "call", name);
@@ -119,6 +125,22 @@ bool call_run(struct call *call)
 		cancel(call);
 	call_fail(call, code_of(call));
 	return call->rc == SA_AIS_OK;
+}
+
+void call_send(struct call *call)
+{
+	if (call->text.size > 0)
+		add_text(call, "}}");
+	call->is_posted = true;
+	if (call->rc == SA_AIS_OK)
+		connection_exchange(call);
+	if (!call->is_sent)
+		call_fail(call, SA_AIS_ERR_LIBRARY);
+}
+
+bool call_is_current(const struct call *call)
+{
+	return call->releases == releases;
 }
 
 static void run_for(struct call *call, const struct call *cause)
@@ -185,7 +207,7 @@ void call_undo(const struct call *late)
 
 const struct value *call_result(const struct call *call, const char *key)
 {
-	return field(field(call->reply.root, "result"), key);
+	return field(call->result != NULL ? call->result : field(call->reply.root, "result"), key);
 }
 
 SaAisErrorT call_end(struct call *call)

@@ -27,11 +27,18 @@ struct call {
 	bool is_checkpoint_change;
 	/* The deadline has passed, and a background thread has taken over the request. */
 	bool is_abandoned;
+	/* The socket has accepted the whole request. */
+	bool is_sent;
+	/* Empty for a post. */
 	struct buffer text;
 	struct buffer data;
 	/* A reference, which call_end releases. */
 	struct connection *connection;
 	struct message reply;
+	/* Optional: parts of another message that replace the reply's result, and the arguments of its callback. */
+	const struct value *result, *arguments;
+	/* The value of `releases` at the start of the call. */
+	unsigned releases;
 };
 
 void call_begin(struct call *call, const char *name);
@@ -39,6 +46,10 @@ void call_begin(struct call *call, const char *name);
 bool call_run(struct call *call);
 /* Replaces call_run and call_end for a request about the call `cause`. Does not wait for the reply. */
 void call_post(struct call *call, const struct call *cause);
+/* Replaces call_run if the result is known to be OK. Waits only until the request, or post, is in the socket. */
+void call_send(struct call *call);
+/* False if a call that closes or frees a handle has begun since this one. */
+bool call_is_current(const struct call *call);
 /* Returns false if the server of the call `cause` does not respond before that call's deadline. */
 bool call_ping(const struct call *cause);
 /* Releases the lock, handle or message in a reply that the program does not get. */

@@ -1,9 +1,11 @@
 #include "connection.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,6 +15,8 @@
 /* How long a call without a timeout waits before it pings the server, and then for the response. */
 #define PING_AFTER_MS 2000
 #define FROZEN_AFTER_MS 10000
+/* How long a caller reads the socket itself. Its signals and its cancellation wait meanwhile. */
+#define OWN_READING_MS 5
 
 struct waiter {
 	struct call *call;
@@ -32,6 +36,10 @@ struct abandoned {
 struct connection {
 	int fd;
 	pthread_t reader;
+	/* The reader thread waits here. It is not woken while a caller reads. */
+	int epoll_fd;
+	bool is_reading;
+	struct partial_frame partial;
 	bool is_sending;
 	struct waiter *waiters;
 	unsigned references;
@@ -97,20 +105,25 @@ static struct session *find_locked(uint64_t handle)
 	return session;
 }
 
-static void set_readable(struct session *session, bool is_readable)
+static void update_selection(struct session *session)
 {
+	bool is_readable = session->is_pending || session->is_finalized || session->pushed.first != NULL;
 	eventfd_t ignored;
 
+	if (is_readable == session->is_readable)
+		return;
+	session->is_readable = is_readable;
 	if (is_readable)
 		eventfd_write(session->fd, 1);
 	else
 		eventfd_read(session->fd, &ignored);
 }
 
-/* Moves a reply to its caller, or applies an event. */
-static void deliver(struct connection *connection, struct message *message)
+/* Moves a reply to its caller, or applies an event. Returns false without memory. */
+static bool deliver(struct connection *connection, struct message *message)
 {
 	const struct value *event = field(message->root, "event");
+	bool is_delivered = true;
 
 	if (is_text(event, "error"))
 		hint_error(field(message->root, "error"));
@@ -118,8 +131,11 @@ static void deliver(struct connection *connection, struct message *message)
 	if (is_text(event, "sa.pending")) {
 		struct session *session = find_locked(integer_of(field(message->root, "handle")));
 
-		if (session != NULL)
-			set_readable(session, integer_of(field(message->root, "pending")));
+		if (session != NULL) {
+			session->is_pending = integer_of(field(message->root, "pending"));
+			is_delivered = pushed_add(&session->pushed, message);
+			update_selection(session);
+		}
 	} else if (is_text(event, "sa.lock")) {
 		fencing_record(find_locked(integer_of(field(message->root, "handle"))), message->root);
 	} else if (event == NULL) {
@@ -135,41 +151,117 @@ static void deliver(struct connection *connection, struct message *message)
 		}
 	}
 	unlock_state();
+	return is_delivered;
+}
+
+static void lose_locked(struct connection *connection)
+{
+	shutdown(connection->fd, SHUT_RDWR);
+	connection->is_lost = true;
+	for (struct waiter *waiter = connection->waiters; waiter != NULL; waiter = waiter->next)
+		pthread_cond_signal(&waiter->changed);
+	for (struct session *session = sessions; session != NULL; session = session->next) {
+		if (session->connection == connection) {
+			session->is_pending = true;
+			update_selection(session);
+		}
+	}
+}
+
+/* Delivers one message, if it arrives before the deadline. Releases the lock meanwhile. */
+static void read_locked(struct connection *connection, int64_t deadline_ms)
+{
+	struct message message;
+
+	connection->is_reading = true;
+	unlock_state();
+	wait_for(connection->fd, POLLIN, deadline_ms);
+	int error = transport_receive(connection->fd, &connection->partial, &message, deadline_ms);
+	bool is_lost = error == 0 ? !deliver(connection, &message) : error != ETIMEDOUT;
+	message_free(&message);
+	lock_state();
+	connection->is_reading = false;
+	if (is_lost)
+		lose_locked(connection);
+}
+
+static bool watch_socket(struct connection *connection, int operation, uint32_t events)
+{
+	return epoll_ctl(connection->epoll_fd, operation, connection->fd, &(struct epoll_event){ .events = events }) == 0;
 }
 
 static void *read_messages(void *argument)
 {
 	struct connection *connection = argument;
-	struct message message;
-
-	while (transport_receive(connection->fd, &message, 0)) {
-		deliver(connection, &message);
-		message_free(&message);
-	}
-	message_free(&message);
-	shutdown(connection->fd, SHUT_RDWR);
 
 	lock_state();
-	connection->is_lost = true;
-	for (struct waiter *waiter = connection->waiters; waiter != NULL; waiter = waiter->next)
-		pthread_cond_signal(&waiter->changed);
-	for (struct session *session = sessions; session != NULL; session = session->next)
-		if (session->connection == connection)
-			set_readable(session, true);
+	while (!connection->is_lost) {
+		unlock_state();
+		bool has_failed = epoll_wait(connection->epoll_fd, &(struct epoll_event){ 0 }, 1, -1) < 0 && errno != EINTR;
+		lock_state();
+		if (has_failed)
+			lose_locked(connection);
+		else if (!connection->is_reading && !connection->is_lost)
+			read_locked(connection, monotonic_ms());
+	}
 	unlock_state();
 	return NULL;
+}
+
+static void block_signals(sigset_t *before)
+{
+	sigset_t all;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, before);
+}
+
+static bool awaits_reply(const struct call *call)
+{
+	return !call->is_posted && call->reply.root == NULL && !call->connection->is_lost;
+}
+
+/* Saves the thread switches of a quick reply. A signal handler must not run here: it would delay all other threads.
+ * Inlined, its variables would cause a false report of ASan when the caller is cancelled. */
+__attribute__((noinline)) static void read_reply_locked(const struct call *call)
+{
+	int64_t deadline_ms = monotonic_ms() + OWN_READING_MS;
+	sigset_t before;
+
+	block_signals(&before);
+	/* A hang-up cannot be masked, but this reports it only once. */
+	watch_socket(call->connection, EPOLL_CTL_MOD, EPOLLONESHOT);
+	while (awaits_reply(call) && monotonic_ms() < deadline_ms)
+		read_locked(call->connection, deadline_ms);
+	watch_socket(call->connection, EPOLL_CTL_MOD, EPOLLIN);
+	unlock_state();
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	lock_state();
 }
 
 /* The thread blocks all signals, so that the program's handlers run in the program's threads. */
 static bool start_thread(pthread_t *thread, void *(*run)(void *), void *argument)
 {
-	sigset_t all, before;
+	sigset_t before;
 
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
+	block_signals(&before);
 	int error = pthread_create(thread, NULL, run, argument);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	return error == 0;
+}
+
+static bool start_reader(struct connection *connection)
+{
+	connection->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+	return watch_socket(connection, EPOLL_CTL_ADD, EPOLLIN) &&
+	       start_thread(&connection->reader, read_messages, connection);
+}
+
+static void close_descriptors(const struct connection *connection)
+{
+	if (connection->epoll_fd >= 0)
+		close(connection->epoll_fd);
+	close(connection->fd);
 }
 
 /* Releases the lock while it waits for the server. */
@@ -180,7 +272,7 @@ static SaAisErrorT create_locked(struct connection **created, int64_t deadline_m
 	if (connection == NULL)
 		return SA_AIS_ERR_NO_MEMORY;
 	connecting_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	*connection = (struct connection){ .fd = connecting_fd, .references = 1 };
+	*connection = (struct connection){ .fd = connecting_fd, .epoll_fd = -1, .references = 1 };
 	if (connection->fd < 0) {
 		free(connection);
 		return SA_AIS_ERR_NO_RESOURCES;
@@ -190,12 +282,12 @@ static SaAisErrorT create_locked(struct connection **created, int64_t deadline_m
 	lock_state();
 	connecting_fd = -1;
 	pthread_cond_broadcast(&connected);
-	if (rc == SA_AIS_OK && !start_thread(&connection->reader, read_messages, connection))
+	if (rc == SA_AIS_OK && !start_reader(connection))
 		rc = SA_AIS_ERR_NO_RESOURCES;
 	if (rc == SA_AIS_OK) {
 		*created = current = connection;
 	} else {
-		close(connection->fd);
+		close_descriptors(connection);
 		free(connection);
 	}
 	return rc;
@@ -272,7 +364,8 @@ void connection_release(struct connection *connection)
 	int cancellation = defer_cancellation();
 	shutdown(connection->fd, SHUT_RDWR);
 	pthread_join(connection->reader, NULL);
-	close(connection->fd);
+	close_descriptors(connection);
+	free(connection->partial.bytes);
 	free(connection);
 	pthread_setcancelstate(cancellation, NULL);
 }
@@ -313,8 +406,12 @@ static bool exchange_locked(struct waiter *waiter)
 	int cancellation = defer_cancellation();
 	bool is_in_time = waiter->phase == SENT || send_locked(waiter);
 
+	if (is_in_time && awaits_reply(call) && !call->connection->is_reading)
+		read_reply_locked(call);
 	pthread_setcancelstate(cancellation, NULL);
-	while (is_in_time && !call->is_posted && call->reply.root == NULL && !call->connection->is_lost)
+	if (is_in_time && !call->is_posted)
+		pthread_testcancel();
+	while (is_in_time && awaits_reply(call))
 		is_in_time = wait_locked(&waiter->changed, call->deadline_ms);
 	return is_in_time;
 }
@@ -442,6 +539,18 @@ struct session *session_find(const struct service *service, uint64_t handle)
 	return session;
 }
 
+struct batch *session_take(struct session *session, const struct value **callback)
+{
+	int cancellation = defer_cancellation();
+
+	lock_state();
+	struct batch *batch = pushed_take(&session->pushed, callback);
+	update_selection(session);
+	unlock_state();
+	pthread_setcancelstate(cancellation, NULL);
+	return batch;
+}
+
 bool session_end(struct session *session)
 {
 	lock_state();
@@ -450,7 +559,7 @@ bool session_end(struct session *session)
 		session->is_finalized = true;
 		session->references--;
 		fencing_forget(session);
-		set_readable(session, true);
+		update_selection(session);
 	}
 	unlock_state();
 	return is_first;
@@ -484,6 +593,7 @@ void session_release(struct session *session)
 
 	int cancellation = defer_cancellation();
 	close(session->fd);
+	pushed_clear(&session->pushed);
 	connection_release(session->connection);
 	free(session);
 	pthread_setcancelstate(cancellation, NULL);
@@ -501,7 +611,7 @@ static void after_fork_in_child(void)
 		session->references++;
 	}
 	if (current != NULL)
-		close(current->fd);
+		close_descriptors(current);
 	current = NULL;
 	if (connecting_fd >= 0)
 		close(connecting_fd);

@@ -3,6 +3,7 @@
 #ifndef CONNECTION_H
 #define CONNECTION_H
 
+#include "pushed.h"
 #include "transport.h"
 
 /* The length of the longest callback structure, that of AMF. */
@@ -18,6 +19,15 @@ struct session {
 	any_callback callbacks[CALLBACKS_MAX];
 	/* The selection object. Readable while callbacks are pending, and once the session is finalized or lost. */
 	int fd;
+	bool is_readable;
+	/* The server has callbacks or an error for this session, or the connection is lost. */
+	_Atomic bool is_pending;
+	/* The server supports section 9 of docs/spec/sa-calls.md. */
+	bool has_shortcuts;
+	struct pushed pushed;
+	/* EVS may post messages until their count reaches the limit, or the time has passed. */
+	uint64_t posts, posts_max;
+	int64_t posts_until_ms;
 	void *_Atomic context;
 	_Atomic bool is_finalized;
 	/* The number of its locks in fencing.c. */
@@ -48,6 +58,8 @@ void connection_exchange(struct call *call);
 void session_add(struct session *session);
 /* Returns a reference, or NULL. */
 struct session *session_find(const struct service *service, uint64_t handle);
+/* Like pushed_take, and updates the selection object. */
+struct batch *session_take(struct session *session, const struct value **callback);
 /* Invalidates the handle, and wakes the threads that wait for callbacks. False if another thread has done so. */
 bool session_end(struct session *session);
 void session_release(struct session *session);

@@ -1,10 +1,27 @@
 /* The EVS interface of corosync 1.x. Its error codes have the numbers of the SA Forum's. */
+#include <endian.h>
+
 #include <corosync/evs.h>
 
 #include "service.h"
 
 /* CS_DISPATCH_ONE_NONBLOCKING, which corotypes.h of corosync 1.x lacks. */
 #define DISPATCH_ONE_NONBLOCKING 4
+/* A window for posts lasts this long, so that only bursts are pipelined. */
+#define WINDOW_MS 10
+#define POST_BYTES_MAX (16 << 10)
+#define POST_GROUPS_MAX 50
+#define JOINED_GROUPS UINT32_MAX
+
+struct multicast {
+	evs_handle_t handle;
+	evs_guarantee_t guarantee;
+	const struct iovec *parts;
+	unsigned int part_count;
+	bool has_groups;
+	const struct evs_group *groups;
+	size_t group_count;
+};
 
 static size_t copy_nodes(const struct value *values, unsigned int *nodes, size_t capacity)
 {
@@ -50,6 +67,7 @@ static const struct service service = {
 	.dispatch = "evs_dispatch",
 	.finalize = "evs_finalize",
 	.handle = "handle",
+	.accepts_pushes = true,
 	.callbacks = { { "evs_deliver_fn", on_message }, { "evs_confchg_fn", on_configuration } },
 };
 
@@ -135,37 +153,94 @@ cs_error_t evs_leave(evs_handle_t handle, const struct evs_group *groups, size_t
 	return change_groups(__func__, handle, groups, group_count);
 }
 
-static cs_error_t multicast(struct call *call, evs_handle_t handle, evs_guarantee_t guarantee,
-			    const struct iovec *parts, unsigned int part_count)
+static void add_parts(struct call *call, const struct multicast *message)
 {
-	size_t offset = call->data.size;
+	for (unsigned int i = 0; i < message->part_count && require(call, message->parts); i++)
+		add_data(call, message->parts[i].iov_base, message->parts[i].iov_len);
+}
 
-	put_handle(call, "handle", handle);
-	put_number(call, "guarantee", guarantee);
-	for (unsigned int i = 0; i < part_count && require(call, parts); i++)
-		add_data(call, parts[i].iov_base, parts[i].iov_len);
-	put_data_from(call, "msg", offset);
-	call_run(call);
-	return (cs_error_t)call_end(call);
+/* True if the server cannot refuse the message, and its sender need not wait for other nodes. */
+static bool is_postable(const struct multicast *message)
+{
+	size_t room = POST_BYTES_MAX;
+
+	for (unsigned int i = 0; i < message->part_count; room -= message->parts[i++].iov_len)
+		if (message->parts == NULL || message->parts[i].iov_len > room)
+			return false;
+	return (unsigned)message->guarantee <= EVS_TYPE_AGREED && message->group_count <= POST_GROUPS_MAX;
+}
+
+/* Releases the session. */
+static cs_error_t post(struct session *session, const struct multicast *message)
+{
+	struct call call = { .rc = SA_AIS_OK, .is_watched = true, .connection = connection_share(session->connection) };
+
+	add_data(&call, &(uint64_t){ htole64(message->handle) }, 8);
+	add_data(&call, &(uint32_t){ htole32(message->has_groups ? message->group_count : JOINED_GROUPS) }, 4);
+	add_data(&call, message->groups, message->group_count * sizeof(struct evs_group));
+	add_parts(&call, message);
+	call_send(&call);
+	/* Another thread's finalization may have overtaken the message. */
+	if (session->is_finalized)
+		call_fail(&call, SA_AIS_ERR_BAD_HANDLE);
+	session_release(session);
+	return (cs_error_t)call_end(&call);
+}
+
+/* Waits until the daemon has this message, and therefore the `posts` before it. The reply has the next window. */
+static cs_error_t send_acknowledged(const struct multicast *message, uint64_t posts)
+{
+	struct call call;
+
+	call_begin(&call, message->has_groups ? "evs_mcast_groups" : "evs_mcast_joined");
+	if (message->has_groups)
+		put_groups(&call, message->groups, message->group_count);
+	put_handle(&call, "handle", message->handle);
+	put_number(&call, "guarantee", message->guarantee);
+
+	size_t offset = call.data.size;
+	add_parts(&call, message);
+	put_data_from(&call, "msg", offset);
+	call_run(&call);
+
+	struct session *session = session_find(&service, message->handle);
+	if (session != NULL) {
+		lock_state();
+		session->posts_max = posts + integer_of(call_result(&call, "window"));
+		session->posts_until_ms = monotonic_ms() + WINDOW_MS;
+		unlock_state();
+		session_release(session);
+	}
+	return (cs_error_t)call_end(&call);
+}
+
+static cs_error_t multicast(const struct multicast *message)
+{
+	struct session *session = session_find(&service, message->handle);
+
+	if (session == NULL)
+		return send_acknowledged(message, 0);
+	lock_state();
+	uint64_t posts = session->posts;
+	bool is_posted = posts < session->posts_max && monotonic_ms() < session->posts_until_ms && is_postable(message);
+	session->posts += is_posted;
+	unlock_state();
+	if (is_posted)
+		return post(session, message);
+	session_release(session);
+	return send_acknowledged(message, posts);
 }
 
 cs_error_t evs_mcast_joined(evs_handle_t handle, evs_guarantee_t guarantee, const struct iovec *parts,
 			    unsigned int part_count)
 {
-	struct call call;
-
-	call_begin(&call, __func__);
-	return multicast(&call, handle, guarantee, parts, part_count);
+	return multicast(&(struct multicast){ handle, guarantee, parts, part_count, false, NULL, 0 });
 }
 
 cs_error_t evs_mcast_groups(evs_handle_t handle, evs_guarantee_t guarantee, const struct evs_group *groups,
 			    size_t group_count, const struct iovec *parts, unsigned int part_count)
 {
-	struct call call;
-
-	call_begin(&call, __func__);
-	put_groups(&call, groups, group_count);
-	return multicast(&call, handle, guarantee, parts, part_count);
+	return multicast(&(struct multicast){ handle, guarantee, parts, part_count, true, groups, group_count });
 }
 
 cs_error_t evs_membership_get(evs_handle_t handle, unsigned int *local_nodeid, unsigned int *members,

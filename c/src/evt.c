@@ -1,7 +1,26 @@
 /* The event service: callbacks, and the functions with buffers. */
+#include <pthread.h>
 #include <stdlib.h>
 
 #include "evt.h"
+
+/* The dispatch whose callback runs in this thread. A copy, because a C++ exception would skip end_delivery. */
+static _Thread_local struct call delivery;
+
+/* The attributes and data that came with the running callback, if they belong to this handle and it is still valid. */
+static const struct value *delivered_event(SaEvtEventHandleT handle)
+{
+	bool is_known = integer_argument(&delivery, 1) == handle && call_is_current(&delivery);
+
+	return is_known ? call_result(&delivery, "event") : NULL;
+}
+
+/* Like call_run, but without the server if the event is known. */
+static bool run_on_event(struct call *call)
+{
+	call->result = delivered_event(call->handle);
+	return call->result != NULL ? call->rc == SA_AIS_OK : call_run(call);
+}
 
 void put_SaEvtEventPatternArrayT(struct call *call, const char *key, const SaEvtEventPatternArrayT *array)
 {
@@ -86,7 +105,7 @@ SaAisErrorT saEvtEventAttributesGet(SaEvtEventHandleT eventHandle, SaEvtEventPat
 
 	call_begin(&call, __func__);
 	put_handle(&call, "eventHandle", eventHandle);
-	if (!call_run(&call))
+	if (!run_on_event(&call))
 		return call_end(&call);
 	if (priority != NULL)
 		*priority = integer_of(call_result(&call, "priority"));
@@ -124,7 +143,9 @@ SaAisErrorT saEvtEventDataGet(SaEvtEventHandleT eventHandle, void *eventData, Sa
 	put_handle(&call, "eventHandle", eventHandle);
 	if (require(&call, eventDataSize) && eventData != NULL)
 		put_size(&call, "eventDataSize", *eventDataSize);
-	if (call_run(&call) || call.rc == SA_AIS_ERR_NO_SPACE) {
+	if (run_on_event(&call) || call.rc == SA_AIS_ERR_NO_SPACE) {
+		if (eventData == NULL || *eventDataSize < integer_of(call_result(&call, "eventDataSize")))
+			call_fail(&call, SA_AIS_ERR_NO_SPACE);
 		if (eventData != NULL)
 			copy_bytes(call_result(&call, "eventData"), eventData, *eventDataSize);
 		*eventDataSize = integer_of(call_result(&call, "eventDataSize"));
@@ -148,10 +169,45 @@ SaAisErrorT saEvtEventPublish(SaEvtEventHandleT eventHandle, const void *eventDa
 	return call_end(&call);
 }
 
+SaAisErrorT saEvtEventFree(SaEvtEventHandleT eventHandle)
+{
+	bool is_known = delivered_event(eventHandle) != NULL;
+	struct call call;
+
+	call_begin(&call, __func__);
+	put_handle(&call, "eventHandle", eventHandle);
+	if (is_known) {
+		call.connection = connection_share(delivery.connection);
+		call_send(&call);
+	} else {
+		call_run(&call);
+	}
+	return call_end(&call);
+}
+
+static void end_delivery(void *unused)
+{
+	(void)unused;
+	delivery = (struct call){ 0 };
+}
+
+static void after_fork_in_child(void)
+{
+	end_delivery(NULL);
+}
+
+__attribute__((constructor)) static void watch_forks(void)
+{
+	pthread_atfork(NULL, NULL, after_fork_in_child);
+}
+
 static void on_event(struct call *call, any_callback function)
 {
+	delivery = *call;
+	pthread_cleanup_push(end_delivery, NULL);
 	((SaEvtEventDeliverCallbackT)function)(integer_argument(call, 0), integer_argument(call, 1),
 					       integer_argument(call, 2));
+	pthread_cleanup_pop(true);
 }
 
 /* The library cannot tell when the program waits on the selection object. */
@@ -162,6 +218,7 @@ static void put_options(struct call *call)
 
 const struct service evt_service = {
 	EVT_NAMES,
+	.dispatch_flag = "withEvent",
 	.initializing = put_options,
 	.callbacks = { { "saEvtChannelOpenCallback", on_opened }, { "saEvtEventDeliverCallback", on_event } },
 };

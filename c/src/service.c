@@ -11,6 +11,8 @@
 #include "fencing.h"
 
 #define CONNECT_RETRY_MS 50
+/* A quarter of what the server pushes ahead. */
+#define REPORT_BYTES (256 << 10)
 
 static void begin_on(struct call *call, const struct session *session, const char *name)
 {
@@ -27,6 +29,36 @@ static SaAisErrorT call_on(const struct session *session, const char *name)
 	/* The program cannot repeat the finalization, which releases its locks. */
 	call.must_be_sent = session->is_finalized;
 	call_run(&call);
+	return call_end(&call);
+}
+
+static bool is_pushed(const struct session *session)
+{
+	return session->has_shortcuts && session->service->accepts_pushes;
+}
+
+enum reading { READ_START, READ_AHEAD, READ_NOW };
+
+/* Reports the callbacks that are taken, so that the server pushes more. */
+static SaAisErrorT read_pushed(struct session *session, enum reading reading)
+{
+	struct call call;
+
+	lock_state();
+	uint64_t bytes = session->pushed.taken_bytes;
+	bool is_due = reading != READ_AHEAD || bytes >= REPORT_BYTES;
+	if (is_due)
+		session->pushed.taken_bytes = 0;
+	unlock_state();
+	if (!is_due)
+		return SA_AIS_OK;
+	begin_on(&call, session, "sa.read");
+	put_size(&call, "bytes", bytes);
+	call.is_watched = reading == READ_START;
+	if (reading == READ_AHEAD)
+		call_send(&call);
+	else
+		call_run(&call);
 	return call_end(&call);
 }
 
@@ -90,6 +122,7 @@ static SaAisErrorT open_session(struct session *session, const void *callbacks, 
 	fencing_prepare(&call, service->initialize);
 	if (call_run(&call)) {
 		session->handle = integer_of(call_result(&call, service->handle));
+		session->has_shortcuts = integer_of(call_result(&call, "hasShortcuts"));
 		session->connection = connection_share(call.connection);
 	}
 	if (version != NULL)
@@ -129,7 +162,7 @@ static SaAisErrorT initialize(const struct service *service, uint64_t *handle, c
 	}
 	session_add(session);
 	/* The events for the descriptor start only now that the reader can find the session. */
-	rc = call_on(session, service->select);
+	rc = is_pushed(session) ? read_pushed(session, READ_START) : call_on(session, service->select);
 	if (rc == SA_AIS_OK)
 		*handle = session->handle;
 	else
@@ -193,12 +226,47 @@ static SaAisErrorT dispatch_one(struct dispatch *dispatch)
 	call.is_watched = false;
 	if (dispatch->waits)
 		put_true(&call, "blocking");
+	if (dispatch->session->has_shortcuts && dispatch->session->service->dispatch_flag != NULL)
+		put_true(&call, dispatch->session->service->dispatch_flag);
 	if (call_run(&call)) {
 		pthread_cleanup_push(call_cleanup, &call);
 		run_callback(dispatch, &call);
 		pthread_cleanup_pop(false);
 	}
 	return call_end(&call);
+}
+
+static void run_pushed(const struct session *session, struct call *call, struct batch *batch)
+{
+	uint64_t index = integer_argument(call, 0);
+
+	pthread_cleanup_push(batch_release, batch);
+	if (index < CALLBACKS_MAX && session->callbacks[index] != NULL && !session->is_finalized)
+		session->service->callbacks[index].run(call, session->callbacks[index]);
+	pthread_cleanup_pop(true);
+}
+
+static SaAisErrorT dispatch_pushed(struct dispatch *dispatch)
+{
+	struct session *session = dispatch->session;
+	struct call call = { .rc = SA_AIS_OK, .handle = session->handle };
+
+	pthread_testcancel();
+	read_pushed(session, READ_AHEAD);
+	/* Read first, because the push that clears this flag may arrive after the take. */
+	bool is_pending = session->is_pending;
+	struct batch *batch = session_take(session, &call.arguments);
+	if (batch == NULL && is_pending) {
+		SaAisErrorT rc = read_pushed(session, READ_NOW);
+
+		/* An error follows the last callback. */
+		if ((batch = session_take(session, &call.arguments)) == NULL)
+			return rc;
+	}
+	if (batch != NULL)
+		run_pushed(session, &call, batch);
+	dispatch->is_done = batch != NULL ? dispatch->is_single : !dispatch->waits;
+	return call.rc;
 }
 
 static bool wait_until_readable(int fd)
@@ -214,10 +282,11 @@ static bool wait_until_readable(int fd)
 static SaAisErrorT dispatch_until_done(struct dispatch *dispatch)
 {
 	const struct session *session = dispatch->session;
+	SaAisErrorT (*step)(struct dispatch *) = is_pushed(session) ? dispatch_pushed : dispatch_one;
 	SaAisErrorT rc = SA_AIS_OK;
 
 	while (rc == SA_AIS_OK && !dispatch->is_done && !session->is_finalized)
-		rc = !dispatch->waits || wait_until_readable(session->fd) ? dispatch_one(dispatch) : SA_AIS_ERR_LIBRARY;
+		rc = !dispatch->waits || wait_until_readable(session->fd) ? step(dispatch) : SA_AIS_ERR_LIBRARY;
 	return session->is_finalized ? SA_AIS_OK : rc;
 }
 
@@ -271,7 +340,7 @@ SaAisErrorT service_finalize(const struct service *service, uint64_t handle)
 
 const struct value *argument(const struct call *call, size_t index)
 {
-	return item(call_result(call, "args"), index);
+	return item(call->arguments != NULL ? call->arguments : call_result(call, "args"), index);
 }
 
 uint64_t integer_argument(const struct call *call, size_t index)

@@ -15,6 +15,10 @@ struct service {
 	const char *initialize, *select, *dispatch, *finalize, *handle;
 	/* In the order of the service's callback structure. */
 	struct callback callbacks[CALLBACKS_MAX];
+	/* No call cancels a callback, so a server with shortcuts may push them. */
+	bool accepts_pushes;
+	/* Optional: a flag of the dispatch call, for a server with shortcuts. */
+	const char *dispatch_flag;
 	/* Optional: adds arguments to the initialization. */
 	void (*initializing)(struct call *call);
 	/* Optional: how long the initialization waits for a server to start. */

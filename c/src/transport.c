@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#define POST_TAG 65
 #define REPLY_BYTES_MAX (1u << 30)
 
 static const char GREETING[] = "\x12\0\0\0\x01\0\0\0\x01\0\0\0\x06\0\0\0?calls";
@@ -46,7 +47,7 @@ int64_t monotonic_ms(void)
 	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-static bool wait_for(int fd, short events, int64_t deadline_ms)
+bool wait_for(int fd, short events, int64_t deadline_ms)
 {
 	int64_t left_ms = deadline_ms == 0 ? INT32_MAX : deadline_ms - monotonic_ms();
 
@@ -75,57 +76,57 @@ static int send_all(int fd, struct iovec *parts, size_t count, size_t *total, in
 	}
 }
 
-static bool receive_all(int fd, uint8_t *bytes, size_t size, int64_t deadline_ms)
+/* Like send_all. */
+static int receive_all(int fd, uint8_t *bytes, size_t size, size_t *total, int64_t deadline_ms)
 {
-	while (size > 0) {
-		ssize_t received = recv(fd, bytes, size, deadline_ms != 0 ? MSG_DONTWAIT : 0);
+	while (*total < size) {
+		ssize_t received = recv(fd, bytes + *total, size - *total, MSG_DONTWAIT);
 
-		if (received < 0 && (errno == EINTR || errno == EAGAIN)) {
-			if (wait_for(fd, POLLIN, deadline_ms))
-				continue;
-			errno = ETIMEDOUT;
-		}
-		if (received == 0)
-			errno = ECONNRESET;
-		if (received <= 0)
-			return false;
-		bytes += received;
-		size -= received;
+		if (received > 0)
+			*total += received;
+		else if (received == 0)
+			return ECONNRESET;
+		else if (errno != EINTR && errno != EAGAIN)
+			return errno;
+		else if (!wait_for(fd, POLLIN, deadline_ms))
+			return ETIMEDOUT;
 	}
-	return true;
+	return 0;
 }
 
-bool transport_send(int fd, const struct call *call, size_t *sent)
+bool transport_send(int fd, struct call *call, size_t *sent)
 {
 	const struct buffer *text = &call->text, *data = &call->data;
-	uint32_t size = MESSAGE_HEADER_BYTES + text->size + data->size;
-	uint32_t header[] = { htole32(size), htole32(MESSAGE_TAG), htole32(text->size) };
-	struct iovec parts[] = { { header, sizeof(header) }, { text->bytes, text->size }, { data->bytes, data->size } };
+	bool has_text = text->size > 0;
+	uint32_t header_size = has_text ? MESSAGE_HEADER_BYTES : 4, size = header_size + text->size + data->size;
+	uint32_t header[] = { htole32(size), htole32(has_text ? MESSAGE_TAG : POST_TAG), htole32(text->size) };
+	struct iovec parts[] = { { header, 4 + header_size }, { text->bytes, text->size }, { data->bytes, data->size } };
 	int error = send_all(fd, parts, COUNT_OF(parts), sent, call->deadline_ms);
 
+	call->is_sent = error == 0;
 	if (error != 0 && error != ETIMEDOUT)
 		shutdown(fd, SHUT_RDWR);
 	return error != ETIMEDOUT;
 }
 
-bool transport_receive(int fd, struct message *message, int64_t deadline_ms)
+int transport_receive(int fd, struct partial_frame *partial, struct message *message, int64_t deadline_ms)
 {
-	uint8_t prefix[4];
+	int error = receive_all(fd, partial->prefix, sizeof(partial->prefix), &partial->prefix_size, deadline_ms);
+	size_t size = read_u32(partial->prefix);
 
 	*message = (struct message){ 0 };
-	if (!receive_all(fd, prefix, sizeof(prefix), deadline_ms))
-		return false;
-
-	size_t size = read_u32(prefix);
-	if (size <= REPLY_BYTES_MAX) {
-		message->frame = malloc(size);
-		if (message->frame == NULL || !receive_all(fd, message->frame, size, deadline_ms))
-			return false;
-		if (message_decode(message, message->frame, size))
-			return true;
-	}
-	errno = EPROTO;
-	return false;
+	if (error != 0)
+		return error;
+	if (size > REPLY_BYTES_MAX)
+		return EPROTO;
+	if (partial->bytes == NULL)
+		partial->bytes = malloc(size);
+	error = partial->bytes != NULL ? receive_all(fd, partial->bytes, size, &partial->size, deadline_ms) : ENOMEM;
+	if (error != 0)
+		return error;
+	error = message_decode(message, partial->bytes, size) ? 0 : EPROTO;
+	*partial = (struct partial_frame){ 0 };
+	return error;
 }
 
 /* The same path as in the Node.js library, which escapes the prefix like a part of a URL. */
@@ -162,6 +163,7 @@ static int greet(int fd, const char *path, int64_t deadline_ms)
 {
 	struct sockaddr_un address = { .sun_family = AF_UNIX };
 	struct iovec greeting = { (void *)GREETING, sizeof(GREETING) - 1 };
+	struct partial_frame partial = { 0 };
 	struct message hello;
 
 	if (*path == 0)
@@ -175,7 +177,8 @@ static int greet(int fd, const char *path, int64_t deadline_ms)
 		error = send_all(fd, &greeting, 1, &(size_t){ 0 }, deadline_ms);
 	if (error != 0)
 		return error;
-	error = transport_receive(fd, &hello, deadline_ms) ? 0 : errno;
+	error = transport_receive(fd, &partial, &hello, deadline_ms);
+	free(partial.bytes);
 	if (error == 0 && !is_text(field(hello.root, "event"), "hello"))
 		error = is_text(field(field(hello.root, "error"), "code"), "CS_ERR_ACCESS") ? EACCES : EBUSY;
 	message_free(&hello);

@@ -130,6 +130,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       const [component] = await Promise.all([
         libraries.compile(`${SOURCES}/component.c`, '-lsaAmf'),
         libraries.compile(`${SOURCES}/services.c`, '-lais', '-levs'),
+        libraries.compile(`${SOURCES}/bursts.c`, '-levs'),
         libraries.compile(`${SOURCES}/versions.c`, '-lSaCkpt', '-lSaEvt'),
         libraries.compile(`${SOURCES}/processes.c`, '-lSaLck', '-lSaCkpt', '-lSaMsg'),
       ])
@@ -143,7 +144,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
     })
     after(() => cluster?.down())
 
-    for (const name of ['membership', 'checkpoints', 'events', 'messages', 'locks', 'timers', 'groups']) {
+    for (const name of ['membership', 'checkpoints', 'events', 'deliveries', 'messages', 'locks', 'timers', 'groups']) {
       it(`marshal the calls and callbacks of ${name}`, () => passes('services', name))
     }
     for (const name of ['checkpoints', 'events']) {
@@ -151,6 +152,9 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
     }
     for (const name of ['threads', 'blocking', 'cancellation', 'signals', 'forks', 'receipts']) {
       it(`work with ${name}`, () => passes('processes', name))
+    }
+    for (const name of ['backlogs', 'exits']) {
+      it(`deliver bursts of EVS messages in order, despite ${name}`, () => passes('bursts', name))
     }
 
     it('run a component of the availability manager', async () => {

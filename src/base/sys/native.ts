@@ -37,6 +37,7 @@ export interface Native {
   setrlimit(resource: number, limits: Pointer): number
   getrlimit(resource: number, limits: Pointer): number
   listen(fd: number, backlog: number): number
+  shutdown(fd: number, how: number): number
   accept4(fd: number, address: Pointer, length: Pointer, flags: number): number
   connect(fd: number, address: Pointer, length: number): number
   recvmsg(fd: number, message: Pointer, flags: number): number
@@ -95,6 +96,7 @@ const SIGNATURES: Readonly<Record<Exclude<keyof Native, keyof typeof OPTIONAL>, 
     setrlimit: ['int', ['int', 'void *']],
     getrlimit: ['int', ['int', 'void *']],
     listen: ['int', ['int', 'int']],
+    shutdown: ['int', ['int', 'int']],
     accept4: ['int', ['int', 'void *', 'void *', 'int']],
     connect: ['int', ['int', 'void *', 'uint']],
     recvmsg: ['int', ['int', 'void *', 'int']],

@@ -19,6 +19,7 @@ import {
   isCallObject,
   REQUEST_TEXT_BYTES_MAX,
 } from './messages.js'
+import { isPost, type PostReceiver, salvageInput } from './posts.js'
 import { type CallHandler, CallSession, type CallSessionOptions, type CallTable, type RunningCall } from './session.js'
 
 /** Calls may wait indefinitely, as for a lock, so further ones are refused instead of delayed. */
@@ -45,7 +46,7 @@ function checkCount(name: string, value: unknown): void {
   checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
 }
 
-export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify' | 'drained'> {
+export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify' | 'drained' | 'acceptPosts'> {
   readonly socket: Socket
   readonly table: CallTable
   /** The bytes that have been read from the socket. */
@@ -92,6 +93,7 @@ export class CallDispatcher {
   /** Runs while the socket is paused. */
   #probe: NodeJS.Timeout | undefined
   #nextTurn: NodeJS.Immediate | undefined
+  #posts: PostReceiver | undefined
   readonly #builtIn: CallTable = {
     ping: args => checkOptions(args, {}, 'ping', STRICT),
     cancel: args => {
@@ -111,6 +113,7 @@ export class CallDispatcher {
       ...options,
       notify: message => this.#send(message),
       drained: () => this.#drained(),
+      acceptPosts: receiver => this.#acceptPosts(receiver),
     })
     this.#socket.on('drain', () => this.#readLater())
     this.#socket.on('close', () => this.#close())
@@ -141,7 +144,8 @@ export class CallDispatcher {
       try {
         const frame = this.#options.frames.next()
         if (frame === undefined) break
-        this.#start(frame)
+        if (this.#posts !== undefined && isPost(frame)) this.#posts.receive(frame)
+        else this.#start(frame)
       } catch (error) {
         this.#options.drop((error as Error).message)
       }
@@ -150,6 +154,26 @@ export class CallDispatcher {
     clearInterval(this.#probe)
     this.#probe = undefined
     socket.resume()
+  }
+
+  postsSettled(): Promise<unknown> | undefined {
+    return this.#posts?.settled()
+  }
+
+  #acceptPosts(receiver: PostReceiver): boolean {
+    const { frames, credential } = this.#options
+    const runRest = (chunks: readonly Uint8Array[]): void => {
+      for (const chunk of chunks) frames.add(chunk)
+      try {
+        for (let frame = frames.next(); frame !== undefined; frame = frames.next()) {
+          if (isPost(frame)) receiver.receive(frame)
+        }
+      } catch {
+        // A malformed frame ends the input.
+      }
+    }
+    if (credential === undefined && salvageInput(this.#socket, runRest)) this.#posts = receiver
+    return this.#posts !== undefined
   }
 
   get #isAhead(): boolean {

@@ -7,6 +7,7 @@ import { describeValue } from '../core/arguments.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { CallMessage } from './messages.js'
+import type { PostReceiver } from './posts.js'
 
 export const SESSION_HANDLES_MAX = 65_536
 const RECEIVE_POLL_MS = 5
@@ -67,6 +68,8 @@ export interface CallSessionOptions {
   /** Resolves when the client has few unread replies, or has disconnected. */
   readonly drained?: (() => Promise<void>) | undefined
   readonly frames?: { readonly count: number; readonly bufferedBytes: number } | undefined
+  /** Sets the connection's only receiver of posts. Returns false if it cannot have one. */
+  readonly acceptPosts?: ((receiver: PostReceiver) => boolean) | undefined
 }
 
 export class CallSession implements CallSessionOptions {
@@ -80,6 +83,7 @@ export class CallSession implements CallSessionOptions {
   readonly notify: CallSessionOptions['notify']
   readonly drained: CallSessionOptions['drained']
   readonly frames: CallSessionOptions['frames']
+  readonly acceptPosts: CallSessionOptions['acceptPosts']
   readonly #handles = new Map<number, SessionResource>()
   readonly #states = new Map<string, SessionResource>()
   #lastHandle = 0
@@ -96,6 +100,7 @@ export class CallSession implements CallSessionOptions {
     this.notify = options.notify
     this.drained = options.drained
     this.frames = options.frames
+    this.acceptPosts = options.acceptPosts
   }
 
   /** Resolves when the request that has arrived in part, if there is one, has started. */

@@ -4,6 +4,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import { keptBytes } from '../codecs/pooled-bytes.js'
 import { argumentBytes, type Bytes, checkWord, wrongArgument } from '../core/arguments.js'
 import { FeatureKey } from '../core/context.js'
 import { ClosedError, ClusterError, callError } from '../core/errors.js'
@@ -52,6 +53,8 @@ export interface MulticastOptions {
 export type OpenGroupEvent = MessageEvent | EvsConfiguration
 
 export interface EvsListener {
+  /** True if it does not change the data of messages, which then needs no copy. */
+  readonly sharesData?: boolean
   /** Delivers an event. Call `taken` on the connection when the application has read it. */
   event(event: OpenGroupEvent): void
   /** Called after the last event, with an error unless the application closed the connection. */
@@ -95,8 +98,8 @@ class EvsTraffic implements Closable {
     this.#connections.delete(connection)
   }
 
-  async send(bytes: Uint8Array, isSafe: boolean): Promise<void> {
-    await this.#group?.send(bytes, isSafe ? { safe: true } : undefined)
+  send(bytes: Uint8Array, isSafe: boolean): Promise<void> {
+    return this.#group!.send(bytes, isSafe ? { safe: true } : undefined)
   }
 
   async close(): Promise<void> {
@@ -136,6 +139,8 @@ export class EvsConnection {
   #unreadBytes = 0
   #error: Error | undefined
   #members: readonly number[] = []
+  #lastPost = Promise.resolve()
+  #hasLostPost = false
 
   private constructor(traffic: EvsTraffic, release: () => Promise<void>, listener: EvsListener) {
     this.#traffic = traffic
@@ -192,9 +197,24 @@ export class EvsConnection {
     await this.#traffic.send(bytes, guarantee === 'safe')
   }
 
+  /**
+   * Sends a short message whose sender does not wait. It is sent even if the listener has overflowed meanwhile. A
+   * failure ends the connection and drops the later posts, so that receivers see no gap. Never rejects.
+   */
+  post(data: Uint8Array, keys: readonly string[] = this.#groups.keys): Promise<void> {
+    if (this.#hasLostPost) return this.#lastPost
+    this.#lastPost = this.#traffic.send(encodeEvsMessage({ groups: keys, data }), false).catch(cause => {
+      this.#hasLostPost = true
+      this.#error = new ClusterError(CsError.LIBRARY, 'an earlier message could not be sent', { cause })
+      this.end(this.#error)
+    })
+    return this.#lastPost
+  }
+
   deliver({ type, nodeId, pid }: MessageEvent, message: EvsMessage): void {
-    // Copy the data, because other connections in this process may receive the same message.
-    if (this.#groups.hear(message)) this.offer({ type, nodeId, pid, data: message.data.slice() })
+    if (!this.#groups.hear(message)) return
+    // Other connections in this process may receive the same message.
+    this.offer({ type, nodeId, pid, data: this.#listener.sharesData ? keptBytes(message.data) : message.data.slice() })
   }
 
   offer(event: OpenGroupEvent): void {
@@ -222,6 +242,7 @@ export class EvsConnection {
 
   async close(): Promise<void> {
     this.end(new ClosedError('the connection to the open groups'))
+    await this.#lastPost
     await this.#release()
   }
 

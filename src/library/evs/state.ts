@@ -12,6 +12,7 @@ import {
   tryDecodeWith,
   VIEW,
 } from '../codecs/codecs.js'
+import { pooledBytes } from '../codecs/pooled-bytes.js'
 
 /** Keys are compared over this length, padded with zeros. */
 export const EVS_KEY_BYTES = 32
@@ -38,19 +39,30 @@ export interface EvsConfiguration {
 
 /** The message prefix: 'E', 'S' and the version as u16. */
 const MAGIC = 0x5345 | (1 << 16)
+const NO_DATA = new Uint8Array()
 const GROUP_KEY = mapped(VIEW, {
-  encode: (key: string) => Uint8Array.from(key, character => character.charCodeAt(0)),
+  encode: (key: string) => Buffer.from(key, 'latin1'),
   decode: bytes => groupKeyOf(bytes) ?? '',
 })
 const MESSAGE: FieldCodec<EvsMessage> = prefixed(MAGIC, recordOf({ groups: listOf(GROUP_KEY), data: REST }))
 
 /** Converts a group name to its key, ignoring trailing zero bytes. Returns undefined if the name is too long. */
 export function groupKeyOf(bytes: Uint8Array): string | undefined {
-  return bytes.length > EVS_KEY_BYTES ? undefined : String.fromCharCode(...bytes).replace(/\0+$/, '')
+  if (bytes.length > EVS_KEY_BYTES) return undefined
+  let key = ''
+  for (let at = bytes.length - 1; at >= 0; at--) {
+    if (key !== '' || bytes[at] !== 0) key = String.fromCharCode(bytes[at]!) + key
+  }
+  return key
 }
 
+/** The result may be a view of a pooled block. */
 export function encodeEvsMessage(message: EvsMessage): Uint8Array {
-  return encodeWith(MESSAGE, message)
+  const head = encodeWith(MESSAGE, { groups: message.groups, data: NO_DATA })
+  const bytes = pooledBytes(head.length + message.data.length)
+  bytes.set(head)
+  bytes.set(message.data, head.length)
+  return bytes
 }
 
 /**

@@ -52,6 +52,8 @@ const HELD_BYTES_MAX = 2 ** 30
 const PROCESS_CONNECTIONS_MAX = 1024
 /** While a long request arrives, the client's probes wait behind it, so the server reports progress this often. */
 const BUSY_MS = 500
+/** How long a stopping server waits for the ring to accept posted messages. */
+const POSTS_MS = 10_000
 /** The peer of a TCP connection: no process, and no valid user. */
 const NETWORK_PEER: PeerCredentials = { pid: 0, uid: -1, gid: -1 }
 
@@ -97,6 +99,8 @@ export class CoordinationServer {
   readonly #options: CoordinationServerOptions
   readonly #server: Server
   readonly #clients = new Set<ServedClient>()
+  /** The unfinished posts of closed connections. */
+  readonly #posting = new Set<Promise<unknown>>()
   readonly #limits: SharedLimits
   readonly #connectionsByPid = new Map<number, number>()
   #removeSocket: (() => void) | undefined
@@ -142,7 +146,8 @@ export class CoordinationServer {
     const closed = new Promise(resolve => this.#server.close(resolve))
     const leaving = [...this.#clients].flatMap(client => client.askToLeave() ?? [])
     if (leaving.length > 0) await settledWithin(leaveMs, Promise.all(leaving))
-    for (const client of this.#clients) client.end()
+    for (const client of this.#clients) this.#end(client)
+    if (this.#posting.size > 0) await settledWithin(POSTS_MS, Promise.all(this.#posting))
     await closed
   }
 
@@ -163,8 +168,16 @@ export class CoordinationServer {
   #add(socket: Socket): ServedClient {
     const client = new ServedClient(socket, ++this.#lastConnection, this.#options, this.#limits)
     this.#clients.add(client)
-    socket.on('close', () => this.#clients.delete(client))
+    socket.on('close', () => this.#end(client))
     return client
+  }
+
+  #end(client: ServedClient): void {
+    this.#clients.delete(client)
+    const posting = client.end()
+    if (posting === undefined) return
+    this.#posting.add(posting)
+    posting.then(() => this.#posting.delete(posting))
   }
 
   #limitConnections(socket: Socket, client: ServedClient): void {
@@ -211,8 +224,10 @@ class ServedClient {
     socket.on('close', () => this.#feed && this.#replica?.clients.remove(this.#feed, connection))
   }
 
-  end(): void {
+  /** Resolves when the client's posts have taken effect. Undefined if it cannot post. */
+  end(): Promise<unknown> | undefined {
     this.#socket.destroy()
+    return this.#calls?.postsSettled()
   }
 
   get heldBytes(): number {

@@ -18,16 +18,22 @@ import {
 } from '../common/ais.js'
 import { type CancellableCall, SaClient } from '../common/client.js'
 import { refusedBesideOpenais } from '../common/openais.js'
-import { findSaSession, resultWith, within } from '../common/session.js'
+import { findSaSession, resultWith, type SaSession, within } from '../common/session.js'
 import * as evs from '../evs/api.js'
 import * as evt from '../evt/api.js'
-import { EvtSession } from '../evt/session.js'
+import { EVT_EVENTS, EvtSession } from '../evt/session.js'
 import * as lck from '../lck/api.js'
 import * as msg from '../msg/api.js'
 import * as tmr from '../tmr/api.js'
+import { EvsStreams } from './evs-streams.js'
 import { SA_INTERFACES, saLifecycleOf } from './functions.js'
 
 export type SaReply = { readonly rc: SaAisErrorT } & Record<string, unknown>
+
+interface Callback {
+  readonly callback: string
+  readonly args: readonly unknown[]
+}
 
 /** A session has queues of its own, and one of AMF has a socket, so sessions have a lower limit than other handles. */
 export const CLIENT_SESSIONS_MAX = 1024
@@ -94,7 +100,7 @@ async function eventDataOf(eventHandle: bigint, size: number | undefined): Promi
 
 export class SaConnection {
   readonly client: SaClient
-  readonly #notify: CallSession['notify']
+  readonly #session: CallSession
   /** The name of the finalizing function of each open session. */
   readonly #sessions = new Map<bigint, string>()
   #initializing = 0
@@ -102,13 +108,14 @@ export class SaConnection {
   #hasSent = false
   #lastSend: Promise<unknown> | undefined
   /** The callback that the running dispatch has taken. */
-  #taken: { readonly callback: string; readonly args: readonly unknown[] } | undefined
+  #taken: Callback | undefined
+  #evsStreams: EvsStreams | undefined
 
   constructor(session: CallSession) {
-    const { cluster, peer, connection, notify } = session
+    const { cluster, peer, connection } = session
     this.client = new SaClient(cluster, peer.pid, connection, async () => ConnectionShare.of(session).turn())
     this.client.received = () => session.received()
-    this.#notify = notify
+    this.#session = session
   }
 
   call(name: string, args: readonly unknown[], running?: CancellableCall): Promise<SaReply> {
@@ -170,12 +177,12 @@ export class SaConnection {
     const { rc } = await this.call(name, [handle])
     const session = findSaSession(handle)
     if (rc !== SA_AIS_OK || session === undefined) return { rc }
-    session.notify = this.#notify
+    session.notify = this.#session.notify
     let pending = false
     session.onPending ??= (): void => {
       if (pending === session.isPending) return
       pending = !pending
-      this.#notify({ event: 'sa.pending', handle, pending })
+      this.#session.notify({ event: 'sa.pending', handle, pending })
     }
     session.onPending()
     return { rc }
@@ -190,6 +197,36 @@ export class SaConnection {
     const session = findSaSession(handle)
     if (isBlocking && session instanceof EvtSession && !session.isPending) session.bursts.caughtUp()
     return { ...reply, ...taken, pending: session?.isPending ?? false }
+  }
+
+  /** Adds what the callback of an event would otherwise ask for. */
+  async dispatchWithEvent(name: string, handle: bigint, isBlocking: boolean): Promise<SaReply> {
+    const reply: SaReply & Partial<Callback> = await this.dispatch(name, handle, isBlocking)
+    if (reply.callback !== 'saEvtEventDeliverCallback') return reply
+    const eventHandle = reply.args![1] as bigint
+    const eventData = EVT_EVENTS.find(eventHandle)?.content.data
+    if (eventData === undefined) return reply
+    const attributes = await evt.saEvtEventAttributesGet(eventHandle)
+    reply.event = Object.assign(attributes, { eventData, eventDataSize: eventData.length })
+    return reply
+  }
+
+  /** Takes the first queued callback. Undefined if the client has not registered it. */
+  takeCallback(session: SaSession): Callback | undefined {
+    session.runNext()
+    const taken = this.#taken
+    this.#taken = undefined
+    return taken
+  }
+
+  readEvs(handle: bigint, dispatchedBytes: number): Promise<SaReply> {
+    this.#evsStreams ??= new EvsStreams(this, this.#session)
+    return this.#evsStreams.read(handle, dispatchedBytes)
+  }
+
+  async multicast(name: string, args: readonly unknown[]): Promise<SaReply> {
+    const { rc } = await this.call(name, args)
+    return { rc, window: rc === SA_AIS_OK ? this.#evsStreams?.window : undefined }
   }
 
   finalize(name: string, handle: bigint): Promise<SaReply> {

@@ -149,7 +149,6 @@ function evt(): SaInterface {
       saEvtChannelClose: { channelHandle },
       saEvtChannelUnlink: { evtHandle, channelName: NAME },
       saEvtEventAllocate: { channelHandle, eventHandle: out(HANDLE) },
-      saEvtEventFree: { eventHandle },
       saEvtEventAttributesSet: {
         eventHandle,
         patternArray,
@@ -163,6 +162,7 @@ function evt(): SaInterface {
       saEvtLimitGet: { evtHandle, limitId: saNumber('SaEvtLimitIdT'), limitValue },
     },
     custom: {
+      saEvtEventFree: { eventHandle },
       saEvtEventAttributesGet: { eventHandle },
       saEvtEventDataGet: { eventHandle, eventDataSize: optional(SIZE) },
       saEvtEventPublish: { eventHandle, eventData: optional(BYTES), eventDataSize: optional(SIZE) },

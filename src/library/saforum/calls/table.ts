@@ -46,7 +46,7 @@ function initializerOf(prefix: string, { callbacks }: SaInterface): CallHandler 
     const reply = await connection.initialize(prefix, names as string[], version)
     const created = findSaSession(reply.evtHandle as bigint)
     if (created instanceof EvtSession) created.bursts.absorbsBursts = option === true
-    return reply
+    return prefix === 'evs' || prefix === 'saEvt' ? { ...reply, hasShortcuts: true } : reply
   })
 }
 
@@ -55,8 +55,10 @@ function* callsOf(prefix: string, service: SaInterface): Generator<[string, Call
   yield [names.initialize, initializerOf(prefix, service)]
   yield [
     names.dispatch,
-    handlerOf({ [service.handle]: HANDLE, blocking: FLAG }, (connection, [own, blocking]) =>
-      connection.dispatch(names.dispatch, own as bigint, blocking === true),
+    handlerOf(
+      { [service.handle]: HANDLE, blocking: FLAG, ...(prefix === 'saEvt' && { withEvent: FLAG }) },
+      (connection, [own, blocking, withEvent]) =>
+        connection[withEvent ? 'dispatchWithEvent' : 'dispatch'](names.dispatch, own as bigint, blocking === true),
     ),
   ]
   for (const step of ['select', 'finalize'] as const) {
@@ -64,7 +66,7 @@ function* callsOf(prefix: string, service: SaInterface): Generator<[string, Call
     yield [name, handlerOf({ [service.handle]: HANDLE }, (connection, [own]) => connection[step](name, own as bigint))]
   }
   for (const [name, parameters] of Object.entries({ ...service.generated, ...service.custom })) {
-    const method = name.endsWith('Async') ? 'callAsync' : 'call'
+    const method = name.endsWith('Async') ? 'callAsync' : name.startsWith('evs_mcast') ? 'multicast' : 'call'
     yield [name, handlerOf(parameters, (connection, args, running) => connection[method](name, args, running))]
   }
 }

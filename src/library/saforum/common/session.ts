@@ -191,6 +191,10 @@ export class SaSession {
     return this.#callbacks.size > 0 || ((this.#isLost || this.isFailed) && !this.#isOver)
   }
 
+  get hasCallbacks(): boolean {
+    return this.#callbacks.size > 0
+  }
+
   /** True once a callback was dropped, because the client had too many queued. No further ones are queued. */
   protected hasOverflowed = false
 
@@ -266,12 +270,12 @@ export class SaSession {
    */
   async dispatch(flags: SaDispatchFlagsT): Promise<SaAisErrorT> {
     if (flags === SA_DISPATCH_ONE && this.#callbacks.size > 0) {
-      this.#runNext()
+      this.runNext()
       return SA_AIS_OK
     }
     for (;;) {
       // A callback may finalize the service, which discards the remaining ones.
-      while (this.#callbacks.size > 0) this.#runNext()
+      while (this.#callbacks.size > 0) this.runNext()
       if (this.#isOver) return SA_AIS_OK
       if (this.#isLost || this.isFailed) return SA_AIS_ERR_LIBRARY
       if (flags !== SA_DISPATCH_BLOCKING) return SA_AIS_OK
@@ -286,7 +290,8 @@ export class SaSession {
     for (const close of this.#closers.splice(0).reverse()) await close()
   }
 
-  #runNext(): void {
+  /** Runs the first callback, which must exist. */
+  runNext(): void {
     const [next] = this.#callbacks
     this.withdraw(next!)
     next!.run()

@@ -3,12 +3,13 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { argumentBytes, type Bytes } from '../../core/arguments.js'
-import { EvsConnection, type EvsGuarantee, keysOf, type OpenGroupEvent } from '../../evs/api.js'
+import { type EvsGuarantee, keysOf } from '../../evs/api.js'
 import type { SaDispatchFlagsT } from '../common/ais.js'
-import { acquireCluster } from '../common/cluster.js'
-import { resultOf, SaError, type SaSelectionObject, SaService, SaSession } from '../common/session.js'
+import { resultOf, SaError, type SaSelectionObject, SaService } from '../common/session.js'
+import { type EvsCallbacksT, type EvsHandleT, EvsSession } from './session.js'
 
-export type EvsHandleT = bigint
+export type { EvsCallbacksT, EvsHandleT, EvsRingIdT } from './session.js'
+
 /** An error code of corosync. Those of the SA Forum have the same numbers. */
 export type CsErrorT = number
 
@@ -27,23 +28,6 @@ export const CS_DISPATCH_BLOCKING = 3
 /** The name of an open group, of up to 32 bytes. */
 export type EvsGroupT = Bytes
 
-export interface EvsRingIdT {
-  readonly nodeid: number
-  readonly seq: number
-}
-
-export interface EvsCallbacksT {
-  readonly evs_deliver_fn?: (handle: EvsHandleT, nodeid: number, msg: Uint8Array) => void
-  /** Called first with the transitional configuration and the nodes that have left, then with the new configuration. */
-  readonly evs_confchg_fn?: (
-    handle: EvsHandleT,
-    memberList: readonly number[],
-    leftList: readonly number[],
-    joinedList: readonly number[],
-    ringId: EvsRingIdT,
-  ) => void
-}
-
 const GUARANTEES: Readonly<Record<number, EvsGuarantee>> = {
   [EVS_TYPE_UNORDERED]: 'unordered',
   [EVS_TYPE_FIFO]: 'fifo',
@@ -54,50 +38,6 @@ const GUARANTEES: Readonly<Record<number, EvsGuarantee>> = {
 const CLIENT_GROUPS_MAX = 4096
 /** A placeholder, because evs.h has no version negotiation. */
 const VERSION = { releaseCode: 'A', majorVersion: 1, minorVersion: 1 }
-
-class EvsSession extends SaSession {
-  readonly #callbacks: EvsCallbacksT
-  #connection: EvsConnection | undefined
-  localNodeId = 0
-  context: unknown
-
-  constructor(callbacks: EvsCallbacksT) {
-    super()
-    this.#callbacks = callbacks
-  }
-
-  async open(): Promise<this> {
-    const { cluster, release } = await acquireCluster()
-    this.onFinalize(release)
-    try {
-      this.localNodeId = cluster.nodeId
-      const connection = await EvsConnection.open(cluster, {
-        event: event => this.later(() => this.#tell(event), event.type === 'message' ? event.data.length : 0),
-        ended: () => this.lose(),
-      })
-      this.#connection = connection
-      this.onFinalize(() => connection.close())
-      return this
-    } catch (error) {
-      await this.finalize()
-      throw error
-    }
-  }
-
-  get connection(): EvsConnection {
-    return this.#connection!
-  }
-
-  #tell(event: OpenGroupEvent): void {
-    this.connection.taken(event)
-    const { evs_deliver_fn: deliver, evs_confchg_fn: change } = this.#callbacks
-    if (event.type === 'message') deliver?.(this.handle, event.nodeId, event.data)
-    else {
-      const { ring, members, left, joined } = event
-      change?.(this.handle, members, left, joined, { nodeid: ring.nodeId, seq: ring.seq })
-    }
-  }
-}
 
 const EVS = new SaService<EvsSession>(VERSION)
 

@@ -1,4 +1,4 @@
-// The server's end of the SA Forum calls that have no function (spec: sa-calls 6 and 7). Most combine the plain calls:
+// The server's end of the SA Forum calls that have no function (spec: sa-calls 6 to 9). Most combine the plain calls:
 // with a round trip for each callback, a subscriber would fall behind a publisher and lose events.
 
 import { type CallMessage, decodeCallMessage } from '../../calls/messages.js'
@@ -138,6 +138,9 @@ export const SA_BULK_CALLS: CallTable = {
   'sa.take': handlerOf(
     { service: saChoice(FORWARDED_SERVICES), handle: HANDLE, limit: U32, blocking: { ...BOOLEAN, isOptional: true } },
     take,
+  ),
+  'sa.read': handlerOf({ handle: HANDLE, bytes: SIZE }, (connection, { handle, bytes }) =>
+    connection.readEvs(handle as bigint, bytes as number),
   ),
   'sa.publish': handlerOf({ channelHandle: HANDLE, eventData: BYTES, ...ATTRIBUTES }, publish),
   'sa.sections': handlerOf({ sectionIterationHandle: HANDLE, position: U32, limit: U32 }, (_, args) =>

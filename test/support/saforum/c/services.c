@@ -206,6 +206,41 @@ static void events(void)
 	FAILS(BAD_HANDLE, saEvtEventFree(event));
 }
 
+static void on_delivery(SaEvtSubscriptionIdT subscription, SaEvtEventHandleT event, SaSizeT size)
+{
+	SaEvtEventPriorityT priority;
+	char data[5] = "";
+
+	OK(saEvtEventAttributesGet(event, NULL, &priority, NULL, NULL, NULL, NULL));
+	EQUAL(priority, subscription);
+	FAILS(INVALID_PARAM, saEvtEventDataGet(event, data, NULL));
+	FAILS(NO_SPACE, saEvtEventDataGet(event, NULL, &size));
+	FAILS(NO_SPACE, saEvtEventDataGet(event, data, &(SaSizeT){ 2 }));
+	TEXT(data, "da");
+	OK(saEvtEventDataGet(event, data, &size));
+	TEXT(data, "data");
+	OK(++callbacks == 1 ? saEvtEventFree(event) : saEvtChannelClose(opened));
+	FAILS(BAD_HANDLE, saEvtEventDataGet(event, data, &size));
+	FAILS(BAD_HANDLE, saEvtEventFree(event));
+}
+
+/* A callback reads its event without the server. The second one cancels the third. */
+static void deliveries(void)
+{
+	SaEvtEventFilterT all = { .filterType = SA_EVT_PASS_ALL_FILTER };
+	SaUint64T event, id;
+
+	OK(saEvtInitialize(&handle, &(SaEvtCallbacksT){ NULL, on_delivery }, VERSION));
+	OK(saEvtChannelOpen(handle, NAME("deliveries"), ALL_ACCESS, FOREVER, &opened));
+	OK(saEvtEventSubscribe(opened, &(SaEvtEventFilterArrayT){ 1, &all }, SA_EVT_LOWEST_PRIORITY));
+	OK(saEvtEventAllocate(opened, &event));
+	for (int i = 0; i < 3; i++)
+		OK(saEvtEventPublish(event, "data", 5, &id));
+	OK(saEvtDispatch(handle, SA_DISPATCH_ALL));
+	EQUAL(callbacks, 2);
+	OK(saEvtFinalize(handle));
+}
+
 static void on_group(const SaNameT *name, const SaMsgQueueGroupNotificationBufferT *buffer, SaUint32T members,
 		     SaAisErrorT error)
 {
@@ -379,6 +414,7 @@ int main(int argc, char **argv)
 	CASE(membership);
 	CASE(checkpoints);
 	CASE(events);
+	CASE(deliveries);
 	CASE(messages);
 	CASE(locks);
 	CASE(timers);

@@ -1,0 +1,121 @@
+// EVS without round trips, for one connection (spec: sa-calls 9). In: posted messages, and reports of dispatched
+// callbacks. Out: multicasts, and batches of callbacks. A window bounds each direction.
+
+import { readU32 } from '../../../base/wire/cursor.js'
+import type { PostReceiver } from '../../calls/posts.js'
+import type { CallSession } from '../../calls/session.js'
+import { EVS_KEY_BYTES, groupKeyOf } from '../../evs/state.js'
+import { SA_AIS_ERR_BAD_HANDLE } from '../common/ais.js'
+import { findSaSession, resultOf } from '../common/session.js'
+import { EvsSession } from '../evs/session.js'
+import type { SaConnection, SaReply } from './connection.js'
+import { SA_INTERFACES } from './functions.js'
+
+/** The callbacks that a client holds for one handle. */
+const PUSHED_BYTES_MAX = 1 << 20
+const BATCH_BYTES = 64 << 10
+/** An estimate of the memory of a callback without its message. */
+const CALLBACK_BYTES = 256
+/** The posts of one handle, and of all handles. The latter fit into the queue of the connection to the daemon. */
+const HANDLE_POSTS_MAX = 256
+const SERVER_POSTS_MAX = 8192
+/** The offsets in a post. */
+const POST = { handle: 4, groupCount: 12, groups: 16 } as const
+const JOINED_GROUPS = 0xffff_ffff
+
+interface Stream {
+  readonly session: EvsSession
+  pushedBytes: number
+  /** Whether the client knows of callbacks in the server. */
+  isPending: boolean
+  isPushDue: boolean
+}
+
+let streamCount = 0
+
+export class EvsStreams implements PostReceiver {
+  readonly #connection: SaConnection
+  readonly #notify: CallSession['notify']
+  readonly #streams = new Map<bigint, Stream>()
+  readonly #acceptsPosts: boolean
+  #lastPost: Promise<void> | undefined
+
+  constructor(connection: SaConnection, session: CallSession) {
+    this.#connection = connection
+    this.#notify = session.notify
+    this.#acceptsPosts = session.acceptPosts?.(this) ?? false
+  }
+
+  /** How many messages may be posted after an acknowledged one. */
+  get window(): number {
+    return this.#acceptsPosts ? Math.min(HANDLE_POSTS_MAX, Math.floor(SERVER_POSTS_MAX / streamCount)) : 0
+  }
+
+  receive(frame: Uint8Array): void {
+    const count = frame.length < POST.groups ? 0 : readU32(frame, POST.groupCount, true)
+    const keys: string[] | undefined = count === JOINED_GROUPS ? undefined : []
+    const dataAt = POST.groups + (keys === undefined ? 0 : count * EVS_KEY_BYTES)
+    if (dataAt > frame.length || frame.length > BATCH_BYTES) throw new RangeError('a post is truncated or too long')
+    for (let at = POST.groups; at < dataAt; at += EVS_KEY_BYTES) {
+      keys!.push(groupKeyOf(frame.subarray(at, at + EVS_KEY_BYTES))!)
+    }
+    const stream = this.#streams.get(new DataView(frame.buffer, frame.byteOffset).getBigUint64(POST.handle, true))
+    // Another thread may have finalized the handle. The library reports that.
+    if (stream !== undefined) this.#lastPost = stream.session.connection.post(frame.subarray(dataAt), keys)
+  }
+
+  async settled(): Promise<void> {
+    await this.#lastPost
+  }
+
+  /** Starts or continues the pushing of callbacks. */
+  async read(handle: bigint, dispatchedBytes: number): Promise<SaReply> {
+    const session = findSaSession(handle)
+    if (!(session instanceof EvsSession)) return { rc: SA_AIS_ERR_BAD_HANDLE }
+    const stream = this.#streams.get(handle) ?? this.#open(session)
+    if (dispatchedBytes < 0 || dispatchedBytes > stream.pushedBytes) {
+      throw new RangeError(`args.bytes must be between 0 and the ${stream.pushedBytes} bytes that were pushed`)
+    }
+    stream.pushedBytes -= dispatchedBytes
+    this.#push(stream)
+    return resultOf(() => {
+      if (!session.hasCallbacks) session.checkConnected()
+      return {}
+    })
+  }
+
+  #open(session: EvsSession): Stream {
+    const stream = { session, pushedBytes: 0, isPending: false, isPushDue: false }
+    this.#streams.set(session.handle, stream)
+    streamCount++
+    session.onFinalize(() => {
+      this.#streams.delete(session.handle)
+      streamCount--
+    })
+    session.onPending = (): void => {
+      if (!stream.isPushDue) setImmediate(() => this.#push(stream))
+      stream.isPushDue = true
+    }
+    return stream
+  }
+
+  #push(stream: Stream): void {
+    const { session } = stream
+    const canPush = (): boolean => session.hasCallbacks && stream.pushedBytes < PUSHED_BYTES_MAX
+    stream.isPushDue = true
+    while (canPush() || stream.isPending !== session.isPending) {
+      const callbacks: unknown[][] = []
+      let bytes = 0
+      while (canPush() && bytes < BATCH_BYTES) {
+        const taken = this.#connection.takeCallback(session)
+        if (taken === undefined) continue
+        callbacks.push(taken.args.with(0, SA_INTERFACES.evs!.callbacks.indexOf(taken.callback)))
+        bytes += CALLBACK_BYTES + (taken.args[2] instanceof Uint8Array ? taken.args[2].length : 0)
+      }
+      stream.pushedBytes += bytes
+      stream.isPending = session.isPending
+      this.#notify({ event: 'sa.pending', handle: session.handle, pending: stream.isPending, bytes, callbacks })
+    }
+    stream.isPushDue = false
+  }
+}

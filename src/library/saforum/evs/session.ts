@@ -1,0 +1,71 @@
+// One EVS handle (spec: ais 10). In: the events of its connection. Out: callbacks that the program dispatches.
+
+import { EvsConnection, type OpenGroupEvent } from '../../evs/api.js'
+import { callingClient } from '../common/client.js'
+import { acquireCluster } from '../common/cluster.js'
+import { SaSession } from '../common/session.js'
+
+export type EvsHandleT = bigint
+
+export interface EvsRingIdT {
+  readonly nodeid: number
+  readonly seq: number
+}
+
+export interface EvsCallbacksT {
+  readonly evs_deliver_fn?: (handle: EvsHandleT, nodeid: number, msg: Uint8Array) => void
+  /** Called first with the transitional configuration and the nodes that have left, then with the new configuration. */
+  readonly evs_confchg_fn?: (
+    handle: EvsHandleT,
+    memberList: readonly number[],
+    leftList: readonly number[],
+    joinedList: readonly number[],
+    ringId: EvsRingIdT,
+  ) => void
+}
+
+export class EvsSession extends SaSession {
+  readonly #callbacks: EvsCallbacksT
+  #connection: EvsConnection | undefined
+  localNodeId = 0
+  context: unknown
+
+  constructor(callbacks: EvsCallbacksT) {
+    super()
+    this.#callbacks = callbacks
+  }
+
+  async open(): Promise<this> {
+    const sharesData = callingClient() !== undefined
+    const { cluster, release } = await acquireCluster()
+    this.onFinalize(release)
+    try {
+      this.localNodeId = cluster.nodeId
+      const connection = await EvsConnection.open(cluster, {
+        sharesData,
+        event: event => this.later(() => this.#tell(event), event.type === 'message' ? event.data.length : 0),
+        ended: () => this.lose(),
+      })
+      this.#connection = connection
+      this.onFinalize(() => connection.close())
+      return this
+    } catch (error) {
+      await this.finalize()
+      throw error
+    }
+  }
+
+  get connection(): EvsConnection {
+    return this.#connection!
+  }
+
+  #tell(event: OpenGroupEvent): void {
+    this.connection.taken(event)
+    const { evs_deliver_fn: deliver, evs_confchg_fn: change } = this.#callbacks
+    if (event.type === 'message') deliver?.(this.handle, event.nodeId, event.data)
+    else {
+      const { ring, members, left, joined } = event
+      change?.(this.handle, members, left, joined, { nodeid: ring.nodeId, seq: ring.seq })
+    }
+  }
+}
