@@ -1,5 +1,5 @@
 /* The C client of bench/c-libraries.ts. Its argument names a load. For each number on its input, it runs that load for
- * as many milliseconds, and prints the operations per second. With -DOPENAIS, it builds against openais 0.80. */
+ * as many milliseconds, and prints the operations per second. With -DOPENAIS_080, it builds against openais. */
 #include <poll.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 #include <evs.h>
 #include <saCkpt.h>
 #include <saEvt.h>
-#ifdef OPENAIS
+#ifdef OPENAIS_080
 #include <cpg.h>
 #else
 #include <corosync/cpg.h>

@@ -1,17 +1,16 @@
 // Compares the C libraries with openais 0.80, libcpg and a Node.js client: EVS messages, events and checkpoint writes
 // of 1000 bytes. All clients take turns. Needs root, a C compiler and libcpg. OPENAIS_LEGACY_080 names the prefix of
-// openais; without it, those rows are left out. --write records the table in docs/reference/measurements.md.
+// openais; without it, those rows are left out. --write records the table in docs/reference/performance.md.
 
-import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { CLibraries, printed, startServerOn } from '../test/support/saforum/c-programs.js'
+import { compileForOpenais, startOpenais } from '../test/support/testbed/openais-peers.js'
 import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
 import { type Host, type HostProcess, Testbed, until } from '../test/support/testbed/testbed.js'
 import { wholeNumber } from './command-line.js'
-import { besideGoal } from './goals.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { expectQuiet } from './quiet.js'
@@ -25,7 +24,7 @@ const LIBRARIES = ['-lSaCkpt', '-lSaEvt', '-levs', '-lcpg']
 const WARMUPS = 5
 const RING_MS = 30_000
 
-type Comparison = readonly [load: string, ours: HostProcess, name: string, other: HostProcess | undefined, goal: number]
+type Comparison = readonly [load: string, ours: HostProcess, name: string, other: HostProcess | undefined]
 
 const testbeds: { down(): Promise<void> }[] = []
 
@@ -49,23 +48,21 @@ async function startOurs(nodes: number, ...serverOptions: readonly string[]): Pr
 }
 
 /** Like our daemon, it runs without encryption or realtime priority. */
-function startAisexec(prefix: string, host: Host): HostProcess {
+function startAisexec(host: Host): HostProcess {
   const ring = 'interface {\nringnumber: 0\nbindnetaddr: 10.77.0.0\nmcastaddr: 239.192.1.1\nmcastport: 5405\n}'
-  const rest = 'logging {\nto_stderr: yes\nto_syslog: no\n}\naisexec {\nuser: root\ngroup: root\n}'
-  writeFileSync(host.configFile, `totem {\nversion: 2\ntoken: 3000\nsecauth: off\n${ring}\n}\n${rest}\n`)
-  const variables = { ...process.env, OPENAIS_MAIN_CONFIG_FILE: host.configFile, OPENAIS_RUN_DIR: host.directory }
-  const command = ['--rtprio=0', 'setpriv', '--bounding-set', '-sys_nice', `${prefix}/sbin/aisexec`, '-f']
-  return host.spawn('prlimit', command, variables)
+  const logging = 'logging {\nto_stderr: yes\nto_syslog: no\n}'
+  writeFileSync(host.configFile, `totem {\nversion: 2\ntoken: 3000\nsecauth: off\n${ring}\n}\n${logging}\n`)
+  startOpenais(host, '0.80')
+  return host.daemon!
 }
 
 /** Returns a function that starts a client. */
-async function startOpenais(prefix: string, nodes: number): Promise<(load: string) => HostProcess> {
+async function startOpenaisRing(nodes: number): Promise<(load: string) => HostProcess> {
   const testbed = await Testbed.create({ hosts: nodes })
   testbeds.push(testbed)
   const program = join(testbed.directory, 'client')
-  const paths = [`-I${prefix}/include/openais`, `-L${prefix}/lib`, `-Wl,--disable-new-dtags,-rpath,${prefix}/lib`]
-  execFileSync('cc', ['-O2', '-DOPENAIS', '-pthread', ...paths, '-o', program, SOURCE, ...LIBRARIES])
-  const [first] = testbed.hosts.map(host => startAisexec(prefix, host))
+  compileForOpenais('0.80', SOURCE, program, ['-O2', ...LIBRARIES])
+  const [first] = testbed.hosts.map(startAisexec)
   const log = (): string => first!.stderr
   const isJoined = (host: Host): boolean => log().includes(`nodejoin message ${host.address()}`)
   await until('a ring of openais', RING_MS, () => testbed.hosts.every(isJoined) || undefined, log)
@@ -75,23 +72,23 @@ async function startOpenais(prefix: string, nodes: number): Promise<(load: strin
 async function startComparisons(nodes: number): Promise<readonly Comparison[]> {
   const [memory, disk] = [await startOurs(nodes, '--memory-only'), await startOurs(nodes)]
   const program = await (await new CLibraries(memory.directory, ['-O2']).install()).compile(SOURCE, ...LIBRARIES)
-  const openais = OPENAIS === undefined ? undefined : await startOpenais(OPENAIS, nodes)
+  const openais = OPENAIS === undefined ? undefined : await startOpenaisRing(nodes)
   const ours = (load: string, host: Host = memory): HostProcess => host.spawn(program, [load])
   const [evs, map] = [ours('evs'), disk.spawn(process.execPath, [fileURLToPath(import.meta.url), 'map'])]
   return [
-    ['EVS messages', evs, 'openais 0.80', openais?.('evs'), 1],
-    ['EVS messages', evs, 'libcpg on our daemon', ours('cpg'), 0.5],
-    ['events, in memory', ours('events'), 'openais 0.80', openais?.('events'), 1],
-    ['checkpoint writes, in memory', ours('checkpoint'), 'openais 0.80', openais?.('checkpoint'), 0.5],
-    ['checkpoint writes, on disk', ours('checkpoint', disk), 'map writes from Node.js', map, 0.8],
+    ['EVS messages', evs, 'openais 0.80', openais?.('evs')],
+    ['EVS messages', evs, 'libcpg on our daemon', ours('cpg')],
+    ['events, in memory', ours('events'), 'openais 0.80', openais?.('events')],
+    ['checkpoint writes, in memory', ours('checkpoint'), 'openais 0.80', openais?.('checkpoint')],
+    ['checkpoint writes, on disk', ours('checkpoint', disk), 'map writes from Node.js', map],
   ]
 }
 
-function rowOf([load, ours, name, other, least]: Comparison): string[] {
+function rowOf([load, ours, name, other]: Comparison): string[] {
   const [own = 0, others = 0] = [ours, other!].map(({ stdout }) =>
     median(stdout.trim().split('\n').slice(WARMUPS).map(Number)),
   )
-  return [load, own.toFixed(0), name, others.toFixed(0), besideGoal(own / others, { least })]
+  return [load, own.toFixed(0), name, others.toFixed(0), (own / others).toFixed(2)]
 }
 
 async function measure(): Promise<void> {
@@ -120,7 +117,8 @@ async function measure(): Promise<void> {
       comparisons.map(rowOf),
     )
     console.log(table)
-    if (options.write) recordTable('c-libraries', `medians of ${rounds} rounds of ${ms} ms, in turns`, table)
+    if (options.write)
+      recordTable('c-libraries', `medians of ${rounds} rounds of ${ms} ms in turns, beside openais 0.80`, table)
   } finally {
     await Promise.all(testbeds.map(testbed => testbed.down()))
   }

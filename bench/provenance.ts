@@ -8,6 +8,7 @@ import { benchCommand } from './options.js'
 const ROOT = new URL('../../', import.meta.url)
 const VERSION_COMMANDS = {
   corosync: ['corosync', '-v'],
+  libcpg: ['dpkg-query', '--show', 'libcpg4'],
   etcd: ['etcd', '--version'],
   Pacemaker: ['pacemakerd', '--version'],
   keepalived: ['keepalived', '--version'],
@@ -22,8 +23,8 @@ export function machine(): string {
 }
 
 function versionOf(product: Product): string {
-  const [command, option] = VERSION_COMMANDS[product]
-  const { stdout, stderr } = spawnSync(command, [option], { encoding: 'utf8' })
+  const [command, ...options] = VERSION_COMMANDS[product]
+  const { stdout, stderr } = spawnSync(command, options, { encoding: 'utf8' })
   return `${product} ${/\d+(\.\d+)+/.exec(`${stdout}${stderr}`)?.[0] ?? 'of an unknown version'}`
 }
 

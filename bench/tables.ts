@@ -113,10 +113,11 @@ export const TABLES: readonly BenchTable[] = [
     peers: ['keepalived'],
   },
   {
-    name: 'checkpoints',
-    what: '1 KiB checkpoint writes from C, beside an embedded Node.js program',
-    program: 'checkpoints',
-    quick: ['--rounds', '1', '--writes', '20'],
-    places: ['checkpoints'],
+    name: 'c-libraries',
+    what: 'EVS, events and checkpoints from C, beside openais, libcpg and a Node.js client',
+    program: 'c-libraries',
+    quick: ['--nodes', '1', '--rounds', '1', '--ms', '20'],
+    places: ['c-libraries'],
+    peers: ['libcpg'],
   },
 ]
