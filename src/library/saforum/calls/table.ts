@@ -46,7 +46,8 @@ function initializerOf(prefix: string, { callbacks }: SaInterface): CallHandler 
     const reply = await connection.initialize(prefix, names as string[], version)
     const created = findSaSession(reply.evtHandle as bigint)
     if (created instanceof EvtSession) created.bursts.absorbsBursts = option === true
-    return prefix === 'evs' || prefix === 'saEvt' ? { ...reply, hasShortcuts: true } : reply
+    // Node.js clients, which do not set `absorbBursts`, pass the whole result on to their caller.
+    return prefix === 'evs' || option === true ? { ...reply, hasShortcuts: true } : reply
   })
 }
 
