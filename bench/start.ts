@@ -5,7 +5,14 @@
 import { fileURLToPath } from 'node:url'
 import { startNode } from '../src/index.js'
 import { compileClient } from '../test/support/testbed/clients.js'
-import { type Host, type HostProcess, interopSkipReason, pause, Testbed, until } from '../test/support/testbed/testbed.js'
+import {
+  type Host,
+  type HostProcess,
+  interopSkipReason,
+  pause,
+  Testbed,
+  until,
+} from '../test/support/testbed/testbed.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
