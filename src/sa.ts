@@ -51,6 +51,7 @@ export const {
   saEvtChannelClose,
   saEvtChannelUnlink,
   saEvtEventAllocate,
+  saEvtEventPublish,
   saEvtEventSubscribe,
   saEvtEventUnsubscribe,
   saEvtEventRetentionTimeClear,

@@ -8,7 +8,7 @@ import {
   SA_AIS_OK,
 } from '../../../../../src/library/saforum/common/ais.js'
 import { saUseCluster } from '../../../../../src/library/saforum/common/cluster.js'
-import { ROUTED_API as sa } from '../../../../../src/library/saforum/remote/routing.js'
+import * as sa from '../../../../../src/sa.js'
 import { hosted, threePrograms } from '../../../../support/coordination/fake-programs.js'
 
 /** A cluster on a ring of 1.4, with two sessions. The first holds a lock. */
@@ -62,6 +62,11 @@ describe('the SA Forum services beside openais', () => {
     assert.equal((await run(waiting)).rc, SA_AIS_ERR_TRY_AGAIN)
     await publish('none')
     assert.equal((await run(first.lock())).lockStatus, sa.SA_LCK_LOCK_GRANTED)
+  })
+
+  it('refuse to publish an event', async t => {
+    await (await start(t)).publish('4:evt')
+    assert.equal((await sa.saEvtEventPublish(0n)).rc, SA_AIS_ERR_TRY_AGAIN)
   })
 
   it('refuse all services while the list is unreadable', async t => {

@@ -364,7 +364,7 @@ describe('a client whose coordination server restarts', () => {
 
 it('exports the forwarding version of every function that takes a handle of the server', () => {
   const routed = Object.entries(ROUTED_API).filter(
-    ([name]) => !/^saEvtEvent(Free|PatternFree|Attributes|DataGet|Publish)/.test(name),
+    ([name]) => !/^saEvtEvent(Free|PatternFree|Attributes|DataGet)/.test(name),
   )
   for (const [name, value] of routed) assert.equal(Reflect.get(sa, name), value, name)
 })
