@@ -94,7 +94,7 @@ function rowOf([load, ours, name, other]: Comparison): string[] {
 async function measure(): Promise<void> {
   const options = readOptions({
     nodes: { type: 'string', default: '3' },
-    rounds: { type: 'string', default: '7' },
+    rounds: { type: 'string', default: '5' },
     ms: { type: 'string', default: '1000' },
     write: { type: 'boolean', default: false },
   })

@@ -7,8 +7,8 @@
 
 /* CS_DISPATCH_ONE_NONBLOCKING, which corotypes.h of corosync 1.x lacks. */
 #define DISPATCH_ONE_NONBLOCKING 4
-/* A window for posts lasts this long, so that only bursts are pipelined. */
-#define WINDOW_MS 10
+/* A window for posts lasts this long, so that only bursts are pipelined. It outlasts the delays of a busy host. */
+#define WINDOW_MS 100
 #define POST_BYTES_MAX (16 << 10)
 #define POST_GROUPS_MAX 50
 #define JOINED_GROUPS UINT32_MAX
