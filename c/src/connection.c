@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "fencing.h"
+#include "lease.h"
 
 /* How long a call without a timeout waits before it pings the server, and then for the response. */
 #define PING_AFTER_MS 2000
@@ -38,6 +39,7 @@ struct connection {
 	pthread_t reader;
 	/* The reader thread waits here. It is not woken while a caller reads. */
 	int epoll_fd;
+	struct lease lease;
 	bool is_reading;
 	struct partial_frame partial;
 	bool is_sending;
@@ -119,6 +121,20 @@ static void update_selection(struct session *session)
 		eventfd_read(session->fd, &ignored);
 }
 
+/* The sessions of a connection share one lease in the server, so the latest end counts. */
+static void renew_locked(struct session *renewed, uint32_t valid_ms)
+{
+	int64_t end_ms = 0;
+
+	if (renewed == NULL)
+		return;
+	renewed->lease_end_ms = valid_ms == 0 ? 0 : monotonic_ms() + valid_ms;
+	for (struct session *session = sessions; session != NULL; session = session->next)
+		if (session->connection == renewed->connection && session->lease_end_ms > end_ms)
+			end_ms = session->lease_end_ms;
+	lease_set(&renewed->connection->lease, end_ms);
+}
+
 /* Moves a reply to its caller, or applies an event. Returns false without memory. */
 static bool deliver(struct connection *connection, struct message *message)
 {
@@ -136,8 +152,12 @@ static bool deliver(struct connection *connection, struct message *message)
 			is_delivered = pushed_add(&session->pushed, message);
 			update_selection(session);
 		}
-	} else if (is_text(event, "sa.lock")) {
-		fencing_record(find_locked(integer_of(field(message->root, "handle"))), message->root);
+	} else if (is_text(event, "sa.lock") || is_text(event, "sa.lease")) {
+		struct session *session = find_locked(integer_of(field(message->root, "handle")));
+
+		if (is_text(event, "sa.lock"))
+			fencing_record(session, message->root);
+		renew_locked(session, integer_of(field(message->root, "validMs")));
 	} else if (event == NULL) {
 		uint64_t id = integer_of(field(message->root, "id"));
 		struct waiter *waiter = connection->waiters;
@@ -190,6 +210,13 @@ static bool watch_socket(struct connection *connection, int operation, uint32_t 
 	return epoll_ctl(connection->epoll_fd, operation, connection->fd, &(struct epoll_event){ .events = events }) == 0;
 }
 
+static bool has_expired_locked(struct connection *connection)
+{
+	/* Unread input may renew the lease. */
+	return lease_check_expired(&connection->lease) &&
+	       poll(&(struct pollfd){ .fd = connection->fd, .events = POLLIN }, 1, 0) == 0;
+}
+
 static void *read_messages(void *argument)
 {
 	struct connection *connection = argument;
@@ -199,7 +226,7 @@ static void *read_messages(void *argument)
 		unlock_state();
 		bool has_failed = epoll_wait(connection->epoll_fd, &(struct epoll_event){ 0 }, 1, -1) < 0 && errno != EINTR;
 		lock_state();
-		if (has_failed)
+		if (has_failed || has_expired_locked(connection))
 			lose_locked(connection);
 		else if (!connection->is_reading && !connection->is_lost)
 			read_locked(connection, monotonic_ms());
@@ -252,8 +279,11 @@ static bool start_thread(pthread_t *thread, void *(*run)(void *), void *argument
 
 static bool start_reader(struct connection *connection)
 {
+	struct epoll_event readable = { .events = EPOLLIN };
+
 	connection->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-	return watch_socket(connection, EPOLL_CTL_ADD, EPOLLIN) &&
+	return watch_socket(connection, EPOLL_CTL_ADD, EPOLLIN) && lease_open(&connection->lease) &&
+	       epoll_ctl(connection->epoll_fd, EPOLL_CTL_ADD, connection->lease.fd, &readable) == 0 &&
 	       start_thread(&connection->reader, read_messages, connection);
 }
 
@@ -261,6 +291,8 @@ static void close_descriptors(const struct connection *connection)
 {
 	if (connection->epoll_fd >= 0)
 		close(connection->epoll_fd);
+	if (connection->lease.fd >= 0)
+		close(connection->lease.fd);
 	close(connection->fd);
 }
 
@@ -272,7 +304,7 @@ static SaAisErrorT create_locked(struct connection **created, int64_t deadline_m
 	if (connection == NULL)
 		return SA_AIS_ERR_NO_MEMORY;
 	connecting_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	*connection = (struct connection){ .fd = connecting_fd, .epoll_fd = -1, .references = 1 };
+	*connection = (struct connection){ .fd = connecting_fd, .epoll_fd = -1, .lease.fd = -1, .references = 1 };
 	if (connection->fd < 0) {
 		free(connection);
 		return SA_AIS_ERR_NO_RESOURCES;
@@ -559,6 +591,7 @@ bool session_end(struct session *session)
 		session->is_finalized = true;
 		session->references--;
 		fencing_forget(session);
+		renew_locked(session, 0);
 		update_selection(session);
 	}
 	unlock_state();

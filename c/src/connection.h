@@ -30,6 +30,8 @@ struct session {
 	int64_t posts_until_ms;
 	void *_Atomic context;
 	_Atomic bool is_finalized;
+	/* Until when its locks are valid, or 0. */
+	int64_t lease_end_ms;
 	/* The number of its locks in fencing.c. */
 	size_t locks;
 	unsigned references;

@@ -173,9 +173,10 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       assert.doesNotMatch(log(), /^line \d+|Sanitizer|runtime error/m)
     })
 
-    it('time out while the server is frozen, and leak no lock or handle', { timeout: WAIT_MS }, async t => {
+    it('time out and give up locks while the server is frozen, and leak nothing', { timeout: WAIT_MS }, async t => {
       const program = cluster.host(1).spawn(join(folder, 'processes'), ['frozen'])
-      await printed(program, /connected/)
+      const holder = cluster.host(1).spawn(join(folder, 'processes'), ['lease'])
+      for (const each of [program, holder]) await printed(each, /connected/)
       t.after(() => server.signal('SIGCONT'))
       server.signal('SIGSTOP')
       const isStopped = () => readFileSync(`/proc/${server.pid()}/stat`, 'utf8').includes(') T ') || undefined
@@ -184,6 +185,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       const connecting = await cluster.host(1).run(join(folder, 'processes'), ['deadlines'], WAIT_MS)
       assert.equal(connecting.code, 0, connecting.stderr)
       await printed(program, /timed out/)
+      assert.equal(await holder.exited, 0, holder.stderr)
       server.signal('SIGCONT')
       assert.equal(await program.exited, 0, program.stderr)
     })

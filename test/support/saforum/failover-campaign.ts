@@ -55,6 +55,15 @@ const FAULTS: Record<string, (node: number) => () => unknown> = {
     return () => startServer(node)
   },
   'daemon paused': node => freeze(cluster.daemon(node)),
+  'cut, server paused': node => {
+    const resume = freeze(servers.get(node)!)
+    cluster.host(node).cut()
+    return async () => {
+      cluster.host(node).heal()
+      await cluster.settled()
+      resume()
+    }
+  },
   'host killed': node => {
     for (const each of [cluster.daemon(node), servers.get(node)!, programs.get(node)!]) each.signal('SIGKILL')
     return async () => {

@@ -1,6 +1,8 @@
 // The locks that one lock session holds, as the checkpoint guard needs them (../fencing/guard.ts). In: grants, losses
-// and releases. Out: entries in the ledger, and commands that mark locks as those of a writer, or clear that mark.
+// and releases. Out: entries in the ledger, reports of the lease to the client, and commands that mark locks as those of
+// a writer, or clear that mark.
 
+import { LEASE_MARGIN_MS } from '../../coordination/common/lease.js'
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { SA_AIS_ERR_NOT_EXIST, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError, type SaSession } from '../common/session.js'
@@ -11,6 +13,10 @@ import type { SaProcess } from '../fencing/process.js'
 import { clearLckCommands, markLckCommand } from './commands.js'
 import type { LckState, WantedLck } from './replica.js'
 
+/** A client waits this long beyond the lease: a running server reports the loss sooner, and a successor comes later. */
+const CLIENT_MARGIN_MS = 0.75 * LEASE_MARGIN_MS
+const REPORTS_PER_LEASE = 8
+
 export class HeldLocks implements GuardedLocks {
   readonly #session: SaSession
   readonly #state: LckState
@@ -19,6 +25,7 @@ export class HeldLocks implements GuardedLocks {
   readonly #held = new Map<WantedLck, number | undefined>()
   #unconfirmed = new Set<WantedLck>()
   #epoch: number | undefined
+  #isReporting = false
 
   constructor(session: SaSession, state: LckState, process: SaProcess) {
     this.#session = session
@@ -38,6 +45,22 @@ export class HeldLocks implements GuardedLocks {
     this.#unconfirmed.add(lock)
     this.#process.guard.holders.add(this)
     this.#record(lock, 'granted')
+    if (!this.#isReporting) this.#scheduleReport()
+  }
+
+  get #validMs(): number {
+    const { lease, replica } = this.#state
+    return this.#held.size === 0 ? 0 : Math.max(0, Math.floor(lease.end - replica.timers.now())) + CLIENT_MARGIN_MS
+  }
+
+  #scheduleReport(): void {
+    this.#isReporting = this.#held.size > 0 && this.#session.notify !== undefined
+    if (!this.#isReporting) return
+    const report = (): void => {
+      this.#session.notify?.({ event: 'sa.lease', handle: this.#session.handle, validMs: this.#validMs })
+      this.#scheduleReport()
+    }
+    this.#state.replica.timers.after(Math.ceil(this.#validMs / REPORTS_PER_LEASE), report).unref()
   }
 
   lose(lock: WantedLck, cause?: Error): void {
@@ -129,7 +152,7 @@ export class HeldLocks implements GuardedLocks {
 
   #record({ opened, wish }: WantedLck, change: LockChange['change']): void {
     const entry = { resource: opened.name, exclusive: wish.isExclusive, change }
-    this.#session.notify?.({ event: 'sa.lock', handle: this.#session.handle, ...entry })
+    this.#session.notify?.({ event: 'sa.lock', handle: this.#session.handle, ...entry, validMs: this.#validMs })
     this.#process.ledger.record(this.#session, entry)
   }
 }

@@ -15,6 +15,7 @@ import type { LockChange } from '../fencing/ledger.js'
 import { detachedCopy } from './arguments.js'
 import { START_WINDOW } from './bulk-calls.js'
 import { ReplyDeadlines } from './deadlines.js'
+import { LockLeases } from './lock-leases.js'
 
 const SA_LINK = new FeatureKey<RefCounted<SaLink>>()
 
@@ -58,7 +59,11 @@ export class SaLink implements Closable {
     this.#client = client
     this.deadlines = new ReplyDeadlines(cluster, client)
     cluster.once('end', close)
-    client.onEvent = ({ event, handle, pending, ...change }): void => {
+    const leases = new LockLeases(cluster.context.timers, handle => {
+      if (this.listeners.has(handle)) close()
+    })
+    client.onEvent = ({ event, handle, pending, validMs, ...change }): void => {
+      if (typeof validMs === 'number') leases.renew(handle as bigint, validMs)
       if (event === 'sa.lock') this.listeners.get(handle as bigint)?.lockChanged(change as unknown as LockChange)
       if (event === 'sa.pending') this.listeners.get(handle as bigint)?.pendingChanged(pending === true)
     }

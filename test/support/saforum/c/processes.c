@@ -281,6 +281,16 @@ static void frozen(void)
 	OK(saLckFinalize(handle));
 }
 
+static void lease(void)
+{
+	OK(saLckInitialize(&handle, NULL, VERSION));
+	OK(saLckResourceOpen(handle, NAME("lease"), SA_LCK_RESOURCE_CREATE, FOREVER, &resource));
+	EQUAL(lock(resource, 0), SA_LCK_LOCK_GRANTED);
+	puts("connected");
+	FAILS(LIBRARY, saLckDispatch(handle, SA_DISPATCH_BLOCKING));
+	OK(saLckFinalize(handle));
+}
+
 /* Creates and unlinks a checkpoint through a new handle. */
 static SaAisErrorT change_checkpoint(void)
 {
@@ -342,6 +352,7 @@ int main(int argc, char **argv)
 	CASE(forks);
 	CASE(deadlines);
 	CASE(frozen);
+	CASE(lease);
 	CASE(receipts);
 	CASE(restart);
 	return 2;

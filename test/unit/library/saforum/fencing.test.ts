@@ -24,6 +24,8 @@ const ATTRIBUTES = {
   maxSectionSize: 1,
   maxSectionIdSize: 1,
 }
+/** The client and the server on node 1. */
+const HOST = [0, 1]
 const ignore = () => {}
 
 async function program(cluster: Cluster, name = 'a') {
@@ -95,12 +97,12 @@ describe('a process that has lost its lock', () => {
       const late = active.write(9)
       const granted = standby.lock()
       await nodes.advance(0)
-      nodes.block(1)
+      for (const process of HOST) nodes.block(process)
       nodes.cpg.reconfigure([[1], [2, 3]])
       await nodes.advance(20_000)
       const { lockId } = await nodes.run(granted)
       assert.equal(await nodes.run(standby.write(2)), OK)
-      nodes.resume(1)
+      for (const process of HOST) nodes.resume(process)
       nodes.cpg.reconfigure([[1, 2, 3]])
       await nodes.advance(2000)
       await resume()
@@ -115,6 +117,22 @@ describe('a process that has lost its lock', () => {
       assert.deepEqual([...(await nodes.run(results)), active.selection.pending], [OK, OK, BAD_HANDLE, false])
     })
   }
+
+  it('behind a frozen server is notified before the next holder gets the lock', async t => {
+    const { nodes, active, standby } = await start(t, 'served')
+    const wasNotified = standby.lock().then(() => active.selection.pending)
+    await nodes.advance(20_000)
+    assert.equal(active.selection.pending, false)
+    nodes.block(1)
+    nodes.cpg.reconfigure([[1], [2, 3]])
+    await nodes.advance(20_000)
+    assert.deepEqual(
+      [await nodes.run(wasNotified), await active.dispatch(), await active.write(9)],
+      [true, LIBRARY, BAD_HANDLE],
+    )
+    nodes.resume(1)
+    nodes.cpg.reconfigure([[1, 2, 3]])
+  })
 
   it('with its server is refused by the next one until it finalizes, unlike a process without a lock', async t => {
     const { shared, run } = await CoordinationServers.start(t)
@@ -166,6 +184,18 @@ describe('the next holder', () => {
 })
 
 describe('a holder that has lost nothing', () => {
+  it('keeps its lock through a pause of itself and its server', async t => {
+    const { nodes, active } = await start(t, 'served')
+    for (const process of HOST) nodes.block(process)
+    await nodes.advance(20_000)
+    for (const process of HOST) {
+      nodes.resume(process)
+      await nodes.advance(500)
+    }
+    await nodes.advance(3000)
+    assert.equal(await nodes.run(active.write(2)), OK)
+  })
+
   it('keeps the order of its calls when a departure ends the epoch', async t => {
     const { nodes, active, epoch } = await start(t)
     const before = epoch()

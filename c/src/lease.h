@@ -1,0 +1,22 @@
+/* The timer of a connection whose sessions hold locks (docs/spec/sa-calls.md, section 8). A frozen server cannot report
+ * a lost lock, so the library watches the time itself. Call these functions with the state locked. */
+#ifndef LEASE_H
+#define LEASE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct lease {
+	/* A timerfd, which is readable from the end of the lease. */
+	int fd;
+	int64_t end_ms;
+	bool is_in_grace;
+};
+
+bool lease_open(struct lease *lease);
+/* An end of 0 means that no lock is held. */
+void lease_set(struct lease *lease, int64_t end_ms);
+/* Extends the lease once if this process was paused at its end. */
+bool lease_check_expired(struct lease *lease);
+
+#endif
