@@ -1,6 +1,7 @@
 // What the listing, backups, upgrades and forced recovery need of a cluster. In: a target. Out: the same operations
 // through this host's daemon, or through the calls of a server.
 
+import { Errno } from '../../base/sys/errno.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { CallClient } from '../../library/calls/client.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
@@ -30,7 +31,10 @@ export async function administer<Result>(
   work: (cluster: ClusterAdministration) => Promise<Result>,
 ): Promise<Result> {
   if (target !== undefined) return withServer(await targetSettings(target), server => work(throughServer(server)))
-  const cluster = await connect()
+  const cluster = await connect().catch(error => {
+    if (error.cause?.errno !== Errno.ECONNREFUSED) throw error
+    throw servicesFailure(`${error.message}; start corosync or corosync-node, or name a node with --server`)
+  })
   return work(throughDaemon(cluster)).finally(() => cluster.close())
 }
 
