@@ -29,6 +29,15 @@ Requires:       (nodejs(engine) >= 20.19 or nodejs >= 2:20.19)
 Requires(post): %{interpreter}
 %endif
 Recommends:     logrotate
+# Loaded at run time for knet compression. Their package names differ between the distributions.
+Recommends:     libz.so.1()(64bit)
+Recommends:     liblz4.so.1()(64bit)
+Recommends:     liblzo2.so.2()(64bit)
+Recommends:     liblzma.so.5()(64bit)
+Recommends:     libbz2.so.1()(64bit)
+Recommends:     libzstd.so.1()(64bit)
+# Loaded by corosync-notifyd.
+Recommends:     libdbus-1.so.3()(64bit)
 Provides:       corosync = %{corosync_version}
 Provides:       corosync%{?_isa} = %{corosync_version}
 # Not Obsoletes: an ordinary update must never replace the daemon of a cluster.

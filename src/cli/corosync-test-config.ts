@@ -18,6 +18,7 @@ import {
 } from '../engine/config/index.js'
 import { whyCredentialsInvalid } from '../library/health/credentials.js'
 import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
+import { compressionWarnings } from '../runtime/executive/host-compression.js'
 import { withHostCrypto } from '../runtime/executive/host-crypto.js'
 import { terminalLine } from '../runtime/log/format.js'
 import { DEFAULT_LOGGING } from '../runtime/log/settings.js'
@@ -62,9 +63,10 @@ export function testConfiguration(options: TestOptions): number {
   const { statusListen } = result.configuration
   const invalid = statusListen && whyCredentialsInvalid(statusListen)
   const credentials = invalid === undefined ? [] : [{ message: `The status server cannot start: ${invalid}` }]
+  const compression = compressionWarnings(result.configuration.knet?.compression?.model)
   const configuration = withHostCrypto({
     ...result.configuration,
-    warnings: [...result.configuration.warnings, ...votes.warnings, ...unusedKey, ...credentials],
+    warnings: [...result.configuration.warnings, ...votes.warnings, ...unusedKey, ...credentials, ...compression],
     refusals: [...result.configuration.refusals, ...votes.refusals],
   })
   if (options.verbose) {

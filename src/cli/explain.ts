@@ -42,7 +42,8 @@ const USAGE = `usage: corosync-explain [--json] [WHAT]
 ${TARGET_USAGE}
 
 Without WHAT: the last membership change, quorum, and whether encryption is off by mistake.
-Exit status: 0, or 1 if the daemon cannot be queried or the arguments are invalid.`
+Exit status: 0, or 1 if the daemon cannot be queried or the arguments are invalid.
+If the daemon has died, its last membership changes are still printed, with status 0.`
 
 export async function explain(all: readonly string[], terminal: Terminal): Promise<number> {
   const { args, given } = splitTargetOptions(all)

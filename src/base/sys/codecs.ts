@@ -302,7 +302,7 @@ export function openBzip2(bytesMax: number): Codec {
     memcpy: ['size_t', ['size_t', 'size_t', 'size_t']],
   })
   const copy = new NativeMemory(bytesMax)
-  const bzip2 = bindFunctions<Bzip2>('libbz2.so.1.0', {
+  const bzip2 = bindFunctions<Bzip2>('libbz2.so.1', {
     BZ2_bzBuffToBuffCompress: ['int', ['size_t', 'size_t', 'size_t', 'uint', 'int', 'int', 'int']],
     BZ2_bzBuffToBuffDecompress: ['int', ['size_t', 'size_t', 'size_t', 'uint', 'int', 'int']],
   })

@@ -15,6 +15,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import type { Strictness } from '../core/ignored-input.js'
 import { settledWithin } from '../core/wait-options.js'
 import type { HealthSource } from './api.js'
+import { readStallMs } from './explain/read-stall.js'
 import type { Explained, NodeClients } from './explain/session.js'
 import { applicationReadings, serverReadings, serviceReadings } from './replicas.js'
 import { standingOf } from './standing.js'
@@ -77,10 +78,12 @@ export class ClusterHealthSource implements HealthSource {
       // The quorum service still replies until the members have agreed. A C daemon lacks this key.
       cluster.replicaStats.get(EXPLAIN_FORMING).catch(() => undefined),
     ])
+    const stallMs = forming && (await readStallMs({ cmap: cluster.cmap, stats: cluster.replicaStats }))
     const { nodeId, members } = cluster
     const { nodes, voters } = configured.lists ?? { nodes: members, voters: members }
     const isForming = quorum.isForming || (forming?.type === 'str' && forming.value !== 'null')
-    return { nodeId, clusterName: name?.type === 'str' ? name.value : '', members, nodes, voters, ...quorum, isForming }
+    const clusterName = name?.type === 'str' ? name.value : ''
+    return { nodeId, clusterName, members, nodes, voters, ...quorum, isForming, stallMs }
   }
 
   async replicas(): Promise<readonly ReplicaReading[]> {

@@ -3,13 +3,15 @@
 // unready, and take a working cluster out of its load balancer.
 
 import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
+import { ringStallText } from '../../runtime/observe/ring-stall.js'
 import type { NodeSnapshot } from '../../runtime/observe/snapshot.js'
 import { linesByText } from '../coordination/replica/service-status.js'
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import { type Explained, explainedPart } from './explain/session.js'
 
-export function standingOf({ nodeId, clusterName, members, nodes, quorum, synchronised }: NodeSnapshot): RingStanding {
+export function standingOf(snapshot: NodeSnapshot): RingStanding {
+  const { nodeId, clusterName, members, nodes, quorum, synchronised, stallMs } = snapshot
   return {
     nodeId,
     clusterName,
@@ -18,6 +20,7 @@ export function standingOf({ nodeId, clusterName, members, nodes, quorum, synchr
     voters: nodes.filter(node => node.sharedState).map(node => node.nodeId),
     isQuorate: quorum.hasProvider ? quorum.quorate : undefined,
     isForming: !synchronised,
+    stallMs,
   }
 }
 
@@ -50,8 +53,9 @@ function votersOf({ voters, nodes }: RingStanding): readonly number[] {
 }
 
 function ringProblem(ring: RingStanding): string | undefined {
-  const { nodeId, nodes, members, isForming, isQuorate } = ring
+  const { nodeId, nodes, members, isForming, isQuorate, stallMs } = ring
   if (isForming) return 'a new ring is forming'
+  if (stallMs !== undefined) return ringStallText(stallMs)
   if (!nodes.includes(nodeId)) return 'this node is not in the node list'
   if (hasMajority(ring)) return undefined
   const absent = (isQuorate === undefined ? votersOf(ring) : nodes).filter(id => !members.includes(id))

@@ -56,7 +56,7 @@ const MODELS: readonly Model[] = [
   {
     id: 6,
     name: 'bzip2',
-    library: 'libbz2.so.1.0',
+    library: 'libbz2.so.1',
     packageName: 'libbz2-1.0',
     defaultLevel: 9,
     open: () => openBzip2(TEST_BYTES),

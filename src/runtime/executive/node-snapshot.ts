@@ -13,6 +13,7 @@ import { whyClearText } from '../../engine/config/clear-text.js'
 import type { ClusterNode } from '../../engine/node/node.js'
 import { CpgIteration } from '../../engine/services/cpg/iteration.js'
 import type { IntervalHistogram } from '../observe/interval-histogram.js'
+import { ringStallMs, TOKEN_AGE_KEY, TOKEN_HOLD_KEY } from '../observe/ring-stall.js'
 import type { NodeSnapshot } from '../observe/snapshot.js'
 import type { Explanations } from './explanations.js'
 import type { RingTransport } from './transport/transport.js'
@@ -50,6 +51,7 @@ export function takeSnapshot({
     state: ring.state,
     synchronised: ring.state === 'operational' && membership.synchronised,
     forming: explanations.forming(),
+    stallMs: stallOf(node),
     sickness: explanations.sickness(),
     members: [...membership.members],
     nodes: listedNodes(node).map(({ nodeId, name, sharedState }) => ({
@@ -93,6 +95,12 @@ export function takeSnapshot({
     shared: sharedCounts(node, time),
     heapBytes: process.memoryUsage().heapUsed,
   }
+}
+
+function stallOf({ cmap, map }: ClusterNode): number | undefined {
+  const age = cmap.stats.get(TOKEN_AGE_KEY)
+  const holdMs = map.getNumber(TOKEN_HOLD_KEY, 'u32')
+  return age?.type === 'u64' && holdMs !== undefined ? ringStallMs(Number(age.value), holdMs) : undefined
 }
 
 /** The nodes in the nodelist, or the current members if there is no nodelist. */

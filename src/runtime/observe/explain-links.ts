@@ -51,6 +51,6 @@ export function explainLinks(
     }
   }
   if (down.length + lossy.length === 0) return undefined
-  const summary = down.length > 0 ? 'The ring works, but some of its links are down.' : 'The network loses packets.'
+  const summary = down.length > 0 ? 'Some links are down.' : 'The network loses packets.'
   return { summary, details: [...down, ...lossy] }
 }

@@ -208,7 +208,7 @@ export function membershipEvidence(record: MembershipRecord): string[] {
   const lines = [
     `members ${after.members.join(' ')}${before === undefined ? '' : `, before ${before.members.join(' ')}`}`,
     `no ring for ${elapsedText(tookMs)}, until ring ${ringText(after)} was formed`,
-    `the last token arrived ${token.ageMs} ms before the first sign of trouble; the token timeout is ${token.timeoutMs} ms`,
+    `the last token arrived ${token.ageMs} ms before the change began; the token timeout is ${token.timeoutMs} ms`,
   ]
   if (standstillMs > 0) lines.push(`this node was paused for ${elapsedText(standstillMs)} when the change began`)
   if (earlierStandstillMs > 0) {

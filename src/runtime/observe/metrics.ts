@@ -63,6 +63,8 @@ export interface RingStanding {
   /** The decision of the quorum provider; undefined without one. */
   readonly isQuorate: boolean | undefined
   readonly isForming: boolean
+  /** The time since the last token, only while the ring is stalled. */
+  readonly stallMs?: number | undefined
 }
 
 /** The facts that every cluster handle can report, even without access to the engine. */

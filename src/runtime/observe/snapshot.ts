@@ -30,6 +30,8 @@ export interface NodeSnapshot {
   readonly synchronised: boolean
   /** The ring being formed; undefined while the ring is operational. */
   readonly forming?: FormingRing | undefined
+  /** The time since the last token, only while the ring is stalled. */
+  readonly stallMs?: number | undefined
   readonly sickness?: SickReport | undefined
   readonly members: readonly number[]
   readonly nodes: readonly {

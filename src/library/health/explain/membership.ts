@@ -13,10 +13,12 @@ import { explainMtu, type MtuReport } from '../../../runtime/observe/explain-mtu
 import { explainRings } from '../../../runtime/observe/explain-rings.js'
 import { EXPLAIN_AVOIDED, EXPLAIN_FORMING, EXPLAIN_MTU, EXPLAIN_RINGS } from '../../../runtime/observe/keys.js'
 import type { FormingRing, MembershipRecord } from '../../../runtime/observe/membership-record.js'
+import { ringStallText } from '../../../runtime/observe/ring-stall.js'
 import { sicknessSentence } from '../../../runtime/observe/sickness.js'
 import type { RingReading } from '../../../runtime/observe/snapshot.js'
 import { sentence } from '../../../runtime/observe/words.js'
 import { explainAbsences } from './absences.js'
+import { readStallMs } from './read-stall.js'
 import {
   ExplainError,
   type Explained,
@@ -49,7 +51,20 @@ export async function explainMembership(session: ExplainSession, count: number):
   const absences = await explainAbsences(session, undefined, members)
   const { absent, strangers = [] } = absences.json
   const trouble = [...links, ...(absent.length + strangers.length === 0 ? [] : [absences])]
-  return joinParts(...stalls, ...(await explainSickNodes(session)), explainRecords(records.slice(0, count)), ...trouble)
+  const headlines = stalls.length > 0 ? stalls : await explainStall(session)
+  return joinParts(
+    ...headlines,
+    ...(await explainSickNodes(session)),
+    explainRecords(records.slice(0, count)),
+    ...trouble,
+  )
+}
+
+async function explainStall(session: ExplainSession): Promise<Explained[]> {
+  const stallMs = await readStallMs(session)
+  if (stallMs === undefined) return []
+  const details = ['messages and writes wait; membership and quorum may look normal until the token timeout']
+  return [explainedPart('stall', { summary: sentence(ringStallText(stallMs)), details }, { stallMs })]
 }
 
 async function explainSickNodes(session: ExplainSession): Promise<Explained[]> {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { PacketCompression } from '../../../../src/engine/knet/types.js'
 import { createCompression } from '../../../../src/runtime/crypto/compression.js'
+import { compressionWarnings } from '../../../../src/runtime/executive/host-compression.js'
 import { loadCapture } from '../../../support/captures/captures.js'
 
 const MODELS = ['zlib', 'lz4', 'lz4hc', 'lzo2', 'lzma', 'bzip2', 'zstd']
@@ -112,5 +113,12 @@ describe('compression of packets', () => {
     assert.equal(compression.outgoing, undefined)
     assert.equal(compression.compress(sample(500), 0, 500), 0)
     for (const id of [0, 8, 255]) assert.equal(compression.decompress(id, sample(500), 0, 500), -1)
+  })
+})
+
+describe('the check of a configured model', () => {
+  it('warns only if this host cannot use it', () => {
+    for (const model of [undefined, 'none', ...MODELS]) assert.deepEqual(compressionWarnings(model), [])
+    assert.match(compressionWarnings('brotli')[0]!.message, /brotli.*would drop the compressed packets/)
   })
 })
