@@ -106,7 +106,7 @@ const PURE = [
   /^library\/replication\/(consensus|machine|majority|optimistic|upgrade)\//,
   /^library\/coordination\/(state\/|locks\/kind$|maps\/(catch-up|change-queue|commands|counter|entry-(copies|owners|record|store|view)|history|legacy|mass-delete|snapshot)$)/,
   /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
-  /^library\/saforum\/(ckpt\/(attributes|content|layout|sections)|evt\/(filters|messages|queue)|lck\/(commands|locks|writers))$/,
+  /^library\/saforum\/(ckpt\/(attributes|content|layout|sections)|evt\/(filters|gap|messages|queue)|lck\/(commands|locks|writers))$/,
   /^library\/coordination\/queues\/(commands|content|deduplication|job-records|layout|order|queue-set|records|snapshot)$/,
   /^library\/saforum\/msg\/(commands|flow|groups|line|queues|requests|snapshot)$/,
   /^library\/membership\/(changes|gossip|list-editor|member-checks|messages|node-list)$/,

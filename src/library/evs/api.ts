@@ -57,6 +57,8 @@ export interface EvsListener {
   readonly sharesData?: boolean
   /** Delivers an event. Call `taken` on the connection when the application has read it. */
   event(event: OpenGroupEvent): void
+  /** Called before `ended` if the unread events exceed a limit. */
+  overflowed?(events: number, bytes: number): void
   /** Called after the last event, with an error unless the application closed the connection. */
   ended(error: Error | undefined): void
 }
@@ -222,10 +224,12 @@ export class EvsConnection {
     this.#unread++
     this.#unreadBytes += sizeOf(event)
     if (this.#unread <= STREAM_EVENTS_MAX && this.#unreadBytes <= UNREAD_BYTES_MAX) this.#listener.event(event)
-    else
+    else {
+      this.#listener.overflowed?.(this.#unread, this.#unreadBytes)
       this.end(
         new ClusterError(CsError.NO_RESOURCES, 'the connection to the open groups was closed: too many unread events'),
       )
+    }
   }
 
   taken(event: OpenGroupEvent): void {

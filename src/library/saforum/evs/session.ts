@@ -5,6 +5,8 @@ import { callingClient } from '../common/client.js'
 import { acquireCluster } from '../common/cluster.js'
 import { SaSession } from '../common/session.js'
 
+const OVERFLOW = 'An EVS handle was disconnected, because its process has too many undispatched messages.'
+
 export type EvsHandleT = bigint
 
 export interface EvsRingIdT {
@@ -36,14 +38,19 @@ export class EvsSession extends SaSession {
   }
 
   async open(): Promise<this> {
-    const sharesData = callingClient() !== undefined
+    const client = callingClient()
     const { cluster, release } = await acquireCluster()
     this.onFinalize(release)
     try {
       this.localNodeId = cluster.nodeId
       const connection = await EvsConnection.open(cluster, {
-        sharesData,
+        sharesData: client !== undefined,
         event: event => this.later(() => this.#tell(event), event.type === 'message' ? event.data.length : 0),
+        overflowed: (events, bytes) => {
+          // The pid is 0 for a client outside the server's pid namespace.
+          const pid = (client ?? process).pid || 'unknown'
+          cluster.context.alert('warning', `${OVERFLOW} pid=${pid} unread_events=${events} unread_bytes=${bytes}`)
+        },
         ended: () => this.lose(),
       })
       this.#connection = connection

@@ -24,6 +24,8 @@ export const EVT_PRIORITIES = 4
 export const EVT_MAX_DATA_BYTES = 64 << 10
 export const EVT_MAX_PATTERNS = 64
 export const EVT_MAX_PATTERN_BYTES = 1024
+/** Event ids up to this value are reserved, and are never assigned to published events. */
+export const LAST_RESERVED_ID = 1000
 /** An event with this retention time stays until it is cleared. */
 const FOREVER = 2n ** 63n - 1n
 

@@ -42,6 +42,12 @@ export class DeliveryQueue<Item> {
     return this.#byPriority[lowest]!.pop()
   }
 
+  /** Adds a loss notice, even to a full queue, unless an equivalent one is unread. */
+  pushNotice(notice: Item, isEquivalent: (item: Item) => boolean): void {
+    const highest = this.#byPriority[0]!
+    if (!highest.some(isEquivalent)) highest.push(notice)
+  }
+
   /** Removes and returns the oldest item of the highest priority. */
   take(): Item | undefined {
     return this.#byPriority.find(items => items.length > 0)?.shift()

@@ -29,6 +29,8 @@ const SA_EVENTS = new FeatureKey<EvtState>()
 /** A channel that this process has open. */
 export interface EvtChannelUser extends OpenedChannel {
   published(event: ServiceEvent): void
+  /** Called when this process has skipped events, which may be of this channel. */
+  missed(): void
   /** Called when an event is no longer retained. */
   forgotten(event: ServiceEvent): void
   /** Called when this process has lost its replica, and with it the channel. */
@@ -61,6 +63,7 @@ export class EvtState {
       new ChannelTable(
         {
           published: event => this.#published(event),
+          missed: () => this.#missed(),
           forgotten: event => this.#forgotten(event),
           closed: open => {
             const user = this.replica.isOwn(open) ? this.#users.get(open.number) : undefined
@@ -170,6 +173,10 @@ export class EvtState {
       this.#overdue.add(event, id, this.replica.isOwn(event) ? 0 : OWNER_FIRST_MS)
     }
     for (const user of this.#byChannel.get(event.channel) ?? []) user.published(event)
+  }
+
+  #missed(): void {
+    for (const user of this.#users.values()) user.missed()
   }
 
   #forgotten(event: ServiceEvent): void {

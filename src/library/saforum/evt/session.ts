@@ -133,6 +133,17 @@ export class EvtSession extends SaSession {
     const extra = this.bursts.admit(bytes, this.#queue.length)
     const dropped = this.#queue.push(delivery, priority, () => noticeFor(delivery), extra)
     dropped?.channel.notDelivered(dropped.id)
+    this.#schedule()
+  }
+
+  /** Queues a loss notice for events that never reached this process. */
+  reportLoss(channel: EvtChannel, subscriptionId: number): void {
+    const notice = noticeFor({ channel, subscriptionId })
+    this.#queue.pushNotice(notice, queued => queued.id === notice.id && queued.channel === channel)
+    this.#schedule()
+  }
+
+  #schedule(): void {
     while (this.#scheduled.length < this.#queue.length) this.#scheduled.push(this.later(() => this.#deliverNext()))
   }
 
@@ -290,6 +301,11 @@ export class EvtChannel implements EvtChannelUser {
     this.session.deliver({ channel: this, subscriptionId, id: event.id, content: event })
   }
 
+  missed(): void {
+    const [oldest] = this.subscriptions.keys()
+    if (oldest !== undefined) this.session.reportLoss(this, oldest)
+  }
+
   forgotten({ id }: ServiceEvent): void {
     this.#seen.delete(id)
   }
@@ -324,11 +340,8 @@ function filterBytesOf(filters: readonly SaEvtEventFilterT[]): number {
   return filters.reduce((sum, { filter }) => sum + PATTERN_BYTES + filter.length, 0)
 }
 
-/**
- * Creates the notice that this delivery, or one that it displaced, was lost. It is delivered even if no filter matches
- * it.
- */
-function noticeFor({ channel, subscriptionId: lost }: Delivery): Delivery {
+/** Creates the notice that events were lost. If no filter matches it, it goes to the given subscription. */
+function noticeFor({ channel, subscriptionId: lost }: Pick<Delivery, 'channel' | 'subscriptionId'>): Delivery {
   const content = {
     ...FRESH_EVENT,
     priority: SA_EVT_HIGHEST_PRIORITY,

@@ -10,6 +10,7 @@ import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
 import { AT_ONCE, type Background, eachOf, encodedView, type Work } from '../../coordination/state/steps.js'
 import { type Owner, type Stake, TICKET_FIELDS, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
+import { EventGap } from './gap.js'
 import {
   decodeEvtCommand,
   type EventContent,
@@ -17,6 +18,7 @@ import {
   eventIdOf,
   eventOf,
   isEvtBookkeeping,
+  LAST_RESERVED_ID,
   RETAINED_EVENT,
   type ServiceEvent,
 } from './messages.js'
@@ -31,6 +33,8 @@ export interface EvtAnswer {
 export interface ChannelOutput {
   /** Called for each published event, including a retained one that this node missed and learns from a snapshot. */
   published(event: ServiceEvent): void
+  /** A snapshot has skipped events that it does not retain. Their channels are unknown. */
+  missed?(): void
   /** A retained event was deleted. */
   forgotten(event: ServiceEvent): void
   /** The owner closed the handle or left. */
@@ -60,8 +64,6 @@ interface ChannelOpen extends Ticket {
 
 type CommandOf<Kind extends EvtCommand['kind']> = Extract<EvtCommand, { readonly kind: Kind }>
 
-/** Event ids up to this value are reserved, and are never assigned to published events. */
-const LAST_RESERVED_ID = 1000
 const MAX_EVENT_NUMBER = 2 ** 32 - 1
 
 const OPEN = recordOf(TICKET_FIELDS)
@@ -376,6 +378,7 @@ export class ChannelTable {
   *restoreInSteps(input: SnapshotInput, starts = new RetentionStarts()): RestoreSteps {
     const { lastChannel, numbers, channels } = yield* input.one(HEAD.read)
     const next = new ChannelTable(this.#output)
+    const gap = new EventGap(this.#numbers, numbers)
     for (const { nodeId, number } of numbers) next.#setNumber(nodeId, number)
     for (let i = 0; i < channels; i++) {
       const { id, name, isLinked, opens } = yield* input.one(CHANNEL.read)
@@ -385,6 +388,7 @@ export class ChannelTable {
     yield* input.list(RETAINED_EVENT.read, event => {
       const channel = next.#channels.get(event.channel)
       const known = findEvent(this.#retained, event.id)
+      gap.recover(event)
       // Keep the existing object, so that its expiry timer keeps running.
       if (channel !== undefined) next.#retain(channel, known?.channel === event.channel ? known : event, starts)
     })
@@ -405,6 +409,7 @@ export class ChannelTable {
       this.#lastChannel = lastChannel
       this.stored.bytes = next.stored.bytes
       this.starts.reset(starts)
+      if (gap.hasLoss) this.#background.add(eachOf([this.#output], output => output.missed?.()))
       this.#background.add(this.#reportDifference(before, this.#retained, this.#views.open()))
     }
   }

@@ -5,7 +5,9 @@ import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import type { ClusterError } from '../../../../src/library/core/errors.js'
 import { EvsConnection, type OpenGroupEvent, type OpenGroups } from '../../../../src/library/evs/api.js'
 import { decodeEvsMessage, encodeEvsMessage, groupKeyOf, JoinedGroups } from '../../../../src/library/evs/state.js'
+import { SaClient } from '../../../../src/library/saforum/common/client.js'
 import { saUseCluster } from '../../../../src/library/saforum/common/cluster.js'
+import { findSaSession } from '../../../../src/library/saforum/common/session.js'
 import {
   CS_DISPATCH_ALL,
   CS_DISPATCH_BLOCKING,
@@ -25,6 +27,7 @@ import {
   evs_mcast_joined,
   evs_membership_get,
 } from '../../../../src/library/saforum/evs/api.js'
+import type { EvsSession } from '../../../../src/library/saforum/evs/session.js'
 import { type Programs, threePrograms } from '../../../support/coordination/fake-programs.js'
 import { quiesce } from '../../../support/library/fake-cluster.js'
 
@@ -241,6 +244,19 @@ describe('open groups under their C names', () => {
     assert.equal((await dispatching).rc, CsError.LIBRARY)
     for (const handle of [one, two, sender]) assert.equal((await run(evs_finalize(handle))).rc, CS_OK)
     assert.equal((await evs_finalize(one)).rc, CsError.BAD_HANDLE)
+  })
+
+  it('log why the handle of a client that does not dispatch is disconnected', async () => {
+    const { a, run } = await programs()
+    const lines: string[] = []
+    a.context.logger = ({ message }) => lines.push(message)
+    const client = new SaClient(a, 4321, 1)
+    const handle = (await run(client.run(() => evs_initialize()))).handle!
+    const { connection } = client.run(() => findSaSession(handle)) as EvsSession
+    const long = { type: 'message', nodeId: 1, pid: 1, data: new Uint8Array(1 << 20) } as const
+    for (let n = 0; n < 65; n++) connection.offer(long)
+    assert.match(lines.join('\n'), /^An EVS handle .* pid=4321 unread_events=66 unread_bytes=68157440$/)
+    await run(client.run(() => evs_finalize(handle)))
   })
 })
 

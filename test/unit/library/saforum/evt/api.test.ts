@@ -351,7 +351,13 @@ describe('retained events', () => {
     const gone: bigint[] = []
     const state = evtStateOf(ring.b)
     const open = await ring.run(state.open('channel', false))
-    state.use({ ...open!, published: () => {}, forgotten: event => gone.push(event.id), ended: () => {} })
+    state.use({
+      ...open!,
+      published: () => {},
+      forgotten: event => gone.push(event.id),
+      missed: () => {},
+      ended: () => {},
+    })
     const id = await user.publish(channel, 'x', { retention: 1n })
     const stays = await user.publish(channel, 'y', { retention: SA_TIME_END })
     while (gone.length === 0) {
@@ -637,9 +643,31 @@ describe('a node that is cut off', () => {
     await other.publish(elsewhere, 'retained', { retention: SA_TIME_ONE_HOUR })
     ring.cpg.reconfigure([[1, 2, 3]])
     await ring.run(evtStateOf(ring.a).sync())
-    assert.deepEqual(await user.read(), ['1 retained'])
+    assert.deepEqual(await user.read(), ['1 ', '2 ', '1 retained'])
     await user.publish(channel, 'after')
     await user.publish(nameless, 'private')
     assert.deepEqual(await user.read(), ['1 after', '2 private'])
+  })
+
+  it('gives its subscribers one loss notice, and only if events are lost', async () => {
+    const ring = await programs()
+    const [user, other] = [await User.on(ring, ring.a), await User.on(ring, ring.b)]
+    const [channel, idle, elsewhere] = [await user.open(), await user.open('idle'), await other.open()]
+    await user.subscribe(channel, 1, exact('p'))
+    const partitioned = async (meanwhile: () => Promise<unknown>) => {
+      ring.cpg.reconfigure([[1], [2, 3]])
+      await quiesce(ring.cpg)
+      await meanwhile()
+      ring.cpg.reconfigure([[1, 2, 3]])
+      await ring.run(evtStateOf(ring.a).sync())
+    }
+    await partitioned(() => other.open('new'))
+    await partitioned(() => other.publish(elsewhere, 'kept', { patterns: ['p'], retention: SA_TIME_END }))
+    assert.deepEqual(await user.read(), ['1 kept'])
+    for (const data of ['a', 'b']) await partitioned(() => other.publish(elsewhere, data, { patterns: ['p'] }))
+    await user.subscribe(idle, 2)
+    await saEvtDispatch(user.handle, SA_DISPATCH_ALL)
+    const ids = user.got.map(async ([id, event]) => [id, (await saEvtEventAttributesGet(event)).eventId])
+    assert.deepEqual(await Promise.all(ids), [[1, SA_EVT_EVENTID_LOST]])
   })
 })
