@@ -11,6 +11,9 @@ import type { ReplicaDriver } from '../../replication/driver.js'
 
 /** While a replica waits, it checks at this interval whether a marker has appeared or was removed. */
 const POLL_MS = 500
+/** On a slow host, the checks of all replicas would delay the start. The interval grows with their duration. */
+const POLL_BACKOFF = 10
+const POLL_MAX_MS = 10_000
 
 /** Reads a hidden key of the statistics map. Undefined for C corosync and older releases. */
 export async function readExtension(cluster: ClusterHandle, key: string): Promise<string | undefined> {
@@ -61,6 +64,7 @@ export class HostReports implements RingHosts {
     if (this.#isReading || driver.algorithm.state === 'closed') return
     const { context } = this.#cluster
     const changes = this.#changes
+    const startedAt = context.timers.now()
     this.#isReading = true
     try {
       this.#reports = await readHostReports(this.#cluster)
@@ -81,7 +85,8 @@ export class HostReports implements RingHosts {
     this.#isReading = false
     if (changes !== this.#changes) return this.#read(driver)
     if (!this.areKnown || driver.algorithm.state !== 'active') {
-      this.#timer = context.timers.after(POLL_MS, () => this.#read(driver)).unref()
+      const backoffMs = this.areKnown ? Math.min(POLL_BACKOFF * (context.timers.now() - startedAt), POLL_MAX_MS) : 0
+      this.#timer = context.timers.after(Math.max(POLL_MS, backoffMs), () => this.#read(driver)).unref()
     }
     driver.algorithm.control?.hostsChanged()
   }

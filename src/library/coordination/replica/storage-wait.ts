@@ -10,6 +10,10 @@ import type { ClusterHandle } from '../../core/handle.js'
 const TICK_MS = 1000
 const WARNING_TICKS = 4
 const START_TICKS = 30
+const WARNING_INTERVAL_MS = 60_000
+
+/** All replicas of a cluster wait for the same folder. */
+const warnedAt = new WeakMap<ClusterHandle['context'], number>()
 
 /** For the start of a node, which the application cannot cancel. Rejects if the disk hangs for 30 s. */
 export function awaitFolderAtStart<T>(path: string, work: Promise<T>, warn?: (message: string) => void): Promise<T> {
@@ -18,7 +22,12 @@ export function awaitFolderAtStart<T>(path: string, work: Promise<T>, warn?: (me
 
 /** Rejects if the disk hangs and the cluster is closed. */
 export function awaitFolder<T>({ context }: ClusterHandle, path: string, work: Promise<T>): Promise<T> {
-  const warn = (message: string): void => context.log('warning', message)
+  const warn = (message: string): void => {
+    const now = context.timers.now()
+    if (now < (warnedAt.get(context) ?? Number.NEGATIVE_INFINITY) + WARNING_INTERVAL_MS) return
+    warnedAt.set(context, now)
+    context.log('warning', message)
+  }
   return watch(path, work, warn, ticks => ticks >= WARNING_TICKS && context.departure.isClosed)
 }
 

@@ -15,14 +15,15 @@ describe('a folder whose disk hangs', () => {
     assert.deepEqual(lines, ['The disk of /state is slow: I/O has been pending for 4 s.'])
   })
 
-  it('is awaited by a running node until that closes', async t => {
+  it('is awaited by a running node until that closes, with one warning for all replicas', async t => {
     t.mock.timers.enable({ apis: ['setInterval'] })
-    const context = { log: () => {}, departure: { isClosed: false } }
-    const work = awaitFolder({ context } as unknown as ClusterHandle, '/state', HUNG)
+    const context = { log: t.mock.fn(), timers: { now: () => 0 }, departure: { isClosed: false } }
+    const work = Promise.all([1, 2].map(() => awaitFolder({ context } as unknown as ClusterHandle, '/state', HUNG)))
     t.mock.timers.tick(60_000)
     await Promise.race([work, new Promise(setImmediate)])
     context.departure.isClosed = true
     t.mock.timers.tick(1000)
     await assert.rejects(work, /the disk hangs/)
+    assert.equal(context.log.mock.callCount(), 1)
   })
 })
