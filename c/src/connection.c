@@ -122,13 +122,11 @@ static void update_selection(struct session *session)
 }
 
 /* The sessions of a connection share one lease in the server, so the latest end counts. */
-static void renew_locked(struct session *renewed, uint32_t valid_ms)
+static void renew_locked(struct session *renewed, int64_t end_ms)
 {
-	int64_t end_ms = 0;
-
 	if (renewed == NULL)
 		return;
-	renewed->lease_end_ms = valid_ms == 0 ? 0 : monotonic_ms() + valid_ms;
+	renewed->lease_end_ms = end_ms;
 	for (struct session *session = sessions; session != NULL; session = session->next)
 		if (session->connection == renewed->connection && session->lease_end_ms > end_ms)
 			end_ms = session->lease_end_ms;
@@ -157,7 +155,7 @@ static bool deliver(struct connection *connection, struct message *message)
 
 		if (is_text(event, "sa.lock"))
 			fencing_record(session, message->root);
-		renew_locked(session, integer_of(field(message->root, "validMs")));
+		renew_locked(session, lease_end_in(&connection->lease, message->root));
 	} else if (event == NULL) {
 		uint64_t id = integer_of(field(message->root, "id"));
 		struct waiter *waiter = connection->waiters;

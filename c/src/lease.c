@@ -7,12 +7,25 @@
 /* A timer that is later than this shows that the process was paused, perhaps together with the server. */
 #define STALL_MS 250
 /* The time that the server then has to report. */
-#define GRACE_MS 2000
+#define GRACE_MS 500
+/* Keeps the sums from overflowing. */
+#define TIME_MASK (INT64_MAX >> 8)
 
 bool lease_open(struct lease *lease)
 {
-	*lease = (struct lease){ .fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC) };
+	*lease = (struct lease){ .fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC), .offset_ms = INT64_MAX };
 	return lease->fd >= 0;
+}
+
+int64_t lease_end_in(struct lease *lease, const struct value *event)
+{
+	int64_t sent_ms = integer_of(field(event, "sentAtMs")) & TIME_MASK;
+	int64_t valid_ms = integer_of(field(event, "validMs")) & TIME_MASK;
+	int64_t offset_ms = monotonic_ms() - sent_ms;
+
+	if (offset_ms < lease->offset_ms)
+		lease->offset_ms = offset_ms;
+	return valid_ms == 0 ? 0 : sent_ms + lease->offset_ms + valid_ms;
 }
 
 void lease_set(struct lease *lease, int64_t end_ms)

@@ -3,18 +3,20 @@
 #ifndef LEASE_H
 #define LEASE_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "message.h"
 
 struct lease {
 	/* A timerfd, which is readable from the end of the lease. */
 	int fd;
 	int64_t end_ms;
 	bool is_in_grace;
+	/* This clock minus the server's, from the event that was read soonest. */
+	int64_t offset_ms;
 };
 
 bool lease_open(struct lease *lease);
-/* An end of 0 means that no lock is held. */
+/* The end that an event reports, on this clock. An end of 0 means that no lock is held. */
+int64_t lease_end_in(struct lease *lease, const struct value *event);
 void lease_set(struct lease *lease, int64_t end_ms);
 /* Extends the lease once if this process was paused at its end. */
 bool lease_check_expired(struct lease *lease);

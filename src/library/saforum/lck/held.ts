@@ -26,6 +26,7 @@ export class HeldLocks implements GuardedLocks {
   #unconfirmed = new Set<WantedLck>()
   #epoch: number | undefined
   #isReporting = false
+  #hasRequested = false
 
   constructor(session: SaSession, state: LckState, process: SaProcess) {
     this.#session = session
@@ -38,6 +39,9 @@ export class HeldLocks implements GuardedLocks {
 
   requested({ opened }: WantedLck): void {
     this.#process.ledger.requested(opened.name)
+    // The client compares the clocks now, because it may be paused when the grant arrives.
+    if (!this.#hasRequested) this.#notify('sa.lease')
+    this.#hasRequested = true
   }
 
   add(lock: WantedLck): void {
@@ -53,11 +57,16 @@ export class HeldLocks implements GuardedLocks {
     return this.#held.size === 0 ? 0 : Math.max(0, Math.floor(lease.end - replica.timers.now())) + CLIENT_MARGIN_MS
   }
 
+  #notify(event: string, change?: LockChange): void {
+    const sentAtMs = Math.floor(this.#state.replica.timers.now())
+    this.#session.notify?.({ event, handle: this.#session.handle, ...change, sentAtMs, validMs: this.#validMs })
+  }
+
   #scheduleReport(): void {
     this.#isReporting = this.#held.size > 0 && this.#session.notify !== undefined
     if (!this.#isReporting) return
     const report = (): void => {
-      this.#session.notify?.({ event: 'sa.lease', handle: this.#session.handle, validMs: this.#validMs })
+      this.#notify('sa.lease')
       this.#scheduleReport()
     }
     this.#state.replica.timers.after(Math.ceil(this.#validMs / REPORTS_PER_LEASE), report).unref()
@@ -152,7 +161,7 @@ export class HeldLocks implements GuardedLocks {
 
   #record({ opened, wish }: WantedLck, change: LockChange['change']): void {
     const entry = { resource: opened.name, exclusive: wish.isExclusive, change }
-    this.#session.notify?.({ event: 'sa.lock', handle: this.#session.handle, ...entry, validMs: this.#validMs })
+    this.#notify('sa.lock', entry)
     this.#process.ledger.record(this.#session, entry)
   }
 }

@@ -62,8 +62,8 @@ export class SaLink implements Closable {
     const leases = new LockLeases(cluster.context.timers, handle => {
       if (this.listeners.has(handle)) close()
     })
-    client.onEvent = ({ event, handle, pending, validMs, ...change }): void => {
-      if (typeof validMs === 'number') leases.renew(handle as bigint, validMs)
+    client.onEvent = ({ event, handle, pending, sentAtMs, validMs, ...change }): void => {
+      if (typeof validMs === 'number') leases.renew(handle as bigint, sentAtMs as number, validMs)
       if (event === 'sa.lock') this.listeners.get(handle as bigint)?.lockChanged(change as unknown as LockChange)
       if (event === 'sa.pending') this.listeners.get(handle as bigint)?.pendingChanged(pending === true)
     }

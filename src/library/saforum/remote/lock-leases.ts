@@ -1,5 +1,5 @@
 // The leases of forwarded lock sessions (spec: sa-calls 8). A frozen server cannot report a lost lock, so its client
-// watches the time itself. In: `validMs` of the server's events. Out: the expiry.
+// watches the time itself. In: the times in the server's events. Out: the expiry.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Timer, Timers } from '../../core/timers.js'
@@ -7,12 +7,14 @@ import type { Timer, Timers } from '../../core/timers.js'
 /** A timer that is later than this shows that the process was paused, perhaps together with the server. */
 const STALL_MS = 250
 /** The time that the server then has to report. */
-const GRACE_MS = 2000
+const GRACE_MS = 500
 
 export class LockLeases {
   readonly #timers: Timers
   readonly #expired: (handle: bigint) => void
   readonly #running = new Map<bigint, Timer>()
+  /** This clock minus the server's, from the event that was read soonest. */
+  #offsetMs = Number.POSITIVE_INFINITY
 
   constructor(timers: Timers, expired: (handle: bigint) => void) {
     this.#timers = timers
@@ -20,17 +22,21 @@ export class LockLeases {
   }
 
   /** `validMs` is 0 if the session holds no lock. */
-  renew(handle: bigint, validMs: number, allowsGrace = true): void {
+  renew(handle: bigint, sentAtMs: number, validMs: number): void {
+    this.#offsetMs = Math.min(this.#offsetMs, this.#timers.now() - sentAtMs)
     this.#running.get(handle)?.cancel()
     this.#running.delete(handle)
-    if (validMs === 0) return
-    const end = this.#timers.now() + validMs
-    const timer = this.#timers.after(validMs, async () => {
+    if (validMs > 0) this.#expireAt(handle, sentAtMs + this.#offsetMs + validMs, true)
+  }
+
+  #expireAt(handle: bigint, end: number, allowsGrace: boolean): void {
+    const timer = this.#timers.after(Math.max(0, Math.ceil(end - this.#timers.now())), async () => {
       // An event may be waiting to be read.
       await nextTurn()
       if (this.#running.get(handle) !== timer) return
       this.#running.delete(handle)
-      if (allowsGrace && this.#timers.now() > end + STALL_MS) this.renew(handle, GRACE_MS, false)
+      const now = this.#timers.now()
+      if (allowsGrace && now > end + STALL_MS) this.#expireAt(handle, now + GRACE_MS, false)
       else this.#expired(handle)
     })
     timer.unref()

@@ -123,8 +123,13 @@ describe('a process that has lost its lock', () => {
     const wasNotified = standby.lock().then(() => active.selection.pending)
     await nodes.advance(20_000)
     assert.equal(active.selection.pending, false)
+    // The last reports are read late.
+    nodes.pauseSockets(true)
+    await nodes.advance(2000)
     nodes.block(1)
     nodes.cpg.reconfigure([[1], [2, 3]])
+    await nodes.advance(3000)
+    nodes.pauseSockets(false)
     await nodes.advance(20_000)
     assert.deepEqual(
       [await nodes.run(wasNotified), await active.dispatch(), await active.write(9)],
@@ -190,7 +195,7 @@ describe('a holder that has lost nothing', () => {
     await nodes.advance(20_000)
     for (const process of HOST) {
       nodes.resume(process)
-      await nodes.advance(500)
+      await nodes.advance(300)
     }
     await nodes.advance(3000)
     assert.equal(await nodes.run(active.write(2)), OK)
