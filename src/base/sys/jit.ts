@@ -6,6 +6,13 @@ import { createRequire } from 'node:module'
 const FLAG = '--jitless'
 /** The bytes of bytecode that a function runs between two checks for optimisation. V8's default is 67 584. */
 const INTERRUPT_BUDGET = 8000
+/** Maglev compiles quickly, and TurboFan slowly. V8's defaults are 8, 400, 500 and 3000. */
+const MAGLEV_FLAGS = [
+  '--invocation-count-for-feedback-allocation=1',
+  '--invocation-count-for-maglev=20',
+  '--minimum-invocations-after-ic-update=20',
+  '--invocation-count-for-turbofan=30000',
+]
 
 export function isJitless(): boolean {
   return [...process.execArgv, ...(process.env.NODE_OPTIONS ?? '').split(/\s+/)].includes(FLAG)
@@ -22,8 +29,20 @@ export function inheritedNodeFlags(): string[] {
  * V8 rejects code caches that were made with other flags.
  */
 export function optimiseSooner(): void {
-  if (!process.versions.node.startsWith('20.') || isJitless()) return
+  if (process.versions.node.startsWith('20.')) setFlags([`--interrupt-budget=${INTERRUPT_BUDGET}`])
+}
+
+/**
+ * Makes Node.js 24 to 26 optimise rarely used code, and spend less time compiling when a burst begins. That helps the
+ * ring, but slows the coordination services. It has the restrictions of `optimiseSooner`.
+ */
+export function preferQuickCompiler(): void {
+  if (/^2[4-6]\./.test(process.versions.node)) setFlags(MAGLEV_FLAGS)
+}
+
+function setFlags(flags: readonly string[]): void {
+  if (isJitless() || 'bun' in process.versions || 'deno' in process.versions) return
   // Loaded here, so that the other users of this module start without it.
   const v8 = createRequire(import.meta.url)('node:v8') as typeof import('node:v8')
-  v8.setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`)
+  v8.setFlagsFromString(flags.join(' '))
 }

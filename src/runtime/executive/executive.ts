@@ -2,7 +2,7 @@
 // from the main thread. Out: ring traffic, and reports to the main thread of new rings, explanations and its exit. It
 // blocks only on the loop's descriptors. The ways it can exit are in docs/internals/runtime.md.
 
-import { optimiseSooner } from '../../base/sys/jit.js'
+import { optimiseSooner, preferQuickCompiler } from '../../base/sys/jit.js'
 import { Epoll } from '../../base/sys/layout.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { STATE_DIR_KEY } from '../../base/wire/host-report.js'
@@ -45,7 +45,7 @@ import { sleepMaxMs } from './stall-watch.js'
 const DRAIN_MS = 1000
 /** Used instead of a membership record number when probing the hosts of nodes that have not joined. */
 const NO_RECORD = 0
-/** A ring is in use once it has delivered this many packets. Optimising an idle daemon would only cost CPU time. */
+/** A ring is in use once it has delivered this many packets. On Node.js 20, optimising an idle one wastes CPU. */
 const IN_USE_PACKETS = 50
 
 export class Executive {
@@ -73,6 +73,7 @@ export class Executive {
   /** The position from which the ring counts as in use; undefined while it is not synchronised. */
   #inUseFrom: number | undefined
   #isTuned = false
+  #hasSynchronised = false
 
   constructor({ setup, bells, recording }: WorkerData, main: MainThreadPort, log: RemoteLog) {
     this.#main = main
@@ -312,6 +313,8 @@ export class Executive {
     this.#peers.ringChanged(members)
     this.#inUseFrom = synchronised ? this.#node.ring.position + IN_USE_PACKETS : undefined
     if (synchronised) {
+      if (!this.#hasSynchronised && this.#programs !== undefined) preferQuickCompiler()
+      this.#hasSynchronised = true
       this.#programs?.synchronised()
       this.#local.synchronised()
       this.#main.tell({ type: 'ring', ring, members })
