@@ -15,6 +15,7 @@ import { AdministratorCheck } from '../../library/coordination/server/server-acc
 import { SocketAdmission } from '../../library/coordination/server/socket-admission.js'
 import { loadedReplicas } from '../../library/coordination/service/service-replica.js'
 import { unlessAborted } from '../../library/core/wait-options.js'
+import { batchMulticasts } from '../../library/remote/daemon-access.js'
 import { holdServices } from '../../library/services/services.js'
 import { Failure, type Terminal } from '../tool.js'
 import { followKeys, type KeyFollower } from './followed-keys.js'
@@ -47,6 +48,7 @@ export async function serve(
   cluster.context.serverSocket = undefined
   spaceOf(cluster).quotaBytes = options.quotaBytes
   optimiseSooner()
+  batchMulticasts()
   const stopped = new AbortController()
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => stopped.abort())
   const late = new AbortController()

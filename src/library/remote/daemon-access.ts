@@ -82,3 +82,8 @@ export function daemonAccess(options: DaemonAccessOptions): ServiceAccess {
     connect: (service, listener) => openConnection(service, options, listener),
   }
 }
+
+/** Saves system calls in bursts, in the whole process. Only for one that runs no application code. */
+export function batchMulticasts(): void {
+  IpcClient.batchesPosts = true
+}

@@ -20,8 +20,8 @@ const WORD_SIZE_WORD = RingHeader.wordSize >> 2
 /** The minimum size of a ring buffer's header file, as created by libqb. */
 const HEADER_MIN_BYTES = 8248
 
-/** Notifies the server of a new request. */
-export type Knock = () => ClientSendResult
+/** Notifies the server of new requests. Returns false if it has gone. */
+export type Knock = (requests: number) => boolean
 
 export class ShmClientTransport implements ClientTransport {
   readonly maxMessage: number
@@ -33,6 +33,7 @@ export class ShmClientTransport implements ClientTransport {
   readonly #requestHeader: number
   readonly #files: string[] = []
   readonly #knock: Knock
+  #unflushed = 0
 
   /** Maps the three rings. Throws IpcError, SysError or a node:fs error, after releasing everything. */
   constructor(connected: Connected, knock: Knock) {
@@ -85,7 +86,8 @@ export class ShmClientTransport implements ClientTransport {
     if (level > 0 && level <= threshold) return 'busy'
     switch (this.#requests.write(head, 0, headLength, body, bodyOffset, bodyLength)) {
       case 'written':
-        return this.#knock()
+        this.#unflushed++
+        return 'sent'
       case 'full':
         return 'busy'
       case 'long':
@@ -93,6 +95,12 @@ export class ShmClientTransport implements ClientTransport {
       case 'invalid':
         throw new IpcError(Errno.EBADMSG, 'the daemon wrote a position outside the ring buffer')
     }
+  }
+
+  flush(): boolean {
+    const requests = this.#unflushed
+    this.#unflushed = 0
+    return requests === 0 || this.#knock(requests)
   }
 
   awaitRoom(): boolean {

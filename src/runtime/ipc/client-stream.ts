@@ -88,15 +88,16 @@ export class ClientStream {
     if (this.#socket.destroyed) this.#closed()
   }
 
-  /** Sends one byte, now or when there is room. Returns false if the server has gone. */
-  knock(): boolean {
+  /** Sends one byte for each request, now or when there is room. Returns false if the server has gone. */
+  knock(requests: number): boolean {
     if (this.#socket.destroyed) return false
+    let sent = 0
     if (this.#socket.writableLength === 0) {
-      const sent = sendNotifications(this.#fd, 1)
-      if (sent === 1) return true
-      if (!isRetry(sent)) return false
+      sent = sendNotifications(this.#fd, requests)
+      if (sent === requests) return true
+      if (sent <= 0 && !isRetry(sent)) return false
     }
-    this.#socket.write('.')
+    this.#socket.write('.'.repeat(requests - Math.max(sent, 0)))
     return true
   }
 

@@ -26,6 +26,8 @@ export interface ClientTransport {
     bodyLength: number,
     threshold: number,
   ): ClientSendResult
+  /** Wakes the server for the requests so far; false if it has gone. Call it at once: a C server blocks until then. */
+  flush?(): boolean
   /**
    * After `busy`: blocks for at most `waitUs` microseconds, and returns whether there may be room now. False if the
    * transport cannot tell.

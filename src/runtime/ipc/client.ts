@@ -63,6 +63,9 @@ const EVENT_BYTES_PER_TURN = 4 << 20
 const GONE_LOOKS = 4
 const GONE_LOOK_MS = 10
 
+/** With `batchesPosts`, this many requests in one turn are a burst. */
+const BURST_REQUESTS = 2
+
 const NOTHING = new Uint8Array(0)
 
 interface Waiting {
@@ -78,12 +81,19 @@ interface Waiting {
 }
 
 export class IpcClient {
+  /**
+   * Sends the posts of a burst in a microtask, with one system call. It is off in applications, which may block or exit
+   * right after a call.
+   */
+  static batchesPosts = false
   readonly service: string
   readonly #stream: ClientStream
   readonly #transport: ClientTransport
   readonly #listener: IpcClientListener
   readonly #waiting = new Fifo<Waiting>()
   #waitingBytes = 0
+  /** The posts that are written, and of which the server is not notified yet. */
+  readonly #unflushed: Waiting[] = []
   /** The request that was sent and awaits its response. */
   #outstanding: Waiting | undefined
   #end: IpcError | undefined
@@ -183,12 +193,29 @@ export class IpcClient {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ head, body, bodyOffset, bodyLength, threshold, answered, resolve, reject })
       this.#waitingBytes += bodyLength
-      if (this.#waiting.length === 1) this.#pump()
+      if (this.#waiting.length > 1) return
+      if (IpcClient.batchesPosts && !answered && this.#sent >= BURST_REQUESTS) queueMicrotask(() => this.#pump())
+      else this.#pump()
     })
   }
 
   /** Sends waiting requests, as far as possible. */
   #pump(): void {
+    this.#sendWaiting()
+    if (this.#unflushed.length > 0) this.#flush()
+  }
+
+  /** Returns false if the connection is lost. */
+  #flush(): boolean {
+    if (this.#transport.flush?.() === false) {
+      this.#lost(new IpcError(Errno.ENOTCONN, 'the daemon closed the connection'))
+      return false
+    }
+    for (const { resolve } of this.#unflushed.splice(0)) resolve(NOTHING)
+    return true
+  }
+
+  #sendWaiting(): void {
     for (let next = this.#waiting.peek(); next !== undefined; next = this.#waiting.peek()) {
       if (this.#outstanding !== undefined || this.#timer !== undefined || this.#turnPlanned) return
       if (this.#sent >= REQUESTS_PER_TURN || this.#sentBytes >= REQUEST_BYTES_PER_TURN) {
@@ -207,10 +234,10 @@ export class IpcClient {
           this.#waiting.shift()
           this.#waitingBytes -= next.bodyLength
           this.#count(next.bodyLength)
-          if (!next.answered) next.resolve(NOTHING)
+          if (!next.answered) this.#unflushed.push(next)
           else {
             this.#outstanding = next
-            this.#awaitAnswer()
+            if (this.#flush()) this.#awaitAnswer()
           }
       }
     }
@@ -358,6 +385,7 @@ export class IpcClient {
     this.#end = error
     clearTimeout(this.#timer)
     this.#stream.close()
+    for (const { reject } of this.#unflushed.splice(0)) reject(error)
     this.#outstanding?.reject(error)
     this.#outstanding = undefined
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) next.reject(error)
@@ -380,7 +408,7 @@ function openSharedMemory(connected: Connected, stream: ClientStream): ShmClient
   if (connected.type !== ConnectionType.SHM) {
     throw new IpcError(Errno.EOPNOTSUPP, `the daemon requires an unknown connection type (${connected.type})`)
   }
-  return new ShmClientTransport(connected, () => (stream.knock() ? 'sent' : 'lost'))
+  return new ShmClientTransport(connected, requests => stream.knock(requests))
 }
 
 /** Loaded on demand: few daemons use datagram sockets, and tools should start fast. */

@@ -197,6 +197,17 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       assert.ok(turns > 3, `${turns} turns`)
     })
 
+    it('keeps batched posts ahead of a later request', async t => {
+      const { client } = await pair()
+      IpcClient.batchesPosts = true
+      t.after(() => {
+        IpcClient.batchesPosts = false
+      })
+      const posts = Array.from({ length: 300 }, () => client.post(message(Ask.SILENT), new Uint8Array(0), 2))
+      assert.equal(word(await client.request(message(Ask.COUNT)), 24), 300)
+      await Promise.all(posts)
+    })
+
     it('waits while flow control is on, as far as it concerns the request', async () => {
       const { server, client } = await pair()
       await client.request(message(Ask.COUNT))
