@@ -24,12 +24,14 @@ logging {
   to_syslog: yes
 }`
 
+/** The manual's file, but with a token that rests sooner: 30 emulated rotations outlast the time between messages. */
 const PACEMAKER_CONF = `totem {
   version: 2
   token: 5000
   token_retransmits_before_loss_const: 20
   join: 1000
   consensus: 7500
+  seqno_unchanged_const: 3
   vsftype: none
   max_messages: 20
   clear_node_high_bit: yes
@@ -139,6 +141,8 @@ async function assertPacemakerStarts(guest: QemuGuest, count: number): Promise<v
 
 export async function checkPacemaker(guests: readonly [QemuGuest, QemuGuest]): Promise<void> {
   const [first, second] = guests
+  // At realtime priority, the ring takes nearly all of the one emulated core.
+  for (const guest of guests) await guest.run('chrt --all-tasks --other --pid 0 $(cat /run/corosync.pid)')
   await first.until("crm_mon -1 | grep -F 'Online: [ n1 n2 ]' || ! sleep 3")
   for (const guest of guests) {
     await guest.run('systemctl is-active rc-local; systemctl is-system-running')
@@ -146,6 +150,7 @@ export async function checkPacemaker(guests: readonly [QemuGuest, QemuGuest]): P
   }
   passed('two nodes boot with no failed unit: corosync-cfgtool -r in rc.local succeeds, and pacemakerd starts once')
 
+  await first.run('crm_attribute -t op_defaults -n timeout -v 300s')
   await first.run(`cibadmin -C -o resources -X '${RESOURCE}'; crm_attribute -n stonith-enabled -v false`)
   await startFailover(first, 'ais')
   await first.until(`${HAS_ADDRESS} && grep -q saved ${OUTPUT}`)

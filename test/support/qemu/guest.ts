@@ -102,9 +102,9 @@ export class QemuGuest {
     return this.waitFor(command, async () => (await this.attempt(`{ ${command}; } || ! sleep 1`)).code === 0)
   }
 
-  /** The end of the console and of the journal. */
+  /** The end of the console and of the journal, and the busiest threads. */
   async logs(): Promise<string> {
-    const journal = this.run(`journalctl -o short-monotonic -n ${LOG_LINES}`)
+    const journal = this.run(`journalctl -o short-monotonic -n ${LOG_LINES}; top -Hbn1 -o TIME+ | head -20`)
     return [...this.console.slice(-LOG_LINES), await journal.catch(({ message }) => `no journal: ${message}`)].join(
       '\n',
     )
