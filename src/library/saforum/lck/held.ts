@@ -1,6 +1,6 @@
 // The locks that one lock session holds, as the checkpoint guard needs them (../fencing/guard.ts). In: grants, losses
-// and releases. Out: entries in the ledger, reports of the lease to the client, and commands that mark locks as those of
-// a writer, or clear that mark.
+// and releases. Out: entries in the ledger, reports of the lease to the client, and commands that mark locks as those
+// of a writer, or clear that mark.
 
 import { LEASE_MARGIN_MS } from '../../coordination/common/lease.js'
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'
