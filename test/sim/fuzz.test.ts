@@ -54,7 +54,7 @@ describe(`${PACKETS} forged packets`, () => {
 
   for (const generation of LEGACY_NAMES) {
     it(`fewer of them leave the members of a ring of ${generation} in agreement, too`, () => {
-      const packets = 3000
+      const packets = 5000
       const { failure, summary } = new FuzzSession({ seed: 1, packets, generation }).run()
       assert.equal(failure, undefined)
       for (const label of ['orf_token', 'mcast', 'memb_merge_detect', 'memb_join'] as const) {

@@ -47,10 +47,11 @@ class SimulatedSocket extends EventEmitter {
     this.#paused ??= []
   }
 
-  resume(): void {
+  resume(): this {
     const chunks = this.#paused ?? []
     this.#paused = undefined
     for (const chunk of chunks) this.#receive(chunk)
+    return this
   }
 
   #receive(chunk: Uint8Array): void {
@@ -110,7 +111,7 @@ export class SimulatedSockets {
   }
 
   /** Each host has one path, and a server listens there from its creation. */
-  readonly createServer = (accept: Accept) => {
+  readonly createServer = (_options: unknown, accept: Accept) => {
     const owner = this.#scheduler.current!
     this.#servers.set(owner.host.socketPath, { owner, accept })
     return { close: (done: () => void) => done() }
