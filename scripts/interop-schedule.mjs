@@ -10,7 +10,8 @@ const COSTS = {
   votequorum: [170, 0.15],
   upgrade: [200, 0.9],
   knet: [120, 0.45],
-  comparison: [110, 0.9],
+  // It starts 72 daemons at once, which starves rings with short timers.
+  comparison: [110, 2],
   'floating-address': [105, 0.4],
   libraries: [90, 0.2],
   client: [85, 0.75],

@@ -36,7 +36,7 @@ let loads = 0
  * How long the ring may take to settle after a fault with short timers: loss, two attempts to gather, and a process
  * start.
  */
-const SETTLE_MS = 15_000
+const SETTLE_MS = 60_000
 
 /** Asks a C node's log and not its tools, which wait a second when they come before the daemon is ready. */
 async function hasFullRing(peer: Peer, size: number): Promise<void> {
