@@ -154,9 +154,6 @@ stage_documents() {
   sed -Ei 's#\]\(docs/#](#g; s#\]\((\.\./)?(conf|examples)/#](examples/#g; s#\]\(\.\./([A-Z]+\.md)#](\1#g' "$documents"/*.md
   sed -Ei 's#\]\(\.\./\.\./conf/(COROSYNC-MIB)#](../../../snmp/mibs/\1#g; s#\]\(\.\./\.\./(conf|examples)/#](../examples/#g
     s#\]\(\.\./\.\./([A-Z]+\.md)#](../\1#g' "$documents"/{how-to,reference,internals,spec}/*.md
-  # Test data that the specification names.
-  cp -r --parents test/data/{captures/README.md,config,flight-data,services,tools} "$documents/"
-  find "$documents/test" -name '*.md' -exec sed -i 's#](../../../docs/#](../../../#g' {} +
   { cat LICENSE && printf '\n\n' && cat NOTICE; } >"$documents/copyright"
 }
 

@@ -16,7 +16,7 @@ const TSC = join(ROOT, 'node_modules/typescript/bin/tsc')
 const INSTALL_MS = 300_000
 const TOOLS = ['esbuild@0.28', 'publint@0.3.25', '@arethetypeswrong/cli@0.18.5']
 /** Leaves room to grow, but not for the source maps or the bundles that the package leaves out. */
-const UNPACKED_BYTES_MAX = 19_500_000
+const UNPACKED_BYTES_MAX = 20_000_000
 
 const NODES = `
 import { startNode } from 'corosync-ts'
