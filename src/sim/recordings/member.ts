@@ -22,6 +22,8 @@ interface Epoch {
   readonly ringSeq: number
   readonly members: readonly number[]
   readonly delivered: Message[]
+  /** The members whose nodes were reported as down before the next configuration. */
+  readonly down: Set<string>
   readonly t: number
 }
 
@@ -48,7 +50,7 @@ class Member {
     this.life = life
     const last = events.at(-1)
     this.end = last?.event === 'end' ? last.how : 'cut off'
-    let epoch: Epoch = { ring: '', ringSeq: -1, members: [], delivered: [], t: 0 }
+    let epoch: Epoch = { ring: '', ringSeq: -1, members: [], delivered: [], down: new Set(), t: 0 }
     for (const event of events) {
       if (event.event === 'sent') {
         const { hash, bytes } = event
@@ -61,9 +63,12 @@ class Member {
           ringSeq: event.ring.seq,
           members: event.members,
           delivered: [],
+          down: new Set(),
           t: event.t,
         }
         this.epochs.push(epoch)
+      } else if (event.event === 'membership') {
+        for (const { member, reason } of event.left) if (reason === 'nodedown') epoch.down.add(member)
       } else if (event.event === 'message') {
         if (this.epochs.length === 0) this.epochs.push(epoch)
         if (event.counter === null) this.unmarked++
@@ -79,6 +84,12 @@ class Member {
 
   ringBefore(ring: string): string | undefined {
     return this.epochs[this.epochOn(ring) - 1]?.ring
+  }
+
+  /** Clients get no configuration for a ring that never synchronised, so only a membership event shows the split. */
+  partedFrom(other: Member, ring: string): boolean {
+    const lost = (one: Member, name: string): boolean => one.epochs[one.epochOn(ring)]?.down.has(name) === true
+    return lost(this, other.name) || lost(other, this.name)
   }
 
   /** Whether the member finished cleanly, rather than failing or leaving a truncated recording. */
@@ -243,7 +254,8 @@ class GroupChecker {
   #movedTogether(sender: string, from: string, to: string, member: Member): boolean {
     if (sender === member.name) return true
     const other = this.#byName.get(sender)
-    return other?.epochs.some((epoch, i) => epoch.ring === from && other.epochs[i + 1]?.ring === to) ?? false
+    if (other === undefined || member.partedFrom(other, from)) return false
+    return other.epochs.some((epoch, i) => epoch.ring === from && other.epochs[i + 1]?.ring === to)
   }
 
   // ---- recordings against each other -------------------------------------------------------------------------------
@@ -271,7 +283,7 @@ class GroupChecker {
       this.#checkCommon(one, epoch.delivered, match.delivered, place)
       const next = one.epochs[i + 1]?.ring
       const otherNext = other.epochs[j + 1]?.ring
-      const wentOnTogether = next !== undefined && next === otherNext
+      const wentOnTogether = next !== undefined && next === otherNext && !one.partedFrom(other, epoch.ring)
       const bothEnded = next === undefined && otherNext === undefined && one.orderly && other.orderly
       if (!wentOnTogether && !bothEnded) {
         this.#counts.apart++
@@ -319,7 +331,8 @@ class GroupChecker {
    */
   #withoutStraddlers(member: Member, epoch: Epoch, other: Member, match: Epoch): readonly Message[] {
     const from = member.ringBefore(epoch.ring)
-    if (from === undefined || from === other.ringBefore(epoch.ring)) return epoch.delivered
+    if (from === undefined || (from === other.ringBefore(epoch.ring) && !member.partedFrom(other, from)))
+      return epoch.delivered
     const first = new Map<string, number>()
     for (const message of match.delivered) if (!first.has(message.sender)) first.set(message.sender, message.counter)
     return epoch.delivered.filter(message => {

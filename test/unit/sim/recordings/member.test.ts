@@ -9,7 +9,7 @@ import { livesOf } from '../../../support/sim/recorded-run.js'
 
 /**
  * Lines: "R ring member...", "S counter" (sent), "D node pid counter bytes ok|bad", "M member... | left... |
- * joined...".
+ * joined..."; "N" is the same for failed nodes.
  */
 interface Story {
   readonly node: number
@@ -51,7 +51,7 @@ function eventOf(line: string): MemberEvent {
         t: 0,
         event: 'membership',
         members: members!,
-        left: left!.map(member => ({ member, reason: 'leave' })),
+        left: left!.map(member => ({ member, reason: kind === 'N' ? 'nodedown' : 'leave' })),
         joined: joined!.map(member => ({ member, reason: 'join' })),
       }
     }
@@ -147,6 +147,16 @@ describe('what cannot be judged is said:', () => {
     const text = lines({ node: 1, lines: [both, 'D 2 20 - 5 ok', 'D 2 20 - 5 ok'] })
     assert.match(text, /2 deliveries of messages without a recorder's counter, not judged/)
   })
+})
+
+it('accepts a gap across a ring that never synchronised only if the split was reported', () => {
+  const split = (...events: string[]) =>
+    verdict(
+      { node: 1, lines: [...sends(3), both, ...deliveries(1, 0, 1), ...events, again, ...deliveries(1, 2)] },
+      { node: 2, lines: [both, ...deliveries(1, 0), again, ...deliveries(1, 2)] },
+    )
+  assert.deepEqual(split('N 1:10 | 2:20 |', 'M 1:10 2:20 | | 2:20'), [])
+  assert.equal(split()[0]?.property, 'D2')
 })
 
 describe('a violation is found:', () => {
