@@ -27,7 +27,7 @@ export class Store {
 
   call(request: StoreRequest): Promise<StoreReading> {
     return new Promise((resolve, reject) => {
-      const ended = () => reject(new Error('the program has ended'))
+      const ended = () => reject(new Error('the program has exited'))
       this.process.once('exit', ended)
       this.process.once('message', (answer: { result?: StoreReading; error?: string }) => {
         this.process.off('exit', ended)
