@@ -3,6 +3,8 @@
 
 /** The longest delay that a Node.js timer supports, about 24 days. */
 export const MAX_TIMER_MS = 2 ** 31 - 1
+/** A timer that is later than this shows that the event loop was blocked, or the process was paused. */
+export const LOOP_STALL_MS = 250
 
 export interface Timer {
   cancel(): void

@@ -8,7 +8,7 @@ import { FeatureKey } from '../../core/context.js'
 import { NoQuorumError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { DEFAULT_RING_CHANGE_MS, readRemovesSlowNodes, readRingChangeMs } from '../../core/ring-change-time.js'
-import type { Timer, Timers } from '../../core/timers.js'
+import { LOOP_STALL_MS, type Timer, type Timers } from '../../core/timers.js'
 
 const LEASE_LENGTH = new FeatureKey<LeaseLength>()
 
@@ -20,8 +20,6 @@ const HEARTBEAT_MS = 1000
 const TICK_MS = 500
 /** A holder that sends heartbeats has at least this much of its lease left after a membership change. */
 export const LEASE_REST_MS = SLACK_MS - HEARTBEAT_MS - TICK_MS
-/** A timer that is later than this shows that the event loop was blocked. */
-const STALL_MS = 250
 /** A healthy node replies to a heartbeat within this many ticks, however long they take. */
 const REPLY_TICKS = 4
 /** The minimum call timeout, used when the lease is shorter. */
@@ -205,7 +203,7 @@ export class Lease {
     const stallMs = Math.min(now - dueAt, this.#length.ms)
     // The event loop was blocked, so the lease could not be renewed. Extend it long enough for a heartbeat to check it.
     // rule: stall-extends-lease
-    if (stallMs > STALL_MS && this.#unansweredTicks < REPLY_TICKS) {
+    if (stallMs > LOOP_STALL_MS && this.#unansweredTicks < REPLY_TICKS) {
       // If the process resumes before its lease ends, cap the extension: it must give up its locks before other nodes
       // evict it.
       const limit = now < this.end ? this.end + LEASE_MARGIN_MS / 2 : Number.POSITIVE_INFINITY

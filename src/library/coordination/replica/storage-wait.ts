@@ -5,12 +5,12 @@ import { CsError } from '../../../base/cs-errors.js'
 import { hostDisk } from '../../../base/sys/disk.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { DISK_WARNING_INTERVAL_MS } from '../../replication/storage/disk-watch.js'
 
 /** Time is counted in ticks of a second, so that a pause of the process counts as one. */
 const TICK_MS = 1000
 const WARNING_TICKS = 4
 const START_TICKS = 30
-const WARNING_INTERVAL_MS = 60_000
 
 /** All replicas of a cluster wait for the same folder. */
 const warnedAt = new WeakMap<ClusterHandle['context'], number>()
@@ -24,7 +24,7 @@ export function awaitFolderAtStart<T>(path: string, work: Promise<T>, warn?: (me
 export function awaitFolder<T>({ context }: ClusterHandle, path: string, work: Promise<T>): Promise<T> {
   const warn = (message: string): void => {
     const now = context.timers.now()
-    if (now < (warnedAt.get(context) ?? Number.NEGATIVE_INFINITY) + WARNING_INTERVAL_MS) return
+    if (now < (warnedAt.get(context) ?? Number.NEGATIVE_INFINITY) + DISK_WARNING_INTERVAL_MS) return
     warnedAt.set(context, now)
     context.log('warning', message)
   }

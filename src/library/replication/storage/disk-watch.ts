@@ -18,7 +18,8 @@ const ERROR_MS = 10_000
 const ABANDON_MS = 4000
 /** The error ends when syncs have been fast for this long. */
 const RECOVERY_MS = 3000
-const WARNING_INTERVAL_MS = 60_000
+/** At most one warning about a slow disk in this time. */
+export const DISK_WARNING_INTERVAL_MS = 60_000
 /** This many syncs of two ticks or more, with no fast one between, are logged. A busy event loop explains one tick. */
 const LONG_SYNCS = 5
 
@@ -172,7 +173,7 @@ export class DiskWatch {
   }
 
   #warn(finding: string): void {
-    if (this.timers.now() < this.#warnedAt + WARNING_INTERVAL_MS) return
+    if (this.timers.now() < this.#warnedAt + DISK_WARNING_INTERVAL_MS) return
     this.#warnedAt = this.timers.now()
     this.#log?.('warning', `The disk of ${this.files.path} is slow: ${finding}.`)
   }

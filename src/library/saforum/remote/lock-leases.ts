@@ -2,11 +2,9 @@
 // watches the time itself. In: the times in the server's events. Out: the expiry.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Timer, Timers } from '../../core/timers.js'
+import { LOOP_STALL_MS, type Timer, type Timers } from '../../core/timers.js'
 
-/** A timer that is later than this shows that the process was paused, perhaps together with the server. */
-const STALL_MS = 250
-/** The time that the server then has to report. */
+/** After a stall of this process, the server has this time to report, because it may have been paused too. */
 const GRACE_MS = 500
 
 export class LockLeases {
@@ -36,7 +34,7 @@ export class LockLeases {
       if (this.#running.get(handle) !== timer) return
       this.#running.delete(handle)
       const now = this.#timers.now()
-      if (allowsGrace && now > end + STALL_MS) this.#expireAt(handle, now + GRACE_MS, false)
+      if (allowsGrace && now > end + LOOP_STALL_MS) this.#expireAt(handle, now + GRACE_MS, false)
       else this.#expired(handle)
     })
     timer.unref()
