@@ -94,7 +94,7 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
         await Promise.all(['usage.json', 'status.json', 'metrics'].map(async path => (await fetch(url + path)).text()))
       ).join()
     await browser.open(urls[1]!)
-    await browser.shows(/Names are hidden.*hidden\s+124.*channel \(hidden\)/s)
+    await browser.shows(/Names are hidden.*client, pid\s7.*hidden\s+124.*channel \(hidden\)/s)
     assert.doesNotMatch(await all(urls[0]!), /secret/)
     assert.doesNotMatch(await all(urls[1]!), /secret|invoice|scheduler|mail|carts|worker-|billing/)
     await fits('hidden')

@@ -8,8 +8,10 @@ export interface Named {
   readonly name?: string
 }
 
-/** A holder or waiter. The name is the label of a client with a session, whose `nodeId` is 0. */
+/** A holder or waiter. The name is the label of a client with a session. */
 export interface OwnerUsage extends Named {
+  readonly hasSession: boolean
+  /** For a client with a session, the node to which it has last connected. */
   readonly nodeId: number
   readonly pid: number
   /** In ms since 1970, by the clock of the host that sent the command. */
@@ -30,7 +32,7 @@ export interface QueueUsage extends Named {
   readonly delayed: number
   readonly taken: number
   readonly dead: number
-  /** Workers that wait for a job. */
+  /** Clients that wait for a job. Each counts once, whatever its concurrency. */
   readonly waiting: number
 }
 

@@ -6,9 +6,10 @@ import { clock } from '../common/clock.js'
 import { StoreReplica } from '../service/store-replica.js'
 import { TicketReplica } from '../service/ticket-replica.js'
 import { LeaderChanges, LocalLockStore } from './local.js'
+import { type PausedRequests, pausedRequestsOf } from './paused-requests.js'
 import { RemoteLockStore } from './remote.js'
 import { LockService } from './service.js'
-import type { LockAnswer, LockTicket } from './state.js'
+import type { LockAnswer, LockTicket, PausedRequest } from './state.js'
 import { expireCommand, LockTable } from './state.js'
 import type { LockStore } from './store.js'
 import { LOCK_WRITES } from './writes.js'
@@ -23,11 +24,13 @@ export class LockReplica extends TicketReplica<LockTicket> {
   readonly replica: StoreReplica<LockTable, LockAnswer, LockStore, LocalLockStore, typeof LOCK_WRITES>
   readonly service: LockService
   readonly #leaders: LeaderChanges
+  readonly #paused: PausedRequests
 
   constructor(cluster: ClusterHandle) {
     super(cluster)
     const { timers } = cluster.context
     this.#leaders = new LeaderChanges(timers)
+    this.#paused = pausedRequestsOf(cluster)
     this.replica = new StoreReplica(cluster, {
       service: 'locks',
       createMachine: () => new LockTable(this),
@@ -49,7 +52,13 @@ export class LockReplica extends TicketReplica<LockTicket> {
     this.changed(ticket)
   }
 
+  paused(request: PausedRequest): void {
+    this.#paused.add(request)
+  }
+
   protected override changed(ticket: LockTicket | undefined): void {
+    // There are tickets only after the pause.
+    if (ticket !== undefined) this.#paused.clear()
     this.#leaders.changed(ticket)
   }
 

@@ -66,6 +66,8 @@ export interface LockTicket extends TimedTicket {
   value?: Uint8Array
 }
 
+export type PausedRequest = Pick<LockTicket, 'owner' | 'number' | 'kind' | 'name' | 'pid' | 'since'>
+
 /** The result of a lock command. `busy` means that the lock is unavailable and the request does not wait. */
 export type LockAnswer =
   | { readonly state: 'held'; readonly fence: number }
@@ -79,6 +81,8 @@ export interface LockOutput {
   ended(ticket: LockTicket): void
   /** A leader has replaced its value. */
   published?(ticket: LockTicket): void
+  /** A request waits for the end of a pause of grants. It has no ticket. */
+  paused?(request: PausedRequest): void
 }
 
 export interface LockState<Entry = LockTicket> {
@@ -149,6 +153,16 @@ export function isNonBlockingRequest(bytes: Uint8Array): boolean {
   return 'flags' in command && (command.flags & Flag.MAY_WAIT) === 0
 }
 
+/** Undefined for a request that is malformed, or does not wait. */
+function pausedRequestOf(bytes: Uint8Array, owner: Owner): PausedRequest | undefined {
+  try {
+    const { number, lockKind: kind, name, flags, pid, clock } = decodeWith(COMMAND, bytes) as Decoded<typeof ACQUIRE>
+    return (flags & Flag.MAY_WAIT) === 0 ? undefined : { owner, number, kind, name, pid, since: clock }
+  } catch {
+    return undefined
+  }
+}
+
 /** Sent by a leader. Replaces its value. Needs feature level 5. */
 export function publishCommand(number: number, value: Uint8Array): Uint8Array {
   return encodeWith(COMMAND, { kind: 'publish', number, value })
@@ -186,6 +200,10 @@ function clampClock(bytes: Uint8Array, micros: number): Uint8Array {
 export class LockTable {
   readonly gated: GatedLocks = {
     isRequest,
+    paused: (bytes, owner) => {
+      const request = pausedRequestOf(bytes, owner)
+      if (request !== undefined) this.#output.paused?.(request)
+    },
     recover: floor => this.prepareRestore(floor),
     tokens: { highest: () => Math.max(this.#fence, this.#clock), pending: () => this.#tickets.size, clamp: clampClock },
   }

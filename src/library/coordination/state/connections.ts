@@ -413,7 +413,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   #applyCommand(command: Uint8Array, owner: Owner, number: number): Result {
     // rule: rules-begin-at-switch
-    const admitted = isBaseLevel(this.#level) ? command : this.#admit(command)
+    const admitted = isBaseLevel(this.#level) ? command : this.#admit(command, owner)
     try {
       return this.#machine.apply(admitted, owner)
     } finally {
@@ -486,11 +486,11 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   /** Applies the size limit and the grant gate. A refused command throws on every replica alike. */
-  #admit(command: Uint8Array): Uint8Array {
+  #admit(command: Uint8Array, owner: Owner): Uint8Array {
     const { stored } = this.#machine
     // rule: size-limit
     if (stored !== undefined) checkStateSize(stored, command, this.#limitBytes, this.#quota, this.#level >= V0_2_LEVEL)
-    return this.gate?.admit(command) ?? command
+    return this.gate?.admit(command, owner) ?? command
   }
 
   /** Applies a membership change. The clients of a replica leave with it. `ids` adds the replicas' incarnations. */

@@ -15,6 +15,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import { type Decoded, decodeWith, encodeWith, FLAG, recordOf, U53, variantOf } from '../../codecs/codecs.js'
 import { ClusterError, CommandOutdatedError, keepErrorNames } from '../../core/errors.js'
 import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import type { Owner } from './tickets.js'
 
 const MINUTE_MICROS = 60_000_000
 /** A ceiling is reserved this far ahead of the clock, and renewed halfway. Tokens jump to it after a power cut. */
@@ -33,6 +34,8 @@ export const RESTORE_LEAD_MICROS = 24 * 60 * MINUTE_MICROS
 export interface GatedLocks {
   /** True if the command asks for a lock. */
   isRequest(command: Uint8Array): boolean
+  /** Reports a request that the pause has refused. Must neither throw nor change the state. */
+  paused?(request: Uint8Array, owner: Owner): void
   /** Drops at least the waiting requests, without a grant or a notification. Later tokens are above `floor`. */
   recover(floor: number): void
   /** Absent if the locks have no fencing tokens. */
@@ -152,10 +155,11 @@ export class GrantGate {
   }
 
   /** Returns the command for the lock table. Throws for a request that must not be granted now. */
-  admit(command: Uint8Array): Uint8Array {
+  admit(command: Uint8Array, owner: Owner): Uint8Array {
     const { isPaused, ceiling } = this.#state
     // rule: pause-refuses-requests
     if (isPaused && this.#locks.isRequest(command)) {
+      this.#locks.paused?.(command, owner)
       this.#notify()
       throw new GrantsPausedError(this)
     }

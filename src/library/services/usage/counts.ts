@@ -3,6 +3,7 @@
 
 import type { SharedCounts } from '../../../base/wire/shared-counts.js'
 import { LockKind } from '../../coordination/locks/kind.js'
+import { pausedRequestsOf } from '../../coordination/locks/paused-requests.js'
 import type { LockTable } from '../../coordination/locks/state.js'
 import { CREDENTIALS_MAP, NODE_LIST_MAP } from '../../coordination/maps/commands.js'
 import type { MapTable } from '../../coordination/maps/state.js'
@@ -18,10 +19,11 @@ import { messageQueueInfosOf } from '../sa-overview.js'
 /** These maps are no data of the user. */
 export const INTERNAL_MAPS: readonly string[] = [NODE_LIST_MAP, CREDENTIALS_MAP]
 
-const COUNTERS: Readonly<Record<string, (table: never) => Partial<SharedCounts>>> = {
-  locks(table: LockTable) {
+const COUNTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) => Partial<SharedCounts>>> = {
+  locks(table: LockTable, cluster) {
     const { holders, waiting } = table.count(LockKind.LOCK)
-    return { locks: holders, lock_waiters: waiting, leaders: table.count(LockKind.ELECTION).holders }
+    const paused = pausedRequestsOf(cluster).list(LockKind.LOCK).length
+    return { locks: holders, lock_waiters: waiting + paused, leaders: table.count(LockKind.ELECTION).holders }
   },
   queues: (table: QueueTable) => ({ jobs: table.jobs, dead_letters: table.deadJobs }),
   maps: (table: MapTable) => ({
@@ -52,7 +54,7 @@ export function countsOf(cluster: ClusterHandle): Partial<SharedCounts> {
   for (const [service, count] of Object.entries(COUNTERS)) {
     const replica = replicaWithState(cluster, service)
     if (replica === undefined) continue
-    for (const [name, value] of Object.entries(count(replica.machine as never)))
+    for (const [name, value] of Object.entries(count(replica.machine as never, cluster)))
       counts[name] = (counts[name] ?? 0) + value
   }
   return counts

@@ -10,6 +10,7 @@ import { type ClientOptions, type ClusterClient, connect } from '../../../../src
 import { type Cluster, restoreBackup, type StartOptions, startNode } from '../../../../src/index.js'
 import { ClientListener } from '../../../../src/library/access/listener.js'
 import { sessionsOf } from '../../../../src/library/coordination/service/session-list.js'
+import { usageOf } from '../../../../src/library/services/usage/reading.js'
 import { createTestCluster } from '../../../../src/testing.js'
 import { makeSecrets } from '../../../support/access/secrets.js'
 import { newStateFolder } from '../../../support/library/loopback.js'
@@ -95,6 +96,16 @@ describe('a session', () => {
     const paused = { name: 'WaitTimeoutError', message: /^no lock is granted .* in about \d+ s$/ }
     await assert.rejects(client.lock('l', { waitMs: 0 }), paused)
     await assert.rejects(client.elect('l', { waitMs: 0, value: 1 }), paused)
+  })
+
+  it('is a waiter on the status page while grants are paused', async () => {
+    const node = await start()
+    const client = await open()
+    for (const claim of [client.lock('l'), client.elect('e', { value: 1 })]) claim.catch(() => {})
+    await eventually(() => usageOf(node).elections?.rows[0]?.waiterCount === 1)
+    const { counts, locks } = usageOf(node)
+    const { name, holderCount, waiters } = locks!.rows[0]!
+    assert.deepEqual([counts?.lock_waiters, name, holderCount, waiters[0]?.hasSession], [1, 'l', 0, true])
   })
 
   it('follows the servers and the CA in its credential file', async () => {

@@ -4,8 +4,14 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { startNode } from '../../../../src/index.js'
 import { LockKind, type LockKindCode } from '../../../../src/library/coordination/locks/kind.js'
+import {
+  PAUSED_REQUEST_KEPT_MS,
+  PAUSED_REQUESTS_MAX,
+  PausedRequests,
+} from '../../../../src/library/coordination/locks/paused-requests.js'
 import { acquireCommand, LockTable } from '../../../../src/library/coordination/locks/state.js'
 import { listenerSourceOf } from '../../../../src/library/coordination/server/listener-reading.js'
+import { loadedReplicas } from '../../../../src/library/coordination/service/service-replica.js'
 import { healthSourceOf } from '../../../../src/library/health/cluster-source.js'
 import { LABEL_KEPT_MS, QUEUE_LABELS_MAX, QueueLabels } from '../../../../src/library/services/usage/queue-labels.js'
 import { OWNERS_MAX, usageOf } from '../../../../src/library/services/usage/reading.js'
@@ -55,6 +61,63 @@ describe('the usage of a node', () => {
     assert.equal(await jobs(), '0,0,1')
     await job.done()
     assert.equal(await jobs(), '0,0,0')
+  })
+
+  it('counts a worker once, whatever its concurrency', async t => {
+    const { cluster, node } = await start(t, 2)
+    const queue = node.queue('q')
+    queue.work(() => cluster.sleep(100), { concurrency: 4 })
+    await queue.put(1)
+    await cluster.advance(200)
+    assert.equal(usageOf(node).queues?.rows[0]?.waiting, 1)
+    cluster
+      .node(2)
+      .queue('q')
+      .work(() => {})
+    await cluster.advance(100)
+    assert.equal(usageOf(node).queues?.rows[0]?.waiting, 2)
+  })
+
+  it('names the node to which a client with a session is connected', async t => {
+    const { cluster, node } = await start(t, 2)
+    await node.lock('l')
+    await lockInSession(cluster.node(2), 'label', 'credential', 'l')
+    await cluster.advance(100)
+    const { holders, waiters } = withoutNames(usageOf(node)).locks!.rows[0]!
+    const owners = [...holders, ...waiters].map(({ nodeId, hasSession }) => `${nodeId} ${hasSession}`)
+    assert.deepEqual(owners, ['1 false', '2 true'])
+  })
+
+  it('has the waiters of other nodes while grants are paused', async t => {
+    const { cluster, node } = await start(t, 2)
+    // The pause lasts for the lease of this session.
+    await (await node.lock('earlier')).release()
+    await lockInSession(node, 'label', 'credential', 'earlier')
+    await cluster.advance(100)
+    for (const id of [1, 2]) loadedReplicas(cluster.node(id)).get('locks')!.clients.replica!.gate!.recover()
+    const seen = () => {
+      const { counts, locks } = usageOf(node)
+      return [counts?.lock_waiters, ...locks!.rows.map(row => `${row.holderCount} holds, ${row.waiterCount} wait`)]
+    }
+    const lock = cluster.node(2).lock('l')
+    const timeout = assert.rejects(cluster.node(2).lock('l', { waitMs: 5000 }))
+    await cluster.advance(4500)
+    assert.deepEqual(seen(), [2, '0 holds, 2 wait'])
+    await cluster.advanceUntil(timeout)
+    await cluster.advance(PAUSED_REQUEST_KEPT_MS + 100)
+    assert.deepEqual(seen(), [1, '0 holds, 1 wait'])
+    await cluster.advanceUntil(lock)
+    await cluster.advance(100)
+    assert.deepEqual(seen(), [0, '1 holds, 0 wait'])
+  })
+
+  it('bounds the waiters of a pause, and keeps the time of their first attempt', () => {
+    const paused = new PausedRequests({ now: () => 0 })
+    const request = { owner: { nodeId: 1, pid: 1 }, kind: LockKind.LOCK, name: 'l', pid: 1 }
+    for (const since of [1, 2])
+      for (let number = 0; number <= PAUSED_REQUESTS_MAX; number++) paused.add({ ...request, number, since })
+    const list = paused.list(LockKind.LOCK)
+    assert.deepEqual([list.length, list.at(-1)?.since], [PAUSED_REQUESTS_MAX, 1])
   })
 
   it('has the metrics of the listener, even while names are hidden', async t => {
