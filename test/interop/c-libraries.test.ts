@@ -10,8 +10,10 @@ import { promisify } from 'node:util'
 import { AMF_TOOL } from '../support/availability/ticking-site.js'
 import { CLibraries, printed, SANITIZERS, startServerOn } from '../support/saforum/c-programs.js'
 import { writeOldFiles } from '../support/testbed/checkpoint-site.js'
+import { PageShell } from '../support/testbed/page-shell.js'
 import { daemonCommand, SERVICE_TIMERS, ServiceCluster } from '../support/testbed/service-cluster.js'
-import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
+import { type HostProcess, interopSkip, Testbed, until } from '../support/testbed/testbed.js'
+import { codeBySection, inlineCode } from '../support/tools/page-code.js'
 
 const SOURCES = 'test/support/saforum/c'
 const WAIT_MS = 90_000
@@ -117,6 +119,29 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       await printed(standby, new RegExp(`saved ${restored + 1}\n`))
       active = standby
     }
+  })
+
+  it('run the commands of docs/how-to/c-programs.md', { timeout: 3 * WAIT_MS }, async t => {
+    const page = 'how-to/c-programs.md'
+    const [build, start] = [...codeBySection(page, 'sh').values()].flat()
+    const testbed = await Testbed.create({ hosts: 1 })
+    t.after(() => testbed.down())
+    const shell = await PageShell.create(testbed.host(1))
+    // The daemon and the libraries are already built, the latter with sanitizers.
+    await shell.run(`npm() { test "$*" = 'run build'; }
+      cc() { command cc ${SANITIZERS.join(' ')} -no-pie "$@"; }
+      export BUILD=${folder}/build
+      ${build}`)
+    shell.spawn(start!)
+    const failover = () => shell.spawn(`exec ${inlineCode(page, './failover')}`)
+    const active = failover()
+    await printed(active, /saved 1\nsaved 2\n/)
+    const standby = failover()
+    const hasWaiter = async () => /waits/.test(await shell.run(inlineCode(page, 'bin/corosync-services'))) || undefined
+    await until('the waiter in the listing', WAIT_MS, hasWaiter)
+    await active.stop('SIGINT')
+    assert.ok(Number((await printed(standby, /active after (\d+)\nsaved/))[1]) >= 2)
+    await shell.run(`test -s ${inlineCode(page, '/var/log/')}`)
   })
 
   describe('on one node', { concurrency: false }, () => {

@@ -206,6 +206,14 @@ describe('a program with a test cluster', () => {
     assert.doesNotMatch(child.stderr, /still open/)
   })
 
+  it('awaits a timeout as the manual does', async t => {
+    const cluster = await createTestCluster({ nodes: 3 })
+    t.after(() => cluster.close())
+    const source = `export default async (assert, cluster, order) => {
+      ${exampleOf('docs/how-to/test-applications.md', 'timeout')}}`
+    await (await import(`data:text/javascript,${encodeURIComponent(source)}`)).default(assert, cluster, {})
+  })
+
   it('runs where require cannot load ES modules, as in Jest', async () => {
     const program = `require('corosync-ts/testing').createTestCluster({ nodes: 1 }).then(async cluster => {
       const error = await cluster.node(1).queue('q').take({ waitMs: 0 }).catch(error => error)
