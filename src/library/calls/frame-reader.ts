@@ -11,6 +11,8 @@ export class FrameReader {
   count = 0
   readonly #maxBytes: number
   readonly #chunks: Uint8Array[] = []
+  /** The bytes of the first chunk that are taken. */
+  #offset = 0
   #bytes = 0
 
   constructor(maxBytes: number) {
@@ -22,13 +24,20 @@ export class FrameReader {
     return this.#bytes + this.#chunks.length * CHUNK_OVERHEAD_BYTES
   }
 
-  /** The first chunk, merged with the others if it is shorter than a length prefix. */
-  #peek(): Uint8Array {
-    const first = this.#chunks[0]!
-    if (first.length >= 4) return first
-    const joined = Buffer.concat(this.#chunks)
-    this.#chunks.splice(0, this.#chunks.length, joined)
-    return joined
+  /** Returns the first chunk, after extending it to at least `length` unread bytes. */
+  #peek(length: number): Uint8Array {
+    const chunks = this.#chunks
+    const first = chunks[0]!
+    if (first.length - this.#offset >= length) return first
+    chunks[0] = first.subarray(this.#offset)
+    this.#offset = 0
+    let count = 0
+    let surplus = -length
+    while (surplus < 0) surplus += chunks[count++]!.length
+    const parts = chunks.splice(0, count)
+    if (surplus > 0) chunks.unshift(parts.at(-1)!.subarray(-surplus))
+    chunks.unshift(Buffer.concat(parts, length))
+    return chunks[0]!
   }
 
   /** Takes ownership of the chunk and yields the frames that it completes. */
@@ -46,23 +55,19 @@ export class FrameReader {
   /** Removes the first frame, and returns it without its length. Undefined if it is incomplete. */
   next(): Uint8Array | undefined {
     if (this.#bytes < 4) return undefined
-    const length = readU32(this.#peek(), 0, true)
+    const length = readU32(this.#peek(4), this.#offset, true)
     if (length > this.#maxBytes) throw new RangeError(`a frame of ${length} bytes is too long`)
     if (this.#bytes < 4 + length) return undefined
     this.count++
-    const { buffer, byteOffset } = this.#cut(4 + length)
+    const chunk = this.#peek(4 + length)
     // Not a Buffer: its `slice` does not copy, so decoded values would share memory with the frame.
-    return new Uint8Array(buffer, byteOffset + 4, length)
-  }
-
-  /** Removes `length` bytes, and returns an array that starts with them. */
-  #cut(length: number): Uint8Array {
-    const first = this.#chunks[0]!
-    const whole = first.length >= length ? first : Buffer.concat(this.#chunks)
-    if (whole !== first) this.#chunks.length = 0
-    else this.#chunks.shift()
-    if (whole.length > length) this.#chunks.unshift(whole.subarray(length))
-    this.#bytes -= length
-    return whole
+    const frame = new Uint8Array(chunk.buffer, chunk.byteOffset + this.#offset + 4, length)
+    this.#bytes -= 4 + length
+    this.#offset += 4 + length
+    if (this.#offset === chunk.length) {
+      this.#chunks.shift()
+      this.#offset = 0
+    }
+    return frame
   }
 }

@@ -3,7 +3,7 @@
 // order on all nodes. All traffic uses one process group, so nodes without this library need no support for it.
 
 import { CsError } from '../../base/cs-errors.js'
-import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import { EVS_GROUP } from '../../engine/services/cpg/shared-groups.js'
 import { keptBytes } from '../codecs/pooled-bytes.js'
 import { argumentBytes, type Bytes, checkWord, wrongArgument } from '../core/arguments.js'
 import { FeatureKey } from '../core/context.js'
@@ -27,7 +27,6 @@ import {
 
 const EVS_FEATURE = new FeatureKey<RefCounted<EvsTraffic>>()
 
-const GROUP = `${SHARED_GROUP_PREFIX}evs`
 /** The maximum size of a message, including the keys of its groups. */
 export const EVS_MESSAGE_BYTES_MAX = 1 << 20
 /** The maximum number of groups in one call of `join`. */
@@ -55,6 +54,8 @@ export type OpenGroupEvent = MessageEvent | EvsConfiguration
 export interface EvsListener {
   /** True if it does not change the data of messages, which then needs no copy. */
   readonly sharesData?: boolean
+  /** Returns true if it has consumed the message, which then gets no `event`. `data` is shared, and may be pooled. */
+  forward?(nodeId: number, data: Uint8Array): boolean
   /** Delivers an event. Call `taken` on the connection when the application has read it. */
   event(event: OpenGroupEvent): void
   /** Called before `ended` if the unread events exceed a limit. */
@@ -76,7 +77,7 @@ class EvsTraffic implements Closable {
     const begun = new Promise<void>(resolve => {
       traffic.#begin = resolve
     })
-    traffic.#group = await cluster.cpg.join(GROUP, {
+    traffic.#group = await cluster.cpg.join(EVS_GROUP, {
       onEvent: event => traffic.#happened(event),
       onEnd: error => traffic.#ended(error),
     })
@@ -214,7 +215,7 @@ export class EvsConnection {
   }
 
   deliver({ type, nodeId, pid }: MessageEvent, message: EvsMessage): void {
-    if (!this.#groups.hear(message)) return
+    if (!this.#groups.hear(message) || this.#listener.forward?.(nodeId, message.data)) return
     // Other connections in this process may receive the same message.
     this.offer({ type, nodeId, pid, data: this.#listener.sharesData ? keptBytes(message.data) : message.data.slice() })
   }

@@ -56,9 +56,31 @@ export function groupKeyOf(bytes: Uint8Array): string | undefined {
   return key
 }
 
+/** The start of a message: everything but its data. */
+interface Head {
+  readonly groups: readonly string[]
+  readonly bytes: Uint8Array
+}
+
+// Consecutive messages mostly have the same groups.
+let lastEncoded: Head | undefined
+let lastDecoded: Head | undefined
+
+function startsWith<Item>(items: ArrayLike<Item>, start: ArrayLike<Item>): boolean {
+  for (let at = 0; at < start.length; at++) if (items[at] !== start[at]) return false
+  return true
+}
+
+function headOf(groups: readonly string[]): Uint8Array {
+  if (lastEncoded?.groups.length !== groups.length || !startsWith(groups, lastEncoded.groups)) {
+    lastEncoded = { groups: [...groups], bytes: encodeWith(MESSAGE, { groups, data: NO_DATA }) }
+  }
+  return lastEncoded.bytes
+}
+
 /** The result may be a view of a pooled block. */
 export function encodeEvsMessage(message: EvsMessage): Uint8Array {
-  const head = encodeWith(MESSAGE, { groups: message.groups, data: NO_DATA })
+  const head = headOf(message.groups)
   const bytes = pooledBytes(head.length + message.data.length)
   bytes.set(head)
   bytes.set(message.data, head.length)
@@ -69,7 +91,12 @@ export function encodeEvsMessage(message: EvsMessage): Uint8Array {
  * Decodes an EVS message; its data is a view of `bytes`. Returns undefined for other data, which any process may send.
  */
 export function decodeEvsMessage(bytes: Uint8Array): EvsMessage | undefined {
-  return tryDecodeWith(MESSAGE, bytes)
+  if (lastDecoded !== undefined && startsWith(bytes, lastDecoded.bytes)) {
+    return { groups: lastDecoded.groups, data: bytes.subarray(lastDecoded.bytes.length) }
+  }
+  const message = tryDecodeWith(MESSAGE, bytes)
+  lastDecoded = message && { groups: message.groups, bytes: bytes.slice(0, bytes.length - message.data.length) }
+  return message
 }
 
 /** The groups that a connection has joined. Joins are counted: a group that was joined twice must be left twice. */

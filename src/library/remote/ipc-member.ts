@@ -31,9 +31,10 @@ import {
 import { JOIN_IN_SLOT } from '../../base/wire/cpg-slots-ipc.js'
 import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
 import { readText } from '../../base/wire/text.js'
-import { CHANNEL_GROUP_PREFIX, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import { CHANNEL_GROUP_PREFIX, EVS_GROUP, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { CPG_MAX_ATOMIC_LENGTH, CpgPartial } from '../../engine/services/cpg/types.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
+import { pooledCopy } from '../codecs/pooled-bytes.js'
 import { Assembly } from '../core/assembly.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
 import { toMember, toMemberChange } from '../core/events.js'
@@ -93,6 +94,8 @@ export class IpcMemberConnection implements MemberConnection {
   /** Whether the daemon supports safe delivery, which a C daemon does not. Undefined until it has been queried. */
   #tellsSafety: boolean | undefined
   #lastWasLong = false
+  /** True if the reader copies the messages that it keeps. */
+  #poolsMessages = false
   #refusal: CsErrorCode | undefined
   lostBy: Error | undefined
   #ended = false
@@ -123,6 +126,7 @@ export class IpcMemberConnection implements MemberConnection {
     try {
       if ((flags & JOIN_SAFELY) !== 0 && !(await this.#asksSafety())) return CsError.NOT_SUPPORTED
       const text = readText(name, 0, name.length)
+      this.#poolsMessages = text === EVS_GROUP
       const options = text.startsWith(ROSTER_PREFIX)
         ? { ...this.#options, maxMessage: ROSTER_MESSAGE_BYTES }
         : this.#options
@@ -357,7 +361,8 @@ export class IpcMemberConnection implements MemberConnection {
     if (!readDelivery(buf, off, len, partial, delivery)) return false
     const { nodeId, pid, type, total } = delivery
     const start = off + delivery.dataOff
-    const data = buf.slice(start, start + delivery.dataLength)
+    const end = start + delivery.dataLength
+    const data = this.#poolsMessages && !partial ? pooledCopy(buf.subarray(start, end)) : buf.slice(start, end)
     if (!partial) this.#push({ type: 'message', nodeId, pid, data })
     else if (type === CpgPartial.FIRST) this.#assembly.first(nodeId, pid, total, data)
     else {

@@ -165,8 +165,8 @@ export class IpcClient {
    * Sends a message that has no response; resolves when it is in the server's ring. Waits while the ring is full or
    * flow control is on.
    */
-  async post(head: Uint8Array, body: Uint8Array, threshold: number): Promise<void> {
-    await this.#enter(head, body, 0, body.length, threshold, false)
+  post(head: Uint8Array, body: Uint8Array, threshold: number): Promise<unknown> {
+    return this.#enter(head, body, 0, body.length, threshold, false)
   }
 
   /** Closes the connection. Waiting requests are rejected with EBADF, or with the reason if the server has gone. */

@@ -16,3 +16,6 @@ export const CHANNEL_GROUP_PREFIX = `${SHARED_GROUP_PREFIX}channel `
 export function leaseGroupOf(service: string): string {
   return `replicas of ${SHARED_GROUP_PREFIX}${service} with leases`
 }
+
+/** The group that carries all EVS messages. */
+export const EVS_GROUP = `${SHARED_GROUP_PREFIX}evs`

@@ -22,10 +22,15 @@ const SERVER_POSTS_MAX = 8192
 /** The offsets in a post. */
 const POST = { handle: 4, groupCount: 12, groups: 16 } as const
 const JOINED_GROUPS = 0xffff_ffff
+const MESSAGE_CALLBACK = 0
 
 interface Stream {
   readonly session: EvsSession
+  /** Includes the batch. */
   pushedBytes: number
+  /** The callbacks of the next push. */
+  batch: unknown[]
+  batchBytes: number
   /** Whether the client knows of callbacks in the server. */
   isPending: boolean
   isPushDue: boolean
@@ -85,37 +90,53 @@ export class EvsStreams implements PostReceiver {
   }
 
   #open(session: EvsSession): Stream {
-    const stream = { session, pushedBytes: 0, isPending: false, isPushDue: false }
+    const stream: Stream = { session, pushedBytes: 0, batch: [], batchBytes: 0, isPending: false, isPushDue: false }
     this.#streams.set(session.handle, stream)
     streamCount++
     session.onFinalize(() => {
       this.#streams.delete(session.handle)
       streamCount--
     })
-    session.onPending = (): void => {
-      if (!stream.isPushDue) setImmediate(() => this.#push(stream))
-      stream.isPushDue = true
+    session.onPending = (): void => this.#pushSoon(stream)
+    session.forward = (nodeId: number, data: Uint8Array): boolean => {
+      if (stream.pushedBytes >= PUSHED_BYTES_MAX) return false
+      this.#add(stream, [MESSAGE_CALLBACK, nodeId, data], data.length)
+      this.#pushSoon(stream)
+      return true
     }
     return stream
   }
 
+  #pushSoon(stream: Stream): void {
+    if (!stream.isPushDue) setImmediate(() => this.#push(stream))
+    stream.isPushDue = true
+  }
+
   #push(stream: Stream): void {
     const { session } = stream
-    const canPush = (): boolean => session.hasCallbacks && stream.pushedBytes < PUSHED_BYTES_MAX
     stream.isPushDue = true
-    while (canPush() || stream.isPending !== session.isPending) {
-      const callbacks: unknown[][] = []
-      let bytes = 0
-      while (canPush() && bytes < BATCH_BYTES) {
-        const taken = this.#connection.takeCallback(session)
-        if (taken === undefined) continue
-        callbacks.push(taken.args.with(0, SA_INTERFACES.evs!.callbacks.indexOf(taken.callback)))
-        bytes += CALLBACK_BYTES + (taken.args[2] instanceof Uint8Array ? taken.args[2].length : 0)
-      }
-      stream.pushedBytes += bytes
-      stream.isPending = session.isPending
-      this.#notify({ event: 'sa.pending', handle: session.handle, pending: stream.isPending, bytes, callbacks })
+    while (session.hasCallbacks && stream.pushedBytes < PUSHED_BYTES_MAX) {
+      const taken = this.#connection.takeCallback(session)
+      if (taken === undefined) continue
+      const callback = taken.args.with(0, SA_INTERFACES.evs!.callbacks.indexOf(taken.callback))
+      this.#add(stream, callback, callback[2] instanceof Uint8Array ? callback[2].length : 0)
     }
+    if (stream.batch.length > 0 || stream.isPending !== session.isPending) this.#send(stream)
     stream.isPushDue = false
+  }
+
+  #add(stream: Stream, callback: unknown, dataBytes: number): void {
+    stream.batch.push(callback)
+    stream.batchBytes += CALLBACK_BYTES + dataBytes
+    stream.pushedBytes += CALLBACK_BYTES + dataBytes
+    if (stream.batchBytes >= BATCH_BYTES) this.#send(stream)
+  }
+
+  #send(stream: Stream): void {
+    const { session, batch: callbacks, batchBytes: bytes } = stream
+    stream.batch = []
+    stream.batchBytes = 0
+    stream.isPending = session.isPending
+    this.#notify({ event: 'sa.pending', handle: session.handle, pending: stream.isPending, bytes, callbacks })
   }
 }

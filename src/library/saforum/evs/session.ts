@@ -1,6 +1,6 @@
 // One EVS handle (spec: ais 10). In: the events of its connection. Out: callbacks that the program dispatches.
 
-import { EvsConnection, type OpenGroupEvent } from '../../evs/api.js'
+import { EvsConnection, type EvsListener, type OpenGroupEvent } from '../../evs/api.js'
 import { callingClient } from '../common/client.js'
 import { acquireCluster } from '../common/cluster.js'
 import { SaSession } from '../common/session.js'
@@ -31,6 +31,8 @@ export class EvsSession extends SaSession {
   #connection: EvsConnection | undefined
   localNodeId = 0
   context: unknown
+  /** Lets a message skip the empty queue of callbacks. See `EvsListener.forward`. */
+  forward: EvsListener['forward']
 
   constructor(callbacks: EvsCallbacksT) {
     super()
@@ -45,6 +47,8 @@ export class EvsSession extends SaSession {
       this.localNodeId = cluster.nodeId
       const connection = await EvsConnection.open(cluster, {
         sharesData: client !== undefined,
+        forward: (nodeId, data) =>
+          !this.isPending && this.#callbacks.evs_deliver_fn !== undefined && this.forward?.(nodeId, data) === true,
         event: event => this.later(() => this.#tell(event), event.type === 'message' ? event.data.length : 0),
         overflowed: (events, bytes) => {
           // The pid is 0 for a client outside the server's pid namespace.
