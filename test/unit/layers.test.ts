@@ -36,7 +36,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'runtime/executive':    `engine/totem engine/rrp engine/iba engine/knet engine/config engine/services engine/node
                            runtime/log runtime/crypto runtime/net runtime/ipc runtime/recorder runtime/observe`,
   'library/codecs':       '',
-  'library/core':         'engine/totem engine/config engine/services runtime/log runtime/ipc runtime/observe library/codecs',
+  'library/core':         'engine/totem engine/config engine/services runtime/log runtime/ipc runtime/observe',
   'library/embedded':     `engine/knet engine/config engine/services engine/node runtime/log runtime/crypto runtime/net
                            runtime/ipc runtime/recorder runtime/observe runtime/executive library/core`,
   'library/remote':       'engine/totem engine/services runtime/log runtime/ipc library/core',

@@ -2,7 +2,7 @@
 // past the end of its input, or finds an invalid number, returns zeros from then on and reports it through `isWhole`,
 // so a decoder needs only one check, after its last field.
 
-import { bytesWithHeadroom, pooledBytes, truncated, withHeader } from './pooled-bytes.js'
+import { bytesWithHeadroom, pooledBytes, truncated, withHeader } from '../../base/pooled-bytes.js'
 
 const DEFAULT_CAPACITY = 256
 const ENCODER = new TextEncoder()

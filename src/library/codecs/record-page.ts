@@ -3,7 +3,7 @@
 // value. The offsets of the records grow down from the buffer's end. Released pages are reused, because a dropped
 // buffer stays in memory until the next full garbage collection.
 
-import { pooledBytes } from './pooled-bytes.js'
+import { pooledBytes } from '../../base/pooled-bytes.js'
 
 /** A key of at least this length has this byte and a u32 as its length. */
 const LONG_KEY = 255

@@ -1,7 +1,7 @@
 // Encodes application values as JSON or as raw bytes, and checks that names can be encoded as UTF-8.
 
 import { CsError } from '../../base/cs-errors.js'
-import { pooledCopy } from '../codecs/pooled-bytes.js'
+import { pooledCopy } from '../../base/pooled-bytes.js'
 import { argumentBytes, checkBoolean, checkText, isPromise, wrongArgument } from './arguments.js'
 import { ClusterError } from './errors.js'
 import { reportIgnored, type Strictness } from './ignored-input.js'

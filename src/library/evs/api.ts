@@ -3,8 +3,8 @@
 // order on all nodes. All traffic uses one process group, so nodes without this library need no support for it.
 
 import { CsError } from '../../base/cs-errors.js'
+import { keptBytes } from '../../base/pooled-bytes.js'
 import { EVS_GROUP } from '../../engine/services/cpg/shared-groups.js'
-import { keptBytes } from '../codecs/pooled-bytes.js'
 import { argumentBytes, type Bytes, checkWord, wrongArgument } from '../core/arguments.js'
 import { FeatureKey } from '../core/context.js'
 import { ClosedError, ClusterError, callError } from '../core/errors.js'

@@ -1,6 +1,7 @@
 // The pure part of the EVS service (spec: ais 10): the message format, the groups that a connection has joined, and the
 // transitional and regular configurations that follow from ring changes. It does not know the transport or listeners.
 
+import { pooledBytes } from '../../base/pooled-bytes.js'
 import {
   encodeWith,
   type FieldCodec,
@@ -12,7 +13,6 @@ import {
   tryDecodeWith,
   VIEW,
 } from '../codecs/codecs.js'
-import { pooledBytes } from '../codecs/pooled-bytes.js'
 
 /** Keys are compared over this length, padded with zeros. */
 export const EVS_KEY_BYTES = 32

@@ -3,6 +3,7 @@
 // bound, because the daemon's own queue is unbounded.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
+import { pooledCopy } from '../../base/pooled-bytes.js'
 import { Errno } from '../../base/sys/errno.js'
 import {
   bareRequest,
@@ -34,7 +35,6 @@ import { readText } from '../../base/wire/text.js'
 import { CHANNEL_GROUP_PREFIX, EVS_GROUP, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { CPG_MAX_ATOMIC_LENGTH, CpgPartial } from '../../engine/services/cpg/types.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
-import { pooledCopy } from '../codecs/pooled-bytes.js'
 import { Assembly } from '../core/assembly.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
 import { toMember, toMemberChange } from '../core/events.js'

@@ -1,9 +1,9 @@
 // The storage of the history. Every write passes through it and stays for a while, which is the worst case for the
 // garbage collector. Changes are therefore one stream of bytes in the snapshot format, whose blocks are records.
 
+import { pooledCopy } from '../../../base/pooled-bytes.js'
 import { optional, recordOf, TEXT, U53, VIEW } from '../../codecs/codecs.js'
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { pooledCopy } from '../../codecs/pooled-bytes.js'
 import { RecordTree } from '../../codecs/record-tree.js'
 import { chunksOf, type SnapshotView, STEP_BYTES, viewOf, viewOfChunks } from '../../codecs/snapshot-view.js'
 import { packKey } from './entry-record.js'

@@ -1,7 +1,7 @@
 // An entry of a map, and its layout in the pages of entry-store.ts. In and out: entries and packed bytes.
 
+import { pooledCopy } from '../../../base/pooled-bytes.js'
 import { FieldPacker, FieldUnpacker } from '../../codecs/packing.js'
-import { pooledCopy } from '../../codecs/pooled-bytes.js'
 import { ITEM_BYTES, utf8Length } from '../state/size-limit.js'
 import { type Owner, ownerKey } from '../state/tickets.js'
 

@@ -1,7 +1,7 @@
 // How far a watch on the coordination server has come, so that it can resume. For the resync after a gap, it remembers
 // the entries under its prefix, because a restarted server does not know what it has reported.
 
-import { keptBytes } from '../../codecs/pooled-bytes.js'
+import { keptBytes } from '../../../base/pooled-bytes.js'
 import type { ServerStreamReader } from '../client/stream-reader.js'
 import type { EventBatch } from '../common/call-protocol.js'
 import { isSameWrite } from './catch-up.js'

@@ -11,9 +11,9 @@
 // From level 4 on, a command may start with a time stamp (service-time.ts) or be a batch of commands, and the owners of
 // a replica that leaves may keep what they have (absences.ts).
 
+import { withHeader } from '../../../base/pooled-bytes.js'
 import { decodeWith, encodeWith, listOf, recordOf, U32, VIEW } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { withHeader } from '../../codecs/pooled-bytes.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'

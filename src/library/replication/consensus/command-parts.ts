@@ -2,8 +2,8 @@
 // commands can be interleaved. Incomplete commands are part of the state, so a replica that joins midway receives the
 // first parts in the snapshot. In: the entries of each replica, in order. Out: whole commands.
 
+import { withHeader } from '../../../base/pooled-bytes.js'
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { withHeader } from '../../codecs/pooled-bytes.js'
 import { type ReplicaId, replicaNumber } from './replica-id.js'
 
 /** The maximum size of a part. Unprivileged clients cannot send much larger messages to a daemon. */

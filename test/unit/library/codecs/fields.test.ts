@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { keptBytes, pooledBytes } from '../../../../src/base/pooled-bytes.js'
 import { FieldReader, FieldWriter } from '../../../../src/library/codecs/fields.js'
-import { keptBytes, pooledBytes } from '../../../../src/library/codecs/pooled-bytes.js'
 import { fc } from '../../../support/properties.js'
 
 describe('fields of messages', () => {

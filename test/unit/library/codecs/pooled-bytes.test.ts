@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { pooledBytes, withHeader } from '../../../../src/base/pooled-bytes.js'
 import { releaseBytes, separateCopy } from '../../../../src/base/spare-bytes.js'
 import { encodeWith, REST } from '../../../../src/library/codecs/codecs.js'
 import { FieldWriter } from '../../../../src/library/codecs/fields.js'
-import { pooledBytes, withHeader } from '../../../../src/library/codecs/pooled-bytes.js'
 import { batchCommand, directCommand, stampedCommand } from '../../../../src/library/coordination/state/connections.js'
 import { splitCommand } from '../../../../src/library/replication/consensus/command-parts.js'
 

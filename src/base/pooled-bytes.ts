@@ -2,7 +2,7 @@
 // separate ArrayBuffer costs several times as much to allocate and collect. A slice keeps its whole block alive, so
 // a caller that retains one must copy it.
 
-import { takeSpare } from '../../base/spare-bytes.js'
+import { takeSpare } from './spare-bytes.js'
 
 const BLOCK_BYTES = 64 * 1024
 /** Larger arrays are allocated separately. */
