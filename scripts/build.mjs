@@ -65,7 +65,7 @@ function sources() {
 function stateOf(files) {
   const hash = createHash('sha256')
   const others = [join(root, 'tsconfig.json'), join(root, 'package-lock.json'), ...filesIn(join(root, 'bin'))]
-  others.push(...bundlers.map(({ script }) => script), ...filesIn(join(root, 'conf')))
+  others.push(...filesIn(join(root, 'scripts')), ...filesIn(join(root, 'conf')))
   for (const file of [...others, ...files]) {
     const { size, mtimeMs } = statSync(file)
     hash.update(`${relative(root, file)} ${size} ${mtimeMs}\n`)

@@ -7,6 +7,7 @@ import { appendFileSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSyn
 import { basename, dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
+import { renamePrivateMembers } from './private-names.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const bin = join(root, 'bin')
@@ -25,14 +26,22 @@ function modulesOf(program) {
 }
 
 /** Each module keeps its own `import.meta.url`. Positions are those of the compiled module, not of its source. */
+function sourceOf(path) {
+  const name = relative(modules, path)
+  return renamePrivateMembers(name, readFileSync(path, 'utf8'))
+    .replace(/^\/\/# sourceMappingURL=.*/m, '')
+    .replaceAll('import.meta.url', `$url(${JSON.stringify(name)})`)
+}
+
+/** Most modules are part of several bundles. */
+const sources = new Map()
 const modulesInPlace = {
   name: 'modules in place',
   setup({ onLoad }) {
-    onLoad({ filter: /\.js$/ }, ({ path }) => ({
-      contents: readFileSync(path, 'utf8')
-        .replace(/^\/\/# sourceMappingURL=.*/m, '')
-        .replaceAll('import.meta.url', `$url(${JSON.stringify(relative(modules, path))})`),
-    }))
+    onLoad({ filter: /\.js$/ }, ({ path }) => {
+      if (!sources.has(path)) sources.set(path, sourceOf(path))
+      return { contents: sources.get(path) }
+    })
   },
 }
 
