@@ -3,7 +3,7 @@
 // message. Needs root for namespaces. --write records the table in docs/reference/performance.md.
 
 import { fileURLToPath } from 'node:url'
-import { startNode } from '../src/index.js'
+import { startNode } from 'corosync-ts'
 import { compileClient } from '../test/support/testbed/clients.js'
 import {
   type Host,
