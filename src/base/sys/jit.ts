@@ -33,8 +33,8 @@ export function optimiseSooner(): void {
 }
 
 /**
- * Makes Node.js 24 to 26 optimise rarely used code, and spend less time compiling when a burst begins. That helps the
- * ring, but slows the coordination services. It has the restrictions of `optimiseSooner`.
+ * Makes Node.js 24 to 26 optimise rarely used code, and spend less time compiling when a burst begins. It has the
+ * restrictions of `optimiseSooner`.
  */
 export function preferQuickCompiler(): void {
   if (/^2[4-6]\./.test(process.versions.node)) setFlags(MAGLEV_FLAGS)

@@ -20,7 +20,7 @@ import type { StandaloneOptions, StandaloneRing } from './options.js'
 /** With a name, the path of the state does not depend on the port. Clusters differ in their keys. */
 const CLUSTER_NAME = 'corosync-ts'
 /** By default, each heartbeat of an idle cluster is followed by 30 rotations of the token. */
-const TOTEM = { seqno_unchanged_const: 10 }
+const TOTEM = { seqno_unchanged_const: 4 }
 const LOOPBACK = '127.0.0.1'
 const PRIVATE_FOLDER = { recursive: true, mode: 0o700 } as const
 

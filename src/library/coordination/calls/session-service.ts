@@ -15,6 +15,8 @@ import type { SessionCommand } from '../state/session-commands.js'
 
 /** Clients are not notified of a shorter interruption, such as an ordinary membership change. */
 const BLOCKED_MS = 500
+/** A timer may fire this long before its time of day. */
+const EARLY_MS = 10
 
 type Renewal = SessionCommand<'renew'>['sessions'][number]
 
@@ -31,6 +33,12 @@ export interface SessionMember {
 }
 
 const services = new WeakMap<LocalReplica<unknown>, SessionService>()
+
+/** Servers whose clocks agree send their batches together, which then share token rotations and disk writes. */
+export function batchDelayMs(timeOfDay: number): number {
+  const delayMs = HEARTBEAT_BATCH_MS - (timeOfDay % HEARTBEAT_BATCH_MS)
+  return delayMs > EARLY_MS ? delayMs : HEARTBEAT_BATCH_MS
+}
 
 /** Lives as long as one replica. */
 export class SessionService implements StateFollower {
@@ -72,7 +80,8 @@ export class SessionService implements StateFollower {
     this.#batchTimer = undefined
     if (heartbeats.length === 0) return
     this.#heartbeats = []
-    this.#batchTimer = this.#replica.timers.after(HEARTBEAT_BATCH_MS, () => this.#sendBatch()).unref()
+    const { timers } = this.#replica
+    this.#batchTimer = timers.after(batchDelayMs(timers.timeOfDay()), () => this.#sendBatch()).unref()
     this.#send(heartbeats)
   }
 

@@ -7,7 +7,7 @@ import { checkName } from '../../core/values.js'
 import type { TicketChanges } from './call-protocol.js'
 
 export const SESSION_LEASE_MIN_MS = 1000
-/** The shortest time between two batches of heartbeats with `mayWait`. */
+/** The longest time that a heartbeat with `mayWait` waits for its batch. */
 export const HEARTBEAT_BATCH_MS = 500
 export const LABEL_LENGTH_MAX = 128
 export const GRANTS_PAUSED = 'no lock is granted until holders from before a restart have timed out'

@@ -453,11 +453,15 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       const open = { type, ...header, isNew, stateId, point, voters, directoryIds, holders, members: readReplicas() }
       return fields.isWhole ? open : { ...open, level: fields.u32(), mayHaveLost: fields.u32() !== 0 }
     }
-    // This is the hot path. Avoid an object spread, which would double its cost.
+    // Commands and receipts are the hot path. Avoid an object spread, which would double their cost.
     case RECORD:
     case GroupMessage.COMMAND: {
       const { incarnation, term } = header
       return { type: GroupMessage.COMMAND, incarnation, term, number: fields.u53(), data: fields.rest() }
+    }
+    case GroupMessage.STORED: {
+      const { incarnation, term } = header
+      return { type, incarnation, term, directoryId: readReplicaId(fields), length: fields.u53() }
     }
     case GroupMessage.SYNC:
       return { type, ...header, number: fields.u53() }
@@ -490,8 +494,6 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       return { type, ...header, isSure: fields.u32() !== 0, point: readPoint(fields) }
     case GroupMessage.CATCH_UP:
       return { type, ...header, counter: fields.u32(), target: readReplicaId(fields), base: readPoint(fields) }
-    case GroupMessage.STORED:
-      return { type, ...header, directoryId: readReplicaId(fields), length: fields.u53() }
     default:
       return undefined
   }

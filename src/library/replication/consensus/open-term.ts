@@ -338,6 +338,8 @@ export class OpenTerm {
     const { group, memory, options } = this.#context
     const { features, voters, isDurable } = memory.log
     if (options.service === undefined || !this.follows) return
+    // This runs for every receipt, and the allowed level depends on the free space, which is slow to compute.
+    if (isDurable && features.level >= options.service.level) return
     if (isDurable && features.level >= allowedLevelOf(options.service)) return
     const statuses = group.statusesOfAll
     if (statuses === undefined) return
