@@ -178,6 +178,7 @@ int main(int argc, char **argv)
 	if (load->name == NULL)
 		return 2;
 	load->open();
+	fputs("ready\n", stderr);
 	for (int ms; scanf("%d", &ms) == 1; sent = received = 0) {
 		double start = now_ms();
 

@@ -19,6 +19,7 @@ import { isTrial, recordTable } from './record.js'
 
 const OPENAIS = process.env.OPENAIS_LEGACY_080
 const SOURCE = fileURLToPath(new URL('../../bench/c-libraries.c', import.meta.url))
+const CMAPCTL = fileURLToPath(new URL('../../bin/corosync-cmapctl', import.meta.url))
 const LIBRARIES = ['-lSaCkpt', '-lSaEvt', '-levs', '-lcpg']
 /** V8 compiles a function after thousands of calls. */
 const WARMUPS = 5
@@ -75,10 +76,16 @@ async function startComparisons(nodes: number): Promise<readonly Comparison[]> {
   const openais = OPENAIS === undefined ? undefined : await startOpenaisRing(nodes)
   const ours = (load: string, host: Host = memory): HostProcess => host.spawn(program, [load])
   const [evs, map] = [ours('evs'), disk.spawn(process.execPath, [fileURLToPath(import.meta.url), 'map'])]
+  const [events, theirEvents] = [ours('events'), openais?.('events')]
+  // The key is read at the initialization.
+  await until('the first publisher', RING_MS, () => events.stderr.includes('ready') || undefined)
+  const { code, stderr } = await memory.run(process.execPath, [CMAPCTL, '-s', 'event.pipelining', 'str', 'yes'])
+  if (code !== 0) throw new Error(`cannot set event.pipelining: ${stderr}`)
   return [
     ['EVS messages', evs, 'openais 0.80', openais?.('evs')],
     ['EVS messages', evs, 'libcpg on our daemon', ours('cpg')],
-    ['events, in memory', ours('events'), 'openais 0.80', openais?.('events')],
+    ['events, in memory', events, 'openais 0.80', theirEvents],
+    ['events, in memory, `event.pipelining`', ours('events'), 'openais 0.80', theirEvents],
     ['checkpoint writes, in memory', ours('checkpoint'), 'openais 0.80', openais?.('checkpoint')],
     ['checkpoint writes, on disk', ours('checkpoint', disk), 'map writes from Node.js', map],
   ]

@@ -12,7 +12,7 @@ WARNINGS ?= -Wall -Wextra -Werror
 
 HEADERS := $(wildcard include/corosync/*.h)
 COMMON := $(patsubst %,$(BUILD)/src/%.o,message pushed call transport connection lease fencing service)
-objects = $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(1:%=src/%.c) $(1:%=generated/%.c)))
+objects = $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(1:%=src/%.c) $(1:%=src/%-*.c) $(1:%=generated/%.c)))
 
 # The symbol versions of openais 1.1 and corosync 1.4. Programs that were linked against those require them.
 symbols_clm := OPENAIS_CLM_B.01.01 { global: saClm*; local: *; };

@@ -23,7 +23,7 @@
 /* A call with a timeout of 0 waits for no other client, but it does wait for its commit. */
 #define COMMIT_MS 10000
 
-/* Counts the calls that close or free a handle. */
+/* Counts the starts and ends of the calls that may invalidate what the library knows about an event. */
 static atomic_uint releases;
 
 static void append(struct call *call, struct buffer *buffer, const void *bytes, uint64_t size, size_t limit)
@@ -76,13 +76,29 @@ static bool may_time_out(const char *name)
 	       strcmp(name, "saTmrTimerStart") != 0;
 }
 
+static bool is_release(const char *name)
+{
+	static const char *const words[] = { "Close", "Free", "Finalize", "Unsubscribe", "AttributesSet" };
+
+	for (size_t i = 0; i < COUNT_OF(words); i++)
+		if (strstr(name, words[i]) != NULL)
+			return true;
+	return false;
+}
+
+unsigned release_count(void)
+{
+	return releases;
+}
+
 void call_begin(struct call *call, const char *name)
 {
 	static atomic_uint last_id;
 
 	*call = (struct call){ .rc = SA_AIS_OK, .id = ++last_id, .is_watched = may_time_out(name) };
 	call->is_checkpoint_change = is_checkpoint_change(name);
-	if (strstr(name, "Close") != NULL || strstr(name, "Free") != NULL || strstr(name, "Finalize") != NULL)
+	call->is_release = is_release(name);
+	if (call->is_release)
 		releases++;
 	call->releases = releases;
 	begin_object(call, NULL);
@@ -212,6 +228,8 @@ const struct value *call_result(const struct call *call, const char *key)
 
 SaAisErrorT call_end(struct call *call)
 {
+	if (call->is_release)
+		releases++;
 	free(call->text.bytes);
 	free(call->data.bytes);
 	message_free(&call->reply);

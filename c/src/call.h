@@ -25,6 +25,8 @@ struct call {
 	/* The caller does not wait for the reply. */
 	bool is_posted;
 	bool is_checkpoint_change;
+	/* The call closes, frees or changes a handle. */
+	bool is_release;
 	/* The deadline has passed, and a background thread has taken over the request. */
 	bool is_abandoned;
 	/* The socket has accepted the whole request. */
@@ -48,7 +50,9 @@ bool call_run(struct call *call);
 void call_post(struct call *call, const struct call *cause);
 /* Replaces call_run if the result is known to be OK. Waits only until the request, or post, is in the socket. */
 void call_send(struct call *call);
-/* False if a call that closes or frees a handle has begun since this one. */
+/* Changes at the start and the end of each call with is_release. */
+unsigned release_count(void);
+/* False if release_count has changed since the start of this call. */
 bool call_is_current(const struct call *call);
 /* Returns false if the server of the call `cause` does not respond before that call's deadline. */
 bool call_ping(const struct call *cause);

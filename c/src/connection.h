@@ -24,6 +24,8 @@ struct session {
 	_Atomic bool is_pending;
 	/* The server supports section 9 of docs/spec/sa-calls.md. */
 	bool has_shortcuts;
+	/* The session uses section 10. */
+	bool is_pipelined;
 	struct pushed pushed;
 	/* EVS may post messages until their count reaches the limit, or the time has passed. */
 	uint64_t posts, posts_max;

@@ -7,9 +7,6 @@
 
 /* CS_DISPATCH_ONE_NONBLOCKING, which corotypes.h of corosync 1.x lacks. */
 #define DISPATCH_ONE_NONBLOCKING 4
-/* A window for posts lasts this long, so that only bursts are pipelined. It outlasts the delays of a busy host. */
-#define WINDOW_MS 100
-#define POST_BYTES_MAX (16 << 10)
 #define POST_GROUPS_MAX 50
 #define JOINED_GROUPS UINT32_MAX
 
@@ -173,18 +170,13 @@ static bool is_postable(const struct multicast *message)
 /* Releases the session. */
 static cs_error_t post(struct session *session, const struct multicast *message)
 {
-	struct call call = { .rc = SA_AIS_OK, .is_watched = true, .connection = connection_share(session->connection) };
+	struct call call;
 
-	add_data(&call, &(uint64_t){ htole64(message->handle) }, 8);
+	post_begin(&call, session);
 	add_data(&call, &(uint32_t){ htole32(message->has_groups ? message->group_count : JOINED_GROUPS) }, 4);
 	add_data(&call, message->groups, message->group_count * sizeof(struct evs_group));
 	add_parts(&call, message);
-	call_send(&call);
-	/* Another thread's finalization may have overtaken the message. */
-	if (session->is_finalized)
-		call_fail(&call, SA_AIS_ERR_BAD_HANDLE);
-	session_release(session);
-	return (cs_error_t)call_end(&call);
+	return (cs_error_t)post_end(&call, session);
 }
 
 /* Waits until the daemon has this message, and therefore the `posts` before it. The reply has the next window. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "evt.h"
+#include "evt-publish.h"
 
 /* The dispatch whose callback runs in this thread. A copy, because a C++ exception would skip end_delivery. */
 static _Thread_local struct call delivery;
@@ -153,20 +154,9 @@ SaAisErrorT saEvtEventDataGet(SaEvtEventHandleT eventHandle, void *eventData, Sa
 	return call_end(&call);
 }
 
-SaAisErrorT saEvtEventPublish(SaEvtEventHandleT eventHandle, const void *eventData, SaSizeT eventDataSize,
-			      SaEvtEventIdT *eventId)
+static bool is_pushed(const struct call *dispatch)
 {
-	struct call call;
-
-	call_begin(&call, __func__);
-	put_handle(&call, "eventHandle", eventHandle);
-	require(&call, eventId);
-	check_limit(&call, eventDataSize, SA_EVT_DATA_MAX_LEN);
-	if (eventData != NULL)
-		put_bytes(&call, "eventData", eventData, eventDataSize);
-	if (call_run(&call))
-		*eventId = integer_of(call_result(&call, "eventId"));
-	return call_end(&call);
+	return dispatch->reply.root == NULL;
 }
 
 SaAisErrorT saEvtEventFree(SaEvtEventHandleT eventHandle)
@@ -174,6 +164,10 @@ SaAisErrorT saEvtEventFree(SaEvtEventHandleT eventHandle)
 	bool is_known = delivered_event(eventHandle) != NULL;
 	struct call call;
 
+	if (is_known && is_pushed(&delivery)) {
+		delivery.result = NULL;
+		return post_free(delivery.handle, eventHandle);
+	}
 	call_begin(&call, __func__);
 	put_handle(&call, "eventHandle", eventHandle);
 	if (is_known) {
@@ -201,13 +195,37 @@ __attribute__((constructor)) static void watch_forks(void)
 	pthread_atfork(NULL, NULL, after_fork_in_child);
 }
 
-static void on_event(struct call *call, any_callback function)
+/* Returns false if the program has cancelled the event since it was pushed. */
+static bool rematch(struct call *dispatch, SaEvtSubscriptionIdT *subscription)
+{
+	struct call call;
+
+	call_begin(&call, "sa.rematch");
+	put_handle(&call, "eventHandle", integer_argument(dispatch, 1));
+	call.connection = connection_share(dispatch->connection);
+	call.is_watched = false;
+	dispatch->releases = call.releases;
+	if (call_run(&call) && call_result(&call, "subscriptionId") != NULL)
+		*subscription = integer_of(call_result(&call, "subscriptionId"));
+	if (call.rc != SA_AIS_ERR_BAD_HANDLE)
+		call_fail(dispatch, call.rc);
+	return call_end(&call) == SA_AIS_OK;
+}
+
+static void deliver(struct call *call, SaEvtEventDeliverCallbackT function, SaEvtSubscriptionIdT subscription)
 {
 	delivery = *call;
 	pthread_cleanup_push(end_delivery, NULL);
-	((SaEvtEventDeliverCallbackT)function)(integer_argument(call, 0), integer_argument(call, 1),
-					       integer_argument(call, 2));
+	function(subscription, integer_argument(call, 1), integer_argument(call, 2));
 	pthread_cleanup_pop(true);
+}
+
+static void on_event(struct call *call, any_callback function)
+{
+	SaEvtSubscriptionIdT subscription = integer_argument(call, 0);
+
+	if (!is_pushed(call) || call_is_current(call) || rematch(call, &subscription))
+		deliver(call, (SaEvtEventDeliverCallbackT)function, subscription);
 }
 
 /* The library cannot tell when the program waits on the selection object. */

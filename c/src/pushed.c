@@ -2,11 +2,14 @@
 
 #include <stdlib.h>
 
+#include "call.h"
+
 struct batch {
 	struct message event;
 	const struct value *untaken;
 	/* One for each callback that has not returned. */
 	_Atomic size_t references;
+	unsigned releases;
 	struct batch *next;
 };
 
@@ -20,7 +23,7 @@ bool pushed_add(struct pushed *pushed, struct message *event)
 	struct batch *batch = malloc(sizeof(*batch));
 	if (batch == NULL)
 		return false;
-	*batch = (struct batch){ *event, item(callbacks, 0), count_of(callbacks), NULL };
+	*batch = (struct batch){ *event, item(callbacks, 0), count_of(callbacks), release_count(), NULL };
 	*event = (struct message){ 0 };
 	if (pushed->first == NULL)
 		pushed->first = batch;
@@ -51,6 +54,11 @@ void pushed_clear(struct pushed *pushed)
 
 	while (pushed->first != NULL)
 		batch_release(pushed_take(pushed, &ignored));
+}
+
+unsigned batch_release_count(const struct batch *batch)
+{
+	return batch->releases;
 }
 
 void batch_release(void *argument)

@@ -17,6 +17,8 @@ bool pushed_add(struct pushed *pushed, struct message *event);
 /* Removes the first callback, which is valid until the returned batch is released. Returns NULL if there is none. */
 struct batch *pushed_take(struct pushed *pushed, const struct value **callback);
 void pushed_clear(struct pushed *pushed);
+/* The value of release_count when the batch arrived. */
+unsigned batch_release_count(const struct batch *batch);
 /* Needs no lock. Usable as a cleanup handler of a thread. */
 void batch_release(void *batch);
 

@@ -1,5 +1,6 @@
 #include "service.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
@@ -34,7 +35,7 @@ static SaAisErrorT call_on(const struct session *session, const char *name)
 
 static bool is_pushed(const struct session *session)
 {
-	return session->has_shortcuts && session->service->accepts_pushes;
+	return session->is_pipelined || (session->has_shortcuts && session->service->accepts_pushes);
 }
 
 enum reading { READ_START, READ_AHEAD, READ_NOW };
@@ -52,7 +53,9 @@ static SaAisErrorT read_pushed(struct session *session, enum reading reading)
 	unlock_state();
 	if (!is_due)
 		return SA_AIS_OK;
-	begin_on(&call, session, "sa.read");
+	call_begin(&call, "sa.read");
+	call.connection = connection_share(session->connection);
+	put_handle(&call, "handle", session->handle);
 	put_size(&call, "bytes", bytes);
 	call.is_watched = reading == READ_START;
 	if (reading == READ_AHEAD)
@@ -123,6 +126,7 @@ static SaAisErrorT open_session(struct session *session, const void *callbacks, 
 	if (call_run(&call)) {
 		session->handle = integer_of(call_result(&call, service->handle));
 		session->has_shortcuts = integer_of(call_result(&call, "hasShortcuts"));
+		session->is_pipelined = integer_of(call_result(&call, "isPipelined"));
 		session->connection = connection_share(call.connection);
 	}
 	if (version != NULL)
@@ -246,6 +250,18 @@ static void run_pushed(const struct session *session, struct call *call, struct 
 	pthread_cleanup_pop(true);
 }
 
+/* Such a callback has the form of the result of a dispatch. */
+static void run_pipelined(struct dispatch *dispatch, struct call *call, struct batch *batch)
+{
+	call->result = call->arguments;
+	call->arguments = NULL;
+	call->connection = dispatch->session->connection;
+	call->releases = batch_release_count(batch);
+	pthread_cleanup_push(batch_release, batch);
+	run_callback(dispatch, call);
+	pthread_cleanup_pop(true);
+}
+
 static SaAisErrorT dispatch_pushed(struct dispatch *dispatch)
 {
 	struct session *session = dispatch->session;
@@ -263,7 +279,9 @@ static SaAisErrorT dispatch_pushed(struct dispatch *dispatch)
 		if ((batch = session_take(session, &call.arguments)) == NULL)
 			return rc;
 	}
-	if (batch != NULL)
+	if (batch != NULL && session->is_pipelined)
+		run_pipelined(dispatch, &call, batch);
+	else if (batch != NULL)
 		run_pushed(session, &call, batch);
 	dispatch->is_done = batch != NULL ? dispatch->is_single : !dispatch->waits;
 	return call.rc;
@@ -330,12 +348,30 @@ SaAisErrorT service_finalize(const struct service *service, uint64_t handle)
 
 	int cancellation = defer_cancellation();
 	SaAisErrorT rc = session_end(session) ? call_on(session, service->finalize) : SA_AIS_ERR_BAD_HANDLE;
+	/* The server has already closed the sessions of a lost connection, but pipelined events may be lost. */
+	if (rc == SA_AIS_ERR_LIBRARY && !session->is_pipelined)
+		rc = SA_AIS_OK;
 	if (service->finalized != NULL)
 		service->finalized(handle);
 	session_release(session);
 	pthread_setcancelstate(cancellation, NULL);
-	/* The server has already closed the sessions of a lost connection. */
-	return rc == SA_AIS_ERR_LIBRARY ? SA_AIS_OK : rc;
+	return rc;
+}
+
+void post_begin(struct call *call, const struct session *session)
+{
+	*call = (struct call){ .rc = SA_AIS_OK, .is_watched = true, .connection = connection_share(session->connection) };
+	add_data(call, &(uint64_t){ htole64(session->handle) }, 8);
+}
+
+SaAisErrorT post_end(struct call *call, struct session *session)
+{
+	call_send(call);
+	/* Another thread's finalization may have overtaken the post. */
+	if (session->is_finalized)
+		call_fail(call, SA_AIS_ERR_BAD_HANDLE);
+	session_release(session);
+	return call_end(call);
 }
 
 const struct value *argument(const struct call *call, size_t index)

@@ -4,6 +4,10 @@
 
 #include "connection.h"
 
+/* A window for posts lasts this long, so that only bursts are pipelined. It outlasts the delays of a busy host. */
+#define WINDOW_MS 100
+#define POST_BYTES_MAX (16 << 10)
+
 struct callback {
 	const char *name;
 	/* Decodes the arguments, and calls the program's function. Fails the call if it cannot. */
@@ -35,6 +39,10 @@ SaAisErrorT service_dispatch(const struct service *service, uint64_t handle, SaD
 /* Waits for one callback, and runs it. */
 SaAisErrorT service_dispatch_next(const struct service *service, uint64_t handle);
 SaAisErrorT service_finalize(const struct service *service, uint64_t handle);
+
+/* A post is post_begin, add_data for its fields, and post_end, which releases the session. */
+void post_begin(struct call *call, const struct session *session);
+SaAisErrorT post_end(struct call *call, struct session *session);
 
 /* An argument of the callback that a dispatch has taken. */
 const struct value *argument(const struct call *call, size_t index);

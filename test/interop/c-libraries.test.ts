@@ -6,6 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { AMF_TOOL } from '../support/availability/ticking-site.js'
 import { CLibraries, printed, SANITIZERS, startServerOn } from '../support/saforum/c-programs.js'
@@ -16,6 +17,7 @@ import { type HostProcess, interopSkip, Testbed, until } from '../support/testbe
 import { codeBySection, inlineCode } from '../support/tools/page-code.js'
 
 const SOURCES = 'test/support/saforum/c'
+const CMAPCTL = fileURLToPath(new URL('../../../bin/corosync-cmapctl', import.meta.url))
 const WAIT_MS = 90_000
 /** A stalled machine must not change the membership, or let a lease expire. */
 const LONG_TOKEN = '  token: 10000\n'
@@ -156,6 +158,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
         libraries.compile(`${SOURCES}/component.c`, '-lsaAmf'),
         libraries.compile(`${SOURCES}/services.c`, '-lais', '-levs'),
         libraries.compile(`${SOURCES}/bursts.c`, '-levs'),
+        libraries.compile(`${SOURCES}/pipelining.c`, '-lSaEvt'),
         libraries.compile(`${SOURCES}/versions.c`, '-lSaCkpt', '-lSaEvt'),
         libraries.compile(`${SOURCES}/processes.c`, '-lSaLck', '-lSaCkpt', '-lSaMsg'),
       ])
@@ -181,6 +184,12 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
     for (const name of ['backlogs', 'exits']) {
       it(`deliver bursts of EVS messages in order, despite ${name}`, () => passes('bursts', name))
     }
+
+    it('keep the order and the ids of pipelined events', async () => {
+      await cluster.host(1).run(process.execPath, [CMAPCTL, '-s', 'event.pipelining', 'str', 'yes'], WAIT_MS)
+      for (const name of ['calls', 'exits']) await passes('pipelining', name)
+      await passes('services', 'deliveries')
+    })
 
     it('run a component of the availability manager', async () => {
       const log = () => readFileSync(join(folder, 'log'), 'utf8')

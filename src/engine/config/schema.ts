@@ -333,6 +333,7 @@ export const SCHEMA: readonly KeySchema[] = [
   key('aisexec.defaultservices', 'str', '1', 'yes', 'none', 'warn', '`no` disabled the built-in services in 1.x; ignored.'),
   key('amf.mode', 'str', '1 project', 'disabled', 'start', 'honour', '`enabled` starts the agent of the availability manager with the daemon. Without `totem.secauth`, any host that can reach the ring can then run commands as root, which causes a warning.', { words: { words: ['enabled', 'disabled'], check: 'warned', reason: '' } }),
   key('lock.orphan_on_close', 'str', 'project', 'no', 'live', 'honour', 'Whether `saLckResourceClose` and `saLckFinalize` leave a lock with `SA_LCK_LOCK_ORPHAN` as an orphan, as in openais, instead of releasing it. Each `saLckInitialize` reads the key. It needs feature level 5.', { words: YES_NO }),
+  key('event.pipelining', 'str', 'project', 'no', 'live', 'honour', 'Whether `saEvtEventPublish` of the C library may return before an event without retention is committed, as in openais, and callbacks are delivered in batches. Each `saEvtInitialize` reads the key. It needs feature level 5.', { words: YES_NO }),
   key('event.delivery_queue_size', 'str', '1 project', '1000', 'live', 'honour', 'Unread events that a client of the SA Forum event service may have before it loses some. Read by saEvtInitialize.'),
   key('event.delivery_queue_resume', 'str', '1 project', '(half of the size)', 'live', 'honour', 'A full queue of events accepts more when its length drops below this.'),
 ]

@@ -29,6 +29,7 @@ const OWNED_PREFIXES = [
   'uidgid.config.',
   'nozzle.',
   'lock.orphan_on_close',
+  'event.pipelining',
 ]
 
 /** The maximum number of changed keys that one reload logs. */

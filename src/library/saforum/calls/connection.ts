@@ -21,16 +21,17 @@ import { refusedBesideOpenais } from '../common/openais.js'
 import { findSaSession, resultWith, type SaSession, within } from '../common/session.js'
 import * as evs from '../evs/api.js'
 import * as evt from '../evt/api.js'
-import { EVT_EVENTS, EvtSession } from '../evt/session.js'
+import { EvtSession } from '../evt/session.js'
 import * as lck from '../lck/api.js'
 import * as msg from '../msg/api.js'
 import * as tmr from '../tmr/api.js'
-import { EvsStreams } from './evs-streams.js'
 import { SA_INTERFACES, saLifecycleOf } from './functions.js'
+import { AFTER_EVENTS } from './pipelined-events.js'
+import { deliveredEventOf, SaStreams } from './streams.js'
 
 export type SaReply = { readonly rc: SaAisErrorT } & Record<string, unknown>
 
-interface Callback {
+export interface Callback {
   readonly callback: string
   readonly args: readonly unknown[]
 }
@@ -109,7 +110,7 @@ export class SaConnection {
   #lastSend: Promise<unknown> | undefined
   /** The callback that the running dispatch has taken. */
   #taken: Callback | undefined
-  #evsStreams: EvsStreams | undefined
+  #streams: SaStreams | undefined
 
   constructor(session: CallSession) {
     const { cluster, peer, connection } = session
@@ -119,6 +120,14 @@ export class SaConnection {
   }
 
   call(name: string, args: readonly unknown[], running?: CancellableCall): Promise<SaReply> {
+    const streams = this.#streams
+    if (streams?.events === undefined || !AFTER_EVENTS.test(name)) return this.#run(name, args, running)
+    const reply = streams.events.runAfter(name, args[0] as bigint, () => this.#run(name, args, running))
+    // A dispatch right after the reply must find the events that the call has delivered.
+    return reply.finally(() => streams.pushAll())
+  }
+
+  #run(name: string, args: readonly unknown[], running: CancellableCall | undefined): Promise<SaReply> {
     if (this.client.handles.isFull && ALLOCATES.test(name)) return Promise.resolve({ rc: SA_AIS_ERR_NO_RESOURCES })
     if (name.startsWith('saLckResourceOpen')) this.client.thread = args.at(-1) as number | undefined
     const reply = this.client.run(() => (FUNCTIONS[name] as (...args: unknown[]) => Promise<SaReply>)(...args), running)
@@ -202,12 +211,7 @@ export class SaConnection {
   /** Adds what the callback of an event would otherwise ask for. */
   async dispatchWithEvent(name: string, handle: bigint, isBlocking: boolean): Promise<SaReply> {
     const reply: SaReply & Partial<Callback> = await this.dispatch(name, handle, isBlocking)
-    if (reply.callback !== 'saEvtEventDeliverCallback') return reply
-    const eventHandle = reply.args![1] as bigint
-    const eventData = EVT_EVENTS.find(eventHandle)?.content.data
-    if (eventData === undefined) return reply
-    const attributes = await evt.saEvtEventAttributesGet(eventHandle)
-    reply.event = Object.assign(attributes, { eventData, eventDataSize: eventData.length })
+    reply.event = deliveredEventOf(reply)
     return reply
   }
 
@@ -219,14 +223,14 @@ export class SaConnection {
     return taken
   }
 
-  readEvs(handle: bigint, dispatchedBytes: number): Promise<SaReply> {
-    this.#evsStreams ??= new EvsStreams(this, this.#session)
-    return this.#evsStreams.read(handle, dispatchedBytes)
+  get streams(): SaStreams {
+    this.#streams ??= new SaStreams(this, this.#session)
+    return this.#streams
   }
 
   async multicast(name: string, args: readonly unknown[]): Promise<SaReply> {
     const { rc } = await this.call(name, args)
-    return { rc, window: rc === SA_AIS_OK ? this.#evsStreams?.window : undefined }
+    return { rc, window: rc === SA_AIS_OK ? this.#streams?.window : undefined }
   }
 
   finalize(name: string, handle: bigint): Promise<SaReply> {

@@ -5,6 +5,8 @@ import { AGENT_VARIABLE } from '../../availability/agent/component-frames.js'
 import { COMPONENT_VARIABLE } from '../../availability/agent/guard-messages.js'
 import type { CallHandler, CallTable, RunningCall } from '../../calls/session.js'
 import { findSaSession } from '../common/session.js'
+import { warn } from '../common/warnings.js'
+import { PIPELINING_KEY, readPipelining } from '../evt/limits.js'
 import { EvtSession } from '../evt/session.js'
 import { SaConnection, type SaReply } from './connection.js'
 import { SA_INTERFACES, type SaInterface, saLifecycleOf } from './functions.js'
@@ -31,6 +33,12 @@ function handlerOf(
   }
 }
 
+async function mayPipeline(connection: SaConnection): Promise<boolean> {
+  if (!(await readPipelining(connection.client.cluster))) return false
+  if (!connection.streams.acceptsPosts) warn(`${PIPELINING_KEY} has no effect, because the server has no native code`)
+  return connection.streams.acceptsPosts
+}
+
 function initializerOf(prefix: string, { callbacks }: SaInterface): CallHandler {
   const isAmf = prefix === 'saAmf'
   const parameters = {
@@ -45,7 +53,11 @@ function initializerOf(prefix: string, { callbacks }: SaInterface): CallHandler 
     if (isAmf) Object.assign(connection.client.environment, option)
     const reply = await connection.initialize(prefix, names as string[], version)
     const created = findSaSession(reply.evtHandle as bigint)
-    if (created instanceof EvtSession) created.bursts.absorbsBursts = option === true
+    if (created instanceof EvtSession && option === true) {
+      created.bursts.absorbsBursts = true
+      created.isPipelined = await mayPipeline(connection)
+      if (created.isPipelined) reply.isPipelined = true
+    }
     // Node.js clients, which do not set `absorbBursts`, pass the whole result on to their caller.
     return prefix === 'evs' || option === true ? { ...reply, hasShortcuts: true } : reply
   })

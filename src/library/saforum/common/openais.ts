@@ -144,6 +144,11 @@ export function openaisRefusesGrant(): Promise<boolean> | undefined {
   return Promise.all([...watches].map(watch => watch.refusesGrant())).then(refusals => refusals.includes(true))
 }
 
+export function isRefusedBesideOpenais(service: OpenaisServiceName): boolean {
+  for (const watch of watches) if (watch.refuses(service)) return true
+  return false
+}
+
 /** Adds the refusal to a table of SA Forum functions. */
 export function refusedBesideOpenais(api: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
   const guarded = { ...api }
@@ -151,7 +156,7 @@ export function refusedBesideOpenais(api: Readonly<Record<string, unknown>>): Re
     const service = STATEFUL.exec(name)?.[1]?.toLowerCase() as OpenaisServiceName | undefined
     if (service === undefined || typeof call !== 'function' || ALLOWED.some(names => names.test(name))) continue
     guarded[name] = (...args: unknown[]): unknown => {
-      for (const watch of watches) if (watch.refuses(service)) return Promise.resolve({ rc: SA_AIS_ERR_TRY_AGAIN })
+      if (isRefusedBesideOpenais(service)) return Promise.resolve({ rc: SA_AIS_ERR_TRY_AGAIN })
       return call(...args)
     }
   }

@@ -13,8 +13,6 @@ import {
   SA_AIS_ERR_TOO_BIG,
   SA_AIS_OK,
   SA_TIME_MAX,
-  SA_TIME_ONE_MICROSECOND,
-  SA_TIME_UNKNOWN,
   type SaAisErrorT,
   type SaDispatchFlagsT,
   type SaInvocationT,
@@ -43,14 +41,13 @@ import {
   type SaEvtEventFilterTypeT,
 } from './filters.js'
 import { unreadEventLimits } from './limits.js'
-import { EVT_MAX_DATA_BYTES, EVT_MAX_PATTERN_BYTES, EVT_MAX_PATTERNS } from './messages.js'
+import { EVT_MAX_DATA_BYTES, EVT_MAX_PATTERN_BYTES, EVT_MAX_PATTERNS, FRESH_EVENT } from './messages.js'
 import { evtStateOf } from './replica.js'
-import { EVT_CHANNELS, EVT_EVENTS, EvtSession, eventBytesOf, FRESH_EVENT } from './session.js'
+import { EVT_CHANNELS, EVT_EVENTS, EvtSession, eventAttributesOf, eventBytesOf } from './session.js'
 import {
   SA_EVT_CHANNEL_CREATE,
   SA_EVT_CHANNEL_PUBLISHER,
   SA_EVT_CHANNEL_SUBSCRIBER,
-  SA_EVT_EVENTID_NONE,
   SA_EVT_LOWEST_PRIORITY,
   SA_EVT_MAX_EVT_SIZE_ID,
   SA_EVT_MAX_NUM_CHANNELS_ID,
@@ -248,16 +245,8 @@ export async function saEvtEventAttributesGet(
 ): Promise<{ rc: SaAisErrorT } & Partial<SaEvtEventAttributes>> {
   const result = await resultOf((): SaEvtEventAttributes => {
     check(!patternArray || isPatternArray(patternArray))
-    const { id, content } = EVT_EVENTS.get(eventHandle)
-    const { patterns, priority, retentionTime, publisherName, publishTime } = content
-    return {
-      patternArray: patterns.map(pattern => pattern.slice()),
-      priority,
-      retentionTime,
-      publisherName,
-      publishTime: id === undefined ? SA_TIME_UNKNOWN : BigInt(publishTime) * SA_TIME_ONE_MICROSECOND,
-      eventId: id ?? SA_EVT_EVENTID_NONE,
-    }
+    const attributes = eventAttributesOf(EVT_EVENTS.get(eventHandle))
+    return { ...attributes, patternArray: attributes.patternArray.map(pattern => pattern.slice()) }
   })
   if (!patternArray || result.patternArray === undefined) return result
   const copied = result.patternArray.map((pattern, place) => copyInto(patternArray[place], pattern))

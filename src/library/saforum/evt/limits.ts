@@ -1,7 +1,8 @@
-// The limits on a client's queue of unread events (spec: ais 5.6). They come from the `event` section of the cluster's
-// configuration, as in openais, or from the defaults.
+// The `event` section of the cluster's configuration: the limits on a client's queue of unread events, as in openais
+// (spec: ais 5.6), and pipelining.
 
 import type { ClusterHandle } from '../../core/handle.js'
+import { warn } from '../common/warnings.js'
 
 export interface UnreadEventLimits {
   readonly size: number
@@ -9,6 +10,7 @@ export interface UnreadEventLimits {
   readonly resume: number
 }
 
+export const PIPELINING_KEY = 'event.pipelining'
 const SIZE = 1000
 
 /** Reads the limits. Uses the defaults if this process may not read the configuration map. */
@@ -20,4 +22,12 @@ export async function unreadEventLimits({ cmap }: ClusterHandle): Promise<Unread
     }),
   )
   return { size, resume: Math.min(resume, size) }
+}
+
+/** False if the key cannot be read, because that is the stronger guarantee. */
+export async function readPipelining({ cmap }: ClusterHandle): Promise<boolean> {
+  const value = (await cmap.get(PIPELINING_KEY).catch(() => undefined))?.value ?? 'no'
+  // A C daemon does not validate the key.
+  if (value !== 'yes' && value !== 'no') warn(`${PIPELINING_KEY} must be yes or no, not '${value}'`)
+  return value === 'yes'
 }

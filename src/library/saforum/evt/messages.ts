@@ -26,6 +26,8 @@ export const EVT_MAX_PATTERNS = 64
 export const EVT_MAX_PATTERN_BYTES = 1024
 /** Event ids up to this value are reserved, and are never assigned to published events. */
 export const LAST_RESERVED_ID = 1000
+/** The ids that one command can reserve for pipelined events. */
+export const EVT_RESERVED_IDS_MAX = 256
 /** An event with this retention time stays until it is cleared. */
 const FOREVER = 2n ** 63n - 1n
 
@@ -42,6 +44,15 @@ export interface EventContent {
   readonly publisherName: string
   readonly patterns: readonly Uint8Array[]
   readonly data: Uint8Array
+}
+
+export const FRESH_EVENT: EventContent = {
+  priority: EVT_PRIORITIES - 1,
+  retentionTime: 0n,
+  publishTime: 0,
+  publisherName: '',
+  patterns: [],
+  data: new Uint8Array(),
 }
 
 /** A published event. Its `number` is the lower 32 bits of `id`. */
@@ -87,6 +98,9 @@ const PUBLISH = recordOf({ channel: U53, content: recordOf(CONTENT_FIELDS) })
  * copy.
  */
 const COPIED_PUBLISH: typeof PUBLISH = { ...PUBLISH, read: fields => decodeWith(PUBLISH, fields.rest().slice()) }
+/** An event without retention, whose `number` is reserved. Its patterns and data are views of the command. */
+const BATCHED_EVENT = recordOf({ channel: U53, number: U32, content: recordOf(CONTENT_FIELDS) })
+export type BatchedEvent = Decoded<typeof BATCHED_EVENT>
 const OPENED_CHANNEL = recordOf({ number: U53, channel: U53, name: TEXT })
 
 const COMMAND = variantOf(
@@ -97,11 +111,14 @@ const COMMAND = variantOf(
     publish: [4, COPIED_PUBLISH],
     clear: [5, recordOf({ channel: U53, id: LONG })],
     expire: [6, recordOf({ ids: listOf(LONG) })],
+    reserve: [7, recordOf({ count: U32 })],
+    batch: [8, recordOf({ events: listOf(BATCHED_EVENT) })],
   },
   unknownCommand,
 )
 export type EvtCommand = Decoded<typeof COMMAND>
 export const isEvtBookkeeping = COMMAND.hasKind('open', 'changeOpens', 'expire')
+export const isEvtPipelining = COMMAND.hasKind('reserve', 'batch')
 
 /** An event in a snapshot. */
 export const RETAINED_EVENT: FieldCodec<ServiceEvent> = mapped(
@@ -128,6 +145,15 @@ export function unlinkChannelCommand(name: string): Uint8Array {
 
 export function publishEventCommand(channel: number, content: EventContent): Uint8Array {
   return encodeWith(COMMAND, { kind: 'publish', channel, content })
+}
+
+/** Reserves consecutive event ids of the sender's node. */
+export function reserveIdsCommand(count: number): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'reserve', count })
+}
+
+export function publishBatchCommand(events: readonly BatchedEvent[]): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'batch', events })
 }
 
 export function clearEventCommand(channel: number, id: bigint): Uint8Array {
@@ -170,4 +196,13 @@ export function eventOf(content: EventContent, channel: number, owner: Owner, nu
     ttlMs,
     renewals: 0,
   }
+}
+
+/** The commands that replace a pipelining command for an older client. They use as many event numbers. */
+export function legacyCommandsOf(command: Extract<EvtCommand, { kind: 'reserve' | 'batch' }>): readonly Uint8Array[] {
+  if (command.kind === 'batch')
+    return command.events.map(({ channel, content }) => publishEventCommand(channel, content))
+  // No real channel or handle has the number 0, so these events reach no subscriber.
+  const fillers = Array<Uint8Array>(command.count).fill(publishEventCommand(0, FRESH_EVENT))
+  return [changeOpensCommand([], [{ number: 0, channel: 0, name: '' }]), ...fillers, changeOpensCommand([0], [])]
 }

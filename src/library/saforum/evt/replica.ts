@@ -8,17 +8,23 @@ import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
+import { warn } from '../common/warnings.js'
+import { PIPELINING_KEY } from './limits.js'
 import {
+  type BatchedEvent,
   changeOpensCommand,
   clearEventCommand,
   type EventContent,
   expireEventsCommand,
   type OpenedChannel,
   openChannelCommand,
+  publishBatchCommand,
   publishEventCommand,
+  reserveIdsCommand,
   type ServiceEvent,
   unlinkChannelCommand,
 } from './messages.js'
@@ -63,6 +69,7 @@ export class EvtState {
       new ChannelTable(
         {
           published: event => this.#published(event),
+          hasUsers: channel => this.#byChannel.has(channel),
           missed: () => this.#missed(),
           forgotten: event => this.#forgotten(event),
           closed: open => {
@@ -127,6 +134,21 @@ export class EvtState {
     return event
   }
 
+  /** Resolves with the first of `count` ids for `publishBatch`, or with undefined if they cannot be reserved. */
+  async reserve(count: number): Promise<bigint | undefined> {
+    if (this.replica.level < V0_2_LEVEL) {
+      warn(`${PIPELINING_KEY} needs feature level ${V0_2_LEVEL}. Until then, each publication waits for its commit.`)
+      return undefined
+    }
+    const { isDone, event } = await this.#submit(reserveIdsCommand(count))
+    return isDone ? event : undefined
+  }
+
+  /** Like `publish`, for all of the events or none. */
+  async publishBatch(events: readonly BatchedEvent[]): Promise<void> {
+    if (!(await this.#submit(publishBatchCommand(events))).isDone) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
+  }
+
   /** Stops retaining an event. Resolves with false if no such event is retained. */
   async clear(channel: number, id: bigint): Promise<boolean> {
     return (await this.#submit(clearEventCommand(channel, id))).isDone
@@ -147,15 +169,18 @@ export class EvtState {
     return this.replica.machine.isRetained(event) && !this.#overdue.hasExpired(event)
   }
 
+  /** Waits briefly during a membership change. False if this node then still cannot commit commands. */
+  isAvailable(): true | Promise<boolean> {
+    if (this.#interruption === undefined) return true
+    return Promise.race([this.#interruption.over, pause(INTERRUPTION_MS, false, { ref: false })])
+  }
+
   #submit(command: Uint8Array): Promise<EvtAnswer> {
     return this.#call(() => this.replica.submit(command))
   }
 
   async #call<Result>(call: () => Promise<Result>): Promise<Result> {
-    if (this.#interruption !== undefined) {
-      const isOver = await Promise.race([this.#interruption.over, pause(INTERRUPTION_MS, false, { ref: false })])
-      if (!isOver) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
-    }
+    if (this.#interruption !== undefined && !(await this.isAvailable())) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
     try {
       const result = await call()
       const { background } = this.#overdue

@@ -10,12 +10,14 @@ import {
   SA_AIS_ERR_INIT,
   SA_AIS_ERR_LIBRARY,
   SA_AIS_ERR_NOT_EXIST,
+  SA_TIME_ONE_MICROSECOND,
+  SA_TIME_UNKNOWN,
 } from '../common/ais.js'
 import { Handles, type SaCallback, SaError, SaSession } from '../common/session.js'
 import { BurstAllowance } from './bursts.js'
 import { filtersMatch, type SaEvtEventFilterT } from './filters.js'
 import type { UnreadEventLimits } from './limits.js'
-import type { EventContent, OpenedChannel, ServiceEvent } from './messages.js'
+import { type EventContent, FRESH_EVENT, type OpenedChannel, type ServiceEvent } from './messages.js'
 import { DeliveryQueue } from './queue.js'
 import type { EvtChannelUser, EvtState } from './replica.js'
 import {
@@ -23,28 +25,20 @@ import {
   SA_EVT_CHANNEL_PUBLISHER,
   SA_EVT_CHANNEL_SUBSCRIBER,
   SA_EVT_EVENTID_LOST,
+  SA_EVT_EVENTID_NONE,
   SA_EVT_HIGHEST_PRIORITY,
   SA_EVT_LOST_EVENT,
   SA_EVT_LOST_EVENT_PATTERN,
-  SA_EVT_LOWEST_PRIORITY,
   type SaEvtCallbacksT,
   type SaEvtChannelHandleT,
   type SaEvtChannelOpenFlagsT,
+  type SaEvtEventAttributes,
   type SaEvtEventIdT,
 } from './types.js'
 
 const LOST_PUBLISHER = 'EVENT_SERVICE'
 /** An estimate of the memory of an empty pattern or filter. */
 const PATTERN_BYTES = 256
-
-export const FRESH_EVENT: EventContent = {
-  priority: SA_EVT_LOWEST_PRIORITY,
-  retentionTime: 0n,
-  publishTime: 0,
-  publisherName: '',
-  patterns: [],
-  data: new Uint8Array(),
-}
 
 /** The object behind an event handle: an event that the client is preparing, or one that it has received. */
 export interface EvtEvent {
@@ -80,6 +74,9 @@ export class EvtSession extends SaSession {
   readonly #scheduled: SaCallback[] = []
   #isFinalized = false
   readonly bursts = new BurstAllowance()
+  /** Whether the client may pipeline events (spec: sa-calls 10), and whether one of those has failed. */
+  isPipelined = false
+  hasLostEvents = false
 
   /** `release` is called after all channels are closed. */
   constructor(
@@ -200,6 +197,10 @@ export class EvtChannel implements EvtChannelUser {
     this.handle = EVT_CHANNELS.add(this, session.client)
   }
 
+  get isLost(): boolean {
+    return this.#isLost || this.session.hasLostEvents
+  }
+
   addEvent(event: EvtEvent): bigint {
     const handle = EVT_EVENTS.add(event, this.session.client, eventBytesOf(event.content))
     this.#events.add(handle)
@@ -219,9 +220,14 @@ export class EvtChannel implements EvtChannelUser {
   }
 
   async publish(content: EventContent): Promise<bigint> {
+    return this.session.state.publish(this.channel, this.prepare(content, content.data))
+  }
+
+  /** Checks that this handle may publish, and adds the time. */
+  prepare({ priority, retentionTime, publisherName, patterns }: EventContent, data: Uint8Array): EventContent {
     this.#check()
     this.#checkRight(SA_EVT_CHANNEL_PUBLISHER)
-    return this.session.state.publish(this.channel, { ...content, publishTime: clock() })
+    return { priority, retentionTime, publishTime: clock(), publisherName, patterns, data }
   }
 
   /** Throws NOT_EXIST if no such event is retained. */
@@ -323,11 +329,23 @@ export class EvtChannel implements EvtChannelUser {
 
   /** Throws LIBRARY if the channel is lost, for example because the daemon has stopped. */
   #check(): void {
-    if (this.#isLost) throw new SaError(SA_AIS_ERR_LIBRARY)
+    if (this.isLost) throw new SaError(SA_AIS_ERR_LIBRARY)
   }
 
   #checkRight(flag: SaEvtChannelOpenFlagsT): void {
     if ((this.#flags & flag) === 0) throw new SaError(SA_AIS_ERR_ACCESS)
+  }
+}
+
+/** The patterns are not copied. */
+export function eventAttributesOf({ id, content }: EvtEvent): SaEvtEventAttributes {
+  return {
+    patternArray: content.patterns,
+    priority: content.priority,
+    retentionTime: content.retentionTime,
+    publisherName: content.publisherName,
+    publishTime: id === undefined ? SA_TIME_UNKNOWN : BigInt(content.publishTime) * SA_TIME_ONE_MICROSECOND,
+    eventId: id ?? SA_EVT_EVENTID_NONE,
   }
 }
 

@@ -5,20 +5,25 @@
 import { encodeWith, listOf, recordOf, STRICT_FLAG, TEXT, U32, U53, versioned } from '../../codecs/codecs.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
+import type { LegacyView } from '../../coordination/state/connections.js'
 import { type HeapView, HeapViews, ViewedMap, ViewedSet } from '../../coordination/state/heap-views.js'
 import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
 import { AT_ONCE, type Background, eachOf, encodedView, type Work } from '../../coordination/state/steps.js'
 import { type Owner, type Stake, TICKET_FIELDS, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
+import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { EventGap } from './gap.js'
 import {
   decodeEvtCommand,
+  EVT_RESERVED_IDS_MAX,
   type EventContent,
   type EvtCommand,
   eventIdOf,
   eventOf,
   isEvtBookkeeping,
+  isEvtPipelining,
   LAST_RESERVED_ID,
+  legacyCommandsOf,
   RETAINED_EVENT,
   type ServiceEvent,
 } from './messages.js'
@@ -33,6 +38,8 @@ export interface EvtAnswer {
 export interface ChannelOutput {
   /** Called for each published event, including a retained one that this node missed and learns from a snapshot. */
   published(event: ServiceEvent): void
+  /** If false, the events of a batch are not reported. Defaults to true. */
+  hasUsers?(channel: number): boolean
   /** A snapshot has skipped events that it does not retain. Their channels are unknown. */
   missed?(): void
   /** A retained event was deleted. */
@@ -87,6 +94,13 @@ export class ChannelTable {
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   /** The start of each event's retention time, keyed by `retentionIdOf`. */
   readonly starts = new RetentionStarts()
+  readonly legacy: LegacyView = {
+    level: V0_2_LEVEL,
+    snapshot: () => this.snapshot(),
+    effect: () => this.#legacyEffect?.() ?? 'same',
+  }
+  #legacyEffect: LegacyView['effect'] | undefined
+  #level = BASE_LEVEL
   readonly #output: ChannelOutput
   readonly #background: Background
   #views = new HeapViews()
@@ -140,6 +154,7 @@ export class ChannelTable {
 
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): EvtAnswer {
+    this.#legacyEffect = undefined
     const command = decodeEvtCommand(bytes)
     switch (command.kind) {
       case 'open':
@@ -154,11 +169,15 @@ export class ChannelTable {
         return this.#clear(command)
       case 'expire':
         return this.#expire(command.ids)
+      case 'reserve':
+      case 'batch':
+        return this.#pipeline(command, owner)
     }
   }
 
   /** Closes the handles of owners that have left. Their retained events stay. */
   left(owners: readonly Owner[]): void {
+    this.#legacyEffect = undefined
     for (const open of this.#opens.of(owners)) this.#close(open)
   }
 
@@ -169,6 +188,7 @@ export class ChannelTable {
   }
 
   featureLevelChanged(level: number): void {
+    this.#level = level
     this.starts.featureLevelChanged(level)
   }
 
@@ -182,6 +202,7 @@ export class ChannelTable {
   }
 
   #growthOf(bytes: Uint8Array): number {
+    if (isEvtPipelining(bytes)) return 0
     const command = decodeEvtCommand(bytes)
     if (command.kind === 'publish') return command.content.retentionTime > 0n ? eventSizeOf(command.content) : 0
     return command.kind === 'open' && command.canCreate && !this.#byName.has(command.name) ? channelSizeOf(command) : 0
@@ -261,6 +282,41 @@ export class ChannelTable {
     if (event.retentionTime > 0n) this.#retain(channel, event, this.starts)
     this.#report('published', event)
     return { isDone: true, channel: channel.id, event: event.id }
+  }
+
+  #pipeline(command: CommandOf<'reserve' | 'batch'>, owner: Owner): EvtAnswer {
+    if (this.#level < V0_2_LEVEL)
+      throw new RangeError(`the command '${command.kind}' needs feature level ${V0_2_LEVEL}`)
+    this.#legacyEffect = () => []
+    if (command.kind === 'batch' && command.events.some(({ channel }) => !this.#channels.has(channel))) return NOT_FOUND
+    const answer = command.kind === 'batch' ? this.#publishBatch(command, owner) : this.#reserve(command, owner)
+    this.#legacyEffect = () => legacyCommandsOf(command).map(each => ({ owner, command: each }))
+    return answer
+  }
+
+  /** Fails if the numbers are not consecutive, which is possible once they wrap. */
+  #reserve({ count }: CommandOf<'reserve'>, owner: Owner): EvtAnswer {
+    if (count < 1 || count > EVT_RESERVED_IDS_MAX) throw new RangeError(`cannot reserve ${count} event ids`)
+    const first = this.#nextNumber(owner)
+    let last = first
+    for (let i = 1; i < count; i++) last = this.#nextNumber(owner)
+    return { isDone: last === first + count - 1, channel: 0, event: eventIdOf(owner, first) }
+  }
+
+  #publishBatch({ events }: CommandOf<'batch'>, owner: Owner): EvtAnswer {
+    if (events.some(({ content }) => content.retentionTime > 0n)) throw new RangeError('a batch has a retained event')
+    for (const { channel, number, content } of events) {
+      // EventGap detects skipped events by this counter.
+      this.#nextNumber(owner)
+      if (this.#output.hasUsers?.(channel) === false) continue
+      const copy = {
+        ...content,
+        patterns: content.patterns.map(pattern => pattern.slice()),
+        data: content.data.slice(),
+      }
+      this.#report('published', eventOf(copy, channel, owner, number))
+    }
+    return { isDone: true, channel: 0, event: 0n }
   }
 
   #nextNumber(owner: Owner): number {

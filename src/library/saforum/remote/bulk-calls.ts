@@ -1,15 +1,16 @@
-// The server's end of the SA Forum calls that have no function (spec: sa-calls 6 to 9). Most combine the plain calls:
+// The server's end of the SA Forum calls that have no function (spec: sa-calls 6 to 10). Most combine the plain calls:
 // with a round trip for each callback, a subscriber would fall behind a publisher and lose events.
 
 import { type CallMessage, decodeCallMessage } from '../../calls/messages.js'
 import type { CallHandler, CallTable } from '../../calls/session.js'
 import { SaConnection, type SaReply } from '../calls/connection.js'
+import { rematchEvent } from '../calls/pipelined-events.js'
 import { SA_TYPES, type SaFields, saChoice, saObject } from '../calls/types.js'
 import { CHECKPOINTS } from '../ckpt/session.js'
 import { SA_AIS_ERR_BAD_HANDLE, SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
-import { checkSaName, resultOf } from '../common/session.js'
-import type { EventContent } from '../evt/messages.js'
-import { EVT_CHANNELS, EVT_EVENTS, FRESH_EVENT } from '../evt/session.js'
+import { checkSaName, resultOf, resultWith } from '../common/session.js'
+import { type EventContent, FRESH_EVENT } from '../evt/messages.js'
+import { EVT_CHANNELS, EVT_EVENTS } from '../evt/session.js'
 import { MSG_RECEIPTS } from '../msg/session.js'
 import { SA_PARAMETERS } from './arguments.js'
 import { listSections } from './iteration.js'
@@ -37,7 +38,7 @@ export interface TakenCallback {
   readonly checkpointId?: number | undefined
 }
 
-const { HANDLE, U32, SIZE, BYTES, BOOLEAN } = SA_TYPES
+const { HANDLE, U32, U64, SIZE, BYTES, BOOLEAN } = SA_TYPES
 const { eventHandle: _, ...ATTRIBUTES } = Object.fromEntries(SA_PARAMETERS.get('saEvtEventAttributesSet')!.inputs!)
 
 function handlerOf(
@@ -105,6 +106,11 @@ async function publish(
   return reply
 }
 
+async function pipeline({ streams: { events } }: SaConnection, args: CallMessage): Promise<SaReply> {
+  if (events === undefined) return { rc: SA_AIS_ERR_BAD_HANDLE }
+  return resultWith(() => events.publish(...(Object.values(args) as Parameters<typeof events.publish>)))
+}
+
 async function start(connection: SaConnection, { call, args }: CallMessage): Promise<SaReply> {
   const { operations } = connection.client
   if (operations.size >= 4 * START_WINDOW) return { rc: SA_AIS_ERR_TRY_AGAIN }
@@ -140,7 +146,17 @@ export const SA_BULK_CALLS: CallTable = {
     take,
   ),
   'sa.read': handlerOf({ handle: HANDLE, bytes: SIZE }, (connection, { handle, bytes }) =>
-    connection.readEvs(handle as bigint, bytes as number),
+    connection.streams.read(handle as bigint, bytes as number),
+  ),
+  'sa.rematch': handlerOf({ eventHandle: HANDLE }, (_, { eventHandle }) => rematchEvent(eventHandle as bigint)),
+  'sa.pipeline': handlerOf(
+    {
+      eventHandle: HANDLE,
+      eventData: BYTES,
+      eventId: { ...U64, isOptional: true },
+      reserve: { ...U32, isOptional: true },
+    },
+    pipeline,
   ),
   'sa.publish': handlerOf({ channelHandle: HANDLE, eventData: BYTES, ...ATTRIBUTES }, publish),
   'sa.sections': handlerOf({ sectionIterationHandle: HANDLE, position: U32, limit: U32 }, (_, args) =>

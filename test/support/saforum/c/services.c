@@ -236,6 +236,8 @@ static void deliveries(void)
 	OK(saEvtEventAllocate(opened, &event));
 	for (int i = 0; i < 3; i++)
 		OK(saEvtEventPublish(event, "data", 5, &id));
+	/* This waits for pipelined events. */
+	OK(saEvtChannelUnlink(handle, NAME("deliveries")));
 	OK(saEvtDispatch(handle, SA_DISPATCH_ALL));
 	EQUAL(callbacks, 2);
 	OK(saEvtFinalize(handle));

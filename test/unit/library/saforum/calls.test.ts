@@ -6,7 +6,7 @@ import { CsError } from '../../../../src/base/cs-errors.js'
 import { CallSession } from '../../../../src/library/calls/session.js'
 import { FIRST_CONNECTION } from '../../../../src/library/coordination/state/connections.js'
 import { processOf } from '../../../../src/library/coordination/state/tickets.js'
-import { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClusterError, NoQuorumError, ResultUnknownError } from '../../../../src/library/core/errors.js'
 import {
   CLIENT_SESSIONS_MAX,
   type SaConnection,
@@ -16,6 +16,8 @@ import { SA_CALLS } from '../../../../src/library/saforum/calls/table.js'
 import { CLIENT_BYTES_MAX, CLIENT_HANDLES_MAX, SaClient } from '../../../../src/library/saforum/common/client.js'
 import { saNameLength, saNameOf } from '../../../../src/library/saforum/common/names.js'
 import { SaSession } from '../../../../src/library/saforum/common/session.js'
+import { PIPELINED_EVENTS_MAX } from '../../../../src/library/saforum/evt/pipeline.js'
+import { evtStateOf } from '../../../../src/library/saforum/evt/replica.js'
 import { lckStateOf } from '../../../../src/library/saforum/lck/replica.js'
 import { SA_BULK_CALLS } from '../../../../src/library/saforum/remote/bulk-calls.js'
 import * as sa from '../../../../src/sa.js'
@@ -39,6 +41,7 @@ function start(t: TestContext) {
       connection: FIRST_CONNECTION + pid,
       authorize: service => Promise.reject(new ClusterError(CsError.ACCESS, `no access to ${service}`)),
       drained: () => reader.drained,
+      acceptPosts: () => true,
       notify: ({ pending }) => events.push(pending),
     })
     t.after(() => session.close())
@@ -376,5 +379,66 @@ describe('a connection with SA Forum calls', () => {
     assert.deepEqual(ran, [1, 2])
     assert.equal(session.client.callbacks.isFull, false)
     assert.match(`${warning.mock.calls[0]!.arguments[0]}`, /Process 42/)
+  })
+})
+
+describe('pipelined events', () => {
+  /** A publisher with an open window. `publish` takes the position in it, and `seen` returns those of a subscriber. */
+  async function pipelined(t: TestContext) {
+    const { cpg, cluster, subscriber } = start(t)
+    const reader = await subscriber(false)
+    t.mock.method(cluster.cmap, 'get', async (key: string) =>
+      key === 'event.pipelining' ? { value: 'yes' } : undefined,
+    )
+    const alert = t.mock.method(cluster.context, 'alert', () => {})
+    const { call, send, evtHandle, eventHandle } = await subscriber(true)
+    await call('sa.read', { handle: evtHandle, bytes: 0 })
+    const event = { eventHandle, eventData: new Uint8Array(1) }
+    const reserve = () => call('sa.pipeline', { ...event, reserve: 4 })
+    const first = (await reserve()).eventId as bigint
+    const publish = async (at: number) => (await send('sa.pipeline', { ...event, eventId: first + BigInt(at) })).rc
+    const seen = async () => {
+      const { callbacks } = await reader.call('sa.take', { service: 'saEvt', handle: reader.evtHandle, limit: 9 })
+      return (callbacks as { event: { id: bigint } }[]).map(({ event }) => Number(event.id - first))
+    }
+    const failWith = (error: Error) =>
+      t.mock.method(evtStateOf(cluster).replica, 'submit', () => Promise.reject(error)).mock
+    const finalize = async () => (await call('saEvtFinalize', { evtHandle })).rc
+    return { cpg, alert, reserve, publish, seen, failWith, finalize }
+  }
+
+  it('wait for a majority, and get no further window meanwhile', async t => {
+    const { reserve, publish, seen, failWith, finalize } = await pipelined(t)
+    const failure = failWith(new NoQuorumError(1, 2))
+    for (const at of [1, 2]) assert.equal(await publish(at), sa.SA_AIS_OK)
+    assert.equal((await reserve()).rc, sa.SA_AIS_ERR_TRY_AGAIN)
+    failure.restore()
+    assert.equal(await finalize(), sa.SA_AIS_OK)
+    assert.deepEqual(await seen(), [0, 1, 2])
+  })
+
+  it('fail a finalization without a majority', async t => {
+    const { alert, publish, failWith, finalize } = await pipelined(t)
+    failWith(new NoQuorumError(1, 2))
+    await publish(1)
+    assert.equal(await finalize(), sa.SA_AIS_ERR_LIBRARY)
+    assert.match(`${alert.mock.calls.at(-1)?.arguments}`, /events may be lost/)
+  })
+
+  it('leave no gap after an unknown result', async t => {
+    const { cpg, publish, seen, failWith, finalize } = await pipelined(t)
+    const failure = failWith(new ResultUnknownError('unknown'))
+    await publish(1)
+    failure.restore()
+    await publish(2)
+    await quiesce(cpg)
+    assert.deepEqual([await publish(3), await finalize()], [sa.SA_AIS_ERR_LIBRARY, sa.SA_AIS_ERR_LIBRARY])
+    assert.deepEqual(await seen(), [0])
+  })
+
+  it('end the session of a client that ignores its window', async t => {
+    const { publish } = await pipelined(t)
+    const codes = await Promise.all(Array.from({ length: PIPELINED_EVENTS_MAX + 2 }, () => publish(1)))
+    assert.equal(codes.indexOf(sa.SA_AIS_ERR_LIBRARY), PIPELINED_EVENTS_MAX + 1)
   })
 })

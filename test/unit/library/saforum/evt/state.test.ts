@@ -5,9 +5,12 @@ import {
   changeOpensCommand,
   clearEventCommand,
   expireEventsCommand,
+  FRESH_EVENT,
   type OpenedChannel,
   openChannelCommand,
+  publishBatchCommand,
   publishEventCommand,
+  reserveIdsCommand,
   type ServiceEvent,
   unlinkChannelCommand,
 } from '../../../../../src/library/saforum/evt/messages.js'
@@ -316,5 +319,33 @@ describe('the queue of a slow subscriber', () => {
     fill(queue, 3, 2)
     queue.review(item => (item === '2.1' ? undefined : `${item}!`))
     assert.deepEqual(read(queue), ['2.0!', '2.2!'])
+  })
+})
+
+describe('reserved event ids', () => {
+  it('need level 5, are given to no other event, and keep the copies of older clients in step', () => {
+    const [channels, older] = [new Channels(), new Channels()]
+    const channel = channels.open('a', 1)
+    older.open('a', 1)
+    const apply = (command: Uint8Array) => {
+      const answer = channels.table.apply(command, owner(1))
+      const effect = channels.table.legacy.effect()
+      assert.ok(typeof effect !== 'string')
+      for (const each of effect) older.table.apply(each.command, each.owner)
+      assert.deepEqual(older.table.snapshot(), channels.table.snapshot())
+      return answer
+    }
+    assert.throws(() => apply(reserveIdsCommand(2)), /feature level 5/)
+    channels.table.featureLevelChanged(5)
+    const first = apply(reserveIdsCommand(2)).event
+    for (const each of [channels, older]) each.publish(channel, 'x')
+    const event = { channel, number: 1002, content: FRESH_EVENT }
+    assert.equal(apply(publishBatchCommand([event, { ...event, channel: 99 }])).isDone, false)
+    apply(publishBatchCommand([event]))
+    assert.deepEqual(
+      channels.events.map(({ id }) => id - first),
+      [2n, 1n],
+    )
+    assert.equal(older.events.filter(each => each.channel === channel).length, 2)
   })
 })
