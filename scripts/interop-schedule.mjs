@@ -71,7 +71,7 @@ const COSTS = {
   shutdown: [15, 0.3],
   'status-page': [15, 0.6],
   'status-usage': [16, 0.5],
-  'first-cluster': [15, 0.7],
+  'first-cluster': [22, 0.5],
   programs: [15, 0.7],
   'hostile-programs': [15, 1],
   interruptions: [10, 0.5],

@@ -119,6 +119,12 @@ describe('a program with corosync-ts/client', { skip: interopSkip(), timeout: 3 
     assert.equal(await outputOf(start(t, exampleOf(PAGE, 'first'))), '1\n')
   })
 
+  it('runs the Next.js route of the manual, which connects again after its client has closed', async t => {
+    await client.map('visits').clear()
+    const request = 'console.log(await (await GET()).text()); await (await getClient()).close()\n'
+    assert.equal(await outputOf(start(t, exampleOf(PAGE, 'next') + request + request)), '{"visits":1}\n{"visits":2}\n')
+  })
+
   it('runs the worker of the manual, which exits on SIGTERM', async t => {
     const worker = start(t, exampleOf(PAGE, 'worker'))
     const id = await client.queue('mail').put('hello')

@@ -8,11 +8,13 @@ import { printed } from '../support/saforum/c-programs.js'
 import { PageShell } from '../support/testbed/page-shell.js'
 import { interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 import { codeBySection, inlineCode } from '../support/tools/page-code.js'
+import { exampleOf } from '../support/tools/page-examples.js'
 
 const INSTALL = 'how-to/install.md'
 const OUTAGE = 'how-to/network-outage.md'
 const EXAMPLE = new URL('../../../conf/corosync.conf.example.one-node', import.meta.url)
 const WAIT_MS = 60_000
+const STOP = 'corosync-cfgtool -H'
 const SYSTEMCTL = `systemctl() {
   case "$*" in
     'enable corosync') ;;
@@ -21,12 +23,14 @@ const SYSTEMCTL = `systemctl() {
   esac
 }`
 
-const plainBlocks = (page: string) => [...codeBySection(page, '').values()].flat()
+const sample = (guide: string, name: string) => exampleOf(`docs/how-to/${guide}.md`, name)
 
 describe('the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
   let testbed: Testbed
   let shells: PageShell[]
   let first: PageShell
+  let spare: PageShell
+  const [init, start, use, loop] = codeBySection('how-to/clients.md', 'sh').get('Three nodes')!
 
   const onAll = (script: string) => Promise.all(shells.map(shell => shell.run(script)))
   const save = (text: string) => `cat > /etc/corosync/corosync.conf <<'END'\n${text}\nEND`
@@ -50,9 +54,10 @@ describe('the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
   }
 
   before(async () => {
-    testbed = await Testbed.create({ hosts: 3 })
+    testbed = await Testbed.create({ hosts: 4 })
     shells = await Promise.all(testbed.hosts.map(host => PageShell.create(host)))
     first = shells[0]!
+    spare = shells.pop()!
   })
   after(() => testbed?.down())
 
@@ -63,28 +68,59 @@ describe('the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
     await shows(first, inlineCode(INSTALL, 'corosync-quorumtool'), /Nodes: +3\n.*Quorate: +Yes/s)
     assert.match(await first.run(inlineCode(INSTALL, 'corosync -t -v')), new RegExp(inlineCode(INSTALL, 'cipher')))
     assert.match(await first.run(inlineCode(INSTALL, 'corosync-cmapctl')), /= on\n/)
+    assert.match(await first.run(sample('migrate', 'verify')), /Quorate: +Yes.*connected/s)
   })
 
   it('collect a report, and reload the configuration', async () => {
-    const [overview, , report] = plainBlocks('how-to/troubleshooting.md')
-    assert.match(await first.run(`journalctl() { :; }\n${overview}\n${report}`), /Implementation: corosync-ts/)
-    assert.match(await first.run(plainBlocks('how-to/operations.md')[0]!), /Reloading/)
+    const report = sample('troubleshooting', 'report')
+    assert.match(await first.run(`journalctl() { :; }\n${report}`), /Implementation: corosync-ts/)
+    assert.match(await first.run(sample('operations', 'reload')), /Reloading/)
   })
 
   it('raise the token timeout for a network outage', async () => {
-    await onAll(save(configuration(3, plainBlocks(OUTAGE)[0]!)))
+    await onAll(save(configuration(3, sample('network-outage', 'timers'))))
     await first.run(inlineCode(OUTAGE, 'corosync-cfgtool'))
     await Promise.all(shells.map(shell => shows(shell, inlineCode(OUTAGE, 'corosync-explain timers'), /token\D+60650/)))
   })
 
+  it('explain why a node is not a member', async () => {
+    await shells[2]!.run(STOP)
+    await shows(first, sample('troubleshooting', 'not-joining').trim(), /Node 3 .*left/)
+  })
+
   it('have a valid quorum section for two nodes', async () => {
-    const text = configuration(2).replace(/quorum \{.*?\}/s, plainBlocks('how-to/two-nodes.md')[0]!)
+    const text = configuration(2).replace(/quorum \{.*?\}/s, sample('two-nodes', 'quorum'))
     assert.match(await first.run(`${save(text)}\ncorosync -t -v`), /shared_state +follow/)
   })
 
   it('start three standalone nodes on one machine, and reach them with a credential', async () => {
-    const [, , use, loop] = codeBySection('how-to/clients.md', 'sh').get('Three nodes')!
-    await printed(first.spawn(`${loop}\nwait`), /(^ready: .*){3}/ms)
-    assert.match(await first.run(use!), /map settings: 1 entry/)
+    await printed(spare.spawn(`${loop}\nwait`), /(^ready: .*){3}/ms)
+    assert.match(await spare.run(use!), /map settings: 1 entry/)
+  })
+
+  it('start one standalone node without options', async () => {
+    const node = shells[2]!.spawn(`export HOME=/var/cache; exec ${sample('clients', 'one-node')}`)
+    await printed(node, /^ready: /m)
+    await node.stop('SIGTERM')
+  })
+
+  it('start standalone nodes on three hosts, and reach them from Python', async () => {
+    await Promise.all(shells.slice(0, 2).map(shell => shell.run(STOP)))
+    await Promise.all(shells.map(shell => shows(shell, 'ss -Hlun sport 5405', /^$/)))
+    await first.run(`cd ..; ${init}`)
+    const names = shells.map(({ host }) => `${host.address()} n${host.index}`).join('\n')
+    await onAll(`cp -a ../secrets .; echo '${names}' >> /etc/hosts`)
+    const nodes = shells.map(shell => shell.spawn(start!.replace('--node-id 1', `--node-id ${shell.host.index}`)))
+    await Promise.all(nodes.map(node => printed(node, /^ready: /m)))
+    await first.run(`cd secrets; PYTHONPATH=../examples/languages python3 -B <<'END'
+from corosync_client import Client\n${sample('other-languages', 'network')}END`)
+  })
+
+  it('add an embedded node', async () => {
+    const node = spare.spawn(`cp ../secrets/node/ring.key authkey; mkdir state; node --input-type=module <<'END'
+      import { joinCluster } from '${import.meta.resolve('corosync-ts')}'
+      ${sample('change-nodes', 'join').replace('192.0.2.1', first.host.address())}
+      console.log('members', cluster.members.join())\nEND`)
+    await printed(node, /members 1,2,3,4/)
   })
 })

@@ -11,6 +11,7 @@ import { createLegacyRing, legacySkip } from '../support/testbed/legacy-peers.js
 import { compileForOpenais, openaisSkip, startOpenais } from '../support/testbed/openais-peers.js'
 import { converged, type Peer } from '../support/testbed/peers.js'
 import { type HostProcess, type Testbed, until } from '../support/testbed/testbed.js'
+import { exampleOf } from '../support/tools/page-examples.js'
 
 const SOURCE = 'test/support/saforum/c/beside-openais.c'
 const LIBRARIES = ['-lSaCkpt', '-lSaEvt', '-lSaLck', '-lcpg']
@@ -104,7 +105,7 @@ for (const version of ['0.80', '1.1'] as const) {
       })
 
       it('grants after the command of the administrator', async () => {
-        await testbed.host(1).run('corosync-cmapctl', ['-s', 'runtime.openais.forget', 'u32', '3'])
+        await testbed.host(1).run('sh', ['-ec', exampleOf('docs/how-to/migrate.md', 'forget')])
         await lists(1, 'none')
         assert.equal(await results(1), GRANTED)
       })

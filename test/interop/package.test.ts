@@ -10,6 +10,7 @@ import { after, before, describe, it } from 'node:test'
 import { buildPackage } from '../support/packages/build-package.js'
 import { MachineCopy } from '../support/packages/machine-copy.js'
 import { type Host, interopSkip, Testbed, until } from '../support/testbed/testbed.js'
+import { exampleOf } from '../support/tools/page-examples.js'
 import { brokenLinks, pagesBelow } from '../support/tools/page-links.js'
 
 const NOTIFIER = '/etc/init.d/corosync-notifyd'
@@ -162,8 +163,8 @@ describe('the Debian package', { skip: interopSkip() }, () => {
   it('has a lens with which Augeas edits the configuration', async () => {
     await succeeds('cp', CONFIGURATION, '/before')
     await succeeds('augparse', '/usr/share/augeas/lenses/tests/test_corosync.aug')
-    await succeeds('augtool', '--autosave', 'set', `/files${CONFIGURATION}/totem/token`, '4321')
-    assert.match(await succeeds('corosync', '-t', '-v'), /token\b.*4321/)
+    await succeeds('sh', '-ec', exampleOf('docs/how-to/install.md', 'augeas'))
+    assert.match(await succeeds('corosync', '-t', '-v'), /token\b.*5000/)
     await succeeds('mv', '/before', CONFIGURATION)
   })
 

@@ -30,6 +30,12 @@ describe('maps and queues from other languages', { skip: interopSkip() }, () => 
     }
   })
 
+  it('runs the lock and elect commands of the manual', async () => {
+    await site.output(`printf '#!/bin/sh\\necho $0' | tee backup.sh > scheduler; chmod +x backup.sh scheduler`)
+    const output = await site.output(exampleOf('docs/how-to/other-languages.md', 'locks'))
+    assert.equal(output, './backup.sh\n./backup.sh\n./scheduler\n')
+  })
+
   it('shares text, JSON and bytes with Node.js and Python', async () => {
     await site.output(`echo 42 | $cs set --ttl 3600 m text; $cs set --json m json '{ "a": 1 }'
       head -c 300000 /dev/urandom > random; $cs set --bytes raw in < random`)

@@ -10,6 +10,7 @@ import type { Child } from '../support/processes/child.js'
 import { eventually, WAIT_MS } from '../support/processes/eventually.js'
 import { freePort } from '../support/processes/free-port.js'
 import { isAlive } from '../support/processes/is-alive.js'
+import { exampleOf } from '../support/tools/page-examples.js'
 import { StandaloneSite } from '../support/tools/standalone-site.js'
 
 describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
@@ -21,6 +22,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
   let client: ClusterClient
   const server = (id: number): string => `127.0.0.${id}:${port}`
   const tool = (line: string, status = 0): Promise<string> => site.run(`services ${line}`, status)
+  const upgradeStep = (name: string) => site.run(exampleOf('docs/how-to/upgrade.md', name).replace('corosync-', ''))
 
   async function start(id: number, ring = `--node-id ${id} --nodes 127.0.0.1,127.0.0.2,127.0.0.3`): Promise<void> {
     const options = `--ring-port ${port} --secrets-dir s/node --listen ${server(id)} --state-dir d${id} --max-lease ${maxLeaseSeconds}`
@@ -82,8 +84,8 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     assert.equal(await tool('take --lease 120 q -- cat'), 'job\n')
     assert.match(await tool('take --lease 121 q', 1), /allows at most 120000/)
     await tool('take -n q', 2)
-    assert.match(await tool('--versions'), /node 3: /)
-    assert.match(await tool('--finalize-upgrade'), /already finalized/)
+    assert.match(await upgradeStep('versions'), /node 3: /)
+    assert.match(await upgradeStep('finalize'), /already finalized/)
   })
 
   it('add a credential that sees only its prefix, and revoke it', async () => {

@@ -2,16 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
+import { blocksOf } from './page-examples.js'
 
-/** The blocks of one language by section title, in their order. Blocks in lists lose their indentation. */
+/** The untagged blocks of one language by section title, in their order. */
 export function codeBySection(page: string, language: string): Map<string, string[]> {
   const sections = new Map<string, string[]>()
-  for (const section of textOf(page).split(/^## /m)) {
-    const blocks = [...section.matchAll(/^( *)```(\w*)\n(.*?)\n\1```$/gms)]
-      .filter(([, , found]) => found === language)
-      .map(([, indent, , code]) => code!.replaceAll(new RegExp(`^${indent}`, 'gm'), ''))
-    if (blocks.length > 0) sections.set(section.split('\n', 1)[0]!, blocks)
-  }
+  for (const { section, code, tag, language: found } of blocksOf(`docs/${page}`))
+    if (found === language && tag === undefined)
+      sections.set(section, [...(sections.get(section) ?? []), code.trimEnd()])
   return sections
 }
 
