@@ -22,6 +22,10 @@ export class ServiceManager {
   alive(): void {
     this.#socket?.send('WATCHDOG=1')
   }
+
+  disableWatchdog(): void {
+    this.#socket?.send('WATCHDOG_USEC=0')
+  }
 }
 
 /**

@@ -27,12 +27,25 @@ import { hasDaemonAgent, nodeFolderOf, useNodeFolder } from './state-directory.j
 const PROGRAM = 'corosync-services'
 /** How often the metrics are updated. */
 const PUBLISH_MS = 2000
+/** Frequent notifications let a stall last for nearly the whole `WatchdogSec`. */
+const WATCHDOG_MS = 2000
 /** How long a start may continue after a signal. It may be waiting for a hung disk. */
 const LATE_START_MS = 4000
 
 async function laterCopyOf(cluster: Cluster, folder: string): Promise<Error | undefined> {
   const { host } = storageOf(cluster)
   return host && awaitFolder(cluster, folder, host.laterCopy(folder))
+}
+
+/** The watchdog depends on the event loop alone: a restart would not help while the ring or the disk hangs. */
+function notifySystemd(isMemoryOnly: boolean, log: (line: string) => void): void {
+  const manager = new ServiceManager(process.env, process.pid)
+  manager.ready()
+  if (manager.aliveIntervalMs === undefined) return
+  setInterval(() => manager.alive(), Math.min(manager.aliveIntervalMs, WATCHDOG_MS)).unref()
+  if (!isMemoryOnly) return
+  manager.disableWatchdog()
+  log("systemd's watchdog is off, because a restart could lose state that is only in memory")
 }
 
 /** Runs the coordination server until it is stopped. The caller then closes the cluster, which hands over the state. */
@@ -91,7 +104,8 @@ export async function serve(
   try {
     await unlessAborted(late.signal, holdServices(cluster))
     terminal.out(`serves programs at ${path}`)
-    new ServiceManager(process.env, process.pid).ready()
+    // A server that cannot use its default folder also runs in memory, and does not mark the host.
+    notifySystemd(folder === undefined || !storageOf(cluster).marksHost, log)
     while (!stopped.signal.aborted) {
       for (const { driver } of loadedReplicas(cluster).values()) storageOf(cluster).noteDurability(driver)
       // A failure to publish metrics must not stop the server.

@@ -204,13 +204,17 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
       await daemon.end()
     })
     const serve = async (...args: readonly string[]): Promise<Child> => {
-      const env = { ...daemon.environment, NOTIFY_SOCKET: join(daemon.folder, 'notify') }
+      const env = { ...daemon.environment, NOTIFY_SOCKET: join(daemon.folder, 'notify'), WATCHDOG_USEC: '400000' }
+      const received: string[] = []
+      notifications.take()
       const server = new Child(process.execPath, [SERVICES, 'serve', ...args], { env })
       servers.push(server)
       await eventually('the server to be ready', () => {
         assert.equal(server.process.exitCode, null, server.stderr)
-        return notifications.take().includes('READY=1')
+        received.push(...notifications.take())
+        return received.includes('READY=1') && received.at(-1) === 'WATCHDOG=1'
       })
+      assert.equal(received.includes('WATCHDOG_USEC=0'), args.includes('--memory-only'))
       assert.deepEqual(await daemon.call(servicesTool, '--ready'), IS_READY)
       return server
     }
