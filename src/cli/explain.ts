@@ -37,7 +37,7 @@ const USAGE = `usage: corosync-explain [--json] [WHAT]
                            the timers in use, where each value comes from, advice, and proposed settings; SECONDS is
                            the time after which a watchdog reboots a host without quorum (default:
                            resources.watchdog_timeout, if resources.watchdog_device is set)
-  why-not-joining [NODE]   why configured nodes, or only NODE, are not members
+  why-not-joining [NODE]   why configured nodes, or only the one with the id NODE, are not members
 
 ${TARGET_USAGE}
 

@@ -168,6 +168,6 @@ describe('live names', { skip: interopSkip(), concurrency: true }, () => {
     move(1, 41)
     await ring('1')
     const moved = await one.run(path('../../../bin/corosync-explain'), ['why-not-joining'], LIMIT_MS)
-    assert.match(moved.stdout.replace(/\s+/g, ' '), /no active interface of this host has 10.77.0.1:/)
+    assert.match(moved.stdout.replace(/\s+/g, ' '), /no active interface of this host has 10.77.0.1: check its cable/)
   })
 })

@@ -90,7 +90,7 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
     return 'sends packets, but receives none from this node: a firewall or route drops them, or that node rejects them: compare the nodelist on both nodes, and see its log'
   }
   if (facts.lostAddresses !== undefined) {
-    return `is unreachable, because no active interface of this host has ${facts.lostAddresses.join(' or ')}: restore the address, or restart this node with its new one`
+    return `is unreachable, because no active interface of this host has ${facts.lostAddresses.join(' or ')}: check its cable and switch port, restore the address, or restart this node with its new one`
   }
   const port =
     transport === 'knet'

@@ -208,7 +208,7 @@ export function membershipEvidence(record: MembershipRecord): string[] {
   const lines = [
     `members ${after.members.join(' ')}${before === undefined ? '' : `, before ${before.members.join(' ')}`}`,
     `no ring for ${elapsedText(tookMs)}, until ring ${ringText(after)} was formed`,
-    `the last token arrived ${token.ageMs} ms before the change began; the token timeout is ${token.timeoutMs} ms`,
+    `the last token arrived ${token.ageMs} ms before the change began; the token timeout was ${token.timeoutMs} ms`,
   ]
   if (standstillMs > 0) lines.push(`this node was paused for ${elapsedText(standstillMs)} when the change began`)
   if (earlierStandstillMs > 0) {
@@ -277,6 +277,6 @@ function linkLine(
   const facts = [connected ? 'up' : `down${down === undefined ? '' : ` (${down})`}`]
   if (watched) facts.push(heard ? 'sent pings' : 'sent no pings', answered ? 'answered pings' : 'answered no pings')
   if (loss >= LOSS_WORTH_TELLING) facts.push(`lost ${Math.round(loss / 10)} % of pings`)
-  if (latency > 0) facts.push(`latency ${latency} us`)
+  if (connected && latency > 0) facts.push(`latency ${latency} us`)
   return `link ${link} to node ${nodeId} was ${facts.join(', ')}`
 }
