@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/uio.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <saAis.h>
 
@@ -111,9 +112,12 @@ static void open_events(void)
 	SaEvtEventFilterT filter = { SA_EVT_EXACT_FILTER, { 1, 1, (SaUint8T *)"a" } };
 	SaEvtEventPatternArrayT patterns = { .patterns = &filter.filter, .patternsNumber = 1 };
 	SaUint64T channel, selection;
+	SaNameT name = { 0 };
 
+	/* Other clients must not receive these events. */
+	name.length = sprintf((char *)name.value, "bench %d", getpid());
 	RETRY(saEvtInitialize(&service, &(SaEvtCallbacksT){ NULL, on_event }, VERSION));
-	RETRY(saEvtChannelOpen(service, NAME, flags, SA_TIME_ONE_MINUTE, &channel));
+	RETRY(saEvtChannelOpen(service, &name, flags, SA_TIME_ONE_MINUTE, &channel));
 	RETRY(saEvtEventSubscribe(channel, &(SaEvtEventFilterArrayT){ .filters = &filter, .filtersNumber = 1 }, 1));
 	RETRY(saEvtEventAllocate(channel, &object));
 	RETRY(saEvtEventAttributesSet(object, &patterns, SA_EVT_LOWEST_PRIORITY, 0, NAME));
