@@ -3,9 +3,9 @@
 
 import { SA_AIS_ERR_BAD_HANDLE, SA_AIS_ERR_LIBRARY, SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
 import { isRefusedBesideOpenais } from '../common/openais.js'
-import { codeOf, findSaSession, SaError } from '../common/session.js'
+import { findSaSession, SaError } from '../common/session.js'
 import { EVT_RESERVED_IDS_MAX, type EventContent, LAST_RESERVED_ID } from '../evt/messages.js'
-import { EventPipeline } from '../evt/pipeline.js'
+import { EventPipeline, lossReasonOf } from '../evt/pipeline.js'
 import { EVT_CHANNELS, EVT_EVENTS, type EvtChannel, EvtSession } from '../evt/session.js'
 import { SA_EVT_EVENTID_LOST, SA_EVT_EVENTID_NONE } from '../evt/types.js'
 import type { SaConnection, SaReply } from './connection.js'
@@ -72,7 +72,7 @@ export class PipelinedEvents {
       if (content === undefined) this.pipeline.fail(session, 'another thread has changed or freed the event')
       else this.pipeline.add(channel!, checkedId(id), content)
     } catch (error) {
-      this.pipeline.fail(session, `error ${codeOf(error)}`)
+      this.pipeline.fail(session, lossReasonOf(error))
     }
   }
 
@@ -92,7 +92,7 @@ export async function rematchEvent(handle: bigint): Promise<SaReply> {
   // A loss notice keeps its subscription id.
   if (event.id === SA_EVT_EVENTID_LOST) return { rc: SA_AIS_OK }
   const subscriptionId = channel.subscriptionFor(event.content)
-  if (subscriptionId !== undefined) return { rc: SA_AIS_OK, subscriptionId }
+  if (subscriptionId !== undefined && !event.isCancelled) return { rc: SA_AIS_OK, subscriptionId }
   channel.notDelivered(event.id)
   channel.freeEvent(handle)
   return { rc: SA_AIS_ERR_BAD_HANDLE }

@@ -2,7 +2,7 @@
 // Out: one batch at a time, in order, and the loss of the sessions whose events have failed.
 
 import type { ClusterHandle } from '../../core/handle.js'
-import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
+import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { codeOf } from '../common/session.js'
 import type { EventContent } from './messages.js'
 import { evtStateOf } from './replica.js'
@@ -19,6 +19,12 @@ interface QueuedEvent {
   readonly channel: number
   readonly number: number
   readonly content: EventContent
+}
+
+export function lossReasonOf(error: unknown): string {
+  const rc = codeOf(error)
+  if (rc === SA_AIS_ERR_TIMEOUT) return 'no majority has confirmed them'
+  return rc === SA_AIS_ERR_TRY_AGAIN ? 'the service is unavailable' : (error as Error).message
 }
 
 export class EventPipeline {
@@ -81,11 +87,10 @@ export class EventPipeline {
       await evtStateOf(this.#cluster).publishBatch(batch)
       return true
     } catch (error) {
-      const rc = codeOf(error)
-      const isRefused = rc === SA_AIS_ERR_TRY_AGAIN
+      const isRefused = codeOf(error) === SA_AIS_ERR_TRY_AGAIN
       for (const { source } of batch) {
         const isOpen = !source.isLost && EVT_CHANNELS.find(source.handle) !== undefined
-        if (!isRefused || !isOpen) this.fail(source.session, `error ${rc}`)
+        if (!isRefused || !isOpen) this.fail(source.session, lossReasonOf(error))
       }
       this.#queue.unshift(...batch.filter(({ source }) => !source.isLost))
       return !isRefused

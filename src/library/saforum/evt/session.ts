@@ -46,6 +46,8 @@ export interface EvtEvent {
   /** The id of a received event. Undefined for one that is being prepared. */
   readonly id: bigint | undefined
   content: EventContent
+  /** An unsubscribe has left it without a subscription. If it was pushed, its callback must not run. */
+  isCancelled?: boolean
 }
 
 interface Delivery {
@@ -282,6 +284,15 @@ export class EvtChannel implements EvtChannelUser {
     if (!this.subscriptions.has(id)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
     this.#removeSubscription(id)
     this.session.reviewQueue(this)
+    if (this.session.isPipelined) this.#cancelPushed()
+  }
+
+  /** A later subscription may still receive the retained events. */
+  #cancelPushed(): void {
+    for (const handle of this.#events) {
+      const event = EVT_EVENTS.get(handle)
+      event.isCancelled ||= event.content.retentionTime === 0n && this.subscriptionFor(event.content) === undefined
+    }
   }
 
   #removeSubscription(id: number): void {

@@ -70,6 +70,8 @@ static void calls(void)
 	OK(saEvtEventFree(event));
 	FAILS(BAD_HANDLE, saEvtEventPublish(event, "", 1, ids));
 	OK(saEvtEventUnsubscribe(channel, 1));
+	/* The events that were sent ahead do not belong to a new subscription. */
+	OK(saEvtEventSubscribe(channel, &(SaEvtEventFilterArrayT){ 0 }, 1));
 	OK(saEvtDispatch(handle, SA_DISPATCH_ALL));
 	EQUAL(received, sent - 20);
 	OK(saEvtFinalize(handle));
