@@ -3,7 +3,7 @@
 
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
-import { optimiseSooner, preferQuickCompiler } from '../base/sys/jit.js'
+import { deferSlowCompiler, optimiseSooner } from '../base/sys/jit.js'
 import { ServiceManager } from '../daemon/service-manager.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { NotAMemberError } from '../library/membership/errors.js'
@@ -76,7 +76,7 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
     throw error
   })
   if (cluster === undefined) return
-  preferQuickCompiler()
+  deferSlowCompiler()
   let failure: Error | undefined
   cluster.once('end', error => {
     failure = error

@@ -6,6 +6,7 @@ import { createRequire } from 'node:module'
 const FLAG = '--jitless'
 /** The bytes of bytecode that a function runs between two checks for optimisation. V8's default is 67 584. */
 const INTERRUPT_BUDGET = 8000
+const MAGLEV_VERSIONS = /^2[4-6]\./
 /** Maglev compiles quickly, and TurboFan slowly. V8's defaults are 8, 400, 500 and 3000. */
 const MAGLEV_FLAGS = [
   '--invocation-count-for-feedback-allocation=1',
@@ -33,11 +34,16 @@ export function optimiseSooner(): void {
 }
 
 /**
- * Makes Node.js 24 to 26 optimise rarely used code, and spend less time compiling when a burst begins. It has the
- * restrictions of `optimiseSooner`.
+ * Makes Node.js 24 to 26 optimise rarely used code, and spend less time compiling when a burst begins. That helps the
+ * ring, but slows the coordination services. It has the restrictions of `optimiseSooner`.
  */
 export function preferQuickCompiler(): void {
-  if (/^2[4-6]\./.test(process.versions.node)) setFlags(MAGLEV_FLAGS)
+  if (MAGLEV_VERSIONS.test(process.versions.node)) setFlags(MAGLEV_FLAGS)
+}
+
+/** The part of `preferQuickCompiler` that also helps the coordination services, with the same restrictions. */
+export function deferSlowCompiler(): void {
+  if (MAGLEV_VERSIONS.test(process.versions.node)) setFlags(['--invocation-count-for-turbofan=10000'])
 }
 
 function setFlags(flags: readonly string[]): void {
