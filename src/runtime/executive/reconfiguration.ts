@@ -118,7 +118,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     this.#options = options
     this.#keys = options.keys
     this.#members = new Map(options.members.map(member => [member.nodeId, member.addresses]))
-    this.links = transport.linkStatus(() => this.#attached.ring)
+    this.links = this.#withoutRemovedAddresses(transport.linkStatus(() => this.#attached.ring))
     this.#loggingTold = JSON.stringify(this.#logging())
     this.#fileNumbers = this.#totemNumbers()
     map.track(TOTEM_PREFIX, () => this.#retune(), { prefix: true })
@@ -127,6 +127,17 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
       this.#retune()
       this.#logChanges()
     })
+  }
+
+  /** As in the C daemon, a removed node has no address once the reload returns, even if it is still connected. */
+  #withoutRemovedAddresses(links: LinkStatusSource): LinkStatusSource {
+    const isRemoved = (nodeId: number): boolean => this.#parting !== undefined && !this.#members.has(nodeId)
+    return {
+      ringStatus: () => links.ringStatus(),
+      nodeStatus: nodeId => links.nodeStatus(nodeId),
+      nodeAddresses: nodeId => (isRemoved(nodeId) ? [] : links.nodeAddresses(nodeId)),
+      ...(links.reenable && { reenable: links.reenable.bind(links) }),
+    }
   }
 
   /** Attaches the node, once it has been created. */

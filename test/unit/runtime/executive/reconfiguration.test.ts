@@ -252,6 +252,7 @@ describe('a list of nodes that changes', () => {
     assert.ok(until > fixture.now && until <= fixture.now + 1000)
     fixture.reconfiguration.work(until - 1)
     assert.deepEqual(fixture.members, ['1 2 3'])
+    assert.deepEqual([2, 3].map(fixture.reconfiguration.links.nodeAddresses), [[Uint8Array.of(10, 0, 0, 2)], []])
     fixture.reconfiguration.work(until)
     assert.deepEqual(fixture.members, ['1 2 3', '1 2'])
   })
