@@ -23,9 +23,6 @@ export interface Plan {
   readonly report: (load: Load, result: Result) => void
 }
 
-/** Above this sum of link rates, forwarding takes most of two cores. */
-const SHARED_MEGABITS_MAX = 500
-
 type Ring = LoadedRing<BenchEngine>
 type Pair<T> = readonly [c: T, ours: T]
 
@@ -93,13 +90,12 @@ async function measureIdle(rings: Pair<Ring>, { seconds, report }: Plan): Promis
   report('memory', { c: memory(rings[0]), ours: memory(rings[1]) })
 }
 
-/** Each ring has its own links, so both run at the same time, unless they would saturate the processors. */
+/** The rings take turns, because a flood of one may take the processors that the other needs. */
 async function measureShaped([c, ours]: Pair<Ring>, plan: Plan): Promise<void> {
-  const { ring, seconds, report } = plan
+  const { seconds, report } = plan
   const limit = await bareThroughput(hostsOf(ours), seconds / 5)
-  const first = readShaped(ours, plan)
-  if (ring.nodes * ring.megabits! > SHARED_MEGABITS_MAX) await first
-  const [ofOurs, ofC] = await Promise.all([first, readShaped(c, plan)])
+  const ofOurs = await readShaped(ours, plan)
+  const ofC = await readShaped(c, plan)
   for (const [load, reading] of ofOurs) {
     report(load, { c: ofC.get(load)!, ours: reading, limit })
   }
