@@ -12,6 +12,7 @@ import {
   recordOf,
   STRICT_FLAG,
   TEXT,
+  tryDecodeWith,
   U32,
   U53,
   unknownCommand,
@@ -155,12 +156,10 @@ export function isNonBlockingRequest(bytes: Uint8Array): boolean {
 
 /** Undefined for a request that is malformed, or does not wait. */
 function pausedRequestOf(bytes: Uint8Array, owner: Owner): PausedRequest | undefined {
-  try {
-    const { number, lockKind: kind, name, flags, pid, clock } = decodeWith(COMMAND, bytes) as Decoded<typeof ACQUIRE>
-    return (flags & Flag.MAY_WAIT) === 0 ? undefined : { owner, number, kind, name, pid, since: clock }
-  } catch {
-    return undefined
-  }
+  const request = tryDecodeWith(COMMAND, bytes) as Decoded<typeof ACQUIRE> | undefined
+  if (request === undefined || (request.flags & Flag.MAY_WAIT) === 0) return undefined
+  const { number, lockKind: kind, name, pid, clock } = request
+  return { owner, number, kind, name, pid, since: clock }
 }
 
 /** Sent by a leader. Replaces its value. Needs feature level 5. */

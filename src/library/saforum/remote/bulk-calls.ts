@@ -108,7 +108,13 @@ async function publish(
 
 async function pipeline({ streams: { events } }: SaConnection, args: CallMessage): Promise<SaReply> {
   if (events === undefined) return { rc: SA_AIS_ERR_BAD_HANDLE }
-  return resultWith(() => events.publish(...(Object.values(args) as Parameters<typeof events.publish>)))
+  const { eventHandle, eventData, eventId, reserve } = args as {
+    eventHandle: bigint
+    eventData: Uint8Array
+    eventId?: bigint
+    reserve?: number
+  }
+  return resultWith(() => events.publish(eventHandle, eventData, eventId, reserve))
 }
 
 async function start(connection: SaConnection, { call, args }: CallMessage): Promise<SaReply> {
