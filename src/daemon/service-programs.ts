@@ -67,6 +67,8 @@ export class ServicePrograms {
   readonly #running = new Map<string, RunningProgram>()
   #started = false
   #stopping = false
+  #stopped: Promise<void> | undefined
+  #hasTimedOut = false
   /** Resolves the promise that waits until the last program has stopped. */
   #allEnded: () => void = () => {}
 
@@ -91,8 +93,13 @@ export class ServicePrograms {
     }
   }
 
-  /** Asks all programs to stop, and resolves when they have stopped or the time limit has passed. */
-  async stop(): Promise<void> {
+  /** Asks all programs once to stop, and resolves when they have stopped or the time limit has passed. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stopAll()
+    return this.#stopped
+  }
+
+  async #stopAll(): Promise<void> {
     this.#stopping = true
     if (!this.running) return
     const { logger, stopMs = PROGRAM_STOP_MS } = this.#options
@@ -106,6 +113,7 @@ export class ServicePrograms {
     const timer = setTimeout(this.#allEnded, stopMs)
     await ended
     clearTimeout(timer)
+    this.#hasTimedOut = this.running
     for (const [program, { identity }] of this.#running) {
       logger.log(
         'error',
@@ -129,6 +137,7 @@ export class ServicePrograms {
     )
     const stop = async (): Promise<void> => {
       await requested
+      if (this.#hasTimedOut) return
       try {
         await unit.stop()
         this.#ended(program, `has stopped. ${identity}`)

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { ProgramUnit } from '../../../src/daemon/program-unit.js'
 import { programPath, ServicePrograms } from '../../../src/daemon/service-programs.js'
 import { Logger } from '../../../src/runtime/log/logger.js'
 import { DEFAULT_LOGGING } from '../../../src/runtime/log/settings.js'
@@ -50,10 +51,12 @@ function create(
   stopMs?: number,
   unit?: string,
 ): ServicePrograms {
+  // A program that outlives its test must not log into the next one.
+  const log = lines
   const logger = new Logger({
     speaker: { pid: 1, host: 'test' },
     now: Date.now,
-    writeTerminal: line => lines.push(line.replace(/pid=\d+/, 'pid=N')),
+    writeTerminal: line => log.push(line.replace(/pid=\d+/, 'pid=N')),
   })
   logger.configure({ ...DEFAULT_LOGGING, timestamp: 'off', toSyslog: false })
   programs = new ServicePrograms({
@@ -143,16 +146,17 @@ describe('a program of a service section', () => {
 })
 
 describe('a program of a service section under systemd', () => {
-  function start(systemctl: string, unit = 'corosync.service', stopMs?: number): ServicePrograms {
+  function start(systemctl: string, unit = 'corosync.service'): ServicePrograms {
     install(OBEDIENT)
     install(`echo $1 >> story\n${systemctl}`, 'systemctl')
-    const started = create([['pacemaker', 0]], stopMs, unit)
+    const started = create([['pacemaker', 0]], undefined, unit)
     started.start()
     return started
   }
 
-  it('starts and stops as its unit, and not as a child', async () => {
-    await start('echo active').stop()
+  it('starts and stops once, as its unit, and not as a child', async () => {
+    const started = start('echo active')
+    await Promise.all([started.stop(), started.stop()])
     assert.equal(story(), 'start\nshow\nstop\n')
   })
 
@@ -161,11 +165,20 @@ describe('a program of a service section under systemd', () => {
     assert.equal(story(), 'start\nshow\n')
   })
 
-  it('does not count as stopped when systemctl fails', async () => {
-    const started = start('[ $1 = start ]', 'corosync.service', 1)
-    await started.stop()
-    await eventually(() => lines.some(line => line.includes('Cannot stop pacemaker.service')))
-    assert.equal(started.running, true)
+  it('does not count as stopped when systemctl fails, and is retried until the time limit', async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const start = t.mock.method(ProgramUnit.prototype, 'start', async () => {})
+    const stop = t.mock.method(ProgramUnit.prototype, 'stop', () => Promise.reject(new Error('no bus')))
+    const started = create([['pacemaker', 0]], 12_000, 'corosync.service')
+    started.start()
+    const stopped = started.stop()
+    for (let second = 0; second < 30; second++) {
+      await new Promise(setImmediate)
+      t.mock.timers.tick(1000)
+    }
+    await stopped
+    assert.deepEqual([start.mock.callCount(), stop.mock.callCount(), started.running], [1, 3, true])
+    assert.match(lines.at(-2)!, /Cannot stop pacemaker.service; retrying: no bus/)
   })
 
   it('is a child if its unit is masked', async () => {
