@@ -5,7 +5,7 @@
 // that time. From then on, no server starts a call of that credential, even if it is partitioned or was frozen.
 
 import { CsError } from '../../base/cs-errors.js'
-import { NO_MAJORITY } from '../coordination/common/session-protocol.js'
+import { batchDelayMs, HEARTBEAT_BATCH_MS, NO_MAJORITY } from '../coordination/common/session-protocol.js'
 import { CREDENTIALS_MAP } from '../coordination/maps/commands.js'
 import type { VersionedValue } from '../coordination/maps/history.js'
 import { type MapReplica, mapsOf } from '../coordination/maps/replica.js'
@@ -22,7 +22,8 @@ const KEY = 'list'
 const TRUST_MS = 2000
 /** Allows for clocks that run at different rates. */
 const TRUST_MARGIN_MS = 100
-const TICK_MS = 500
+/** Every second tick reads, even if it fires early. */
+const REFRESH_MS = 1.5 * HEARTBEAT_BATCH_MS
 
 export interface StoredCredentials {
   readonly credentials: readonly HashedCredential[]
@@ -103,7 +104,7 @@ export class CredentialStore {
   confirm(waitMs: number): Promise<string | undefined> {
     return new Promise(settle => {
       this.#waiters.next.add({ deadline: this.#timers.now() + waitMs, settle })
-      this.#timer ??= this.#timers.after(TICK_MS, () => this.#tick()).unref()
+      this.#timer ??= this.#nextTick()
       this.#read()
     })
   }
@@ -157,6 +158,11 @@ export class CredentialStore {
     if (next.size > 0) this.#read()
   }
 
+  /** A read that leaves with the sessions' heartbeats does not wake an idle ring again. */
+  #nextTick(): Timer {
+    return this.#timers.after(batchDelayMs(this.#timers.timeOfDay()), () => this.#tick()).unref()
+  }
+
   #tick(): void {
     const now = this.#timers.now()
     let isAwaited = false
@@ -170,8 +176,8 @@ export class CredentialStore {
     }
     this.#timer = undefined
     if (!isAwaited && !this.isNeeded()) return
-    this.#timer = this.#timers.after(TICK_MS, () => this.#tick()).unref()
-    if (isAwaited || now - this.#confirmedAt >= TRUST_MS / 2) this.#read()
+    this.#timer = this.#nextTick()
+    if (isAwaited || now - this.#confirmedAt >= REFRESH_MS) this.#read()
   }
 
   /** Looks at the entry once after a batch of commands. */

@@ -90,7 +90,7 @@ export function decodeCallMessage(frame: Uint8Array, textBytesMax = frame.length
     const fields = value as CallMessage
     if (fields.$bytes !== undefined) return bytesAt(fields.$bytes)
     if (fields.$int !== undefined) return integerOf(fields.$int)
-    for (const name in fields) fields[name] = resolved(fields[name], depth + 1)
+    for (const name in fields) if (typeof fields[name] === 'object') fields[name] = resolved(fields[name], depth + 1)
     return fields
   }
   const message = resolved(parse(frame.subarray(HEADER_BYTES, HEADER_BYTES + textBytes)), 1)

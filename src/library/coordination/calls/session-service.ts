@@ -4,7 +4,7 @@
 import { ConnectionLostError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'
-import { HEARTBEAT_BATCH_MS } from '../common/session-protocol.js'
+import { batchDelayMs } from '../common/session-protocol.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
 import type { LocalReplica } from '../replica/local-replica.js'
 import type { StateFollower } from '../replica/served-clients.js'
@@ -15,8 +15,6 @@ import type { SessionCommand } from '../state/session-commands.js'
 
 /** Clients are not notified of a shorter interruption, such as an ordinary membership change. */
 const BLOCKED_MS = 500
-/** A timer may fire this long before its time of day. */
-const EARLY_MS = 10
 
 type Renewal = SessionCommand<'renew'>['sessions'][number]
 
@@ -33,12 +31,6 @@ export interface SessionMember {
 }
 
 const services = new WeakMap<LocalReplica<unknown>, SessionService>()
-
-/** Servers whose clocks agree send their batches together, which then share token rotations and disk writes. */
-export function batchDelayMs(timeOfDay: number): number {
-  const delayMs = HEARTBEAT_BATCH_MS - (timeOfDay % HEARTBEAT_BATCH_MS)
-  return delayMs > EARLY_MS ? delayMs : HEARTBEAT_BATCH_MS
-}
 
 /** Lives as long as one replica. */
 export class SessionService implements StateFollower {

@@ -9,6 +9,8 @@ import type { TicketChanges } from './call-protocol.js'
 export const SESSION_LEASE_MIN_MS = 1000
 /** The longest time that a heartbeat with `mayWait` waits for its batch. */
 export const HEARTBEAT_BATCH_MS = 500
+/** A timer may fire this long before its time of day. */
+const EARLY_MS = 10
 export const LABEL_LENGTH_MAX = 128
 export const GRANTS_PAUSED = 'no lock is granted until holders from before a restart have timed out'
 /** Starts the reason of a server that refuses a connection for lack of a majority. */
@@ -33,6 +35,12 @@ const INTERRUPTIONS: readonly number[] = [
 export function isInterruption(error: unknown): boolean {
   if (!(error instanceof ClusterError) || error instanceof WriteSkippedError) return false
   return INTERRUPTIONS.includes(error.number) || error instanceof ReplicaFilesError
+}
+
+/** Servers whose clocks agree send their batches together, which then share token rotations and disk writes. */
+export function batchDelayMs(timeOfDay: number): number {
+  const delayMs = HEARTBEAT_BATCH_MS - (timeOfDay % HEARTBEAT_BATCH_MS)
+  return delayMs > EARLY_MS ? delayMs : HEARTBEAT_BATCH_MS
 }
 
 export function checkLabel(name: string, value: unknown): void {

@@ -237,7 +237,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       else relayCommand(driver, this.#nextEntry(this.#space.withQuota(batch))).then(resolve, reject)
     }, true)
     const expiry = new SessionExpiry(machine.sessions, this, driver.timers)
-    machine.sessions.onAdded = () => expiry.start()
+    machine.sessions.onLeaseStarted = session => expiry.leaseStarted(session)
     expiry.start()
     const self = { nodeId: cluster.nodeId, pid: process.pid }
     const configured = (): readonly number[] | undefined => voters.configured.lists?.voters

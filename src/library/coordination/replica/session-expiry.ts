@@ -22,8 +22,12 @@ export class SessionExpiry {
   readonly #replica: ExpiringReplica
   readonly #timers: Timers
   /** A restore replaces the sessions, which restarts their leases. */
-  readonly #seen = new WeakMap<StoredSession, { readonly renewals: number; readonly atMs: number }>()
-  /** How long this replica has been active and not frozen. */
+  readonly #seen = new WeakMap<StoredSession, { readonly renewals: number; readonly deadline: number }>()
+  /** The sessions that need a new deadline at the next tick. */
+  readonly #renewed = new Set<StoredSession>()
+  /** No deadline is earlier than this, so most ticks need not look at all sessions. */
+  #nextScan = 0
+  /** How long this replica has been active and not frozen. Deadlines refer to this clock. */
   #activeMs = 0
   #isScheduled = false
 
@@ -31,6 +35,12 @@ export class SessionExpiry {
     this.#table = table
     this.#replica = replica
     this.#timers = timers
+  }
+
+  leaseStarted(session: StoredSession): void {
+    if (this.#replica.state === 'active') this.#renewed.add(session)
+    else this.#nextScan = 0
+    this.start()
   }
 
   /** Runs until no session is left. */
@@ -52,14 +62,26 @@ export class SessionExpiry {
     this.start()
   }
 
+  #deadlineOf(session: StoredSession): number {
+    const { renewals, leaseMs } = session
+    const seen = this.#seen.get(session)
+    if (seen?.renewals === renewals) return seen.deadline
+    const waitMs = /* rule: session-expiry-waits */ leaseMs + LEASE_MARGIN_MS
+    const deadline = this.#activeMs + waitMs
+    this.#seen.set(session, { renewals, deadline })
+    return deadline
+  }
+
   #expired(): SessionCommand<'expire'>['sessions'] {
+    for (const session of this.#renewed) this.#nextScan = Math.min(this.#nextScan, this.#deadlineOf(session))
+    this.#renewed.clear()
+    if (this.#activeMs < this.#nextScan) return []
+    this.#nextScan = Number.POSITIVE_INFINITY
     const expired: { id: number; renewals: number }[] = []
     for (const session of this.#table.values()) {
-      const { id, renewals, leaseMs } = session
-      const seen = this.#seen.get(session)
-      if (seen?.renewals !== renewals) this.#seen.set(session, { renewals, atMs: this.#activeMs })
-      else if (this.#activeMs - seen.atMs >= /* rule: session-expiry-waits */ leaseMs + LEASE_MARGIN_MS)
-        expired.push({ id, renewals })
+      const deadline = this.#deadlineOf(session)
+      this.#nextScan = Math.min(this.#nextScan, deadline)
+      if (deadline <= this.#activeMs) expired.push({ id: session.id, renewals: session.renewals })
     }
     return expired.slice(0, EXPIRIES_MAX)
   }

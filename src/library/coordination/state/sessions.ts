@@ -58,8 +58,8 @@ export interface SessionOutput {
 export class SessionTable {
   /** The longest lease that a server has offered. After a loss of the lock state, grants pause this long. */
   maxLeaseMs = 0
-  /** Called after a session was added. */
-  onAdded: () => void = () => {}
+  /** Called after a session was added or renewed. */
+  onLeaseStarted: (session: StoredSession) => void = () => {}
   readonly #output: SessionOutput
   readonly #byId = new Map<number, Session>()
   readonly #byNumber = new Map<number, Session>()
@@ -191,7 +191,7 @@ export class SessionTable {
     if (session === undefined || command.epoch <= session.epoch) throw this.refusalOf(command)
     session.epoch = command.epoch
     session.nodeId = nodeId
-    session.renewals++
+    this.#renew(session, 0)
     return session.owner
   }
 
@@ -214,6 +214,7 @@ export class SessionTable {
 
   #renew(session: Session, acknowledged: number): void {
     session.renewals++
+    this.onLeaseStarted(session)
     while (session.results.length > 0 && session.results[0]!.sequence <= acknowledged) this.#forgetOldest(session)
   }
 
@@ -235,7 +236,7 @@ export class SessionTable {
     for (const { json } of session.results) this.#count(session, json, 1)
     this.#byId.set(session.id, session)
     this.#byNumber.set(session.number, session)
-    this.onAdded()
+    this.onLeaseStarted(session)
     return owner
   }
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { batchDelayMs } from '../../../../../src/library/coordination/calls/session-service.js'
+import { batchDelayMs } from '../../../../../src/library/coordination/common/session-protocol.js'
 
 describe('the next batch of heartbeats', () => {
   it('is due at the same time on all servers, and within the 500 ms that clients allow', () => {

@@ -1,0 +1,77 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { LEASE_MARGIN_MS } from '../../../../../src/library/coordination/common/lease.js'
+import { SessionExpiry } from '../../../../../src/library/coordination/replica/session-expiry.js'
+import type { SessionCommand } from '../../../../../src/library/coordination/state/session-commands.js'
+import { SessionTable } from '../../../../../src/library/coordination/state/sessions.js'
+import { SYSTEM_TIMERS } from '../../../../../src/library/core/timers.js'
+import type { ReplicaState } from '../../../../../src/library/replication/machine/types.js'
+
+function setUp() {
+  const table = new SessionTable({ apply: () => ({}), left: () => {} })
+  const replica = {
+    state: 'active' as ReplicaState,
+    submitForSessions: async (command: SessionCommand) => table.apply(command, 1),
+  }
+  let now = 0
+  const due: { at: number; act: () => unknown }[] = []
+  const timer = { cancel() {}, unref: () => timer }
+  const after = (ms: number, act: () => unknown) => {
+    due.push({ at: now + ms, act })
+    return timer
+  }
+  const expiry = new SessionExpiry(table, replica, { ...SYSTEM_TIMERS, now: () => now, after })
+  table.onLeaseStarted = session => expiry.leaseStarted(session)
+  const identity = { credentialId: '', credentialName: '', label: '' }
+  const open = (id: number, leaseMs: number) =>
+    table.apply({ kind: 'open', id, ...identity, leaseMs, maxLeaseMs: leaseMs }, 1)
+  const pass = async (ms: number) => {
+    for (const end = now + ms; now < end; now++) if (due[0]?.at === now) await due.shift()!.act()
+  }
+  const expectExpiry = async (leaseMs: number) => {
+    const { size } = table
+    await pass(leaseMs + LEASE_MARGIN_MS)
+    assert.equal(table.size, size)
+    await pass(1000)
+    assert.equal(table.size, size - 1)
+  }
+  return { table, replica, open, pass, expectExpiry }
+}
+
+describe('the expiry of sessions', () => {
+  it('reads all sessions about once in a lease, and counts from the last renewal', async t => {
+    const { table, open, pass, expectExpiry } = setUp()
+    const scans = t.mock.method(table, 'values').mock
+    open(1, 20_000)
+    for (let i = 0; i < 10; i++) {
+      await pass(6000)
+      table.apply({ kind: 'renew', sessions: [{ id: 1, epoch: 0, acknowledged: 0 }] }, 1)
+    }
+    assert.equal(scans.callCount(), 4)
+    await expectExpiry(20_000)
+  })
+
+  for (const state of ['active', 'readonly'] as const) {
+    it(`ends a short lease that began behind a long one while the replica was ${state}`, async () => {
+      const { replica, open, pass, expectExpiry } = setUp()
+      open(1, 60_000)
+      await pass(3000)
+      replica.state = state
+      open(2, 2000)
+      if (state !== 'active') await pass(10_000)
+      replica.state = 'active'
+      await expectExpiry(2000)
+    })
+  }
+
+  it('repeats a failed command at the next tick', async t => {
+    const { table, replica, open, pass } = setUp()
+    const submit = t.mock.method(replica, 'submitForSessions', () => Promise.reject(new Error('no quorum'))).mock
+    open(1, 2000)
+    await pass(10_000)
+    assert.equal(table.size, 1)
+    submit.restore()
+    await pass(500)
+    assert.equal(table.size, 0)
+  })
+})
