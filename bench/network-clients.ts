@@ -32,6 +32,10 @@ interface Started {
   readonly addresses: readonly string[]
 }
 
+interface Running extends Started {
+  readonly run: Run
+}
+
 const options = readOptions({
   rounds: { type: 'string', default: '3' },
   seconds: { type: 'string', default: '2' },
@@ -69,10 +73,7 @@ function startOurs(directory: string): Started {
   return { addresses, processes: IDS.map(start) }
 }
 
-async function withSystem<Result>(
-  system: System,
-  use: (run: Run, started: Started) => Promise<Result>,
-): Promise<Result> {
+async function withSystem<Result>(system: System, use: (running: Running) => Promise<Result>): Promise<Result> {
   port += 100
   const directory = join(folder, `${port}`)
   mkdirSync(directory)
@@ -90,34 +91,53 @@ async function withSystem<Result>(
     return new Promise(resolve => client.once('message', resolve))
   }
   try {
-    return await Promise.race([exit, Promise.resolve(etcd?.leader()).then(() => use(run, started))])
+    return await Promise.race([exit, Promise.resolve(etcd?.leader()).then(() => use({ ...started, run }))])
   } finally {
     await Promise.all([client, ...started.processes].map(child => end(child)))
   }
 }
 
-/** For each phase: the rate of many clients, and the latencies of a write and a lock, on average and at best. */
-async function measureSpeed(run: Run, { addresses }: Started): Promise<number[][]> {
-  const latencies = async (kind: 'write' | 'lock'): Promise<number[]> => {
-    const times: number[] = []
-    for (const server of addresses)
-      times.push((await run({ kind, clients: 1, seconds: seconds / 3, servers: [server] })).medianMs)
-    return [times.reduce((sum, ms) => sum + ms) / times.length, Math.min(...times)]
+/**
+ * For each system and phase: the rate of many clients, and the latencies of a write and a lock, on average and at best.
+ * The systems take turns at each load, because the speed of a shared machine changes within a minute.
+ */
+async function measureSpeed(systems: readonly Running[]): Promise<number[][][]> {
+  const inTurns = async (load: Parameters<Run>[0], server?: number): Promise<ClientReading[]> => {
+    const readings: ClientReading[] = []
+    for (const { run, addresses } of systems)
+      readings.push(await run({ ...load, servers: server === undefined ? addresses : [addresses[server]!] }))
+    return readings
   }
-  const measure = async (): Promise<number[]> => [
-    (await run({ kind: 'write', clients: CLIENTS, seconds })).perSecond,
-    (await run({ kind: 'write', clients: IDS.length, inFlight: CLIENTS, seconds: seconds / 2 })).perSecond,
-    ...(await latencies('write')),
-    ...(await latencies('lock')),
-  ]
+  const latencies = async (kind: 'write' | 'lock'): Promise<number[][]> => {
+    const byServer: ClientReading[][] = []
+    for (const server of IDS.keys()) byServer.push(await inTurns({ kind, clients: 1, seconds: seconds / 3 }, server))
+    return systems.map((_, i) => {
+      const times = byServer.map(readings => readings[i]!.medianMs)
+      return [times.reduce((sum, ms) => sum + ms) / times.length, Math.min(...times)]
+    })
+  }
+  const measure = async (): Promise<number[][]> => {
+    const many = await inTurns({ kind: 'write', clients: CLIENTS, seconds })
+    const few = await inTurns({ kind: 'write', clients: IDS.length, inFlight: CLIENTS, seconds: seconds / 2 })
+    const writes = await latencies('write')
+    const locks = await latencies('lock')
+    return systems.map((_, i) => [many[i]!.perSecond, few[i]!.perSecond, ...writes[i]!, ...locks[i]!])
+  }
   const cold = await measure()
-  await run({ kind: 'write', clients: CLIENTS, seconds: 3 * seconds })
-  await run({ kind: 'write', clients: IDS.length, seconds: 2 * seconds })
-  return [cold, await measure()]
+  await inTurns({ kind: 'write', clients: CLIENTS, seconds: 3 * seconds })
+  await inTurns({ kind: 'write', clients: IDS.length, seconds: 2 * seconds })
+  const warm = await measure()
+  return systems.map((_, i) => [cold[i]!, warm[i]!])
+}
+
+/** Starts the last system first, so that the first one is measured right after its start. */
+function measureRound(systems: readonly System[], running: readonly Running[] = []): Promise<number[][][]> {
+  if (systems.length === 0) return measureSpeed(running)
+  return withSystem(systems.at(-1)!, started => measureRound(systems.slice(0, -1), [started, ...running]))
 }
 
 /** The worst node's share of a core, without and with sessions, and its memory for each session that it serves. */
-async function measureIdle(run: Run, { processes }: Started): Promise<string[]> {
+async function measureIdle({ run, processes }: Running): Promise<string[]> {
   const pids = processes.map(({ pid }) => pid!)
   const cpuPercent = async (over: number): Promise<string> => {
     const before = pids.map(processorSeconds)
@@ -129,7 +149,8 @@ async function measureIdle(run: Run, { processes }: Started): Promise<string[]> 
   const before = pids.map(pid => memoryKibibytes(pid, 'VmRSS'))
   await run({ kind: 'hold', clients: sessions, seconds: leaseSeconds })
   await sleep(leaseSeconds * 500)
-  const loaded = await cpuPercent(leaseSeconds)
+  // Long enough to include the rare major garbage collections in their true share.
+  const loaded = await cpuPercent(5 * leaseSeconds)
   const kilobytes = Math.max(...pids.map((pid, i) => memoryKibibytes(pid, 'VmRSS') - before[i]!)) * 1.024
   return [empty, loaded, (kilobytes / (sessions / IDS.length)).toFixed(0)]
 }
@@ -145,9 +166,9 @@ async function compareSpeed(): Promise<void> {
   const readings = systems.map((): number[][][] => [])
   const text = (figures: readonly number[]): string[] => figures.map(figure => figure.toFixed(figure > 100 ? 0 : 2))
   for (let round = 0; round < rounds; round++) {
-    for (const [i, system] of systems.entries()) {
-      readings[i]!.push(await withSystem(system, measureSpeed))
-      console.log(`${system}: ${readings[i]!.at(-1)!.map(text).join('; ')}`)
+    for (const [i, phases] of (await measureRound(systems)).entries()) {
+      readings[i]!.push(phases)
+      console.log(`${systems[i]}: ${phases.map(text).join('; ')}`)
     }
   }
   const rows = PHASES.flatMap((phase, at) => {
@@ -164,12 +185,7 @@ async function compareSpeed(): Promise<void> {
     'lock and release, ms',
     'lock at the fastest server',
   ]
-  report(
-    'network-clients',
-    `medians of ${rounds} alternating rounds, with ${5 * seconds} s of writes to warm up`,
-    columns,
-    rows,
-  )
+  report('network-clients', `medians of ${rounds} rounds, with ${5 * seconds} s of writes to warm up`, columns, rows)
 }
 
 async function compareIdle(): Promise<void> {
@@ -180,7 +196,7 @@ async function compareIdle(): Promise<void> {
     'CPU with them, %',
     'memory for each connection, KB',
   ]
-  report('idle-sessions', 'the worst node', columns, rows)
+  report('idle-sessions', `the worst node, over ${5 * leaseSeconds} s`, columns, rows)
 }
 
 try {
