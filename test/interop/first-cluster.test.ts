@@ -77,10 +77,13 @@ describe('the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
     assert.match(await first.run(sample('operations', 'reload')), /Reloading/)
   })
 
-  it('raise the token timeout for a network outage', async () => {
+  it('raise the token timeout for a network outage, and lower it again', async () => {
     await onAll(save(configuration(3, sample('network-outage', 'timers'))))
     await first.run(inlineCode(OUTAGE, 'corosync-cfgtool'))
     await Promise.all(shells.map(shell => shows(shell, inlineCode(OUTAGE, 'corosync-explain timers'), /token\D+60650/)))
+    await onAll(save(configuration(3)))
+    await first.run(inlineCode(OUTAGE, 'corosync-cfgtool'))
+    await Promise.all(shells.map(shell => shows(shell, inlineCode(OUTAGE, 'corosync-explain timers'), /token\D+3650/)))
   })
 
   it('explain why a node is not a member', async () => {
@@ -105,8 +108,10 @@ describe('the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
   })
 
   it('start standalone nodes on three hosts, and reach them from Python', async () => {
-    await Promise.all(shells.slice(0, 2).map(shell => shell.run(STOP)))
-    await Promise.all(shells.map(shell => shows(shell, 'ss -Hlun sport 5405', /^$/)))
+    for (const shell of shells) {
+      if (shell !== shells[2]) await shell.run(STOP)
+      await shows(shell, 'ss -Hlun sport 5405', /^$/)
+    }
     await first.run(`cd ..; ${init}`)
     const names = shells.map(({ host }) => `${host.address()} n${host.index}`).join('\n')
     await onAll(`cp -a ../secrets .; echo '${names}' >> /etc/hosts`)

@@ -80,6 +80,8 @@ static void calls(void)
 /* Each publisher is killed, or finalizes, right after its last event. */
 static void exits(void)
 {
+	int status;
+
 	open_channel();
 	for (int count = 50; count < 500; count += 81) {
 		if (fork() == 0) {
@@ -89,7 +91,8 @@ static void exits(void)
 				OK(saEvtFinalize(handle));
 			raise(SIGKILL);
 		}
-		wait(NULL);
+		wait(&status);
+		EQUAL(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL, 1);
 		sent += count;
 		receive_all();
 	}

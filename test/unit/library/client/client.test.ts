@@ -102,8 +102,12 @@ describe('a session', () => {
     const node = await start()
     const client = await open()
     for (const claim of [client.lock('l'), client.elect('e', { value: 1 })]) claim.catch(() => {})
-    await eventually(() => usageOf(node).elections?.rows[0]?.waiterCount === 1)
-    const { counts, locks } = usageOf(node)
+    let usage = usageOf(node)
+    await eventually(() => {
+      usage = usageOf(node)
+      return usage.elections?.rows[0]?.waiterCount === 1 && usage.locks?.rows.length === 1
+    })
+    const { counts, locks } = usage
     const { name, holderCount, waiters } = locks!.rows[0]!
     assert.deepEqual([counts?.lock_waiters, name, holderCount, waiters[0]?.hasSession], [1, 'l', 0, true])
   })
