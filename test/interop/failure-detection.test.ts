@@ -88,13 +88,14 @@ for (const [name, config] of RINGS) {
     after(() => cluster?.down())
 
     const rings = () => cluster.log(2).match(/A new membership/g)?.length
-    const explains = (wanted: RegExp) => {
-      let said = ''
+    const explains = (nodes: readonly number[], wanted: RegExp) => {
+      let said: string[] = []
       const ask = async () => {
-        said = (await cluster.host(2).run(process.execPath, [EXPLAIN, 'membership', '-n', '1'])).stdout
-        return wanted.test(said) || undefined
+        const runs = nodes.map(node => cluster.host(node).run(process.execPath, [EXPLAIN, 'membership', '-n', '1']))
+        said = (await Promise.all(runs)).map(({ stdout }) => stdout)
+        return said.some(text => wanted.test(text)) || undefined
       }
-      return until(`node 2 to say ${wanted}`, 30_000, ask, () => said, 200)
+      return until(`node ${nodes.join(' or ')} to say ${wanted}`, 30_000, ask, () => said.join('\n'), 200)
     }
 
     it('keeps a daemon that is frozen, because its host answers', async () => {
@@ -124,13 +125,14 @@ for (const [name, config] of RINGS) {
     it('goes on without a C daemon that is killed, and says why', async () => {
       await cluster.stop(3, 'SIGKILL')
       await cluster.settled([1, 2, 4])
-      await explains(/Node 3 stopped without leaving the ring[\s\S]*packets are refused by the host of node 3/)
+      // Either neighbour may decide. If its join is late, the other one follows the C daemon's, which has no evidence.
+      await explains([2, 4], /Node 3 stopped without leaving the ring[\s\S]*packets are refused by the host of node 3/)
     })
 
     it('goes on without a host that has lost its cable, and says why', async () => {
       for (const link of links) cluster.host(4).cut(link)
       await cluster.settled([1, 2])
-      await explains(/Node 4 is unreachable[\s\S]*no answer for a second from the host of node 4/)
+      await explains([2], /Node 4 is unreachable[\s\S]*no answer for a second from the host of node 4/)
     })
   })
 }
