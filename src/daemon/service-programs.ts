@@ -66,7 +66,6 @@ export class ServicePrograms {
   readonly #options: ServiceProgramsOptions
   readonly #running = new Map<string, RunningProgram>()
   #started = false
-  #stopping = false
   #stopped: Promise<void> | undefined
   #hasTimedOut = false
   /** Resolves the promise that waits until the last program has stopped. */
@@ -78,6 +77,10 @@ export class ServicePrograms {
 
   get running(): boolean {
     return this.#running.size > 0
+  }
+
+  get #stopping(): boolean {
+    return this.#stopped !== undefined
   }
 
   /** Starts the programs when the node is ready. Further calls have no effect. */
@@ -100,7 +103,6 @@ export class ServicePrograms {
   }
 
   async #stopAll(): Promise<void> {
-    this.#stopping = true
     if (!this.running) return
     const { logger, stopMs = PROGRAM_STOP_MS } = this.#options
     const ended = new Promise<void>(resolve => {

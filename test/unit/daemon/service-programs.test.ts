@@ -165,6 +165,11 @@ describe('a program of a service section under systemd', () => {
     assert.equal(story(), 'start\nshow\n')
   })
 
+  it('fails to stop if systemctl exits with an error', async () => {
+    install('echo no bus >&2; exit 1', 'systemctl')
+    await assert.rejects(new ProgramUnit('pacemaker.service', folder).stop(), { message: 'no bus' })
+  })
+
   it('does not count as stopped when systemctl fails, and is retried until the time limit', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const start = t.mock.method(ProgramUnit.prototype, 'start', async () => {})

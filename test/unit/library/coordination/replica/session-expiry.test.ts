@@ -6,6 +6,7 @@ import type { SessionCommand } from '../../../../../src/library/coordination/sta
 import { SessionTable } from '../../../../../src/library/coordination/state/sessions.js'
 import { SYSTEM_TIMERS } from '../../../../../src/library/core/timers.js'
 import type { ReplicaState } from '../../../../../src/library/replication/machine/types.js'
+import { VirtualClock } from '../../../../../src/testing/virtual-clock.js'
 
 function setUp() {
   const table = new SessionTable({ apply: () => ({}), left: () => {} })
@@ -13,20 +14,18 @@ function setUp() {
     state: 'active' as ReplicaState,
     submitForSessions: async (command: SessionCommand) => table.apply(command, 1),
   }
-  let now = 0
-  const due: { at: number; act: () => unknown }[] = []
-  const timer = { cancel() {}, unref: () => timer }
-  const after = (ms: number, act: () => unknown) => {
-    due.push({ at: now + ms, act })
-    return timer
-  }
-  const expiry = new SessionExpiry(table, replica, { ...SYSTEM_TIMERS, now: () => now, after })
+  const clock = new VirtualClock()
+  const timers = { ...SYSTEM_TIMERS, now: () => clock.nowMs, after: clock.after.bind(clock) }
+  const expiry = new SessionExpiry(table, replica, timers)
   table.onLeaseStarted = session => expiry.leaseStarted(session)
   const identity = { credentialId: '', credentialName: '', label: '' }
   const open = (id: number, leaseMs: number) =>
     table.apply({ kind: 'open', id, ...identity, leaseMs, maxLeaseMs: leaseMs }, 1)
   const pass = async (ms: number) => {
-    for (const end = now + ms; now < end; now++) if (due[0]?.at === now) await due.shift()!.act()
+    for (const end = clock.nowMs + ms; clock.nowMs < end; ) {
+      clock.moveTo(Math.min(end, clock.nextDueMs))
+      await new Promise(setImmediate)
+    }
   }
   const expectExpiry = async (leaseMs: number) => {
     const { size } = table
