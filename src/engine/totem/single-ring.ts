@@ -535,7 +535,12 @@ export class SingleRing {
     this.#observer?.tokenSent?.(token, log.aru, log.high, multicasts)
     this.#invariant(!seqLess(log.aru, token.aru), 'a token leaves with an aru that this node has reached')
     safe.tokenLeaves(token.aru)
-    if (multicasts > 0 && multicasts <= EARLY_DELIVERIES_MAX) this.#deliverEarly()
+    if (multicasts > 0 && multicasts <= EARLY_DELIVERIES_MAX && this.#mayDeliverEarly) {
+      if (moreSafe) this.#tellSafe()
+      moreSafe = false
+      log.deliverContiguous(log.high, null)
+      this.#upper.deliveredEarly?.()
+    }
     this.#passToken(token)
     // rule: report-only-safe
     if (moreSafe) this.#tellSafe()
@@ -609,11 +614,8 @@ export class SingleRing {
     return true
   }
 
-  #deliverEarly(): void {
-    const { log } = this.#ordering
-    if (this.state !== 'operational' || this.#upper.deliversEarly?.() === false) return
-    log.deliverContiguous(log.high, null)
-    this.#upper.deliveredEarly?.()
+  get #mayDeliverEarly(): boolean {
+    return this.state === 'operational' && this.#upper.deliversEarly?.() !== false
   }
 
   #tellSafe(): void {

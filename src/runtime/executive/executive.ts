@@ -1,6 +1,7 @@
 // The executive: runs one node on the real event loop, with its host resources and its clients. In: its setup, messages
 // from the main thread. Out: ring traffic, and reports to the main thread of new rings, explanations and its exit. It
-// blocks only on the loop's descriptors. The ways it can exit are in docs/internals/runtime.md.
+// blocks only on the loop's descriptors, and briefly to pace the token. The ways it can exit are in
+// docs/internals/runtime.md.
 
 import { optimiseSooner, preferQuickCompiler } from '../../base/sys/jit.js'
 import { Epoll } from '../../base/sys/layout.js'
@@ -37,6 +38,7 @@ import { type FromExecutive, StopWish, type ToExecutive, type WorkerData } from 
 import { Reconfiguration } from './reconfiguration.js'
 import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore } from './setup.js'
 import { sleepMaxMs } from './stall-watch.js'
+import { TokenPacer } from './token-pacer.js'
 
 /**
  * How long a graceful shutdown waits for the services' final messages to be sent. A ring that has lost its token never
@@ -66,6 +68,7 @@ export class Executive {
   /** The clients: group members in this process, IPC clients on this host, and in-process service connections. */
   readonly #members: LocalMembers
   readonly #lingering: Lingering
+  readonly #pacer: TokenPacer
   readonly #programs: LibraryServer | undefined
   readonly #local: LocalPrograms
   /** The deadline of a graceful shutdown; undefined until one is requested. */
@@ -113,7 +116,13 @@ export class Executive {
       hostsWanted: hosts => main.tell({ type: 'hostsWanted', record: NO_RECORD, hosts }),
     })
     this.#loop.addWorker(this.#housekeeping())
+    this.#pacer = new TokenPacer(this.#node.nodeId, {
+      now: () => this.#loop.now,
+      awaitRequests: timeoutMs => this.#awaitRequests(timeoutMs),
+    })
+    if (setup.ipc === undefined) this.#node.cpg.observer = this.#pacer
     this.#members = new LocalMembers({
+      pacer: this.#pacer,
       cpg: this.#node.cpg,
       nodeId: this.#node.nodeId,
       ringUser: () => main.ringMembers(),
@@ -261,6 +270,8 @@ export class Executive {
         this.#explanations.take(now, event)
         this.#mtu.take(now, event)
         if (event.kind === 'membershipFormed') this.#absences.joined(event.joined)
+        // On a lossy ring, the other nodes would take a wait for a loss.
+        if (event.kind === 'tokenRecovered') this.#pacer.interrupt()
         transport.totemEvent?.(now, event)
       },
       tokenReceived: now => {
@@ -268,7 +279,8 @@ export class Executive {
         if (!this.#isTuned) this.#tuneOnceInUse()
         // Events that this token has made safe need not wait until it is forwarded.
         if (this.#node.ring.isAllSafe) this.#programs?.announce()
-        this.#lingering.tokenCame()
+        this.#pacer.tokenCame(now)
+        if (!this.#pacer.isPacing) this.#lingering.tokenCame()
       },
       deliveredEarly: () => {
         this.#members.notify()
@@ -301,6 +313,14 @@ export class Executive {
 
   // ---- clients ---------------------------------------------------------------------------------------------------
 
+  #awaitRequests(timeoutMs: number): boolean {
+    this.#members.notify()
+    const isRung = this.#main.awaitRing(timeoutMs)
+    this.#loop.clock()
+    if (isRung) this.#members.service()
+    return isRung
+  }
+
   /** Retries the client requests that the ring refused earlier. */
   #resumeRequests(): void {
     this.#members.service()
@@ -311,6 +331,7 @@ export class Executive {
   #membershipChanged({ ring, members, synchronised }: NodeMembership): void {
     this.#loop.transport.ringFormed(members.length)
     this.#peers.ringChanged(members)
+    this.#pacer.ringChanged(members)
     this.#inUseFrom = synchronised ? this.#node.ring.position + IN_USE_PACKETS : undefined
     if (synchronised) {
       if (!this.#hasSynchronised && this.#programs !== undefined) preferQuickCompiler()

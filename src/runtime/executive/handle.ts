@@ -26,6 +26,7 @@ import {
   SharedWord,
   StopWish,
   type ToExecutive,
+  WAITS_ON_WORD,
   type WorkerData,
 } from './protocol.js'
 import type { ExecutiveSetup } from './setup.js'
@@ -120,8 +121,10 @@ export class ExecutiveThread implements ExecutiveHandle {
 
   /** Wakes the executive, unless a wake-up is already pending. */
   ring(): void {
-    if (this.#ended || Atomics.exchange(this.#words, SharedWord.TO_EXECUTIVE, 1) !== 0) return
-    signalEventFd(this.#wakerFd)
+    if (this.#ended) return
+    const before = Atomics.exchange(this.#words, SharedWord.TO_EXECUTIVE, 1)
+    if (before === WAITS_ON_WORD) Atomics.notify(this.#words, SharedWord.TO_EXECUTIVE)
+    else if (before === 0) signalEventFd(this.#wakerFd)
   }
 
   /** Passes the shared-memory mailbox of a new in-process group member to the executive. */
@@ -258,7 +261,8 @@ export class ExecutiveThread implements ExecutiveHandle {
   #post(message: ToExecutive): void {
     if (this.#ended) return
     this.#worker.postMessage(message)
-    this.ring()
+    // Not `ring`: the executive reads its messages only after a wake-up through the descriptor.
+    signalEventFd(this.#wakerFd)
   }
 
   #exited(exitCode: number): void {

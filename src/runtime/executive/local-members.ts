@@ -31,6 +31,7 @@ import {
   type SharedMemory,
 } from './mailbox.js'
 import type { MailboxBell, MailboxBells } from './mailbox-bell.js'
+import type { TokenPacer } from './token-pacer.js'
 
 /** Unread bytes that an in-process member may have beyond its mailbox's ring before it is disconnected. */
 export const DEFAULT_MAX_QUEUED_BYTES = 64 << 20
@@ -82,6 +83,7 @@ class LocalMember implements CpgListener {
   readonly #maxQueuedBytes: number
   readonly #nodeId: number
   readonly #leaving: LeavingRoom
+  readonly #pacer: TokenPacer | undefined
   readonly #queue = new Fifo<QueuedEvent>()
   #queuedBytes = 0
   /**
@@ -106,8 +108,7 @@ class LocalMember implements CpgListener {
   #isAnswered = false
 
   constructor(
-    cpg: CpgConnector,
-    nodeId: number,
+    { cpg, nodeId, pacer }: LocalMembersOptions,
     memory: SharedMemory,
     maxQueuedBytes: number,
     leaving: LeavingRoom,
@@ -123,6 +124,7 @@ class LocalMember implements CpgListener {
     this.#ungrownBytes = Math.max(0, this.#control[MailboxWord.LARGEST_RING]! - layout.ringDataBytes)
     this.#nodeId = nodeId
     this.#leaving = leaving
+    this.#pacer = pacer
     this.#changed = changed
     this.#connection = cpg.connect(this)
   }
@@ -286,6 +288,7 @@ class LocalMember implements CpgListener {
 
   #perform(): CsErrorCode {
     const { buf, off, len, a, b } = this.#requests
+    this.#pacer?.submitted(buf, off, len)
     switch (this.#requests.kind) {
       case RequestKind.JOIN:
         this.#pid = a
@@ -369,6 +372,7 @@ export interface LocalMembersOptions {
   /** The queues of changed mailboxes. Without them, `service` checks every member. */
   readonly bells?: MailboxBells
   readonly maxQueuedBytes?: number
+  readonly pacer?: TokenPacer
 }
 
 export class LocalMembers {
@@ -400,8 +404,7 @@ export class LocalMembers {
   }
 
   add(memory: SharedMemory): void {
-    const { cpg, nodeId } = this.#options
-    const member = new LocalMember(cpg, nodeId, memory, this.#maxQueuedBytes, this.#leaving, this.#changed)
+    const member = new LocalMember(this.#options, memory, this.#maxQueuedBytes, this.#leaving, this.#changed)
     this.#members.add(member)
     this.#byId.set(member.id, member)
     this.#makeDue(member)

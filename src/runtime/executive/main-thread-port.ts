@@ -1,5 +1,5 @@
 // The executive's end of the channel to the main thread: messages in both directions, and shared memory words. In: the
-// executive's reports and requests. Out: messages, and the main thread's commands. Never blocks.
+// executive's reports and requests. Out: messages, and the main thread's commands. Only `awaitRing` blocks.
 
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import { clearEventFd } from '../../base/sys/eventfd.js'
@@ -14,6 +14,7 @@ import {
   SIDE_WAITING_MAX,
   type StopWish,
   type ToExecutive,
+  WAITS_ON_WORD,
 } from './protocol.js'
 import type { MainThread } from './reconfiguration.js'
 
@@ -68,6 +69,13 @@ export class MainThreadPort implements MainThread {
    */
   expectRing(): void {
     Atomics.store(this.#words, SharedWord.TO_EXECUTIVE, 0)
+  }
+
+  /** Sleeps until the main thread signals, and clears the flag. Returns false if the time has run out first. */
+  awaitRing(timeoutMs: number): boolean {
+    Atomics.compareExchange(this.#words, SharedWord.TO_EXECUTIVE, 0, WAITS_ON_WORD)
+    Atomics.wait(this.#words, SharedWord.TO_EXECUTIVE, WAITS_ON_WORD, timeoutMs)
+    return Atomics.exchange(this.#words, SharedWord.TO_EXECUTIVE, 0) !== WAITS_ON_WORD
   }
 
   /** Wakes the main thread for its group members, unless a wake-up is already pending. */

@@ -96,6 +96,8 @@ export class CpgService implements Service, LocalConnectionHost {
   readonly port: RingPort
   readonly reusableHandles: boolean
   readonly stats: CpgStats = { malformed: 0, unknownNode: 0, delivered: 0 }
+  /** Sees the messages of all groups in their order, before they are safe. A fragment appears as an empty message. */
+  observer: { ordered(nodeId: number, buf: Uint8Array, off: number, len: number): void } | undefined
   readonly #log: LogSink
   readonly #hasWhitetankMember: (() => boolean) | undefined
 
@@ -335,6 +337,7 @@ export class CpgService implements Service, LocalConnectionHost {
       this.stats.malformed++
       return
     }
+    this.observer?.ordered(origin, buf, message.dataOff, message.dataLength)
     if (origin === this.port.nodeId) this.#cameBack(readCpgConn(message, buf, little))
     const listeners = this.#listenersFor(buf, message.groupOff, message.groupLength, origin)
     if (listeners === null) return
@@ -349,6 +352,7 @@ export class CpgService implements Service, LocalConnectionHost {
 
   #partialMcast(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const message = this.#multicast
+    this.observer?.ordered(origin, buf, off, 0)
     if (!readCpgPartialMcast(buf, off, len, little, message) || message.dataLength > CPG_MAX_ATOMIC_LENGTH) {
       this.stats.malformed++
       return

@@ -1,0 +1,153 @@
+// Paces the token while one node makes durable writes one after another, and the ring carries nothing else. The token
+// then waits where the next message is about to appear, so a write takes two rotations and no CPU for empty ones. In:
+// group messages, as they are submitted here and as they are ordered; token visits. Out: waits during those visits.
+//
+// Example: node 1 of three writes. The token passes node 2, and waits at node 3 for its receipt, and then at node 1 for
+// its own. That commits the write. The second rotation collects the receipt of node 2, and the token waits at node 1
+// for the next record. To the protocols a wait is a delayed token, so a wrong guess costs only time.
+
+import { earlyKindOf, receiptLength } from '../../base/wire/cpg-safety-ipc.js'
+
+/** The longest wait of a visit. With a slower disk, the rotations are a small part of a write. */
+export const PACE_MS_MAX = 5
+/** The first cycle starts after this many writes in a row, so frequent other messages never wait. */
+export const QUIET_WRITES = 12
+/** Each cycle starts with a trial: writes for which no node waits, which show whether a wait here would delay them. */
+export const TRIAL_WRITES = 4
+export const CYCLE_WRITES = 96
+/** A trial write earns a credit if the local disk was in time. A timeout costs one, and a paced write earns a part. */
+const CREDIT_MIN = 2
+const CREDIT_PER_WRITE = 1 / 8
+/** A message is safe on a node at the second visit of the token. */
+const VISITS_UNTIL_SAFE = 2
+
+export interface PacerHost {
+  /** The latest reading of the clock. */
+  now(): number
+  /** Sleeps until local members have requests, performs them, and reads the clock. Returns false after a timeout. */
+  awaitRequests(timeoutMs: number): boolean
+}
+
+export class TokenPacer {
+  readonly #nodeId: number
+  readonly #host: PacerHost
+  /** In the order of the token. */
+  #members: readonly number[] = []
+  #majority = 1
+  /** The sender of the last record; 0 if other traffic has followed it. */
+  #writer = 0
+  /** The write's number in its cycle, or negative. It follows from the order of messages, so all nodes agree on it. */
+  #phase = -QUIET_WRITES
+
+  // The results of the trial.
+  #credit = 0
+  #meanCommitMs = 0
+  readonly #receiptSenders = new Set<number>()
+
+  // The current write.
+  #recordAt = 0
+  #visits = 0
+  /** True if the record waits behind receipts that are not safe yet, so the local replica has not seen it. */
+  #isWithheld = false
+  /** The highest stored length in the receipts since the record, and before it. Only a higher one covers the record. */
+  #length = 0
+  #lengthBefore = 0
+  #receipts = 0
+  /** The time from the record to the submission of the local receipt; Infinity until then. */
+  #diskMs = Number.POSITIVE_INFINITY
+  /** True after a timeout, and after the submission of any message but a receipt. */
+  #isWaitOver = false
+
+  constructor(nodeId: number, host: PacerHost) {
+    this.#nodeId = nodeId
+    this.#host = host
+  }
+
+  get isPacing(): boolean {
+    return this.#phase >= TRIAL_WRITES && this.#credit >= CREDIT_MIN
+  }
+
+  ringChanged(members: readonly number[]): void {
+    this.#members = members
+    this.#majority = (members.length >> 1) + 1
+    this.interrupt()
+  }
+
+  /** Ends the series of writes. Call it only for events that all nodes see. */
+  interrupt(): void {
+    this.#writer = 0
+    this.#phase = -QUIET_WRITES
+  }
+
+  /** Returns when the visit should continue. */
+  tokenCame(arrivedAt: number): void {
+    this.#visits++
+    for (let limitMs = this.#limitMs; limitMs > 0; limitMs = this.#limitMs) {
+      const leftMs = arrivedAt + limitMs - this.#host.now()
+      if (leftMs > 0 && this.#host.awaitRequests(leftMs)) continue
+      this.#isWaitOver = true
+      this.#credit--
+    }
+  }
+
+  get #limitMs(): number {
+    if (!this.isPacing || this.#isWaitOver || this.#isWithheld) return 0
+    const members = this.#members
+    const hopsToWriter =
+      (members.indexOf(this.#writer) - members.indexOf(this.#nodeId) + members.length) % members.length
+    const limitMs = Math.min(this.#meanCommitMs, PACE_MS_MAX)
+    if (this.#receipts >= members.length) return hopsToWriter === 0 ? limitMs / 2 : 0
+    const isReceiptDue = this.#receipts < this.#majority && this.#diskMs === Number.POSITIVE_INFINITY
+    return isReceiptDue && hopsToWriter < this.#majority ? limitMs : 0
+  }
+
+  submitted(buf: Uint8Array, off: number, len: number): void {
+    if (this.#phase < 0) return
+    if (earlyKindOf(buf, off, len) !== 'receipt') this.#isWaitOver = true
+    else if (receiptLength(buf, off, len) > this.#lengthBefore) this.#diskMs = this.#host.now() - this.#recordAt
+  }
+
+  ordered(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    const kind = earlyKindOf(buf, off, len)
+    if (kind === 'record') this.#recordOrdered(nodeId)
+    else if (kind === 'receipt') this.#receiptOrdered(nodeId, receiptLength(buf, off, len))
+    else this.interrupt()
+  }
+
+  #recordOrdered(writer: number): void {
+    if (writer === this.#writer && this.#receipts >= this.#majority && this.#majority > 1) this.#nextPhase()
+    else this.interrupt()
+    this.#writer = writer
+    this.#recordAt = this.#host.now()
+    this.#isWithheld = this.#visits < VISITS_UNTIL_SAFE
+    this.#visits = 0
+    this.#lengthBefore = this.#length
+    // The next record may be for another log, which is shorter.
+    this.#length = 0
+    this.#receipts = 0
+    this.#diskMs = Number.POSITIVE_INFINITY
+    this.#isWaitOver = false
+  }
+
+  #nextPhase(): void {
+    if (this.isPacing) this.#credit = Math.min(this.#credit + CREDIT_PER_WRITE, TRIAL_WRITES)
+    this.#phase = (this.#phase + 1) % CYCLE_WRITES
+    // With nodes that store nothing, fewer receipts than a majority of the ring may commit a write.
+    if (this.#phase === TRIAL_WRITES && this.#receiptSenders.size < this.#members.length) this.#credit = 0
+    if (this.#phase !== 0) return
+    this.#credit = 0
+    this.#meanCommitMs = 0
+    this.#receiptSenders.clear()
+  }
+
+  #receiptOrdered(sender: number, length: number): void {
+    const isTrial = this.#phase >= 0 && this.#phase < TRIAL_WRITES
+    if (isTrial) this.#receiptSenders.add(sender)
+    if (length > this.#length) this.#length = length
+    if (length <= this.#lengthBefore) return
+    this.#receipts++
+    if (!isTrial || this.#receipts !== this.#majority) return
+    this.#meanCommitMs += (this.#host.now() - this.#recordAt) / TRIAL_WRITES
+    if (this.#diskMs <= PACE_MS_MAX) this.#credit++
+  }
+}

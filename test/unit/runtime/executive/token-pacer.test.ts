@@ -1,0 +1,158 @@
+// The pacers of a ring in virtual time. Node 1 writes, and each write starts when the last one is committed.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { receiptLength } from '../../../../src/base/wire/cpg-safety-ipc.js'
+import { encodeGroupMessage, GroupMessage } from '../../../../src/library/replication/consensus/messages.js'
+import { NO_REPLICA } from '../../../../src/library/replication/consensus/replica-id.js'
+import { NO_TERM } from '../../../../src/library/replication/consensus/term.js'
+import {
+  CYCLE_WRITES,
+  PACE_MS_MAX,
+  QUIET_WRITES,
+  TokenPacer,
+  TRIAL_WRITES,
+} from '../../../../src/runtime/executive/token-pacer.js'
+
+const HOP_MS = 0.05
+const FIRST_PACED = QUIET_WRITES + TRIAL_WRITES + 1
+const SECOND_CYCLE = QUIET_WRITES + CYCLE_WRITES + 1
+const HEADER = { incarnation: 1, term: NO_TERM }
+const OTHER = new Uint8Array(8)
+const RECORD = encodeGroupMessage({ type: GroupMessage.COMMAND, ...HEADER, number: 1, isRecord: true, data: OTHER })
+const receipt = (length: number) =>
+  encodeGroupMessage({ type: GroupMessage.STORED, ...HEADER, directoryId: NO_REPLICA, length })
+
+interface Load {
+  readonly nodes?: number
+  readonly voters?: number
+  readonly diskMs?: (node: number, write: number) => number
+  readonly thinkMs?: number
+  /** Node 2 sends another message once in this many writes. */
+  readonly otherEvery?: number
+}
+
+/** Returns the writes, counted from 1, with the time that the token has waited at each node. */
+function run(
+  { nodes = 3, voters = nodes, diskMs = () => 0.8, thinkMs = 0.4, otherEvery = Infinity }: Load,
+  isPaced = true,
+) {
+  const ids = Array.from({ length: nodes }, (_, i) => i + 1)
+  const newWrite = (at: number) => ({ at, commitMs: 0, receipts: 0, rotations: 0, waits: ids.map(() => 0) })
+  const writes = [newWrite(0)]
+  const coming = [{ at: 0, node: 1, bytes: RECORD }]
+  const outboxes = ids.map((): Uint8Array[] => [])
+  let now = 0
+  const advance = (until: number) => {
+    coming.sort((a, b) => a.at - b.at)
+    while (coming[0] !== undefined && coming[0].at <= until) {
+      const { at, node, bytes } = coming.shift()!
+      now = at
+      pacers[node - 1]!.submitted(bytes, 0, bytes.length)
+      outboxes[node - 1]!.push(bytes)
+    }
+    now = until
+  }
+  const awaitRequests = (id: number, timeoutMs: number) => {
+    const next = Math.min(...coming.filter(({ node }) => node === id).map(({ at }) => at))
+    const until = Math.min(next, now + timeoutMs)
+    writes.at(-1)!.waits[id - 1]! += until - now
+    advance(until)
+    return until === next
+  }
+  const pacers = ids.map(id => new TokenPacer(id, { now: () => now, awaitRequests: ms => awaitRequests(id, ms) }))
+  const order = (sender: number, bytes: Uint8Array) => {
+    for (const pacer of pacers) pacer.ordered(sender, bytes, 0, bytes.length)
+    if (bytes === RECORD) {
+      const number = writes.push(newWrite(now)) - 1
+      for (const node of ids.slice(0, voters))
+        coming.push({ at: now + diskMs(node, number), node, bytes: receipt(number) })
+      if (number % otherEvery === 0) coming.push({ at: now, node: 2, bytes: OTHER })
+    } else if (bytes !== OTHER) {
+      const write = writes[receiptLength(bytes, 0, bytes.length)]!
+      if (++write.receipts !== (voters >> 1) + 1) return
+      write.commitMs = now - write.at
+      coming.push({ at: now + thinkMs, node: 1, bytes: RECORD })
+    }
+  }
+  for (const pacer of pacers) pacer.ringChanged(ids)
+  while (writes.length <= SECOND_CYCLE + CYCLE_WRITES) {
+    writes.at(-1)!.rotations++
+    for (const id of ids) {
+      advance(now + HOP_MS)
+      if (isPaced) pacers[id - 1]!.tokenCame(now)
+      for (const bytes of outboxes[id - 1]!.splice(0)) order(id, bytes)
+    }
+  }
+  return writes.slice(0, -1)
+}
+
+type Writes = ReturnType<typeof run>
+const waitsAt = (node: number, writes: Writes) => writes.map(({ waits }) => waits[node - 1]!).filter(ms => ms > 0)
+const hasWaited = (writes: Writes) => writes.some(({ waits }) => waits.some(ms => ms > 0))
+const commitMs = (writes: Writes) => writes.reduce((sum, write) => sum + write.commitMs, 0)
+
+describe('the token during writes of one node', () => {
+  for (const nodes of [2, 3, 5]) {
+    it(`makes two rotations for each write on ${nodes} nodes, except in the trials`, () => {
+      const writes = run({ nodes })
+      assert.equal(hasWaited(writes.slice(0, FIRST_PACED)), false)
+      assert.equal(hasWaited(writes.slice(SECOND_CYCLE, SECOND_CYCLE + TRIAL_WRITES)), false)
+      const paced = [...writes.slice(FIRST_PACED, SECOND_CYCLE), ...writes.slice(SECOND_CYCLE + TRIAL_WRITES)]
+      assert.deepEqual(new Set(paced.map(({ rotations }) => rotations)), new Set([2]))
+      assert.ok(writes[1]!.rotations > 4)
+      assert.ok(commitMs(writes) <= commitMs(run({ nodes }, false)))
+    })
+  }
+
+  const unpaced: Record<string, Load> = {
+    'on one node': { nodes: 1 },
+    'if all disks are slower than the limit': { diskMs: () => PACE_MS_MAX + 0.1 },
+    'beside frequent other messages': { otherEvery: QUIET_WRITES + TRIAL_WRITES },
+    'if some nodes store nothing': { nodes: 5, voters: 3, diskMs: node => (node === 1 ? 2.5 : 0.3), thinkMs: 3 },
+  }
+  for (const [when, load] of Object.entries(unpaced)) {
+    it(`never waits ${when}`, () => assert.equal(hasWaited(run(load)), false))
+  }
+
+  it('never waits for a disk that is slower than the others', () => {
+    assert.deepEqual(waitsAt(3, run({ diskMs: node => (node === 3 ? 1.5 : 0.8) })), [])
+  })
+
+  it('waits three times for a disk that starts to hang, each time for as long as a commit took', () => {
+    const writes = run({ diskMs: (node, write) => (node === 3 && write >= 50 ? 1e6 : 0.8) })
+    const waits = waitsAt(3, writes.slice(50))
+    assert.equal(waits.length, 3)
+    assert.ok(Math.max(...waits) <= writes[QUIET_WRITES + 1]!.commitMs + 1e-6)
+  })
+
+  const sick: Record<string, Load> = {
+    'two disks of five slow down gradually': { nodes: 5, diskMs: (node, write) => 0.8 + (node > 3 ? write / 100 : 0) },
+    'a disk stalls at every third write': { diskMs: (node, write) => (node === 3 && write % 3 === 0 ? 3.5 : 0.8) },
+    'all disks vary': { diskMs: (node, write) => 1 + (((write * (2 * node + 1) + node) * 7) % 31) / 10 },
+  }
+  for (const [when, load] of Object.entries(sick)) {
+    it(`adds less than 2 % to the commits if ${when}`, () => {
+      assert.ok(commitMs(run(load)) < 1.02 * commitMs(run(load, false)))
+    })
+  }
+
+  it('stops waiting for a writer that pauses between writes', () => {
+    assert.equal(waitsAt(1, run({ thinkMs: 3 }).slice(0, SECOND_CYCLE)).length, 3)
+  })
+
+  it('does not wait for the receipt of a record that came before the last one was safe', t => {
+    const awaitRequests = t.mock.fn(() => false)
+    let now = 0
+    const pacer = new TokenPacer(2, { now: () => now, awaitRequests })
+    pacer.ringChanged([1, 2])
+    for (let write = 1; write <= FIRST_PACED; write++, now++) {
+      const bytes = receipt(write)
+      pacer.ordered(1, RECORD, 0, RECORD.length)
+      pacer.tokenCame(++now)
+      pacer.submitted(bytes, 0, bytes.length)
+      for (const sender of [2, 1]) pacer.ordered(sender, bytes, 0, bytes.length)
+    }
+    assert.deepEqual([pacer.isPacing, awaitRequests.mock.callCount()], [true, 0])
+  })
+})
