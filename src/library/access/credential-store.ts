@@ -5,7 +5,12 @@
 // that time. From then on, no server starts a call of that credential, even if it is partitioned or was frozen.
 
 import { CsError } from '../../base/cs-errors.js'
-import { batchDelayMs, HEARTBEAT_BATCH_MS, NO_MAJORITY } from '../coordination/common/session-protocol.js'
+import {
+  batchDelayMs,
+  HEARTBEAT_BATCH_MS,
+  isPreferredBatch,
+  NO_MAJORITY,
+} from '../coordination/common/session-protocol.js'
 import { CREDENTIALS_MAP } from '../coordination/maps/commands.js'
 import type { VersionedValue } from '../coordination/maps/history.js'
 import { type MapReplica, mapsOf } from '../coordination/maps/replica.js'
@@ -177,14 +182,15 @@ export class CredentialStore {
     this.#timer = undefined
     if (!isAwaited && !this.isNeeded()) return
     this.#timer = this.#nextTick()
-    if (isAwaited || now - this.#confirmedAt >= REFRESH_MS) this.#read()
+    const isDue = now - this.#confirmedAt >= REFRESH_MS || isPreferredBatch(this.#timers.timeOfDay())
+    if (isAwaited || isDue) this.#read()
   }
 
   /** Looks at the entry once after a batch of commands. */
   #checkSoon(): void {
     if (this.#isCheckDue) return
     this.#isCheckDue = true
-    queueMicrotask(() => {
+    Promise.resolve().then(() => {
       this.#isCheckDue = false
       const { machine, isActive } = this.#maps.replica
       // The state of a restarted replica may be older than the view.

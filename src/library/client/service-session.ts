@@ -6,7 +6,7 @@ import { ShortLivedMap } from '../../base/short-lived-map.js'
 import type { CallClient } from '../calls/client.js'
 import { applyTicketChanges, type ClientTicket, type TicketChanges } from '../coordination/common/call-protocol.js'
 import type { StateIdentity } from '../coordination/common/service-backend.js'
-import { HEARTBEAT_BATCH_MS, isInterruption } from '../coordination/common/session-protocol.js'
+import { HEARTBEAT_BATCH_MS, heartbeatLeadMs, isInterruption } from '../coordination/common/session-protocol.js'
 import {
   ClosedError,
   type ClusterError,
@@ -83,8 +83,8 @@ export class ServiceSession {
   #session: { readonly id: number; epoch: number } | undefined
   /** The connections that this service has given up since its last success. */
   #failures = 0
-  /** The time of the last successful heartbeat. Writes renew the lease too, but do not report the service time. */
-  #heartbeatAt = Number.NEGATIVE_INFINITY
+  /** Writes do not postpone it: they renew the lease too, but do not report the service time. */
+  #heartbeatDueAt = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
   #isTicking = false
   #isEnding = false
@@ -309,8 +309,7 @@ export class ServiceSession {
       this.lease.opened(sentAt, leaseMs!)
     }
     if (identity !== undefined) this.#listener.stateSeen(identity)
-    // The clients of one batch then renew together again, which costs the server less.
-    this.#heartbeatAt = Math.min(this.#options.timers.now(), sentAt + this.#batchMs)
+    this.#scheduleHeartbeat(sentAt)
     this.lease.observe(nowMicros, sentAt)
     this.lease.renewed(sentAt)
     if (connection.state === 'leaving') return
@@ -322,6 +321,13 @@ export class ServiceSession {
     this.#listener.readyChanged(true)
     // A forced recovery may have brought back a ticket that was released.
     for (const { number } of [...this.tickets.values()]) this.#listener.ticketChanged(number)
+  }
+
+  #scheduleHeartbeat(lastSentAt: number): void {
+    const { timers } = this.#options
+    const now = timers.now()
+    const dueAt = Math.min(now, lastSentAt + this.#batchMs) + this.lease.lengthMs / 3
+    this.#heartbeatDueAt = this.#batchMs === 0 ? dueAt : dueAt - heartbeatLeadMs(timers.timeOfDay() + dueAt - now)
   }
 
   #expired(session: object | undefined): void {
@@ -371,7 +377,7 @@ export class ServiceSession {
     lease.review()
     this.#calls.reject(call => this.#timeoutOf(call), timers.now() - timeoutMs)
     const connection = this.#connection
-    const dueMs = Math.ceil(this.#heartbeatAt + lease.lengthMs / 3 - timers.now())
+    const dueMs = Math.ceil(this.#heartbeatDueAt - timers.now())
     if (connection?.hasHeartbeat) this.#awaitHeartbeat(connection)
     else if (connection !== undefined && dueMs <= 0) this.#heartbeat(connection, true)
     else if (connection !== undefined && (this.#calls.size > 0 || connection.expectsEvents)) {

@@ -9,6 +9,7 @@ export class TokenSamples {
   readonly #backlogs = new Float64Array(SAMPLES)
   /** 1 for each sample taken while the ring was idle, when the representative held the token before its next visit. */
   readonly #held = new Uint8Array(SAMPLES)
+  readonly #sorted = new Float64Array(SAMPLES)
   #next = 0
   #count = 0
 
@@ -37,13 +38,12 @@ export class TokenSamples {
    * held in all of them.
    */
   get rotationMs(): number {
-    const rounds: number[] = []
+    let count = 0
     for (let i = 1; i < this.#count; i++) {
       const ms = this.#unheldMs(i)
-      if (ms !== undefined) rounds.push(ms)
+      if (ms !== undefined) this.#sorted[count++] = ms
     }
-    rounds.sort((a, b) => a - b)
-    return rounds[rounds.length >> 1] ?? 0
+    return this.#sorted.subarray(0, count).sort()[count >> 1] ?? 0
   }
 
   /** The shorter of the last two rotations, so that one lost token does not count. 0 if the token was held. */

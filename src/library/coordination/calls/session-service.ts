@@ -4,7 +4,7 @@
 import { ConnectionLostError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'
-import { batchDelayMs } from '../common/session-protocol.js'
+import { batchDelayMs, isPreferredBatch } from '../common/session-protocol.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
 import type { LocalReplica } from '../replica/local-replica.js'
 import type { StateFollower } from '../replica/served-clients.js'
@@ -69,12 +69,12 @@ export class SessionService implements StateFollower {
 
   #sendBatch(): void {
     const heartbeats = this.#heartbeats
-    this.#batchTimer = undefined
-    if (heartbeats.length === 0) return
-    this.#heartbeats = []
     const { timers } = this.#replica
+    this.#batchTimer = undefined
+    if (heartbeats.length === 0 && isPreferredBatch(timers.timeOfDay())) return
+    this.#heartbeats = []
     this.#batchTimer = timers.after(batchDelayMs(timers.timeOfDay()), () => this.#sendBatch()).unref()
-    this.#send(heartbeats)
+    if (heartbeats.length > 0) this.#send(heartbeats)
   }
 
   async #send(heartbeats: readonly Heartbeat[]): Promise<void> {

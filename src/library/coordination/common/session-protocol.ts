@@ -11,6 +11,8 @@ export const SESSION_LEASE_MIN_MS = 1000
 export const HEARTBEAT_BATCH_MS = 500
 /** A timer may fire this long before its time of day. */
 const EARLY_MS = 10
+/** A client sends this long before a batch, which allows for the network and for an offset of its clock. */
+const TRAVEL_MS = 350
 export const LABEL_LENGTH_MAX = 128
 export const GRANTS_PAUSED = 'no lock is granted until holders from before a restart have timed out'
 /** Starts the reason of a server that refuses a connection for lack of a majority. */
@@ -41,6 +43,16 @@ export function isInterruption(error: unknown): boolean {
 export function batchDelayMs(timeOfDay: number): number {
   const delayMs = HEARTBEAT_BATCH_MS - (timeOfDay % HEARTBEAT_BATCH_MS)
   return delayMs > EARLY_MS ? delayMs : HEARTBEAT_BATCH_MS
+}
+
+/** True at the batch on each whole second, which periodic work prefers, so that the other batch is often empty. */
+export function isPreferredBatch(timeOfDay: number): boolean {
+  return Math.round(timeOfDay / HEARTBEAT_BATCH_MS) % 2 === 0
+}
+
+/** How much earlier a heartbeat that is due at this time must be sent to join a preferred batch. Less than 1 s. */
+export function heartbeatLeadMs(dueTimeOfDay: number): number {
+  return (dueTimeOfDay + TRAVEL_MS) % (2 * HEARTBEAT_BATCH_MS)
 }
 
 export function checkLabel(name: string, value: unknown): void {
