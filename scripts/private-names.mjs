@@ -11,6 +11,7 @@ const HOT_FOLDERS = [
   ...['knet', 'node', 'pg', 'services', 'totem'].map(name => `engine/${name}`),
   ...['executive', 'ipc', 'net'].map(name => `runtime/${name}`),
   ...['calls', 'codecs', 'core', 'embedded', 'evs', 'remote', 'replication'].map(name => `library/${name}`),
+  ...['calls', 'maps', 'replica', 'service', 'state'].map(name => `library/coordination/${name}`),
 ]
 
 /** `name` is the module's path below src/. */

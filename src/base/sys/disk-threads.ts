@@ -21,6 +21,8 @@ const SAMPLE_MS = 20
 const IDLE_MS = 30_000
 /** Node.js handles up to 1000 replies in a row, including those to the calls that they cause. */
 const REPLIES_MS = 3
+/** Measuring that time costs a callback in each turn, so only one in this many writes starts it. */
+const WRITES_PER_TIMING = 4
 
 /** The indexes of a thread's shared words. `CALLS` counts the calls that it has been given and has not begun. */
 const CALLS = 0
@@ -99,6 +101,7 @@ class DiskThreads {
   #limit = THREADS_MAX
   #sampler: NodeJS.Timeout | undefined
   #blockedSamples = 0
+  #writes = 0
   /** The time of the first reply in this turn of the event loop. */
   #repliesBeganAt: number | undefined
   /**
@@ -243,7 +246,9 @@ class DiskThreads {
       const { request, bytes } = running.call
       if (request[0] === 'read') bytes?.set(thread.bytes.subarray(0, result as number))
       if (request[0] === 'open') this.#owners?.set(result, thread)
-      this.#settle(() => running.resolve(result))
+      const isTimed = request[0] !== 'write' || ++this.#writes % WRITES_PER_TIMING === 0
+      if (isTimed || this.#repliesBeganAt !== undefined) this.#settle(() => running.resolve(result))
+      else running.resolve(result)
     }
     this.#dispatch()
   }

@@ -240,7 +240,8 @@ export class CallDispatcher {
       checkOptions(request, REQUEST_FIELDS, 'a request', STRICT)
       const args = request.args ?? {}
       if (!isCallObject(args)) throw new TypeError(`args must be an object, not ${describeValue(args)}`)
-      this.#send({ id, result: (await this.#handlerOf(request.call)(args, call)) ?? {} })
+      const result = (await this.#handlerOf(request.call)(args, call)) ?? {}
+      this.#send({ id, result }, this.#running.size === 1)
     } catch (error) {
       this.#send({ id, error: callFailureOf(error) })
     }
@@ -266,11 +267,11 @@ export class CallDispatcher {
     throw new ClusterError(CsError.NOT_SUPPORTED, `there is no call ${describeValue(name)}${advice}`)
   }
 
-  #send(message: object): void {
+  #send(message: object, isLastReply = false): void {
     const socket = this.#socket
     if (!socket.writable) return
     // The replies of one turn share a system call.
-    if (socket.writableCorked === 0) {
+    if (socket.writableCorked === 0 && !isLastReply) {
       socket.cork()
       process.nextTick(() => socket.uncork())
     }

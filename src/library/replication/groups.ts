@@ -3,6 +3,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { releaseBytes } from '../../base/spare-bytes.js'
+import { reportUncaught } from '../core/callbacks.js'
 import { FeatureKey } from '../core/context.js'
 import { ClusterError, SlowConsumerError } from '../core/errors.js'
 import type { MessageEvent, SafeGroupEvent } from '../core/events.js'
@@ -20,6 +21,8 @@ const SEND_WINDOW = 64
 const SEND_WINDOW_BYTES = 1 << 20
 /** Long enough for the elections of other groups, and well below the time after which a replica is excluded. */
 export const ELECTION_DELAY_MS = 200
+/** Cheaper than `queueMicrotask`, which creates an async resource for each call. */
+const SETTLED = Promise.resolve()
 const EVENT_SLICES = new FeatureKey<TimeSlices>()
 
 /** The part of `ReplicaDriver` to which the groups pass their events. */
@@ -162,13 +165,19 @@ export class ReplicaGroups {
     if (this.#pumping || this.#messages === undefined) return
     this.#pumping = true
     // Deferred, so that the current event is handled completely first.
-    queueMicrotask(() => {
-      this.#pumping = false
-      this.#messages?.together(() => this.#pump())
-    })
+    SETTLED.then(this.#woken)
   }
 
-  #pump(): void {
+  readonly #woken = (): void => {
+    this.#pumping = false
+    try {
+      this.#messages?.together(this.#pump)
+    } catch (error) {
+      reportUncaught(error)
+    }
+  }
+
+  readonly #pump = (): void => {
     if (this.#algorithms.algorithm.control?.activity !== 'sending') {
       while (this.#sendNext());
       return
@@ -195,10 +204,10 @@ export class ReplicaGroups {
     this.#unacceptedBytes += message.length
     // The delivery of the message wakes this thread anyway. Only a full window needs an earlier wake-up.
     group.post(message, this.#isWindowOpen, algorithm.placed).then(() => {
+      if (!this.#isWindowOpen) this.wake()
       this.#unacceptedMessages--
       this.#unacceptedBytes -= message.length
       if (isStateChunk(message)) releaseBytes(message)
-      this.wake()
     })
     return true
   }

@@ -4,6 +4,7 @@
 //   +0 'CSRB' | +4 kind u16 | +6 version u16 | +8 length of the content u32 | +12 CRC-32 of all else u32 | +16 content
 
 import { crc32 } from 'node:zlib'
+import { writeU16, writeU32 } from '../../../base/wire/cursor.js'
 import { FieldWriter } from '../../codecs/fields.js'
 
 export const BlockKind = {
@@ -65,12 +66,11 @@ export function encodeBlockWith(
   write(fields)
   const block = fields.finish()
   const length = block.length - BLOCK_HEADER_BYTES
-  const view = new DataView(block.buffer, block.byteOffset, block.length)
-  view.setUint32(0, MAGIC, true)
-  view.setUint16(4, kind, true)
-  view.setUint16(6, VERSION_1_KINDS.includes(kind) ? 1 : BLOCK_VERSION, true)
-  view.setUint32(8, length, true)
-  view.setUint32(CHECKSUM_AT, checksumOf(block.subarray(0, CHECKSUM_AT), block.subarray(BLOCK_HEADER_BYTES)), true)
+  writeU32(block, 0, MAGIC, true)
+  writeU16(block, 4, kind, true)
+  writeU16(block, 6, VERSION_1_KINDS.includes(kind) ? 1 : BLOCK_VERSION, true)
+  writeU32(block, 8, length, true)
+  writeU32(block, CHECKSUM_AT, checksumOf(block.subarray(0, CHECKSUM_AT), block.subarray(BLOCK_HEADER_BYTES)), true)
   return block
 }
 

@@ -142,7 +142,7 @@ export class DiskWatch {
     this.syncLatency.add(ms)
     if (ms < TICK_MS) this.#longSyncs = 0
     else if (tickedMs >= 2 * TICK_MS && ++this.#longSyncs >= LONG_SYNCS) this.#warn(`syncs take ${Math.round(ms)} ms`)
-    if (this.isBlocked) return
+    if ((this.#slowMs === 0 && this.#error === undefined) || this.isBlocked) return
     this.#slowMs = 0
     if (this.#error !== undefined && this.#clock - this.#lastSlowAt >= RECOVERY_MS) this.#report(undefined)
   }

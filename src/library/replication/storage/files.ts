@@ -191,10 +191,10 @@ export class DirectoryFiles implements StorageFiles {
     const flags = constants.O_RDWR | constants.O_CREAT | (isSynced && hasSyncedWrites() ? constants.O_DSYNC : 0)
     const handle = await this.#disk.open(this.#at(name), flags, 0o600)
     return {
-      write: async (bytes, at) => {
-        await handle.write(bytes, at)
-        if (isSynced && !hasSyncedWrites()) await handle.datasync()
-      },
+      write:
+        isSynced && !hasSyncedWrites()
+          ? (bytes, at) => handle.write(bytes, at).then(() => handle.datasync())
+          : (bytes, at) => handle.write(bytes, at),
       sync: () => handle.datasync(),
       truncate: length => handle.truncate(length),
       close: () => handle.close(),
