@@ -196,6 +196,7 @@ export class Executive {
           this.#peers.nextDeadline(),
           this.#absences.nextDeadline(),
           this.#mtu.nextDeadline(),
+          this.#pacer.nextDeadline(),
         ),
       work: now => {
         let worked = this.#reconfiguration.work(now)

@@ -446,6 +446,8 @@ export class LocalMembers {
     // For fairness, serve the first deferred member last next time: it has just used the remaining space in the send
     // queue.
     if (refused !== undefined) this.#makeDue(refused)
+    // A released mailbox must not be written again.
+    if (finished !== undefined) this.#options.pacer?.endWait()
     const isAnswered = this.notify()
     if (finished !== undefined) for (const member of finished) this.#release(member)
     return isAnswered
@@ -456,7 +458,7 @@ export class LocalMembers {
    * member received a response.
    */
   notify(): boolean {
-    if (this.#changed.length === 0) return false
+    if (this.#changed.length === 0 || this.#options.pacer?.defersWakeUp()) return false
     let isAnswered = false
     for (let member = this.#changed.pop(); member !== undefined; member = this.#changed.pop()) {
       if (member.publishChanges(this.#options.bells?.toUser)) isAnswered = true

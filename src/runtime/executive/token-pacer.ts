@@ -1,10 +1,11 @@
 // Paces the token while one node makes durable writes one after another, and the ring carries nothing else. The token
 // then waits where the next message is about to appear, so a write takes two rotations and no CPU for empty ones. In:
-// group messages, as they are submitted here and as they are ordered; token visits. Out: waits during those visits.
+// group messages, as they are submitted here and as they are ordered; token visits. Out: waits, and late wake-ups.
 //
 // Example: node 1 of three writes. The token passes node 2, and waits at node 3 for its receipt, and then at node 1 for
-// its own. That commits the write. The second rotation collects the receipt of node 2, and the token waits at node 1
-// for the next record. To the protocols a wait is a delayed token, so a wrong guess costs only time.
+// its own. That commits the write. After a second rotation, the token waits at node 1 for the next record. The majority
+// does not need node 2, which wakes its replica once for several writes. To the protocols all of this is a late token
+// or a slow replica, so a wrong guess costs only time.
 
 import { earlyKindOf, receiptLength } from '../../base/wire/cpg-safety-ipc.js'
 
@@ -15,9 +16,12 @@ export const QUIET_WRITES = 12
 /** Each cycle starts with a trial: writes for which no node waits, which show whether a wait here would delay them. */
 export const TRIAL_WRITES = 4
 export const CYCLE_WRITES = 96
-/** A trial write earns a credit if the local disk was in time. A timeout costs one, and a paced write earns a part. */
+/** The limits of a batch on a node that the majority does not need. Its watches are late by as much. */
+export const BATCH_WRITES = 8
+export const BATCH_MS_MAX = 20
+/** A trial write earns a credit unless a needed disk was late. A miss costs one, and a paced write earns a part. */
 const CREDIT_MIN = 2
-const CREDIT_PER_WRITE = 1 / 8
+const CREDIT_PER_WRITE = 1 / 16
 /** A message is safe on a node at the second visit of the token. */
 const VISITS_UNTIL_SAFE = 2
 
@@ -38,9 +42,14 @@ export class TokenPacer {
   #writer = 0
   /** The write's number in its cycle, or negative. It follows from the order of messages, so all nodes agree on it. */
   #phase = -QUIET_WRITES
+  /** True if this node is in the majority that the token visits last on its way back to the writer. */
+  #isNeeded = false
+  #wakeUpAt = Number.POSITIVE_INFINITY
 
   // The results of the trial.
   #credit = 0
+  /** After misses have ended the pacing, a single one ends the next cycles, until the credit is full again. */
+  #trialCreditMax = TRIAL_WRITES
   #meanCommitMs = 0
   readonly #receiptSenders = new Set<number>()
 
@@ -55,7 +64,7 @@ export class TokenPacer {
   #receipts = 0
   /** The time from the record to the submission of the local receipt; Infinity until then. */
   #diskMs = Number.POSITIVE_INFINITY
-  /** True after a timeout, and after the submission of any message but a receipt. */
+  /** True after a timeout, at the end of a batch, and after the submission of any message but a receipt. */
   #isWaitOver = false
 
   constructor(nodeId: number, host: PacerHost) {
@@ -82,23 +91,55 @@ export class TokenPacer {
   /** Returns when the visit should continue. */
   tokenCame(arrivedAt: number): void {
     this.#visits++
-    for (let limitMs = this.#limitMs; limitMs > 0; limitMs = this.#limitMs) {
-      const leftMs = arrivedAt + limitMs - this.#host.now()
-      if (leftMs > 0 && this.#host.awaitRequests(leftMs)) continue
-      this.#isWaitOver = true
-      this.#credit--
+    if (!this.isPacing) return
+    if (!this.#isNeeded) this.#reviewBatch()
+    while (this.#isNeeded && this.#expectsMessage) {
+      const leftMs = arrivedAt + Math.min(this.#meanCommitMs, PACE_MS_MAX) - this.#host.now()
+      if (leftMs <= 0 || !this.#host.awaitRequests(leftMs)) this.#giveUp()
     }
   }
 
-  get #limitMs(): number {
-    if (!this.isPacing || this.#isWaitOver || this.#isWithheld) return 0
-    const members = this.#members
-    const hopsToWriter =
-      (members.indexOf(this.#writer) - members.indexOf(this.#nodeId) + members.length) % members.length
-    const limitMs = Math.min(this.#meanCommitMs, PACE_MS_MAX)
-    if (this.#receipts >= members.length) return hopsToWriter === 0 ? limitMs / 2 : 0
-    const isReceiptDue = this.#receipts < this.#majority && this.#diskMs === Number.POSITIVE_INFINITY
-    return isReceiptDue && hopsToWriter < this.#majority ? limitMs : 0
+  get #expectsMessage(): boolean {
+    if (this.#isWaitOver || this.#isWithheld) return false
+    if (this.#receipts < this.#majority) return this.#diskMs === Number.POSITIVE_INFINITY
+    return this.#writer === this.#nodeId && this.#visits >= VISITS_UNTIL_SAFE
+  }
+
+  /** A write that is late may need this node after all. */
+  #reviewBatch(): void {
+    if (this.#isWaitOver || this.#visits < VISITS_UNTIL_SAFE) return
+    if (this.#receipts < this.#majority || this.#visits > VISITS_UNTIL_SAFE) this.#giveUp()
+    else if ((this.#phase + 1) % BATCH_WRITES === 0) this.#isWaitOver = true
+  }
+
+  #giveUp(): void {
+    this.#isWaitOver = true
+    this.#credit--
+    if (!this.isPacing) this.#trialCreditMax = CREDIT_MIN
+  }
+
+  /** Call this while the members have unannounced events, and wake them unless it returns true. */
+  defersWakeUp(): boolean {
+    // A needed replica applies a write when it gets the next one.
+    const isBetweenWrites = this.#visits === VISITS_UNTIL_SAFE && this.#receipts >= this.#majority
+    const mayDefer = !this.#isNeeded || (isBetweenWrites && this.#writer !== this.#nodeId)
+    if (this.isPacing && mayDefer && !this.#isWaitOver) {
+      const now = this.#host.now()
+      this.#wakeUpAt = Math.min(this.#wakeUpAt, now + BATCH_MS_MAX)
+      if (now < this.#wakeUpAt) return true
+    }
+    this.#wakeUpAt = Number.POSITIVE_INFINITY
+    return false
+  }
+
+  /** When `defersWakeUp` must be called again, even if the ring has stopped. */
+  nextDeadline(): number {
+    return this.#wakeUpAt
+  }
+
+  /** Stops waiting and deferring until the next write. */
+  endWait(): void {
+    this.#isWaitOver = true
   }
 
   submitted(buf: Uint8Array, off: number, len: number): void {
@@ -131,10 +172,14 @@ export class TokenPacer {
 
   #nextPhase(): void {
     if (this.isPacing) this.#credit = Math.min(this.#credit + CREDIT_PER_WRITE, TRIAL_WRITES)
+    if (this.#credit === TRIAL_WRITES) this.#trialCreditMax = TRIAL_WRITES
     this.#phase = (this.#phase + 1) % CYCLE_WRITES
     // With nodes that store nothing, fewer receipts than a majority of the ring may commit a write.
     if (this.#phase === TRIAL_WRITES && this.#receiptSenders.size < this.#members.length) this.#credit = 0
     if (this.#phase !== 0) return
+    const members = this.#members
+    const distance = members.indexOf(this.#writer) - members.indexOf(this.#nodeId)
+    this.#isNeeded = (distance + members.length) % members.length < this.#majority
     this.#credit = 0
     this.#meanCommitMs = 0
     this.#receiptSenders.clear()
@@ -148,6 +193,6 @@ export class TokenPacer {
     this.#receipts++
     if (!isTrial || this.#receipts !== this.#majority) return
     this.#meanCommitMs += (this.#host.now() - this.#recordAt) / TRIAL_WRITES
-    if (this.#diskMs <= PACE_MS_MAX) this.#credit++
+    if (this.#diskMs <= PACE_MS_MAX || !this.#isNeeded) this.#credit = Math.min(this.#credit + 1, this.#trialCreditMax)
   }
 }
