@@ -162,6 +162,8 @@ export class Executive {
       this.#loop.transport.abort?.()
       throw error
     }
+    this.#pacer.endWait()
+    this.#members.notify()
     const { killedReason, leaveReason } = this.#main
     this.#programs?.close()
     if (killedReason === undefined) this.#loop.leave()
@@ -271,8 +273,6 @@ export class Executive {
         this.#explanations.take(now, event)
         this.#mtu.take(now, event)
         if (event.kind === 'membershipFormed') this.#absences.joined(event.joined)
-        // On a lossy ring, the other nodes would take a wait for a loss.
-        if (event.kind === 'tokenRecovered') this.#pacer.interrupt()
         transport.totemEvent?.(now, event)
       },
       tokenReceived: now => {
@@ -280,6 +280,8 @@ export class Executive {
         if (!this.#isTuned) this.#tuneOnceInUse()
         // Events that this token has made safe need not wait until it is forwarded.
         if (this.#node.ring.isAllSafe) this.#programs?.announce()
+        // On a lossy ring, the other nodes would take a wait for a loss.
+        if (this.#pacer.isPacing && this.#node.ring.isLossy) this.#pacer.interrupt()
         this.#pacer.tokenCame(now)
         if (!this.#pacer.isPacing) this.#lingering.tokenCame()
       },

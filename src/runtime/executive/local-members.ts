@@ -243,6 +243,7 @@ class LocalMember implements CpgListener {
 
   membershipChanged(change: CpgMembershipChange): void {
     const { members, left, joined } = change
+    this.#pacer?.endWait()
     const bytes = encodeAddresses(members, left, joined)
     this.#tell(EventKind.MEMBERSHIP, members.length, left.length, joined.length, bytes, 0, bytes.length)
     // The member's own leave is its last event. The connection is closed later, not from within the service's callback.
@@ -354,6 +355,7 @@ class LocalMember implements CpgListener {
       const { kind, a, b, c, bytes } = event
       const written = this.#events.write(kind, a, b, c, bytes, 0, bytes.length, this.#written)
       if (written < 0) return
+      this.#pacer?.endWait()
       this.#noteChange()
       this.#written = written
       if (written < bytes.length) return

@@ -73,6 +73,10 @@ export class EarlyRepeats {
     return this.#environment.timers.now - this.#tokenLostAt < LOSSY_MS
   }
 
+  get isLossy(): boolean {
+    return this.#timeout.isLossy(this.#environment.timers.now)
+  }
+
   get #isActive(): boolean {
     // rule: repeats-end-after-grace
     return this.#history.stuckVisits < this.graceVisits
@@ -175,7 +179,7 @@ export class EarlyRepeats {
     this.#copy.repeat(this.#position)
     // Otherwise, four losses in a row would break an idle ring.
     // rule: lossy-idle-ring-repeats
-    if (this.#series === 'none' && this.#isActive && this.#timeout.isLossy(timers.now)) this.#startSeries(CAUTIOUS)
+    if (this.#series === 'none' && this.#isActive && this.isLossy) this.#startSeries(CAUTIOUS)
   }
 
   /** Handles the 'repeat' timer. */
