@@ -42,13 +42,13 @@ export class TokenPacer {
   #writer = 0
   /** The write's number in its cycle, or negative. It follows from the order of messages, so all nodes agree on it. */
   #phase = -QUIET_WRITES
-  /** True if this node is in the majority that the token visits last on its way back to the writer. */
+  /** True if this node is in the majority that the token visits last before it leaves the writer again. */
   #isNeeded = false
   #wakeUpAt = Number.POSITIVE_INFINITY
 
   // The results of the trial.
   #credit = 0
-  /** After misses have ended the pacing, a single one ends the next cycles, until the credit is full again. */
+  /** Once misses stop the pacing, a single one stops it in the next cycles, until the credit is full again. */
   #trialCreditMax = TRIAL_WRITES
   #meanCommitMs = 0
   readonly #receiptSenders = new Set<number>()
