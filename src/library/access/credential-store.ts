@@ -16,6 +16,7 @@ import type { VersionedValue } from '../coordination/maps/history.js'
 import { type MapReplica, mapsOf } from '../coordination/maps/replica.js'
 import type { MapTable } from '../coordination/maps/state.js'
 import type { StateFollower } from '../coordination/replica/served-clients.js'
+import { invokeSoon } from '../core/callbacks.js'
 import { FeatureKey } from '../core/context.js'
 import { ClusterError, CommandOutdatedError, quorumFailureOf, ResultUnknownError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -190,7 +191,7 @@ export class CredentialStore {
   #checkSoon(): void {
     if (this.#isCheckDue) return
     this.#isCheckDue = true
-    Promise.resolve().then(() => {
+    invokeSoon(() => {
       this.#isCheckDue = false
       const { machine, isActive } = this.#maps.replica
       // The state of a restarted replica may be older than the view.

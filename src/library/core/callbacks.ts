@@ -9,6 +9,11 @@ export function invokeCallback(call: () => void): void {
   }
 }
 
+/** Like `queueMicrotask`, which is slower because it creates an async resource for each call. */
+export function invokeSoon(call: () => void): void {
+  Promise.resolve(call).then(invokeCallback)
+}
+
 export function reportUncaught(error: unknown): void {
   queueMicrotask(() => {
     throw error

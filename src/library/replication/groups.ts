@@ -3,7 +3,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { releaseBytes } from '../../base/spare-bytes.js'
-import { reportUncaught } from '../core/callbacks.js'
+import { invokeSoon } from '../core/callbacks.js'
 import { FeatureKey } from '../core/context.js'
 import { ClusterError, SlowConsumerError } from '../core/errors.js'
 import type { MessageEvent, SafeGroupEvent } from '../core/events.js'
@@ -21,8 +21,6 @@ const SEND_WINDOW = 64
 const SEND_WINDOW_BYTES = 1 << 20
 /** Long enough for the elections of other groups, and well below the time after which a replica is excluded. */
 export const ELECTION_DELAY_MS = 200
-/** Cheaper than `queueMicrotask`, which creates an async resource for each call. */
-const SETTLED = Promise.resolve()
 const EVENT_SLICES = new FeatureKey<TimeSlices>()
 
 /** The part of `ReplicaDriver` to which the groups pass their events. */
@@ -165,16 +163,12 @@ export class ReplicaGroups {
     if (this.#pumping || this.#messages === undefined) return
     this.#pumping = true
     // Deferred, so that the current event is handled completely first.
-    SETTLED.then(this.#woken)
+    invokeSoon(this.#woken)
   }
 
   readonly #woken = (): void => {
     this.#pumping = false
-    try {
-      this.#messages?.together(this.#pump)
-    } catch (error) {
-      reportUncaught(error)
-    }
+    this.#messages?.together(this.#pump)
   }
 
   readonly #pump = (): void => {

@@ -37,7 +37,6 @@ export class TokenPacer {
   readonly #host: PacerHost
   /** In the order of the token. */
   #members: readonly number[] = []
-  #majority = 1
   /** The sender of the last record; 0 if other traffic has followed it. */
   #writer = 0
   /** The write's number in its cycle, or negative. It follows from the order of messages, so all nodes agree on it. */
@@ -76,9 +75,12 @@ export class TokenPacer {
     return this.#phase >= TRIAL_WRITES && this.#credit >= CREDIT_MIN
   }
 
+  get #majority(): number {
+    return (this.#members.length >> 1) + 1
+  }
+
   ringChanged(members: readonly number[]): void {
     this.#members = members
-    this.#majority = (members.length >> 1) + 1
     this.interrupt()
   }
 
