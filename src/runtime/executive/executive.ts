@@ -281,7 +281,7 @@ export class Executive {
         // Events that this token has made safe need not wait until it is forwarded.
         if (this.#node.ring.isAllSafe) this.#programs?.announce()
         // On a lossy ring, the other nodes would take a wait for a loss.
-        if (this.#pacer.isPacing && this.#node.ring.isLossy) this.#pacer.interrupt()
+        if (this.#node.ring.isLossy) this.#pacer.interrupt()
         this.#pacer.tokenCame(now)
         if (!this.#pacer.isPacing) this.#lingering.tokenCame()
       },
