@@ -7,6 +7,7 @@
 import { performance } from 'node:perf_hooks'
 import { clearInterval, setImmediate, setInterval } from 'node:timers'
 import { isMainThread, Worker } from 'node:worker_threads'
+import { openWakeUpPipe, type WakeUpPipe } from './wake-up-pipe.js'
 
 /** The most bytes that one call reads or writes. They pass through shared memory, which leaves no garbage. */
 export const DISK_CALL_BYTES = 2 << 20
@@ -21,12 +22,13 @@ const SAMPLE_MS = 20
 const IDLE_MS = 30_000
 /** Node.js handles up to 1000 replies in a row, including those to the calls that they cause. */
 const REPLIES_MS = 3
-/** Measuring that time costs a callback in each turn, so only one in this many writes starts it. */
-const WRITES_PER_TIMING = 4
 
 /** The indexes of a thread's shared words. `CALLS` counts the calls that it has been given and has not begun. */
 const CALLS = 0
 const IS_IN_CALL = 1
+/** The result of a write from shared memory, until it is taken. Only a thread with a pipe replies in this way. */
+const WRITTEN = 2
+const PIPE_FD = 3
 
 /**
  * The program of a thread. It is text, so that bundlers neither lose nor rewrite it. It needs no event loop, and takes
@@ -38,13 +40,19 @@ const { parentPort, receiveMessageOnPort, workerData: { bytes, words, write } } 
 function call() {
   const length = write[1]
   write[1] = 0
-  if (length > 0) return fs.writeSync(write[0], bytes, 0, length, write[2])
+  if (length > 0) {
+    const written = fs.writeSync(write[0], bytes, 0, length, write[2])
+    return written > 0 && words[${PIPE_FD}] > 0 ? written : [written]
+  }
   const [data, name, ...args] = receiveMessageOnPort(parentPort).message
   if (name === 'read' || name === 'write') args.splice(1, 0, data ?? bytes, 0)
   return [(name === 'realpath' ? fs.realpathSync.native : fs[name + 'Sync'])(...args)]
 }
 for (let reply = []; ; ) {
-  parentPort.postMessage(reply)
+  if (typeof reply === 'number') {
+    Atomics.store(words, ${WRITTEN}, reply)
+    fs.writeSync(words[${PIPE_FD}], bytes, 0, 1)
+  } else parentPort.postMessage(reply)
   while (Atomics.load(words, ${CALLS}) === 0) Atomics.wait(words, ${CALLS}, 0)
   Atomics.sub(words, ${CALLS}, 1)
   Atomics.store(words, ${IS_IN_CALL}, 1)
@@ -81,6 +89,7 @@ interface DiskThread {
   readonly words: Int32Array
   /** The descriptor, length and offset of the next call, if the length is not 0. */
   readonly write: Float64Array
+  pipe: WakeUpPipe | undefined
   isReady: boolean
   wasUsed: boolean
   /** The calls that the thread has been given, in order. They are all for one volume. */
@@ -101,7 +110,6 @@ class DiskThreads {
   #limit = THREADS_MAX
   #sampler: NodeJS.Timeout | undefined
   #blockedSamples = 0
-  #writes = 0
   /** The time of the first reply in this turn of the event loop. */
   #repliesBeganAt: number | undefined
   /**
@@ -205,14 +213,20 @@ class DiskThreads {
     const idleCheck = setInterval(() => this.#stopIfIdle(thread), IDLE_MS).unref()
     let cause: unknown
     thread.worker
-      .on('message', reply =>
-        typeof reply === 'number' ? this.#finish(thread, reply, undefined) : this.#finish(thread, reply[0], reply[1]),
-      )
+      .on('message', ([result, error]) => {
+        // The reply to a queued call can overtake the pipe.
+        this.#finishWrite(thread)
+        // The native module may be loaded after the thread has started.
+        thread.pipe ??= openWakeUpPipe(() => this.#finishWrite(thread))
+        Atomics.store(thread.words, PIPE_FD, thread.pipe?.writeFd ?? 0)
+        this.#finish(thread, result, error)
+      })
       .on('error', error => {
         cause = error
       })
       .on('exit', () => {
         clearInterval(idleCheck)
+        thread.pipe?.close()
         const error = new Error('a disk thread has exited', { cause })
         // Its descriptors are closed, so the directories are no longer locked.
         if (thread.isReady && this.#owners !== undefined) throw error
@@ -246,10 +260,16 @@ class DiskThreads {
       const { request, bytes } = running.call
       if (request[0] === 'read') bytes?.set(thread.bytes.subarray(0, result as number))
       if (request[0] === 'open') this.#owners?.set(result, thread)
-      const isTimed = request[0] !== 'write' || ++this.#writes % WRITES_PER_TIMING === 0
-      if (isTimed || this.#repliesBeganAt !== undefined) this.#settle(() => running.resolve(result))
-      else running.resolve(result)
+      this.#settle(() => running.resolve(result))
     }
+    this.#dispatch()
+  }
+
+  /** The pipe is read once in a turn of the event loop, so these replies need no time limit. */
+  #finishWrite(thread: DiskThread): void {
+    const written = Atomics.exchange(thread.words, WRITTEN, 0)
+    if (written === 0) return
+    thread.calls.shift()!.resolve(written)
     this.#dispatch()
   }
 
@@ -269,7 +289,7 @@ class DiskThreads {
 function newThread(): DiskThread {
   const shared = {
     bytes: new Uint8Array(new SharedArrayBuffer(DISK_CALL_BYTES)),
-    words: new Int32Array(new SharedArrayBuffer(8)),
+    words: new Int32Array(new SharedArrayBuffer(16)),
     write: new Float64Array(new SharedArrayBuffer(24)),
   }
   const worker = new Worker(PROGRAM, {
@@ -284,7 +304,7 @@ function newThread(): DiskThread {
     trackUnmanagedFds: !isMainThread,
     resourceLimits: { maxYoungGenerationSizeMb: 2 },
   })
-  return { worker, ...shared, isReady: false, wasUsed: false, calls: [] }
+  return { worker, ...shared, pipe: undefined, isReady: false, wasUsed: false, calls: [] }
 }
 
 /** Small calls queue on the thread itself. Otherwise each would cost a turn of the application's event loop. */

@@ -13,7 +13,7 @@ export function openEventFd(): number {
   return closeWithThread(checkResult(native().eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC), 'eventfd'))
 }
 
-/** Wakes the thread that waits on this descriptor. May be called from any thread. */
+/** Wakes the thread that waits on this descriptor, which may also be a pipe. May be called from any thread. */
 export function signalEventFd(fd: number): void {
   scratch ??= new NativeMemory(8)
   scratch.setSize(0, 1)

@@ -206,6 +206,10 @@ export function addressOf(bytes: Uint8Array): number {
   return address + bytes.byteOffset
 }
 
+export function isNativeLoaded(): boolean {
+  return functions !== undefined
+}
+
 /** Returns the C library's functions, loading the binding on the first call. */
 export function native(): Native {
   if (functions !== undefined) return functions

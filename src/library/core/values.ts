@@ -8,6 +8,9 @@ import { reportIgnored, type Strictness } from './ignored-input.js'
 import { findJsonLoss } from './json-loss.js'
 import { checkOptions, type OptionChecks } from './options.js'
 
+/** Bundlers turn this literal into a call of the constructor, which is too slow for each key. */
+const UNPAIRED_SURROGATE = /\p{Surrogate}/u
+
 export interface ValueFormat<Value> {
   encode(value: Value): Uint8Array
   /** Throws a ClusterError for a value of the other format. */
@@ -43,7 +46,7 @@ export const BYTE_VALUES: ValueFormat<unknown> = {
 /** Rejects unpaired surrogates, which UTF-8 cannot encode: other nodes would decode a different name. */
 export function checkName(name: string, value: unknown): asserts value is string {
   checkText(name, value)
-  if (/\p{Surrogate}/u.test(value)) throw wrongArgument(name, 'text without unpaired surrogates', value)
+  if (UNPAIRED_SURROGATE.test(value)) throw wrongArgument(name, 'text without unpaired surrogates', value)
 }
 
 export interface JsonOptions {

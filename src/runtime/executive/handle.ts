@@ -9,6 +9,7 @@ import { Worker, type WorkerOptions } from 'node:worker_threads'
 import { BUNDLE_ADVICE, isInPlace } from '../../base/sys/bundle.js'
 import { openEventFd, signalEventFd } from '../../base/sys/eventfd.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
+import { openWakeUpPipe, type WakeUpPipe } from '../../base/sys/wake-up-pipe.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
 import type { NodeSnapshot } from '../observe/snapshot.js'
 import type { EngineRecording } from '../recorder/engine-recording.js'
@@ -72,6 +73,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   readonly #worker: Worker
   readonly #words: Int32Array
   readonly #wakerFd: number
+  readonly #wakeUps: WakeUpPipe | undefined
   readonly #listener: ExecutiveListener & Partial<EmbeddedListener>
   /** The pending snapshot request, and the function that resolves it. */
   #snapshot: Promise<NodeSnapshot> | undefined
@@ -103,14 +105,21 @@ export class ExecutiveThread implements ExecutiveHandle {
       (this.#isDaemon && process.env.COROSYNC_DEATH_NOTICE_FILE) || undefined,
     )
     this.#wakerFd = openEventFd()
+    this.#wakeUps = listener.rung && openWakeUpPipe(this.#rung)
     const data: WorkerData = {
       setup,
       shared,
       bells: this.bells,
       wakerFd: this.#wakerFd,
+      mainWakerFd: this.#wakeUps?.writeFd,
       ...(recording === undefined ? {} : { recording: recording.memory }),
     }
-    this.#worker = startThread({ workerData: data, name: 'corosync-ring' })
+    try {
+      this.#worker = startThread({ workerData: data, name: 'corosync-ring' })
+    } catch (error) {
+      this.#closeWakers()
+      throw error
+    }
     this.#worker.on('message', (message: FromExecutive) => this.#take(message))
     this.#worker.on('error', error => {
       this.#error = error as Error
@@ -268,9 +277,9 @@ export class ExecutiveThread implements ExecutiveHandle {
   #exited(exitCode: number): void {
     this.#ended = true
     this.#lookups.close()
-    closeFd(this.#wakerFd)
-    // Release the pending Atomics.waitAsync promise.
-    Atomics.notify(this.#words, SharedWord.TO_MAIN)
+    this.#closeWakers()
+    // The last wake-up may still have been in the pipe.
+    if (this.#wakeUps !== undefined) this.#rung()
     const end: ExecutiveEnd = this.#lastWord ?? { kind: 'died', error: this.#error, exitCode }
     // Keep the death notice only for a daemon that failed, which is about to exit. A process with an embedded node may
     // keep running.
@@ -281,8 +290,15 @@ export class ExecutiveThread implements ExecutiveHandle {
     this.#listener.ended(end)
   }
 
+  #closeWakers(): void {
+    closeFd(this.#wakerFd)
+    this.#wakeUps?.close()
+    // Release the pending Atomics.waitAsync promise.
+    Atomics.notify(this.#words, SharedWord.TO_MAIN)
+  }
+
   #awaitRing(): void {
-    if (this.#ended) return
+    if (this.#ended || this.#wakeUps !== undefined) return
     const wait = (Atomics as unknown as WaitAsync).waitAsync(this.#words, SharedWord.TO_MAIN, 0)
     // If a wake-up is already pending, still yield to the event loop, or the rest of the process starves.
     if (wait.async) wait.value.then(this.#rung)

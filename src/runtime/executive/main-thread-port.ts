@@ -2,7 +2,7 @@
 // executive's reports and requests. Out: messages, and the main thread's commands. Only `awaitRing` blocks.
 
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
-import { clearEventFd } from '../../base/sys/eventfd.js'
+import { clearEventFd, signalEventFd } from '../../base/sys/eventfd.js'
 import type { MapEntry } from '../../engine/services/cfg/types.js'
 import type { FromService } from './local-programs.js'
 import type { FromPeers } from './peers.js'
@@ -29,8 +29,10 @@ export class MainThreadPort implements MainThread {
   killedReason: string | undefined
   readonly #port: MessagePort
   readonly #words: Int32Array
+  readonly #mainWakerFd: number | undefined
 
-  constructor(port: MessagePort, shared: SharedArrayBuffer, wakerFd: number) {
+  constructor(port: MessagePort, shared: SharedArrayBuffer, wakerFd: number, mainWakerFd?: number) {
+    this.#mainWakerFd = mainWakerFd
     this.#port = port
     this.#words = new Int32Array(shared)
     this.wakerFd = wakerFd
@@ -80,7 +82,9 @@ export class MainThreadPort implements MainThread {
 
   /** Wakes the main thread for its group members, unless a wake-up is already pending. */
   ringMembers(): void {
-    if (Atomics.exchange(this.#words, SharedWord.TO_MAIN, 1) === 0) Atomics.notify(this.#words, SharedWord.TO_MAIN)
+    if (Atomics.exchange(this.#words, SharedWord.TO_MAIN, 1) !== 0) return
+    if (this.#mainWakerFd === undefined) Atomics.notify(this.#words, SharedWord.TO_MAIN)
+    else signalEventFd(this.#mainWakerFd)
   }
 
   /** Sends a service's message to the in-process client. Returns false if too many are already queued. */

@@ -56,6 +56,8 @@ export interface WorkerData {
   readonly recording?: SharedArrayBuffer
   /** The eventfd that wakes the executive. The main thread owns it, and closes it after the worker exits. */
   readonly wakerFd: number
+  /** The pipe that wakes the main thread, with the same owner. Without one, that thread waits on TO_MAIN. */
+  readonly mainWakerFd?: number | undefined
 }
 
 /** A message from the main thread to the executive. */

@@ -14,7 +14,7 @@ import { applyScheduling, moveToRootCgroup } from './scheduling.js'
 const THREAD_NAME = 'corosync-ring'
 
 const data = workerData as WorkerData
-const main = new MainThreadPort(parentPort!, data.shared, data.wakerFd)
+const main = new MainThreadPort(parentPort!, data.shared, data.wakerFd, data.mainWakerFd)
 const remoteLog = new RemoteLog(new LogFilter(data.setup.logFilter), main.linesWaiting, Date.now, record =>
   main.tell({ type: 'log', record }),
 )
