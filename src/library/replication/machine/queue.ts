@@ -130,6 +130,10 @@ export class MachineQueue<Result> {
     return this.#loader.work
   }
 
+  get queued(): number {
+    return this.#work.length
+  }
+
   /** Everything that was committed has been applied. */
   get isIdle(): boolean {
     return this.#work.length === 0 && !this.#calls.isBusy && !this.isLoading

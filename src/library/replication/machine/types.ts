@@ -84,6 +84,8 @@ export interface ReplicaOutput {
   wake(): void
   /** Calls `step` in later turns of the event loop until it returns false. By default, all steps run at once. */
   runSteps?(step: () => boolean): void
+  /** Calls back in this turn of the event loop, after the disk write for its entries has started. */
+  afterWriteStarted?(call: () => void): void
   /** `state`, members or quorum may have changed. */
   changed(): void
   /** The state is about to be replaced, and these commands are lost. Called before `restore`. */

@@ -4,6 +4,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { SequenceMap } from '../../../base/sequence-map.js'
+import { earlyKindOf } from '../../../base/wire/cpg-safety-ipc.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { ChangingList, NodeLists } from '../../core/configured-nodes.js'
 import {
@@ -128,6 +129,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #stalledSeconds = 0
   #hasRing = false
   #isStepping = false
+  #isReviewDeferred = false
   /** The ring's nodes. Unlike the core's list, this includes the nodes of excluded replicas. */
   #ringNodes: readonly number[] = []
   #closedBy: Error | undefined
@@ -555,7 +557,29 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (this.#isClosed) return
     this.#group.deliver(from, bytes)
     if (this.#core.isReceiving) this.#stalledSeconds = 0
-    this.#review()
+    if (earlyKindOf(bytes, 0, bytes.length) === undefined || !this.#deferReview()) this.#review()
+  }
+
+  /**
+   * A follower often gets a record together with the commit of the one before. The writer waits for its disk, so it
+   * starts that write before it applies the earlier entry. A longer queue must run now, within the time slice.
+   */
+  #deferReview(): boolean {
+    const { output, service } = this.#options
+    if (output.afterWriteStarted === undefined || service?.commitsInMemory) return false
+    if (this.#state !== 'active' || this.#hasWaitingCalls || this.#machine.queued > 1) return false
+    if (!this.#isReviewDeferred) output.afterWriteStarted(this.#deferredReview)
+    this.#isReviewDeferred = true
+    return true
+  }
+
+  readonly #deferredReview = (): void => {
+    this.#isReviewDeferred = false
+    if (!this.#isClosed) this.#review()
+  }
+
+  get #hasWaitingCalls(): boolean {
+    return this.#submissions.size + this.#syncs.size > 0 || !this.#barriers.isEmpty
   }
 
   /**
@@ -595,8 +619,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
    */
   #watchStall(): void {
     const limit = this.#options.service?.stallSeconds
-    const isWaiting = this.#submissions.size + this.#syncs.size > 0 || !this.#barriers.isEmpty
-    const hasCalls = isWaiting && !this.#machine.isRestoring
+    const hasCalls = this.#hasWaitingCalls && !this.#machine.isRestoring
     this.#stalledSeconds = hasCalls ? this.#stalledSeconds + 1 : 0
     // rule: stalled-calls-fail
     if (limit === undefined || !hasCalls || this.#stalledSeconds < limit()) return

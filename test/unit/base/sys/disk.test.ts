@@ -71,6 +71,24 @@ describe('disk I/O', () => {
     assert.deepEqual(run(BUNDLE, code), [0, 'preloaded true true\n'])
   })
 
+  it('gives each call its own result when replies come through the pipe and as messages', () => {
+    const code = `
+      import { native } from '${MODULE.replace('disk.js', 'native.js')}'
+      const descriptors = () => fs.readdirSync('/proc/' + process.pid + '/fd').length
+      const mixed = await disk.open('mixed', 'w')
+      const before = descriptors()
+      native()
+      await mixed.stat()
+      console.log(descriptors() - before >= 2)
+      for (let at = 0; at < 600; at += 2) {
+        const calls = [mixed.write(Buffer.of(1), at), mixed.write(Buffer.of(2), at + 1), mixed.stat()]
+        if (!(await Promise.all(calls))[2].isFile) console.log('wrong reply')
+      }
+      console.log(fs.readFileSync('mixed', 'hex') === '0102'.repeat(300))
+      console.log(await (await disk.open('mixed', 'r')).write(Buffer.of(1), 0).catch(e => e.code))`
+    assert.deepEqual(run(MODULE, code), [0, 'preloaded true\ntrue\nEBADF\n'])
+  })
+
   it('uses the pool if no worker can start', () => {
     assert.deepEqual(run(BUNDLE, `delete globalThis.SharedArrayBuffer; ${ROUND_TRIP}`), [0, OUTPUT])
   })
