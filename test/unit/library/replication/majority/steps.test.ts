@@ -62,6 +62,8 @@ interface Process {
 class Ring {
   stepBytes = STEP_BYTES
   level = FEATURE_LEVEL
+  /** If set, collects the calls that wait for the start of a disk write. */
+  deferred: (() => void)[] | undefined
   #members: readonly Process[] = []
   #seq = 0
   #ring = { nodeId: 0, seq: 0 }
@@ -84,7 +86,14 @@ class Ring {
       stepBytes: this.stepBytes,
       service: { level: this.level },
       directory: files && (await ReplicaDirectory.open(files, options)),
-      output: { wake() {}, changed() {}, discarded() {}, failed: error => this.#failures.push(error), runSteps },
+      output: {
+        wake() {},
+        changed() {},
+        discarded() {},
+        failed: error => this.#failures.push(error),
+        runSteps,
+        ...(this.deferred && { afterWriteStarted: call => this.deferred!.push(call) }),
+      },
     })
     const process: Process = { self, machine, replica, files }
     return process
@@ -134,6 +143,7 @@ class Ring {
         this.send(member)
       }
       await settle()
+      if (!isDone()) for (const call of this.deferred?.splice(0) ?? []) call()
       assert.deepEqual(this.#failures, [])
     }
   }
@@ -171,6 +181,32 @@ async function staleReplica(): Promise<[Ring, Process, Process, Process]> {
   await ring.until(() => stale.replica.activity === 'receiving')
   return [ring, donor, two, stale]
 }
+
+describe('a durable follower', () => {
+  it('applies a single entry after its next write has started, but several entries at once', async () => {
+    const deferred: (() => void)[] = []
+    const [ring, one, two] = await cluster(true, Object.assign(new Ring(), { deferred }))
+    await ring.until(() => two.machine.count === 20)
+    await ring.write(one, 1)
+    assert.deepEqual([one.machine.count, two.machine.count], [21, 20])
+    for (const call of deferred.splice(0)) call()
+    assert.equal(two.machine.count, 21)
+
+    for (let i = 0; i < 2; i++) one.replica.submit(Uint8Array.of(1), () => {}, assert.ifError)
+    ring.flush()
+    await ring.until(() => one.machine.count === 23)
+    assert.equal(two.machine.count, 23)
+  })
+
+  it('applies a deferred entry before it answers a read', async () => {
+    const [ring, one, two] = await cluster(true, Object.assign(new Ring(), { deferred: [] }))
+    await ring.write(one, 1)
+    const seen = [two.machine.count]
+    two.replica.read(() => seen.push(two.machine.count), assert.ifError)
+    ring.flush()
+    assert.deepEqual(seen, [20, 21])
+  })
+})
 
 describe('a state transfer', () => {
   it('replaces a stored state without loading it, while writes commit', async () => {
