@@ -4,7 +4,6 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
-import { invokeSoon } from '../core/callbacks.js'
 import { FeatureKey } from '../core/context.js'
 import type { Leaver } from '../core/departure.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
@@ -118,8 +117,7 @@ export class ReplicaDriver<Result> implements Leaver {
     const output: ReplicaOutput = {
       wake: () => this.#groups.wake(),
       runSteps: step => this.#runSteps(step),
-      // The directory starts a write in a microtask, which may not be queued yet.
-      afterWriteStarted: call => invokeSoon(() => invokeSoon(call)),
+      afterWriteStarted: call => this.#groups.afterWriteStarted(call),
       changed: () => {
         this.#wasActive ||= this.front.state === 'active'
         this.#timeouts.review()

@@ -3,7 +3,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { releaseBytes } from '../../base/spare-bytes.js'
-import { invokeSoon } from '../core/callbacks.js'
+import { invokeCallback, invokeSoon } from '../core/callbacks.js'
 import { FeatureKey } from '../core/context.js'
 import { ClusterError, SlowConsumerError } from '../core/errors.js'
 import type { MessageEvent, SafeGroupEvent } from '../core/events.js'
@@ -52,6 +52,7 @@ export class ReplicaGroups {
   #isSafe = false
   #pumping = false
   #awaitsSlice = false
+  #deferred: (() => void) | undefined
   /** Nothing is sent while this timer runs. To the algorithm, that is the same as a full send window. */
   #delay: Timer | undefined
 
@@ -125,6 +126,19 @@ export class ReplicaGroups {
     if (isUnused) releaseBytes(event.data)
   }
 
+  afterWriteStarted(call: () => void): void {
+    this.#deferred = call
+    // The directory starts a write in a microtask, which may not be queued yet.
+    invokeSoon(() => invokeSoon(() => this.#eventSlices.run(this.#runDeferred)))
+  }
+
+  readonly #runDeferred = (): false => {
+    const call = this.#deferred
+    this.#deferred = undefined
+    if (call !== undefined) invokeCallback(call)
+    return false
+  }
+
   #endDelay(): void {
     this.#delay?.cancel()
     this.#delay = undefined
@@ -132,6 +146,7 @@ export class ReplicaGroups {
   }
 
   #ended(delivery: 'agreed' | 'safe', error: Error | undefined): void {
+    this.#runDeferred()
     const { algorithm, survivesOverflow } = this.#algorithms
     // rule: overflow-rejoins
     if (!(error instanceof SlowConsumerError) || !survivesOverflow || algorithm.control === undefined) {

@@ -84,7 +84,7 @@ export interface ReplicaOutput {
   wake(): void
   /** Calls `step` in later turns of the event loop until it returns false. By default, all steps run at once. */
   runSteps?(step: () => boolean): void
-  /** Calls back in this turn of the event loop, after the disk write for its entries has started. */
+  /** Calls back soon, after the disk write for the current events has started. One call at a time may wait. */
   afterWriteStarted?(call: () => void): void
   /** `state`, members or quorum may have changed. */
   changed(): void

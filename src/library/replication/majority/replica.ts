@@ -562,7 +562,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   /**
    * A follower often gets a record together with the commit of the one before. The writer waits for its disk, so it
-   * starts that write before it applies the earlier entry. A longer queue must run now, within the time slice.
+   * starts that write before it applies the earlier entry. A longer queue would exceed a time slice.
    */
   #deferReview(): boolean {
     const { output, service } = this.#options
