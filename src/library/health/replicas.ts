@@ -153,6 +153,6 @@ function whyBehind(driver: ReplicaDriver<unknown>, { nodeId, mustVote, mustStore
     return blockingReason?.text ?? `a change of the voters is not committed yet${cause}`
   }
   if (missingVoters.includes(nodeId))
-    return `this node does not ${isDurable ? 'store the state on disk' : 'hold the state'} yet`
+    return `this node does not ${isDurable ? 'have the latest state on disk' : 'hold the state'} yet`
   return isReady || (isDurable && !mustStore) ? undefined : 'this node is still catching up'
 }
