@@ -2,6 +2,7 @@
 
 import { describe, it } from 'node:test'
 import { playLostHolders } from '../support/client-faults/lost-holders.js'
+import { playPacedWrites } from '../support/client-faults/paced-writes.js'
 import { playServerFaults } from '../support/client-faults/server-faults.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
@@ -14,6 +15,8 @@ describe('clients of three nodes over TLS', { skip: interopSkip(), concurrency: 
       log: line => t.diagnostic(line),
     })
   })
+
+  it('lose no write or change of a paced series when a node freezes or packets are lost', playPacedWrites)
 
   it('get a lock only after its last holder has stopped', async t => {
     await playLostHolders(['partitioned holder', 'all servers killed', 'revoked credential'], line =>

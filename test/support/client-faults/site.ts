@@ -27,7 +27,7 @@ export function lineOf(program: HostProcess, name: string): Promise<string> {
 export class ClientSite {
   readonly #testbed: Testbed
   readonly #secrets: TestSecrets
-  readonly #addresses: readonly string[]
+  readonly addresses: readonly string[]
   /** The latest process of each name. */
   readonly #programs = new Map<string, HostProcess>()
 
@@ -47,8 +47,8 @@ export class ClientSite {
 
   private constructor(testbed: Testbed) {
     this.#testbed = testbed
-    this.#addresses = SERVERS.map(id => testbed.host(id).address())
-    this.#secrets = makeSecrets(join(testbed.directory, 'secrets'), this.#addresses)
+    this.addresses = SERVERS.map(id => testbed.host(id).address())
+    this.#secrets = makeSecrets(join(testbed.directory, 'secrets'), this.addresses)
   }
 
   server(id: number): HostProcess {
@@ -56,14 +56,14 @@ export class ClientSite {
   }
 
   idOf(server: string): number {
-    return this.#addresses.indexOf(server.split(':')[0]!) + 1
+    return this.addresses.indexOf(server.split(':')[0]!) + 1
   }
 
   /** Resolves when these servers are ready. */
   async start(ids: readonly number[], maxLeaseMs: number): Promise<void> {
     for (const id of ids) {
       this.#spawn(`node ${id}`, id, [
-        ...[NODE, '--node-id', `${id}`, '--nodes', `${this.#addresses}`, '--listen', this.#addresses[id - 1]!],
+        ...[NODE, '--node-id', `${id}`, '--nodes', `${this.addresses}`, '--listen', this.addresses[id - 1]!],
         ...['--secrets-dir', this.#secrets.listen.secretsDir, '--state-dir', this.#stateDir(id)],
         ...['--max-lease', `${maxLeaseMs / 1000}`],
       ])
@@ -91,7 +91,15 @@ export class ClientSite {
   /** The switch drops these packets from and to the host, until `heal`. */
   cut(host: number, protocols: 'udp' | 'tcp' | 'tcp, udp', ways: 'both' | 'outgoing' = 'both'): void {
     const sides = ways === 'both' ? ['iifname', 'oifname'] : ['iifname']
-    const rules = sides.map(side => `${side} v0-${host} meta l4proto { ${protocols} } drop;`).join(' ')
+    this.#filter(sides.map(side => `${side} v0-${host} meta l4proto { ${protocols} } drop;`).join(' '))
+  }
+
+  /** The switch drops this share of the ring's packets, until `heal`. */
+  lose(percent: number): void {
+    this.#filter(`meta l4proto udp numgen random mod 100 < ${percent} drop;`)
+  }
+
+  #filter(rules: string): void {
     const table = `table bridge cut { chain f { type filter hook forward priority 0; ${rules} }; }\n`
     this.#testbed.switchCommand('nft', ['-f', '-'], table)
   }

@@ -1,0 +1,32 @@
+// A client that increments one counter without a pause, so that the nodes pace the token. In: lines. Out: each line
+// again, after a further series of writes that the watches on all servers have shown in order.
+
+import assert from 'node:assert/strict'
+import { createInterface } from 'node:readline'
+import { connect } from '../../../src/client.js'
+import { QUIET_WRITES } from '../../../src/runtime/executive/token-pacer.js'
+import { eventually } from '../processes/eventually.js'
+
+const SERIES_WRITES = 4 * QUIET_WRITES
+const options = JSON.parse(process.argv[2]!)
+const servers: readonly string[] = options.servers
+const clients = await Promise.all(servers.map(server => connect({ ...options, servers: [server] })))
+const maps = clients.map(client => client.map<number>('series'))
+const seen = maps.map(() => 0)
+let count = 0
+for (const [i, map] of maps.entries()) {
+  const changes = await map.watch()
+  const follow = async (): Promise<void> => {
+    for await (const change of changes) assert.equal(change.value, ++seen[i]!)
+  }
+  follow()
+}
+
+createInterface({ input: process.stdin }).on('line', async line => {
+  const wanted = count + SERIES_WRITES
+  await eventually('the writes', () => count >= wanted)
+  console.log(line, 'written')
+  await eventually('the watches', () => seen.every(value => value >= wanted))
+  console.log(`${line}:`, 'watched')
+})
+for (;;) assert.equal(await maps[0]!.increment('count'), ++count)
