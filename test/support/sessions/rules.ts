@@ -17,7 +17,7 @@ export const SESSION_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a client counts its lease from the reply',
-    firstSeed: 77,
+    firstSeed: 385,
     change: set('session-lease-from-sending', 'performance.now()'),
     fault: /two holders/,
     focus: { services: ['locks'] },
@@ -35,7 +35,7 @@ export const SESSION_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'grants resume at once after a loss of the lock state',
-    firstSeed: 10,
+    firstSeed: 18,
     change: skip('pause-waits-for-sessions'),
     fault: /two holders/,
     focus: { services: ['locks'], faults: ['stopAll'], isTolerable: false },

@@ -18,6 +18,7 @@ const QUEUES: Focus = { ...SMALL, services: ['queues'] }
 export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     words: 'a lock stays with a program that has gone',
+    firstSeed: 5,
     change: skip('release-locks-of-departed'),
     focus: LOCKS,
     fault: /wait for ever|stays locked/,
@@ -63,12 +64,14 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a read does not wait for what was answered before',
+    firstSeed: 7,
     change: rewrite('sync-before-read', 'await this.open()'),
     focus: MAPS,
     fault: /no order explains|ms (early|late)|ephemeral entry/,
   },
   {
     words: 'an entry is replaced that has changed since',
+    firstSeed: 4,
     change: set('transaction-checks-versions', 'true'),
     focus: MAPS,
     fault: /no order explains/,
@@ -82,6 +85,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a job stays with a program that has gone',
+    firstSeed: 4,
     change: skip('requeue-jobs-of-departed'),
     focus: QUEUES,
     fault: /is lost|stays with a worker/,

@@ -11,6 +11,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a new model applies while components of the old one still run',
+    firstSeed: 6,
     change: skip('old-components-stop-first'),
     fault: /are active for|does not know/,
   },
