@@ -22,7 +22,11 @@ const CLIENT = fileURLToPath(new URL('./network-client-process.js', import.meta.
 const NODE = fileURLToPath(new URL('../../bin/corosync-node', import.meta.url))
 const IDS = [1, 2, 3]
 const CLIENTS = 64
-const PHASES = ['just started', 'warm']
+const PHASES = ['just started', 'warm', 'steady']
+/** V8 optimises the code that runs once for each batch only after many thousands of batches. */
+const SINGLE_WRITE_PERIODS = 30
+/** The steady state can be measured repeatedly, which evens out the machine's speed. */
+const STEADY_PASSES = 3
 
 type System = ClientLoad['system']
 type Run = (load: Pick<ClientLoad, 'kind' | 'clients' | 'seconds'> & Partial<ClientLoad>) => Promise<ClientReading>
@@ -127,7 +131,15 @@ async function measureSpeed(systems: readonly Running[]): Promise<number[][][]> 
   await inTurns({ kind: 'write', clients: CLIENTS, seconds: 3 * seconds })
   await inTurns({ kind: 'write', clients: IDS.length, seconds: 2 * seconds })
   const warm = await measure()
-  return systems.map((_, i) => [cold[i]!, warm[i]!])
+  for (const server of IDS.keys())
+    await inTurns({ kind: 'write', clients: 1, seconds: (SINGLE_WRITE_PERIODS * seconds) / IDS.length }, server)
+  const steady: number[][][] = []
+  while (steady.length < STEADY_PASSES) steady.push(await measure())
+  return systems.map((_, i) => [cold[i]!, warm[i]!, columnMedians(steady.map(pass => pass[i]!))])
+}
+
+function columnMedians(rows: readonly number[][]): number[] {
+  return rows[0]!.map((_, i) => median(rows.map(row => row[i]!)))
 }
 
 /** Starts the last system first, so that the first one is measured right after its start. */
@@ -172,7 +184,7 @@ async function compareSpeed(): Promise<void> {
     }
   }
   const rows = PHASES.flatMap((phase, at) => {
-    const [ours, etcd] = readings.map(all => all[0]![at]!.map((_, i) => median(all.map(each => each[at]![i]!))))
+    const [ours, etcd] = readings.map(all => columnMedians(all.map(each => each[at]!)))
     const figures = { 'corosync-ts': ours!, ...(etcd && { etcd, ratio: ours!.map((figure, i) => figure / etcd[i]!) }) }
     return Object.entries(figures).map(([name, row]) => [`${name}, ${phase}`, ...text(row)])
   })
@@ -185,7 +197,8 @@ async function compareSpeed(): Promise<void> {
     'lock and release, ms',
     'lock at the fastest server',
   ]
-  report('network-clients', `medians of ${rounds} rounds, with ${5 * seconds} s of writes to warm up`, columns, rows)
+  const phases = `warm after ${5 * seconds} s of writes, and steady after ${SINGLE_WRITE_PERIODS * seconds} s more of single writes`
+  report('network-clients', `medians of ${rounds} rounds; ${phases}`, columns, rows)
 }
 
 async function compareIdle(): Promise<void> {
