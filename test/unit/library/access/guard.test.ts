@@ -173,7 +173,10 @@ describe('a revocation', () => {
     const revoking = admin.call('credential.revoke', { name: 'app' })
     assert.match((await near.closed).message, /'app' was revoked/)
     await site.run(revoking)
-    const unconfirmed = { code: 'CS_ERR_TRY_AGAIN', message: /^no majority: (?!.*(credential|no quorum|applied))/ }
+    const unconfirmed = {
+      code: 'CS_ERR_TRY_AGAIN',
+      message: /^not in a majority: (?!.*(credential|no quorum|applied))/,
+    }
     await assert.rejects(site.run(far.call('map.get', localRead)), unconfirmed)
     await assert.rejects(site.run(site.connect(secrets.app, 3)), unconfirmed)
     const rescuer = await site.run(site.connect(successor, 3))
