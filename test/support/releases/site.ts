@@ -24,7 +24,7 @@ const STALL_MS = 120_000
 /** No node fails alone, so no step waits for this timeout. */
 const TOKEN_MS = 10_000
 /** Leaves processor time for the test file that runs beside this one. */
-const WRITE_PAUSE_MS = 250
+const WRITE_PAUSE_MS = 100
 const BALLAST = { entries: 200, bytes: 4000 }
 const LOG_TAIL_CHARS = 6000
 
