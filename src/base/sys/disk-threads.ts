@@ -7,6 +7,7 @@
 import { performance } from 'node:perf_hooks'
 import { clearInterval, setImmediate, setInterval } from 'node:timers'
 import { isMainThread, Worker } from 'node:worker_threads'
+import { isNodeJs } from './runtime.js'
 import { openWakeUpPipe, type WakeUpPipe } from './wake-up-pipe.js'
 
 /** The most bytes that one call reads or writes. They pass through shared memory, which leaves no garbage. */
@@ -104,7 +105,7 @@ class DiskThreads {
    * False where the caller must use the thread pool of Node.js. Other runtimes may not share descriptors between
    * threads, and a worker would bypass the permission model.
    */
-  isEnabled = !('deno' in process.versions || 'bun' in process.versions) && process.permission === undefined
+  isEnabled = isNodeJs() && process.permission === undefined
   #threads: readonly DiskThread[] = []
   #waiting: PendingCall[] = []
   #limit = THREADS_MAX

@@ -2,6 +2,7 @@
 // (MemoryDenyWriteExecute), and how soon functions are optimised.
 
 import { createRequire } from 'node:module'
+import { isNodeJs } from './runtime.js'
 
 const FLAG = '--jitless'
 /** The bytes of bytecode that a function runs between two checks for optimisation. V8's default is 67 584. */
@@ -47,7 +48,7 @@ export function deferSlowCompiler(): void {
 }
 
 function setFlags(flags: readonly string[]): void {
-  if (isJitless() || 'bun' in process.versions || 'deno' in process.versions) return
+  if (isJitless() || !isNodeJs()) return
   // Loaded here, so that the other users of this module start without it.
   const v8 = createRequire(import.meta.url)('node:v8') as typeof import('node:v8')
   v8.setFlagsFromString(flags.join(' '))

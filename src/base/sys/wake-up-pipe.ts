@@ -6,6 +6,7 @@ import { Socket } from 'node:net'
 import { isMainThread } from 'node:worker_threads'
 import { isNativeLoaded } from './native.js'
 import { openPipe } from './pipe.js'
+import { isNodeJs } from './runtime.js'
 
 const READ_BYTES = 64
 
@@ -21,7 +22,7 @@ export interface WakeUpPipe {
  * runtimes, in a worker, which may be terminated without closing it, and without the native module or free descriptors.
  */
 export function openWakeUpPipe(onWakeUp: () => void): WakeUpPipe | undefined {
-  if (!isMainThread || !isNativeLoaded() || 'deno' in process.versions || 'bun' in process.versions) return undefined
+  if (!isMainThread || !isNativeLoaded() || !isNodeJs()) return undefined
   // The permission model may refuse sockets on descriptors.
   if (process.permission !== undefined) return undefined
   const pipe = tryOpenPipe()

@@ -9,7 +9,7 @@ import { findJsonLoss } from './json-loss.js'
 import { checkOptions, type OptionChecks } from './options.js'
 
 /** Bundlers turn this literal into a call of the constructor, which is too slow for each key. */
-const UNPAIRED_SURROGATE = /\p{Surrogate}/u
+export const UNPAIRED_SURROGATE = /\p{Surrogate}/u
 
 export interface ValueFormat<Value> {
   encode(value: Value): Uint8Array

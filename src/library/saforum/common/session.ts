@@ -5,6 +5,7 @@ import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { ClosedError, ClusterError, QueueFullError } from '../../core/errors.js'
 import { LENIENT } from '../../core/ignored-input.js'
 import { checkOptions, unchecked } from '../../core/options.js'
+import { UNPAIRED_SURROGATE } from '../../core/values.js'
 import { startTimer } from '../../core/wait-options.js'
 import {
   SA_AIS_ERR_ACCESS,
@@ -458,7 +459,7 @@ export function roomIn(buffer: SaNotificationRoom | undefined): number | undefin
  */
 export function checkSaName(name: string): void {
   // A lone surrogate would not survive the UTF-8 round trip.
-  const isText = typeof name === 'string' && name !== '' && !/\p{Surrogate}/u.test(name)
+  const isText = typeof name === 'string' && name !== '' && !UNPAIRED_SURROGATE.test(name)
   if (!isText) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
   if (saNameLength(name) > SA_MAX_NAME_LENGTH) throw new SaError(SA_AIS_ERR_NAME_TOO_LONG)
 }
