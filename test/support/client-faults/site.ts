@@ -91,17 +91,13 @@ export class ClientSite {
   /** The switch drops these packets from and to the host, until `heal`. */
   cut(host: number, protocols: 'udp' | 'tcp' | 'tcp, udp', ways: 'both' | 'outgoing' = 'both'): void {
     const sides = ways === 'both' ? ['iifname', 'oifname'] : ['iifname']
-    this.#filter(sides.map(side => `${side} v0-${host} meta l4proto { ${protocols} } drop;`).join(' '))
-  }
-
-  /** The switch drops this share of the ring's packets, until `heal`. */
-  lose(percent: number): void {
-    this.#filter(`meta l4proto udp numgen random mod 100 < ${percent} drop;`)
-  }
-
-  #filter(rules: string): void {
+    const rules = sides.map(side => `${side} v0-${host} meta l4proto { ${protocols} } drop;`).join(' ')
     const table = `table bridge cut { chain f { type filter hook forward priority 0; ${rules} }; }\n`
     this.#testbed.switchCommand('nft', ['-f', '-'], table)
+  }
+
+  lose(percent: number): void {
+    for (const id of SERVERS) this.#testbed.host(id).loss(percent)
   }
 
   heal(): void {

@@ -8,12 +8,15 @@ import { QUIET_WRITES } from '../../../src/runtime/executive/token-pacer.js'
 import { eventually } from '../processes/eventually.js'
 
 const SERIES_WRITES = 4 * QUIET_WRITES
+/** Well within the history from which a watch catches up, however long its node is away. */
+const LEAD_WRITES_MAX = 5000
 const options = JSON.parse(process.argv[2]!)
 const servers: readonly string[] = options.servers
 const clients = await Promise.all(servers.map(server => connect({ ...options, servers: [server] })))
 const maps = clients.map(client => client.map<number>('series'))
 const seen = maps.map(() => 0)
 let count = 0
+let wanted = 0
 for (const [i, map] of maps.entries()) {
   const changes = await map.watch()
   const follow = async (): Promise<void> => {
@@ -23,10 +26,14 @@ for (const [i, map] of maps.entries()) {
 }
 
 createInterface({ input: process.stdin }).on('line', async line => {
-  const wanted = count + SERIES_WRITES
+  wanted = count + SERIES_WRITES
   await eventually('the writes', () => count >= wanted)
   console.log(line, 'written')
   await eventually('the watches', () => seen.every(value => value >= wanted))
   console.log(`${line}:`, 'watched')
 })
-for (;;) assert.equal(await maps[0]!.increment('count'), ++count)
+const mayWrite = (): boolean => count < Math.max(wanted, Math.min(...seen) + LEAD_WRITES_MAX)
+for (;;) {
+  if (!mayWrite()) await eventually('the slowest watch', mayWrite)
+  assert.equal(await maps[0]!.increment('count'), ++count)
+}
