@@ -380,6 +380,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('coordination/replica/late-replies', {
     'has its whole time to live': [['a late grant is not renewed', skip('late-grant-is-renewed')]],
+    'outlasts an outage of almost a lease': [['a late renewal confirms a grant', skip('late-renewal-is-repeated')]],
     'aborts before the next grant': [
       ['a holder counts its time to live from the reply', set('holder-expires-first', 'afterLongDelay($1, ttlMs, $3)')],
     ],

@@ -133,7 +133,10 @@ async function restarts(site: Site, kills = 0): Promise<void> {
     const [nextLock, nextLead, nextJob] = await Promise.all(waiting)
     assert.ok(nextLock.fence > lock.fence)
     assert.deepEqual([nextJob.value, nextJob.attempts], [signal, 2])
-    await eventually('the new leader', () => leaders.events.at(-1)?.leader?.term === nextLead.term)
+    await eventually('the new leader', () => {
+      nextLead.signal.throwIfAborted()
+      return leaders.events.at(-1)?.leader?.term === nextLead.term
+    })
     await eventually('both replies', () => replies.events.filter(({ value }) => value === signal).length === 2)
     assert.equal(group.members.length, 3)
     await Promise.all([nextLock.release(), nextLead.resign(), nextJob.done()])

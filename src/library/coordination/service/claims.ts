@@ -295,14 +295,17 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     claim.state = 'confirming'
     const { timers } = this.access
     const { ttlMs } = claim.request
-    const sentAt = timers.now()
     let isConfirmed = false
     try {
-      // rule: late-grant-is-renewed
-      if (!isTtlFresh) await this.renewTtl(claim)
-      if (!this.lease.isFresh) await this.lease.renew()
+      let tookMs = await this.#renewGrant(claim, isTtlFresh)
+      const hasTtlLeft = ttlMs === 0 || tookMs < ttlMs / 2
+      // A renewal that has waited through an outage leaves too little time for the next one. It is repeated only once,
+      // so that a cluster that is always slow still grants.
+      // rule: late-renewal-is-repeated
+      if (claim.state === 'confirming' && !(hasTtlLeft && this.lease.isFresh))
+        tookMs = await this.#renewGrant(claim, ttlMs === 0)
       // After a late reply, another client may already have the grant.
-      isConfirmed = ttlMs === 0 || timers.now() - sentAt < ttlMs + LATE_GRANT_MS
+      isConfirmed = ttlMs === 0 || tookMs < ttlMs + LATE_GRANT_MS
     } catch (error) {
       if (!claim.mayWait) this.#cancel(claim, error)
       await new Promise<void>(resolve => timers.after(RETRY_MS, resolve))
@@ -310,6 +313,15 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     if (claim.state !== 'confirming') return
     claim.state = 'waiting'
     this.lookUp(claim.number, isConfirmed)
+  }
+
+  /** Returns how long the renewal took, in milliseconds. */
+  async #renewGrant(claim: Claim<Request, Held>, isTtlFresh: boolean): Promise<number> {
+    const sentAt = this.access.timers.now()
+    // rule: late-grant-is-renewed
+    if (!isTtlFresh) await this.renewTtl(claim)
+    if (!this.lease.isFresh) await this.lease.renew()
+    return this.access.timers.now() - sentAt
   }
 
   /** The remaining time to live of a granted claim. Undefined if only a renewal can tell. */

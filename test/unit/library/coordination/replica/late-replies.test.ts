@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { TimeKeeper } from '../../../../../src/library/coordination/replica/time-keeper.js'
+import { ServiceReplica } from '../../../../../src/library/coordination/service/service-replica.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'
 
@@ -20,6 +21,51 @@ describe('a grant that waits for a blocked client', () => {
       const { grantedAt, lostAt } = await waiting
       await fixture.sleep(2 * TTL_MS)
       assert.equal(lostAt() - grantedAt, TTL_MS)
+    })
+  })
+})
+
+describe('a grant whose heartbeat is delayed', () => {
+  /** The client waits until its lease is stale. Its next `times` heartbeats take `delayMs` longer. */
+  async function lockLate(t: TestContext, fixture: Fixture, delayMs: number, times: number, options = {}) {
+    const [a, b] = fixture.hosts
+    const { lock } = await fixture.lock(a)
+    const waiting = fixture.lock(b, options)
+    await fixture.sleep(2200)
+    const { heartbeat } = ServiceReplica.prototype
+    async function delayed(this: typeof ServiceReplica.prototype) {
+      await this.timers.pause(delayMs)
+      await heartbeat.call(this)
+    }
+    t.mock.method(ServiceReplica.prototype, 'heartbeat', delayed, { times })
+    await fixture.on(a, () => lock.release())
+    return waiting
+  }
+
+  it('outlasts an outage of almost a lease', async t => {
+    const fixture = new Fixture('locks')
+    const { leaseMs } = fixture.stage.setup
+    await fixture.play(async () => {
+      const { lock } = await lockLate(t, fixture, leaseMs - 200, 1)
+      await fixture.sleep(2 * leaseMs)
+      assert.equal(lock.signal.reason, undefined)
+    })
+  })
+
+  it('keeps its time to live', async t => {
+    const fixture = new Fixture('locks')
+    await fixture.play(async () => {
+      const { grantedAt, lostAt } = await lockLate(t, fixture, 1100, 1, { ttlMs: 1200 })
+      await fixture.sleep(2400)
+      assert.equal(lostAt() - grantedAt, 1200)
+    })
+  })
+
+  it('arrives even if every heartbeat is slow', async t => {
+    const fixture = new Fixture('locks')
+    await fixture.play(async () => {
+      const { lock } = await lockLate(t, fixture, 2000, 100, { waitMs: 7000 })
+      assert.equal(lock.isHeld, true)
     })
   })
 })
