@@ -379,7 +379,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'accepts an empty folder, and no other': [['the folder is not checked first', skip('restore-needs-empty-folder')]],
   }),
   ...caughtIn('coordination/replica/late-replies', {
-    'has its whole time to live': [['a late grant is not renewed', skip('late-grant-is-renewed')]],
+    'has its whole time to live': [['a late grant is not renewed', force('late-grant-is-renewed', false)]],
     'outlasts an outage of almost a lease': [['a late renewal confirms a grant', skip('late-renewal-is-repeated')]],
     'aborts before the next grant': [
       ['a holder counts its time to live from the reply', set('holder-expires-first', 'afterLongDelay($1, ttlMs, $3)')],

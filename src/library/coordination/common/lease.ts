@@ -187,8 +187,10 @@ export class Lease {
 
   /** Keeps the lease from now on, for as long as it is needed. */
   keep(): void {
-    if (this.#timer !== undefined) return
     const now = this.#timers.now()
+    // rule: holder-sends-heartbeats
+    if (now - this.#confirmedAt >= HEARTBEAT_MS) this.renew().catch(error => this.#refused(error))
+    if (this.#timer !== undefined) return
     const leftMs = Math.max(this.end, this.#graceUntil) - now
     const delayMs = leftMs > 0 ? Math.min(TICK_MS, Math.ceil(leftMs)) : TICK_MS
     this.#timer = this.#timers.after(delayMs, () => this.#tick(now + delayMs)).unref()
@@ -210,8 +212,6 @@ export class Lease {
       this.#graceUntil = Math.max(this.#graceUntil, Math.min(now + stallMs, limit))
     }
     if (this.#renewing !== undefined) this.#unansweredTicks++
-    // rule: holder-sends-heartbeats
-    if (now - this.#confirmedAt >= HEARTBEAT_MS) this.renew().catch(error => this.#refused(error))
     this.keep()
     this.#expireIfDue(now)
   }

@@ -319,8 +319,11 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   async #renewGrant(claim: Claim<Request, Held>, isTtlFresh: boolean): Promise<number> {
     const sentAt = this.access.timers.now()
     // rule: late-grant-is-renewed
-    if (!isTtlFresh) await this.renewTtl(claim)
-    if (!this.lease.isFresh) await this.lease.renew()
+    if (!isTtlFresh) {
+      await this.renewTtl(claim)
+      // Like a request, this write confirms the lease. A heartbeat after it would use up the new time to live.
+      this.lease.confirm(sentAt)
+    } else if (!this.lease.isFresh) await this.lease.renew()
     return this.access.timers.now() - sentAt
   }
 

@@ -47,6 +47,21 @@ describe('a grant whose heartbeat is delayed', () => {
     const { leaseMs } = fixture.stage.setup
     await fixture.play(async () => {
       const { lock } = await lockLate(t, fixture, leaseMs - 200, 1)
+      // The next heartbeat is slow, too.
+      const { ring } = fixture.stage.deployment
+      ring.setFrozen(fixture.hosts[1].daemon!, true)
+      await fixture.sleep(1000)
+      ring.setFrozen(fixture.hosts[1].daemon!, false)
+      await fixture.sleep(2 * leaseMs)
+      assert.equal(lock.signal.reason, undefined)
+    })
+  })
+
+  it('is renewed at once after a second outage', async t => {
+    const fixture = new Fixture('locks')
+    const { leaseMs } = fixture.stage.setup
+    await fixture.play(async () => {
+      const { lock } = await lockLate(t, fixture, leaseMs - 200, 2)
       await fixture.sleep(2 * leaseMs)
       assert.equal(lock.signal.reason, undefined)
     })
@@ -55,9 +70,9 @@ describe('a grant whose heartbeat is delayed', () => {
   it('keeps its time to live', async t => {
     const fixture = new Fixture('locks')
     await fixture.play(async () => {
-      const { grantedAt, lostAt } = await lockLate(t, fixture, 1100, 1, { ttlMs: 1200 })
+      const { grantedAt, lostAt } = await lockLate(t, fixture, 1900, 100, { ttlMs: 2000 })
       await fixture.sleep(2400)
-      assert.equal(lostAt() - grantedAt, 1200)
+      assert.equal(lostAt() - grantedAt, 2000)
     })
   })
 
