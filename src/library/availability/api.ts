@@ -13,6 +13,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import type { Strictness } from '../core/ignored-input.js'
 import { checkOptions, unchecked } from '../core/options.js'
 import { checkName } from '../core/values.js'
+import { unlessAborted } from '../core/wait-options.js'
 import { isBaseLevel, V0_2_LEVEL } from '../replication/consensus/features.js'
 import { AmfAgent } from './agent/agent.js'
 import { managerChanges } from './agent/manager-changes.js'
@@ -178,6 +179,9 @@ export class Availability {
     checkText('name', typed)
     const name = findName((await this.#managed()).catalog, typed, 'explain')
     const ends = AbortSignal.any([this.#closed.signal, ...(signal === undefined ? [] : [signal])])
+    // Until this process's agent has joined, the manager has no pending action for its node.
+    const joining = this.#agent?.joining
+    if (joining !== undefined && !ends.aborted) await unlessAborted(ends, joining).catch(() => {})
     for await (const { state } of managerChanges(this.#service, ends)) {
       if (state !== undefined && isAmfSettled(state, name)) return true
     }

@@ -150,7 +150,8 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     await using availability = await cluster.availability({ node: 'n1', model: MODEL })
     await availability.settled('a')
     // The tool would refuse, because this manager has no state on disk.
-    assert.ok((await amfServiceOf(cluster).submit({ do: 'maintenance', name: 'safApp=a', isOn: true })).isDone)
+    const answer = await amfServiceOf(cluster).submit({ do: 'maintenance', name: 'safApp=a', isOn: true })
+    assert.deepEqual(answer, { isDone: true })
     await availability.settled('a')
     const { stdout } = await run('maintenance', 'off', '--timeout', '0')
     await availability.confirmDown('n2')

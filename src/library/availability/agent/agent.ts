@@ -96,7 +96,7 @@ export class AmfAgent {
   #isActive = false
   /** True if the agent has joined since this node was last partitioned. */
   #hasJoined = false
-  #isJoining = false
+  #joining: Promise<unknown> | undefined
   /** The last logged reason why this agent could not join. */
   #refusal: string | undefined
   /** The model that was last checked for components that already run. Orders wait until that is done. */
@@ -158,6 +158,11 @@ export class AmfAgent {
   /** This node's replica of the manager. */
   get manager(): AmfManager {
     return this.#service.manager
+  }
+
+  /** The attempt to join that is in progress. It resolves even if it fails. */
+  get joining(): Promise<unknown> | undefined {
+    return this.#joining
   }
 
   get copies(): PossibleCopies | undefined {
@@ -325,7 +330,7 @@ export class AmfAgent {
   }
 
   #retryIn(ms: number): void {
-    const retry = (): unknown => (this.#isJoining ? this.#retryIn(LOOK_MS) : this.#endAll().then(() => this.#review()))
+    const retry = (): unknown => (this.#joining ? this.#retryIn(LOOK_MS) : this.#endAll().then(() => this.#review()))
     if (!this.#isClosed) this.#nextCleanup = setTimeout(retry, ms).unref()
   }
 
@@ -439,15 +444,16 @@ export class AmfAgent {
   }
 
   async #join(): Promise<void> {
-    if (this.#isJoining || this.#isClosed || !this.#mayJoin) return
+    if (this.#joining || this.#isClosed || !this.#mayJoin) return
     clearTimeout(this.#nextJoin)
-    this.#isJoining = true
-    const start = await this.#askToJoin().catch((error: Error) => {
+    const joining = this.#askToJoin().catch((error: Error) => {
       // Errors of the cluster, such as a lost quorum, are routine.
       if (!(error instanceof ClusterError)) this.#logRefusal(`its join has failed: ${error.message}`)
       return undefined
     })
-    this.#isJoining = false
+    this.#joining = joining
+    const start = await joining
+    this.#joining = undefined
     this.#hasJoined = start !== undefined
     if (start !== undefined) {
       // From now on the manager schedules the retries of failed cleanups.

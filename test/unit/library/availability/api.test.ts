@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
+import { NodeComponents } from '../../../../src/library/availability/agent/node-components.js'
 import { ServiceReplica } from '../../../../src/library/coordination/service/service-replica.js'
 import { V0_1_LEVEL } from '../../../../src/library/replication/consensus/features.js'
 import { amfModel } from '../../../support/availability/amf-models.js'
@@ -75,6 +76,22 @@ describe('the availability manager for programs', { timeout: 240_000 }, () => {
     // The first model stays.
     await assert.rejects(ask(cluster.availability({ node: 'n1', model: MODEL })), /no node 'n1' .* has n2/)
     await ask(cluster.close())
+  })
+
+  it('is not settled before its own agent has joined', async t => {
+    const { cluster, ask } = oneNode()
+    t.after(() => ask(cluster.close()))
+    let finishProbe = () => {}
+    const probing = new Promise(resolve => {
+      finishProbe = () => resolve([])
+    })
+    t.mock.method(NodeComponents.prototype, 'probe', () => probing)
+    const model = 'safAmfCluster = c {\nsafAmfNode = n1 {\n}\n}'
+    const availability = await ask(cluster.availability({ node: 'n1', model }))
+    const isEarly = await ask(availability.settled('n1', { signal: AbortSignal.timeout(200) }))
+    finishProbe()
+    assert.deepEqual([isEarly, await ask(availability.settled('n1'))], [false, true])
+    assert.ok((await ask(availability.manager())).state!.nodes.get('safAmfNode=n1')!.owner)
   })
 
   it('starts a new cluster with keys of level 5, and refuses them below it', async t => {
