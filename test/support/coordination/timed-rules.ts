@@ -39,7 +39,7 @@ export const TIMED_RULES: readonly BrokenRule[] = [
     [
       'a replica that is left out loses its locks',
       force('absent-owners-keep-their-stakes', false),
-      NO_CAUSE,
+      /without a cause|before the signal/,
       ['blockInRingChange'],
       DAEMON,
     ],
@@ -137,14 +137,13 @@ export const TIMED_RULES: readonly BrokenRule[] = [
     ['an update clears the expiry', force('write-keeps-expiry', false), LATE, ['block']],
   ]),
   ...rulesOf('queues', [
-    ['a grant needs no fresh lease', skip('grant-needs-fresh-lease'), /without a cause|before the signal/, ['block']],
     [
       'a deadline starts again on each replica',
       set('deadline-travels-with-state', 'local + graceMs'),
       /still delayed|no worker gets/,
       ['rollingRestart'],
     ],
-    ['a delayed job does not wait', set('delayed-job-waits', '-1'), EARLY, ['block']],
+    ['a delayed job does not wait', set('delayed-job-waits', 'Number.MAX_SAFE_INTEGER'), EARLY, ['block']],
     ['a repeated put adds a job', force('duplicate-put-adds-nothing', true), /added twice/, ['block']],
     ['attempts have no maximum', force('last-attempt-ends-job', false), /too many attempts/, ['block']],
   ]),

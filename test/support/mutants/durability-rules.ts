@@ -380,7 +380,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('coordination/replica/late-replies', {
     'has its whole time to live': [['a late grant is not renewed', force('late-grant-is-renewed', false)]],
-    'outlasts an outage of almost a lease': [['a late renewal confirms a grant', skip('late-renewal-is-repeated')]],
+    'outlasts an outage of almost a lease': [
+      ['a late renewal confirms a grant', skip('late-renewal-is-repeated')],
+      ['a grant needs no fresh lease', skip('grant-needs-fresh-lease')],
+    ],
     'aborts before the next grant': [
       ['a holder counts its time to live from the reply', set('holder-expires-first', 'afterLongDelay($1, ttlMs, $3)')],
     ],
