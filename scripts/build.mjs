@@ -1,9 +1,8 @@
 // Installs the packages if node_modules differs from the lock file, and compiles the sources that have changed since
 // the last build. It uses only Node.js, so that it runs in a fresh clone.
-// usage: node scripts/build.mjs [--clean] [--package]
+// Packaging runs the same build, and only reads its output.
+// usage: node scripts/build.mjs [--clean]
 //   --clean     compiles everything into an empty dist/
-//   --package   removes comments and the references to source maps, which the npm package leaves out. The next build
-//               restores the references
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
@@ -27,8 +26,6 @@ const dist = join(root, 'dist')
 const stamp = join(dist, '.built')
 /** Exists while the compiler runs. One that is found at the start is left over from a build that was killed. */
 const unfinished = join(dist, '.unfinished')
-/** Exists while some modules may lack the reference to their source map. */
-const unlinked = join(dist, '.unlinked')
 const modules = join(dist, 'src')
 /** The modules behind `exports` in package.json. */
 const entryPoints = ['index', 'client', 'sa', 'testing']
@@ -136,42 +133,6 @@ function replaceFile(file, text) {
   renameSync(`${file}.new`, file)
 }
 
-/**
- * Empties the comment lines of the compiled code, so that positions stay the same. It keeps the references to source
- * maps, and the module names in bundles. The compiler's `removeComments` would also strip the declarations.
- */
-async function removeComments() {
-  const { parse } = await import('acorn')
-  for (const file of [modules, join(dist, 'exports')].flatMap(filesIn).filter(each => each.endsWith('.js'))) {
-    const text = readFileSync(file, 'utf8')
-    // Modules that have only types would become identical, which rpmlint reports.
-    if (/^export \{\};$/m.test(text)) continue
-    let kept = ''
-    let from = 0
-    const onComment = (_isBlock, comment, start, end) => {
-      const lineStart = text.lastIndexOf('\n', start) + 1
-      if (text.slice(lineStart, start).trim() !== '' || text[end] !== '\n' || /^(#| src\/)/.test(comment)) return
-      kept += text.slice(from, lineStart) + comment.replace(/[^\n]+/g, '')
-      from = end
-    }
-    parse(text, { ecmaVersion: 'latest', sourceType: 'module', onComment })
-    if (from > 0) replaceFile(file, kept + text.slice(from))
-  }
-}
-
-/** Adds or removes the comment that names a module's source map. Bundlers warn about a map that is missing. */
-function linkSourceMaps(isWanted) {
-  if (isWanted && !existsSync(unlinked)) return
-  writeFileSync(unlinked, '')
-  for (const file of filesIn(modules).filter(each => each.endsWith('.js') && existsSync(`${each}.map`))) {
-    const text = readFileSync(file, 'utf8')
-    const comment = `//# sourceMappingURL=${basename(file)}.map`
-    if (text.endsWith(comment) === isWanted) continue
-    replaceFile(file, isWanted ? text + comment : text.slice(0, -comment.length))
-  }
-  if (isWanted) rmSync(unlinked)
-}
-
 /** Removes what was compiled from sources that are gone: a test that moved must not also run from its old place. */
 function prune(folder) {
   if (!existsSync(folder)) return
@@ -274,6 +235,4 @@ if (!packaged && !nested) {
   if (process.argv.includes('--clean')) rmSync(dist, { recursive: true, force: true })
   if (!isBuilt()) build()
   refreshCodeCache()
-  if (process.argv.includes('--package')) await removeComments()
-  linkSourceMaps(!process.argv.includes('--package'))
 }

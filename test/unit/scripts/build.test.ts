@@ -1,14 +1,16 @@
 // scripts/build.mjs on a small project of its own: what a build compiles again, and what it removes.
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import {
   cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   utimesSync,
   writeFileSync,
@@ -42,11 +44,12 @@ describe('the build', () => {
     folder = mkdtempSync(join(tmpdir(), 'corosync-build-'))
     for (const name of ['scripts', 'src/old', 'test', 'node_modules']) mkdirSync(path(name), { recursive: true })
     cpSync(join(ROOT, 'scripts/build.mjs'), path('scripts/build.mjs'))
-    for (const name of ['typescript', '@typescript', 'acorn']) {
+    for (const name of ['typescript', '@typescript']) {
       symlinkSync(join(ROOT, 'node_modules', name), path(`node_modules/${name}`))
     }
     for (const name of ['package-lock.json', 'node_modules/.package-lock.json']) write(name, '{ "packages": {} }')
-    write('package.json', '{ "type": "module" }')
+    const { scripts } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+    write('package.json', JSON.stringify({ name: 'small', version: '1.0.0', type: 'module', files: ['dist'], scripts }))
     write(
       'tsconfig.json',
       JSON.stringify({
@@ -103,24 +106,22 @@ describe('the build', () => {
     compiles()
   })
 
-  it('removes the references to source maps for the npm package, until the next build', () => {
-    const linked = read('dist/src/kept.js')
-    assert.match(linked, /sourceMappingURL=kept\.js\.map$/)
-    assert.deepEqual(build('--package'), { status: 0, output: '' })
-    assert.equal(read('dist/src/kept.js'), 'export const kept = 3;\n')
-    assert.deepEqual(build(), { status: 0, output: '' })
-    assert.equal(read('dist/src/kept.js'), linked)
-  })
-
-  it('empties dist/ for packages', () => {
+  it('empties dist/ with --clean', () => {
     write('dist/package.deb', '')
     compiles('--clean')
     assert.ok(!existsSync(path('dist/package.deb')))
   })
 
-  it('empties comment lines for the package, and moves no code', () => {
-    write('src/commented.ts', '// One.\n/**\n * Two.\n */\nexport const text = /* Three. */ `\n// Four.\n`\n')
-    compiles('--package')
-    assert.equal(read('dist/src/commented.js'), '\n\n\n\nexport const text = /* Three. */ `\n// Four.\n`;\n')
+  it('is not changed by `npm pack`, nor by the script that `npm ci` runs', () => {
+    write('src/commented.ts', '// A marker.\nexport const text = 1\n')
+    compiles()
+    const state = () =>
+      readdirSync(path('dist'), { recursive: true }).map(name => [name, statSync(path(`dist/${name}`)).mtimeMs])
+    const built = state()
+    for (const args of [['pack'], ['run', 'prepare']]) {
+      execFileSync('npm', args, { cwd: folder, stdio: 'pipe' })
+      assert.deepEqual(state(), built)
+    }
+    assert.match(read('dist/src/commented.js'), /A marker.*sourceMappingURL=commented\.js\.map$/s)
   })
 })
