@@ -10,8 +10,8 @@ const HOT_FOLDERS = [
   'base',
   ...['knet', 'node', 'pg', 'services', 'totem'].map(name => `engine/${name}`),
   ...['executive', 'ipc', 'net'].map(name => `runtime/${name}`),
-  ...['calls', 'codecs', 'core', 'embedded', 'evs', 'remote', 'replication'].map(name => `library/${name}`),
-  ...['calls', 'maps', 'replica', 'service', 'state'].map(name => `library/coordination/${name}`),
+  ...['call-protocol', 'codecs', 'core', 'embedded', 'evs', 'daemon-ipc', 'replication'].map(name => `library/${name}`),
+  ...['handlers', 'maps', 'replica', 'lifecycle', 'state'].map(name => `library/coordination/${name}`),
 ]
 
 /** `name` is the module's path below src/. */

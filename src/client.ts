@@ -1,10 +1,6 @@
 // The entry point `corosync-ts/client`: locks, elections, maps, queues and channels for a process that is not on the
 // ring. It loads neither the engine nor native code (docs/reference/client.md).
 
-export type { ClientChannel, ClientEvent, ClientSubscribeOptions } from './library/client/channel.js'
-export { type ClusterClient, connectClient as connect } from './library/client/client.js'
-export type { ClientEvents } from './library/client/client-connection.js'
-export type { ClientOptions } from './library/client/settings.js'
 export type {
   PublishOptions,
   ReceivedEvent,
@@ -47,5 +43,9 @@ export {
   WaitTimeoutError,
 } from './library/core/errors.js'
 export type { Tracking } from './library/core/event-stream.js'
-export type { ByteOptions, JsonOptions } from './library/core/values.js'
-export type { WaitOptions } from './library/core/wait-options.js'
+export type { ByteOptions, JsonOptions } from './library/core/validation/values.js'
+export type { WaitOptions } from './library/core/validation/wait-options.js'
+export type { ClientChannel, ClientEvent, ClientSubscribeOptions } from './library/network-client/channel.js'
+export { type ClusterClient, connectClient as connect } from './library/network-client/client.js'
+export type { ClientEvents } from './library/network-client/client-connection.js'
+export type { ClientOptions } from './library/network-client/settings.js'

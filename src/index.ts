@@ -8,11 +8,11 @@ export type { ConfigProblem } from './engine/config/index.js'
 export type { MapType, MapValue } from './engine/config/map.js'
 export type { ListenOptions } from './library/access/options.js'
 export type { Availability, AvailabilityOptions } from './library/availability/api.js'
-export type { ModelDescription } from './library/availability/manager/describe-model.js'
-export type { ServicesDescription } from './library/availability/manager/describe-services.js'
-export type { ModelPreview } from './library/availability/manager/model-preview.js'
-export type { AmfOverview } from './library/availability/manager/overview.js'
-export type { AvailabilityCheck } from './library/availability/manager/problems.js'
+export type { AmfOverview } from './library/availability/manager/explanations/overview.js'
+export type { AvailabilityCheck } from './library/availability/manager/explanations/problems.js'
+export type { ModelDescription } from './library/availability/manager/model/describe-model.js'
+export type { ServicesDescription } from './library/availability/manager/model/describe-services.js'
+export type { ModelPreview } from './library/availability/manager/model/model-preview.js'
 export { BackupError } from './library/backup/file-system.js'
 export type { RestoreInfo } from './library/backup/restore.js'
 export type { StoppedNodeBackupInfo, StoppedNodeOptions } from './library/backup/stopped-node.js'
@@ -31,7 +31,6 @@ export type {
   ReceivedEvent,
   SubscribeOptions,
 } from './library/coordination/channels/options.js'
-export type { UpgradeStatus } from './library/coordination/client/server-requests.js'
 export type { ElectionOptions, Lead, Lock, LockOptions, WhileHeld } from './library/coordination/locks/api.js'
 export type { Leader, LeaderEvent, LockHolder, LockInfo } from './library/coordination/locks/store.js'
 export type { EntryInfo, MapPage, SharedMap, TransactionResult } from './library/coordination/maps/api.js'
@@ -59,7 +58,7 @@ export type { JobCounts, JobState } from './library/coordination/queues/records.
 export type { DeadLetterInfo, JobDetails, JobInfo, QueueInfo } from './library/coordination/queues/store.js'
 export type { JobHandler, QueueWorker, WorkerStopOptions, WorkOptions } from './library/coordination/queues/worker.js'
 export type { ServiceStatus } from './library/coordination/replica/service-status.js'
-export type { Bytes } from './library/core/arguments.js'
+export type { UpgradeStatus } from './library/coordination/server-connection/server-requests.js'
 export type { ClusterConfiguration, ShutdownKind, ShutdownQuestion } from './library/core/cfg.js'
 export type { ConfigurationMap, MapChange, MapInput, TrackOptions } from './library/core/cmap.js'
 export {
@@ -105,8 +104,10 @@ export type {
   QuorumTrackOptions,
   RingId,
 } from './library/core/quorum.js'
-export type { MissedEvents, ReconnectEvent } from './library/core/reconnector.js'
-export type { ByteOptions, JsonOptions } from './library/core/values.js'
+export type { MissedEvents, ReconnectEvent } from './library/core/reconnect/reconnector.js'
+export type { Bytes } from './library/core/validation/arguments.js'
+export type { ByteOptions, JsonOptions } from './library/core/validation/values.js'
+export type { WaitOptions } from './library/core/validation/wait-options.js'
 export type {
   ExpectedVotesChange,
   QuorumDevice,
@@ -117,7 +118,7 @@ export type {
   VoterState,
   VoteTrackEvent,
 } from './library/core/votequorum.js'
-export type { WaitOptions } from './library/core/wait-options.js'
+export type { ConnectOptions } from './library/daemon-ipc/connect.js'
 export { ConfigurationError } from './library/embedded/configuration-error.js'
 export type { EncryptionOptions } from './library/embedded/encryption.js'
 export type { NodeDescription } from './library/embedded/node-description.js'
@@ -129,7 +130,7 @@ export type { Explained } from './library/health/explain/session.js'
 export type { StatusOptions } from './library/health/status-options.js'
 export { NotAMemberError } from './library/membership/errors.js'
 export type { ClusterMember } from './library/membership/node-list.js'
-export type { ConnectOptions } from './library/remote/connect.js'
+export type { BackupInfo } from './library/operations/backup.js'
 export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
 export type { AppliedCommand } from './library/replication/machine/history.js'
 export type {
@@ -141,7 +142,6 @@ export type {
 } from './library/replication/machine/types.js'
 export { type AnyReplica, type Replica, type ReplicaOptions, replicate } from './library/replication/replicate.js'
 export { type Witness, type WitnessOptions, witness } from './library/replication/witness.js'
-export type { BackupInfo } from './library/services/backup.js'
 export { connect } from './library/startup/connect.js'
 export type { JoinClusterOptions } from './library/startup/join.js'
 export {

@@ -1,6 +1,6 @@
 // The entry point corosync-ts/sa: services of the SA Forum under the names of their C headers.
 
-import { ROUTED_API } from './library/saforum/remote/routing.js'
+import { ROUTED_API } from './library/saforum/forwarding/routing.js'
 
 export * from './library/saforum/amf/api.js'
 export * from './library/saforum/ckpt/api.js'

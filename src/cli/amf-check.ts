@@ -2,8 +2,8 @@
 // Out: a summary line, explanations, and the exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
-import { resultWithin } from '../library/availability/agent/long-timer.js'
-import type { AvailabilityCheck, ProblemKind } from '../library/availability/manager/problems.js'
+import { resultWithin } from '../library/availability/agent/processes/long-timer.js'
+import type { AvailabilityCheck, ProblemKind } from '../library/availability/manager/explanations/problems.js'
 import type { Terminal } from './tool.js'
 
 const TIMEOUT_S = 10

@@ -6,7 +6,7 @@ import type {
   ServiceGroupInfo,
   ServiceInstanceInfo,
   ServiceUnitInfo,
-} from '../library/availability/manager/overview.js'
+} from '../library/availability/manager/explanations/overview.js'
 
 interface Lockable {
   readonly administrative: string

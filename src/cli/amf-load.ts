@@ -7,19 +7,23 @@ import { fixedInterfaces, type HostNetwork, newAddresses } from '../engine/confi
 import { checkHost, textOf } from '../engine/config/amf/check-host.js'
 import { type AmfModel, allComponents, type FloatingAddress } from '../engine/config/amf/model.js'
 import { parseIp } from '../engine/config/ip.js'
-import { isOnAnotherHost } from '../library/availability/agent/address-duplicates.js'
+import { isOnAnotherHost } from '../library/availability/agent/addresses/address-duplicates.js'
 import { managerChanges } from '../library/availability/agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import type { Availability } from '../library/availability/api.js'
-import { Catalog, unitDnOf } from '../library/availability/manager/catalog.js'
+import {
+  type AmfOverview,
+  nameInDn,
+  type ServiceInstanceInfo,
+} from '../library/availability/manager/explanations/overview.js'
 import { Maintenance } from '../library/availability/manager/maintenance.js'
 import { AmfManager } from '../library/availability/manager/manager.js'
-import { digestOf } from '../library/availability/manager/model-copies.js'
-import { type AmfOverview, nameInDn, type ServiceInstanceInfo } from '../library/availability/manager/overview.js'
+import { Catalog, unitDnOf } from '../library/availability/manager/model/catalog.js'
+import { digestOf } from '../library/availability/manager/model/model-copies.js'
 import { hasOrders } from '../library/availability/manager/progress.js'
 import type { Cluster } from '../library/cluster/cluster.js'
-import { readNodeKeys } from '../library/core/node-keys.js'
+import { readNodeKeys } from '../library/core/nodelist/node-keys.js'
 import { HOST_FILES, hostInterfaces } from '../runtime/executive/host.js'
 import { agentRunner } from './run-agent.js'
 import { Failure, type Terminal } from './tool.js'

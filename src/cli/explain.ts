@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs'
 import { printableJson } from '../base/printable.js'
 import { type FlightData, readFlightData } from '../base/wire/flight-data.js'
-import { ArgumentError } from '../library/core/arguments.js'
 import { ClusterError } from '../library/core/errors.js'
+import { ArgumentError } from '../library/core/validation/arguments.js'
 import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
 import { explainRecords } from '../library/health/explain/membership.js'
 import {

@@ -2,8 +2,8 @@
 // the backup file or this node's state directory, and a summary line.
 
 import { configurationModulePath, mainFilePath } from '../engine/config/default-files.js'
-import { U32_MAX } from '../library/core/arguments.js'
-import type { BackupInfo } from '../library/services/backup.js'
+import { U32_MAX } from '../library/core/validation/arguments.js'
+import type { BackupInfo } from '../library/operations/backup.js'
 import { backupStoppedNodeLazily } from '../library/startup/lazy-start.js'
 import type { StartOptions } from '../library/startup/start.js'
 import { HOST_FILES } from '../runtime/executive/host.js'

@@ -2,9 +2,9 @@
 // (docs/reference/coordination.md). In: options. Out: a list as text or JSON; an exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
-import { ArgumentError } from '../library/core/arguments.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
-import { isMisspelling } from '../library/core/nearest-option.js'
+import { ArgumentError } from '../library/core/validation/arguments.js'
+import { isMisspelling } from '../library/core/validation/nearest-option.js'
 import { connect } from '../library/startup/connect.js'
 import { getopt } from './getopt.js'
 import { targetSettings } from './services/admin-connection.js'

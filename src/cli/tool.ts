@@ -7,7 +7,7 @@ import { textBytes } from '../base/wire/text.js'
 import { errorText } from '../engine/config/errors.js'
 import { ClusterError } from '../library/core/errors.js'
 import type { ServiceAccess } from '../library/core/service-client.js'
-import { daemonAccess, daemonOptions } from '../library/remote/daemon-access.js'
+import { daemonAccess, daemonOptions } from '../library/daemon-ipc/daemon-access.js'
 import { nameProcess } from './process-name.js'
 
 export interface Terminal {

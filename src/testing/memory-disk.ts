@@ -2,7 +2,7 @@
 // replica directories. Out: the same bytes. Every write is complete and durable at once.
 
 import { randomInt } from 'node:crypto'
-import { ServiceStorage } from '../library/coordination/replica/service-storage.js'
+import { ServiceStorage } from '../library/coordination/replica/disk/service-storage.js'
 import type { ClusterHandle } from '../library/core/handle.js'
 import { FIRST_WITNESS } from '../library/replication/consensus/replica-id.js'
 import { ReplicaDirectory } from '../library/replication/storage/directory.js'

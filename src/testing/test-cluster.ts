@@ -3,9 +3,15 @@
 
 import type { Cluster } from '../library/cluster/cluster.js'
 import { LEASE_MARGIN_MS, LeaseLength } from '../library/coordination/common/lease.js'
-import { checkAmount, checkFunction, checkWhole, isPromise, wrongArgument } from '../library/core/arguments.js'
 import { ClosedError, EngineError, WaitTimeoutError } from '../library/core/errors.js'
-import { checkOptions } from '../library/core/options.js'
+import {
+  checkAmount,
+  checkFunction,
+  checkWhole,
+  isPromise,
+  wrongArgument,
+} from '../library/core/validation/arguments.js'
+import { checkOptions } from '../library/core/validation/options.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { MemoryDisk } from './memory-disk.js'
 import { MemoryNetwork } from './memory-network.js'

@@ -2,7 +2,7 @@
 // source file and compares them with the tables below. Also checks that each exported name means one thing.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
@@ -17,68 +17,71 @@ const LAYERS = ['base', 'engine', 'runtime', 'library', 'testing', 'sim', 'daemo
  */
 // biome-ignore format: a table
 const ALLOWED: Readonly<Record<string, string>> = {
-  'base':                 '',
-  'engine/totem':         '',
-  'engine/pg':            'engine/totem',
-  'engine/sync':          'engine/totem',
-  'engine/rrp':           'engine/totem',
-  'engine/iba':           'engine/rrp',
-  'engine/knet':          '',
-  'engine/config':        'engine/totem',
-  'engine/services':      'engine/totem engine/pg engine/sync engine/config',
-  'engine/node':          'engine/totem engine/config engine/services',
-  'runtime/log':          'engine/config',
-  'runtime/crypto':       'engine/knet',
-  'runtime/net':          'engine/knet engine/config',
-  'runtime/ipc':          '',
-  'runtime/recorder':     'engine/totem runtime/ipc',
-  'runtime/observe':      'engine/totem',
-  'runtime/executive':    `engine/totem engine/rrp engine/iba engine/knet engine/config engine/services engine/node
-                           runtime/log runtime/crypto runtime/net runtime/ipc runtime/recorder runtime/observe`,
-  'library/codecs':       '',
-  'library/core':         'engine/totem engine/config engine/services runtime/log runtime/ipc runtime/observe',
-  'library/embedded':     `engine/knet engine/config engine/services engine/node runtime/log runtime/crypto runtime/net
-                           runtime/ipc runtime/recorder runtime/observe runtime/executive library/core`,
-  'library/remote':       'engine/totem engine/services runtime/log runtime/ipc library/core',
-  'library/replication':  'engine/services runtime/observe library/codecs library/core',
-  'library/calls':        'library/core',
-  'library/coordination': `engine/config engine/services runtime/observe library/codecs library/core library/replication
-                           library/calls`,
-  'library/client':       'library/core library/calls library/coordination',
-  'library/health':       `engine/config runtime/observe runtime/executive library/core library/remote
-                           library/replication library/coordination`,
-  'library/membership':   `engine/config runtime/executive library/codecs library/core library/embedded
-                           library/replication library/coordination`,
-  'library/evs':          'engine/services library/codecs library/core',
-  'library/supervision':  'library/core',
-  'library/availability': `engine/config runtime/observe library/core library/replication library/calls
-                           library/coordination`,
-  'library/saforum':      `engine/config engine/services library/codecs library/core library/remote library/calls
-                           library/replication library/coordination library/evs library/supervision library/availability`,
-  'library/backup':       `engine/services library/codecs library/core library/replication
-                           library/coordination library/availability library/saforum`,
-  'library/services':     `engine/services runtime/observe library/core library/calls library/coordination
-                           library/availability library/saforum library/backup`,
-  'library/cluster':      `engine/config library/core library/embedded library/coordination library/health
-                           library/membership library/evs library/availability library/services`,
-  'library/access':       `library/core library/calls library/coordination library/health library/membership
-                           library/services library/cluster`,
-  'library/startup':      `engine/config runtime/log runtime/recorder runtime/executive library/core library/embedded
-                           library/remote library/coordination library/health library/membership library/backup
-                           library/services library/cluster library/access`,
-  'library/component':    'engine/config library/core library/availability library/cluster library/startup',
-  'testing':              `engine/config engine/node runtime/log runtime/net runtime/executive library/core
-                           library/embedded library/replication library/coordination library/services library/cluster`,
-  'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
-                           engine/node runtime/ipc runtime/recorder runtime/executive library/core
-                           library/codecs library/replication library/membership testing`,
-  'daemon':               `engine/config engine/services runtime/log runtime/recorder runtime/observe
-                           runtime/executive library/remote library/coordination library/health library/availability`,
-  'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
-                           runtime/observe runtime/executive library/core library/remote
-                           library/coordination library/health library/availability library/calls
-                           library/replication library/client library/membership
-                           library/services library/cluster library/access library/startup sim daemon`,
+  'base':                   '',
+  'engine/totem':           '',
+  'engine/pg':              'engine/totem',
+  'engine/sync':            'engine/totem',
+  'engine/rrp':             'engine/totem',
+  'engine/iba':             'engine/rrp',
+  'engine/knet':            '',
+  'engine/config':          'engine/totem',
+  'engine/services':        'engine/totem engine/pg engine/sync engine/config',
+  'engine/node':            'engine/totem engine/config engine/services',
+  'runtime/log':            'engine/config',
+  'runtime/crypto':         'engine/knet',
+  'runtime/net':            'engine/knet engine/config',
+  'runtime/ipc':            '',
+  'runtime/recorder':       'engine/totem runtime/ipc',
+  'runtime/observe':        'engine/totem',
+  'runtime/executive':      `engine/totem engine/rrp engine/iba engine/knet engine/config engine/services engine/node
+                             runtime/log runtime/crypto runtime/net runtime/ipc runtime/recorder runtime/observe`,
+  'library/codecs':         '',
+  'library/core':           'engine/totem engine/config engine/services runtime/log runtime/ipc runtime/observe',
+  'library/embedded':       `engine/knet engine/config engine/services engine/node runtime/log runtime/crypto
+                             runtime/net runtime/ipc runtime/recorder runtime/observe runtime/executive library/core`,
+  'library/daemon-ipc':     'engine/totem engine/services runtime/log runtime/ipc library/core',
+  'library/replication':    'engine/services runtime/observe library/codecs library/core',
+  'library/call-protocol':  'library/core',
+  'library/coordination':   `engine/config engine/services runtime/observe library/codecs library/core
+                             library/replication library/call-protocol`,
+  'library/network-client': 'library/core library/call-protocol library/coordination',
+  'library/health':         `engine/config runtime/observe runtime/executive library/core library/daemon-ipc
+                             library/replication library/coordination`,
+  'library/membership':     `engine/config runtime/executive library/codecs library/core library/embedded
+                             library/replication library/coordination`,
+  'library/evs':            'engine/services library/codecs library/core',
+  'library/supervision':    'library/core',
+  'library/availability':   `engine/config runtime/observe library/core library/replication library/call-protocol
+                             library/coordination`,
+  'library/saforum':        `engine/config engine/services library/codecs library/core library/daemon-ipc
+                             library/call-protocol library/replication library/coordination library/evs
+                             library/supervision library/availability`,
+  'library/backup':         `engine/services library/codecs library/core library/replication library/coordination
+                             library/availability library/saforum`,
+  'library/operations':     `engine/services runtime/observe library/core library/call-protocol library/coordination
+                             library/availability library/saforum library/backup`,
+  'library/cluster':        `engine/config library/core library/embedded library/coordination library/health
+                             library/membership library/evs library/availability library/operations`,
+  'library/access':         `library/core library/call-protocol library/coordination library/health library/membership
+                             library/operations library/cluster`,
+  'library/startup':        `engine/config runtime/log runtime/recorder runtime/executive library/core
+                             library/embedded library/daemon-ipc library/coordination library/health
+                             library/membership library/backup library/operations library/cluster library/access`,
+  'library/component':      'engine/config library/core library/availability library/cluster library/startup',
+  'testing':                `engine/config engine/node runtime/log runtime/net runtime/executive library/core
+                             library/embedded library/replication library/coordination library/operations
+                             library/cluster`,
+  'sim':                    `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services engine/node
+                             runtime/ipc runtime/recorder runtime/executive library/core library/codecs
+                             library/replication library/membership testing`,
+  'daemon':                 `engine/config engine/services runtime/log runtime/recorder runtime/observe
+                             runtime/executive library/daemon-ipc library/coordination library/health
+                             library/availability`,
+  'cli':                    `engine/totem engine/config engine/services runtime/log runtime/recorder runtime/observe
+                             runtime/executive library/core library/daemon-ipc library/coordination library/health
+                             library/availability library/call-protocol library/replication library/network-client
+                             library/membership library/operations library/cluster library/access library/startup sim
+                             daemon`,
 }
 
 /**
@@ -86,12 +89,13 @@ const ALLOWED: Readonly<Record<string, string>> = {
  */
 // biome-ignore format: a table
 const PARTS: Readonly<Record<string, string>> = {
-  'engine/totem':         '. ordering membership failure-detection single-ring',
-  'library/replication':  'consensus machine storage majority optimistic upgrade .',
-  'library/coordination': 'state common replica client compat service locks maps queues channels calls server',
-  'library/health':       'explain .',
-  'library/availability': 'manager agent .',
-  'library/saforum':      'common fencing amf ckpt clm evs evt lck msg sam tmr calls remote',
+  'engine/totem':           '. ordering membership failure-detection single-ring',
+  'library/replication':    'consensus machine storage majority optimistic upgrade .',
+  'library/coordination':   `state common replica server-connection compat lifecycle locks maps queues channels
+                             handlers server`,
+  'library/health':         'explain .',
+  'library/availability':   'manager agent .',
+  'library/saforum':        'common fencing amf ckpt clm evs evt lck msg sam tmr server-functions forwarding',
 }
 
 /**
@@ -102,7 +106,7 @@ const PURE = [
   /^engine\//,
   /^runtime\/(executive\/(mailbox|local-members)|ipc\/ring-buffer|recorder\/(format|payload-hash|reader))$/,
   /^library\/codecs\//,
-  /^library\/core\/(arguments|errors|events|members)$/,
+  /^library\/core\/(validation\/arguments|errors|events|members)$/,
   /^library\/replication\/(consensus|machine|majority|optimistic|upgrade)\//,
   /^library\/coordination\/(state\/|locks\/kind$|maps\/(catch-up|change-queue|commands|counter|entry-(copies|owners|record|store|view)|history|legacy|mass-delete|snapshot)$)/,
   /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
@@ -152,7 +156,7 @@ function folderOf(path: string): string {
 const allowedTo = (folder: string): string[] => ALLOWED[folder]?.match(/\S+/g) ?? []
 const isPure = (file: string) => PURE.some(pattern => pattern.test(file))
 
-const partsOf = (folder: string): string[] => PARTS[folder]?.split(' ') ?? []
+const partsOf = (folder: string): string[] => PARTS[folder]?.split(/\s+/) ?? []
 
 function partOf(file: string): string {
   const [, , part = '.', more] = file.split('/')
@@ -268,12 +272,12 @@ describe('the layers of src/', () => {
 
   it('load no engine, replication or state machine with the remote stores and the code above them', () => {
     const parts =
-      /^library\/coordination\/(\w+\/remote|(maps|locks|queues)\/(api|service)|client\/connection|service\/backend-lifecycle)$/
+      /^library\/coordination\/(\w+\/remote|(maps|locks|queues)\/(api|service)|server-connection\/connection|lifecycle\/backend-lifecycle)$/
     const loaded = new Set([...valueImports.keys()].filter(file => parts.test(file)))
     assert.equal(loaded.size, 12)
     for (const file of loaded) for (const target of valueImports.get(file) ?? []) loaded.add(target)
     const forbidden =
-      /^(engine|runtime|base\/sys(?!\/errno)|library\/replication)\/|coordination\/((replica|compat|calls)\/|\w+\/(state|local|writes)$)/
+      /^(engine|runtime|base\/sys(?!\/errno)|library\/replication)\/|coordination\/((replica|compat|handlers)\/|\w+\/(state|local|writes)$)/
     assert.deepEqual(
       [...loaded].filter(file => forbidden.test(file)),
       [],
@@ -284,8 +288,14 @@ describe('the layers of src/', () => {
     const found = files
       .filter(({ file }) => /^library\/coordination\/\w+\/(api|service)$/.test(file))
       .flatMap(({ file, source }) => importsOf(source).map(each => `${file} imports ${resolve(file, each)}`))
-      .filter(line => /\/(client|compat|replica)\/|\/(local|remote|state)$|replica$/.test(line))
+      .filter(line => /\/(server-connection|compat|replica)\/|\/(local|remote|state)$|replica$/.test(line))
     assert.deepEqual(found, [])
+  })
+
+  it('have at most 30 loose files in each folder of the library', () => {
+    const folders = files.filter(({ file }) => file.startsWith('library/')).map(({ file }) => dirname(file))
+    const crowded = [...new Set(folders)].filter(folder => folders.filter(each => each === folder).length > 30)
+    assert.deepEqual(crowded, [])
   })
 
   it('have no import cycle', () => {

@@ -3,10 +3,10 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ServedNodeStatus } from '../../library/access/admin-calls.js'
-import type { CallClient } from '../../library/calls/client.js'
-import type { ClientSettings } from '../../library/client/settings.js'
-import { ArgumentError } from '../../library/core/arguments.js'
+import type { CallClient } from '../../library/call-protocol/client.js'
 import { ConnectionLostError } from '../../library/core/errors.js'
+import { ArgumentError } from '../../library/core/validation/arguments.js'
+import type { ClientSettings } from '../../library/network-client/settings.js'
 import { SILENT_SECONDS_MAX, unlessFrozen } from './frozen-server.js'
 import type { Target } from './target.js'
 
@@ -20,7 +20,7 @@ interface ServerChoice {
 
 export async function targetSettings(target: Target): Promise<ClientSettings> {
   // Loading node:tls would delay every command for a daemon.
-  const { clientSettingsOf } = await import('../../library/client/settings.js')
+  const { clientSettingsOf } = await import('../../library/network-client/settings.js')
   return clientSettingsOf(target).catch(error => {
     if (!(error instanceof ArgumentError)) throw error
     const message = error.message.replace('pass credentialFile or token', 'pass --credential-file')
@@ -34,7 +34,7 @@ export async function withServer<Result>(
   work: (server: CallClient) => Promise<Result>,
   { avoided = [], connectMs = SILENT_SECONDS_MAX * 1000 }: ServerChoice = {},
 ): Promise<Result> {
-  const { joinFailures, openCallClient } = await import('../../library/client/connector.js')
+  const { joinFailures, openCallClient } = await import('../../library/network-client/connector.js')
   const clients = settings.servers.map(address => openCallClient(address, settings))
   const candidate = async (client: CallClient): Promise<CallClient> => {
     const timer = setTimeout(() => client.close(new ConnectionLostError(`${client.name}: no reply`)), connectMs)

@@ -3,11 +3,11 @@
 
 import { Errno } from '../../base/sys/errno.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
-import type { CallClient } from '../../library/calls/client.js'
+import type { CallClient } from '../../library/call-protocol/client.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
-import { readHostReports } from '../../library/coordination/replica/host-reports.js'
+import { readHostReports } from '../../library/coordination/replica/disk/host-reports.js'
 import { nodesInWords } from '../../library/core/members.js'
-import type { BackupInfo } from '../../library/services/backup.js'
+import type { BackupInfo } from '../../library/operations/backup.js'
 import { connect } from '../../library/startup/connect.js'
 import { changeOn, nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
 import { servicesFailure } from './options.js'
@@ -44,7 +44,7 @@ function throughServer(server: CallClient): ClusterAdministration {
     serviceStatus: async () => (await nodeStatusOf(server)).services,
     upgradeStatus: async () => (await nodeStatusOf(server)).upgrade,
     finalizeUpgrade: async () => (await changeOn<{ services: string[] }>(server, 'cluster.finalizeUpgrade')).services,
-    backup: async path => (await import('../../library/services/backup-calls.js')).backupByCalls(server, path),
+    backup: async path => (await import('../../library/operations/backup-calls.js')).backupByCalls(server, path),
     forceRecovery: () => changeOn(server, 'cluster.forceRecovery'),
   }
 }

@@ -5,9 +5,9 @@
 
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
-import { hostClock } from '../../library/availability/agent/host-clock.js'
-import { type FamilyIdentity, ProcessFamily } from '../../library/availability/agent/process-family.js'
-import { CallClient } from '../../library/calls/client.js'
+import { hostClock } from '../../library/availability/agent/processes/host-clock.js'
+import { type FamilyIdentity, ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
+import { CallClient } from '../../library/call-protocol/client.js'
 import type { CommandWatch } from './command-guard.js'
 
 const CONNECTION_FD = 3

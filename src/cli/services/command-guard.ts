@@ -4,7 +4,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { inheritedNodeFlags } from '../../base/sys/jit.js'
-import type { FamilyIdentity } from '../../library/availability/agent/process-family.js'
+import type { FamilyIdentity } from '../../library/availability/agent/processes/process-family.js'
 import type { ShellBackend } from './shell-backend.js'
 
 export interface CommandWatch {

@@ -9,8 +9,8 @@ import { constants } from 'node:os'
 import { type ReapedChild, reapChild } from '../../base/sys/child-exit.js'
 import { killGroupOnExit } from '../../base/sys/group-kill.js'
 import { openPipe } from '../../base/sys/pipe.js'
-import type { ProcessFamily } from '../../library/availability/agent/process-family.js'
-import type { ProcessSupervisor } from '../../library/availability/agent/process-supervisor.js'
+import type { ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
+import type { ProcessSupervisor } from '../../library/availability/agent/processes/process-supervisor.js'
 import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 
 /** The shell also searches PATH, and exits with 126 or 127 if it cannot run the command. */

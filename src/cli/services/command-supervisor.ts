@@ -1,9 +1,9 @@
 // Runs a command for as long as a lock, a leadership or a job is held. In: its lease, and the command.
 // Out: how the command exited, once all its processes are gone. Must not know what is held.
 
-import { hostClock } from '../../library/availability/agent/host-clock.js'
-import type { ProcessFamily } from '../../library/availability/agent/process-family.js'
-import { ProcessSupervisor } from '../../library/availability/agent/process-supervisor.js'
+import { hostClock } from '../../library/availability/agent/processes/host-clock.js'
+import type { ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
+import { ProcessSupervisor } from '../../library/availability/agent/processes/process-supervisor.js'
 import type { CommandGuard } from './command-guard.js'
 import { type CommandExit, forwardSignals, prepareCommand, type WrappedCommand } from './command-process.js'
 import { ShellOutcome } from './options.js'

@@ -1,6 +1,6 @@
 // Keeps a tool from waiting forever for a frozen server. In: a connection, and a pending reply. Out: pings.
 
-import type { CallClient } from '../../library/calls/client.js'
+import type { CallClient } from '../../library/call-protocol/client.js'
 import { ConnectionLostError } from '../../library/core/errors.js'
 
 const PING_MS = 1000

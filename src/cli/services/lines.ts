@@ -2,10 +2,10 @@
 // to a limit, with busy or contended items first, followed by a count of the rest.
 
 import { GRANTS_PAUSED } from '../../library/coordination/common/session-protocol.js'
+import type { SessionInfo } from '../../library/coordination/lifecycle/session-list.js'
 import type { LockHolder, LockInfo } from '../../library/coordination/locks/store.js'
 import { linesByText, type ServiceStatus } from '../../library/coordination/replica/service-status.js'
-import type { SessionInfo } from '../../library/coordination/service/session-list.js'
-import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from '../../library/services/sa-overview.js'
+import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from '../../library/operations/sa-overview.js'
 import type { SharedOverview, UncertainService } from './overview.js'
 
 /** The maximum number of items listed per kind. */

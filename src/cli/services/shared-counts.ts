@@ -3,7 +3,7 @@
 
 import { SHARED_COUNTS, SHARED_TIME_KEY, sharedCountKey } from '../../base/wire/shared-counts.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
-import { countsOf } from '../../library/services/usage/counts.js'
+import { countsOf } from '../../library/operations/usage/counts.js'
 
 const MS_PER_S = 1000
 

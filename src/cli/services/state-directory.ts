@@ -2,13 +2,13 @@
 // configuration map, the environment, the command line. Out: the folder of this node, and the host's marker.
 
 import { dirname } from 'node:path'
-import { folderProblem } from '../../library/coordination/replica/folder-check.js'
-import { mayHoldState } from '../../library/coordination/replica/host-marker.js'
-import { readHostReports } from '../../library/coordination/replica/host-reports.js'
-import { daemonFolderIn, isForbidden } from '../../library/coordination/replica/host-storage.js'
-import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/service-directories.js'
-import { storageOf } from '../../library/coordination/replica/service-storage.js'
-import { awaitFolder } from '../../library/coordination/replica/storage-wait.js'
+import { folderProblem } from '../../library/coordination/replica/disk/folder-check.js'
+import { mayHoldState } from '../../library/coordination/replica/disk/host-marker.js'
+import { readHostReports } from '../../library/coordination/replica/disk/host-reports.js'
+import { daemonFolderIn, isForbidden } from '../../library/coordination/replica/disk/host-storage.js'
+import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/disk/service-directories.js'
+import { storageOf } from '../../library/coordination/replica/disk/service-storage.js'
+import { awaitFolder } from '../../library/coordination/replica/disk/storage-wait.js'
 import type { ClusterHandle } from '../../library/core/handle.js'
 
 /** Overrides the daemon's state directory. If it is empty, state is kept in memory only. */

@@ -3,9 +3,9 @@
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { configurationModulePath } from '../../engine/config/default-files.js'
-import { localSocketPath } from '../../library/client/local-socket.js'
-import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/service-directories.js'
-import { ArgumentError } from '../../library/core/arguments.js'
+import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/disk/service-directories.js'
+import { ArgumentError } from '../../library/core/validation/arguments.js'
+import { localSocketPath } from '../../library/network-client/local-socket.js'
 
 export const TARGET_USAGE = `options that select a standalone or embedded node, instead of this host's daemon:
   --server ADDRESS,...     HOST[:PORT] or the path of a socket (COROSYNC_SERVERS, or those in the credential file)

@@ -1,8 +1,8 @@
 // `corosync-services --versions` and `--finalize-upgrade`, and the listing's lines about an upgrade. In: a cluster, or
 // the upgrade status of its services. Out: lines of text.
 
-import type { UpgradeStatus } from '../../library/coordination/client/server-requests.js'
 import { linesByText } from '../../library/coordination/replica/service-status.js'
+import type { UpgradeStatus } from '../../library/coordination/server-connection/server-requests.js'
 import type { Terminal } from '../tool.js'
 import type { ClusterAdministration } from './administration.js'
 import { servicesFailure } from './options.js'

@@ -2,10 +2,10 @@
 // Failure that names the option. Reads no file.
 
 import { dirname, join, resolve } from 'node:path'
-import { localSocketPath } from '../../library/client/local-socket.js'
-import { checkWord } from '../../library/core/arguments.js'
+import { checkWord } from '../../library/core/validation/arguments.js'
 import { checkAddress, KNET_NODE_ID_MAX } from '../../library/membership/member-checks.js'
 import type { ClusterMember } from '../../library/membership/node-list.js'
+import { localSocketPath } from '../../library/network-client/local-socket.js'
 import type { JoinClusterOptions } from '../../library/startup/join.js'
 import type { StartOptions } from '../../library/startup/start.js'
 import { getopt, wholeNumber } from '../getopt.js'

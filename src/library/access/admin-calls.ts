@@ -2,19 +2,19 @@
 // the server. rules.ts decides who may make them over the network.
 
 import { CsError } from '../../base/cs-errors.js'
-import type { CallTable } from '../calls/session.js'
+import type { CallTable } from '../call-protocol/session.js'
 import type { Cluster } from '../cluster/cluster.js'
-import { type CallDefinition, defineCall } from '../coordination/calls/define.js'
-import type { ServerStatus, UpgradeStatus } from '../coordination/client/server-requests.js'
+import { type CallDefinition, defineCall } from '../coordination/handlers/define.js'
+import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { mapsOf } from '../coordination/maps/replica.js'
-import { loadedReplicas } from '../coordination/service/service-replica.js'
-import { ConfiguredNodes } from '../core/configured-nodes.js'
+import type { ServerStatus, UpgradeStatus } from '../coordination/server-connection/server-requests.js'
 import { ClusterError, withFate } from '../core/errors.js'
-import { unchecked } from '../core/options.js'
+import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
+import { unchecked } from '../core/validation/options.js'
 import type { ExplainOptions, ExplainTopic } from '../health/explain/options.js'
 import type { ClusterMember } from '../membership/node-list.js'
 import { PRIVATE_CLUSTER_NAME } from '../membership/settings.js'
-import { forceQuorum } from '../services/services.js'
+import { forceQuorum } from '../operations/services.js'
 
 export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
   readonly upgrade: readonly UpgradeStatus[]

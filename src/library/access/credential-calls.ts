@@ -2,8 +2,8 @@
 // list. An administrator with a prefix sees and changes only the credentials within that prefix.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
-import type { CallSession, CallTable, Credential } from '../calls/session.js'
-import { defineCall } from '../coordination/calls/define.js'
+import type { CallSession, CallTable, Credential } from '../call-protocol/session.js'
+import { defineCall } from '../coordination/handlers/define.js'
 import { ClusterError, withFate } from '../core/errors.js'
 import { CredentialStore } from './credential-store.js'
 import { CREDENTIAL_CHECKS, createCredential, withoutHash } from './credentials.js'

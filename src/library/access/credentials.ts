@@ -2,12 +2,12 @@
 // credentials file and of the replicated list. A token has 256 random bits, so a fast hash without a salt is enough.
 
 import { createHash, randomBytes } from 'node:crypto'
-import type { Credential } from '../calls/session.js'
+import type { Credential } from '../call-protocol/session.js'
 import { INTERNAL_NAME_PREFIX } from '../coordination/common/name-access.js'
-import { ArgumentError, checkObject, checkWord, wrongArgument } from '../core/arguments.js'
-import { STRICT } from '../core/ignored-input.js'
-import { checkOptions, type OptionChecks, unchecked } from '../core/options.js'
-import { checkName } from '../core/values.js'
+import { ArgumentError, checkObject, checkWord, wrongArgument } from '../core/validation/arguments.js'
+import { STRICT } from '../core/validation/ignored-input.js'
+import { checkOptions, type OptionChecks, unchecked } from '../core/validation/options.js'
+import { checkName } from '../core/validation/values.js'
 
 export interface HashedCredential extends Credential {
   /** The SHA-256 of the token, in hexadecimal. */

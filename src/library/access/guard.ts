@@ -4,7 +4,7 @@
 import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
-import type { CallHandler, CallTable, Credential, SessionTerms } from '../calls/session.js'
+import type { CallHandler, CallTable, Credential, SessionTerms } from '../call-protocol/session.js'
 import { LeaseLength } from '../coordination/common/lease.js'
 import type { CoordinationServer } from '../coordination/server/server.js'
 import { ClosedError, ClusterError, withFate } from '../core/errors.js'

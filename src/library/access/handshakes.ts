@@ -3,8 +3,8 @@
 
 import type { Socket } from 'node:net'
 import { type SecureContext, TLSSocket } from 'node:tls'
-import { CALLS_GREETING } from '../calls/client.js'
-import { decodeCallMessage } from '../calls/messages.js'
+import { CALLS_GREETING } from '../call-protocol/client.js'
+import { decodeCallMessage } from '../call-protocol/messages.js'
 import { type ConnectionRefusal, type RefusalLog, refusalFrame } from './refusals.js'
 
 const TOKEN_FRAME_BYTES_MAX = 1024

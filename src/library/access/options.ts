@@ -3,10 +3,10 @@
 
 import { isIP } from 'node:net'
 import { join, resolve } from 'node:path'
-import { CALLS_PORT, loopbackAddressOf } from '../calls/network.js'
-import { ArgumentError, checkObject, checkWhole, wrongArgument } from '../core/arguments.js'
-import { STRICT } from '../core/ignored-input.js'
-import { checkOptions, unchecked } from '../core/options.js'
+import { CALLS_PORT, loopbackAddressOf } from '../call-protocol/network.js'
+import { ArgumentError, checkObject, checkWhole, wrongArgument } from '../core/validation/arguments.js'
+import { STRICT } from '../core/validation/ignored-input.js'
+import { checkOptions, unchecked } from '../core/validation/options.js'
 
 export interface ListenOptions {
   /** The path of a Unix socket. Only this process's user and root can connect, and they need no credential. */

@@ -3,7 +3,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { SenderLog } from '../../base/log-rate-limit.js'
-import { callFailureOf, encodeCallMessage } from '../calls/messages.js'
+import { callFailureOf, encodeCallMessage } from '../call-protocol/messages.js'
 import type { AccessRefusal } from '../coordination/server/listener-reading.js'
 import type { ClusterContext } from '../core/context.js'
 import { ClusterError } from '../core/errors.js'

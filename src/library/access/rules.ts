@@ -1,10 +1,10 @@
 // The access table: what each call needs over the network. A call that is not listed is refused. In: a credential and
 // a request. Out: the reason to refuse it.
 
-import type { CallMessage } from '../calls/messages.js'
-import type { Credential } from '../calls/session.js'
+import type { CallMessage } from '../call-protocol/messages.js'
+import type { Credential } from '../call-protocol/session.js'
 import { INTERNAL_NAME_PREFIX, mayUseName } from '../coordination/common/name-access.js'
-import { describeValue } from '../core/arguments.js'
+import { describeValue } from '../core/validation/arguments.js'
 import { CREDENTIAL_ROLES } from './credentials.js'
 
 /**

@@ -2,8 +2,8 @@
 // its state, so that members added later stay private. Do not extend it. The model's types are public as `AmfModel`.
 
 import type { PlannedAssignment } from './manager/assignment.js'
-import type { Catalog, CatalogComponent, CatalogGroup, CatalogInstance, CatalogUnit } from './manager/catalog.js'
 import type { AmfAnswer, AmfManager, AmfOrder } from './manager/manager.js'
+import type { Catalog, CatalogComponent, CatalogGroup, CatalogInstance, CatalogUnit } from './manager/model/catalog.js'
 import type {
   AmfEvent,
   AmfFact,

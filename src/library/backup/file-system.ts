@@ -1,8 +1,8 @@
 // Code shared by backup and restore: their error class, path validation, and file system helpers.
 
 import { csErrorOfErrno } from '../../base/cs-errors.js'
-import { checkText, wrongArgument } from '../core/arguments.js'
 import { ClusterError, keepErrorNames } from '../core/errors.js'
+import { checkText, wrongArgument } from '../core/validation/arguments.js'
 
 /** A backup file or the directory of a restore cannot be used. The message names the path and the cause. */
 export class BackupError extends ClusterError {}

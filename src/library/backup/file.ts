@@ -14,7 +14,7 @@ import { encodeWith, listOf, recordOf, TEXT, tryDecodeWith, U32, U53 } from '../
 import { FieldReader, FieldWriter } from '../codecs/fields.js'
 import { STEP_BYTES } from '../codecs/snapshot-view.js'
 import { dateOf } from '../coordination/common/clock.js'
-import type { SnapshotOrigin, SnapshotSink } from '../coordination/service/backup-snapshots.js'
+import type { SnapshotOrigin, SnapshotSink } from '../coordination/lifecycle/backup-snapshots.js'
 import { BackupError, withFileErrors } from './file-system.js'
 
 const MAGIC = Buffer.from('CSBACKUP')

@@ -9,8 +9,8 @@ import { handOverAtSignal } from '../embedded/exit-signals.js'
 import { Health } from '../health/api.js'
 import { healthSourceOf } from '../health/cluster-source.js'
 import type { StatusOptions } from '../health/status-options.js'
-import { servicesLoaded } from '../services/services.js'
-import { usageOf } from '../services/usage/reading.js'
+import { servicesLoaded } from '../operations/services.js'
+import { usageOf } from '../operations/usage/reading.js'
 
 const HEALTH = new FeatureKey<Health>()
 

@@ -2,13 +2,13 @@
 // checked calls of its `MembershipDriver`.
 
 import { parseIp } from '../../engine/config/ip.js'
-import { checkObject } from '../core/arguments.js'
 import { FeatureKey } from '../core/context.js'
 import type { ClusterHandle } from '../core/handle.js'
-import { STRICT } from '../core/ignored-input.js'
-import { checkOptions } from '../core/options.js'
 import type { PeerControl } from '../core/peer-control.js'
-import { WAIT_CHECKS, type WaitOptions } from '../core/wait-options.js'
+import { checkObject } from '../core/validation/arguments.js'
+import { STRICT } from '../core/validation/ignored-input.js'
+import { checkOptions } from '../core/validation/options.js'
+import { WAIT_CHECKS, type WaitOptions } from '../core/validation/wait-options.js'
 import { membershipOf } from '../membership/lookup.js'
 import { checkNodeId, MEMBER_CHECKS } from '../membership/member-checks.js'
 import { type ClusterMember, memberOf, type NodeEntry } from '../membership/node-list.js'

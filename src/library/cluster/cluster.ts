@@ -4,7 +4,6 @@
 import type { Availability, AvailabilityOptions } from '../availability/api.js'
 import type { EventChannel } from '../coordination/channels/api.js'
 import { openChannel } from '../coordination/channels/replica.js'
-import type { UpgradeStatus } from '../coordination/client/server-requests.js'
 import {
   acquireLead,
   acquireLock,
@@ -22,17 +21,18 @@ import type { JobQueue } from '../coordination/queues/api.js'
 import { openQueue } from '../coordination/queues/replica.js'
 import type { ServiceStatus } from '../coordination/replica/service-status.js'
 import { listenerSourceOf } from '../coordination/server/listener-reading.js'
+import type { UpgradeStatus } from '../coordination/server-connection/server-requests.js'
 import type { Tracking } from '../core/event-stream.js'
 import { ClusterHandle } from '../core/handle.js'
-import type { ByteOptions, JsonOptions, ValueOptions } from '../core/values.js'
-import type { WaitOptions } from '../core/wait-options.js'
+import type { ByteOptions, JsonOptions, ValueOptions } from '../core/validation/values.js'
+import type { WaitOptions } from '../core/validation/wait-options.js'
 import { OpenGroups } from '../evs/api.js'
 import type { Health } from '../health/api.js'
 import type { ClusterMember } from '../membership/node-list.js'
-import type { BackupInfo } from '../services/backup.js'
-import { ready, serviceStatus } from '../services/readiness.js'
-import { forceQuorum, keepReplica } from '../services/services.js'
-import { finalizeUpgrade, upgradeStatus } from '../services/upgrade.js'
+import type { BackupInfo } from '../operations/backup.js'
+import { ready, serviceStatus } from '../operations/readiness.js'
+import { forceQuorum, keepReplica } from '../operations/services.js'
+import { finalizeUpgrade, upgradeStatus } from '../operations/upgrade.js'
 import { healthOf } from './cluster-health.js'
 import { addNode, type MemberStatus, nodeList, removeNode, setNodeAddress } from './cluster-membership.js'
 
@@ -196,7 +196,7 @@ export class Cluster extends ClusterHandle {
    * `restoreBackup` to restore it.
    */
   async backup(path: string): Promise<BackupInfo> {
-    const { takeBackup } = await import('../services/backup.js')
+    const { takeBackup } = await import('../operations/backup.js')
     return takeBackup(this, path)
   }
 

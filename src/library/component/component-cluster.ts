@@ -3,7 +3,7 @@
 // handle.
 
 import { CsError } from '../../base/cs-errors.js'
-import { NODE_VARIABLE } from '../availability/agent/guard-messages.js'
+import { NODE_VARIABLE } from '../availability/agent/guard/guard-messages.js'
 import { Cluster } from '../cluster/cluster.js'
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { ClusterError } from '../core/errors.js'
@@ -17,7 +17,7 @@ export async function clusterOfComponent(): Promise<Cluster> {
   return cluster
 }
 
-/** The connection to an embedded node of another process (../availability/agent/coordination-socket.ts). */
+/** The connection to an embedded node of another process (../availability/agent/registration/coordination-socket.ts). */
 class AgentConnection implements EngineConnection {
   readonly engine = 'agent'
   readonly nodeId: number

@@ -4,17 +4,17 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { ERROR_RECOVERIES, type ErrorRecovery } from '../../engine/config/amf/model.js'
-import { ComponentConnection } from '../availability/agent/component-connection.js'
+import { COMPONENT_VARIABLE } from '../availability/agent/guard/guard-messages.js'
+import { ComponentConnection } from '../availability/agent/registration/component-connection.js'
 import {
   AGENT_VARIABLE,
   attributesInText,
   type ComponentCall,
   type ComponentWork,
-} from '../availability/agent/component-frames.js'
-import { COMPONENT_VARIABLE } from '../availability/agent/guard-messages.js'
+} from '../availability/agent/registration/component-frames.js'
 import type { Cluster } from '../cluster/cluster.js'
-import { checkFunction, checkText, checkWord } from '../core/arguments.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
+import { checkFunction, checkText, checkWord } from '../core/validation/arguments.js'
 import { clusterOfComponent } from './component-cluster.js'
 
 /** A component service instance: one component's part of a service instance. */

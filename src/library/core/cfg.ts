@@ -20,10 +20,10 @@ import {
 } from '../../base/wire/cfg-ipc.js'
 import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
 import { formatIp } from '../../engine/config/ip.js'
-import { checkBoolean, checkText, checkWhole, checkWord, U32_MAX } from './arguments.js'
 import { type ClusterError, callError } from './errors.js'
 import { EventStream, type Tracking } from './event-stream.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
+import { checkBoolean, checkText, checkWhole, checkWord, U32_MAX } from './validation/arguments.js'
 
 /**
  * `request`: clients that track shutdowns can veto it. `regardless`: they are asked, but cannot veto it. `immediate`:

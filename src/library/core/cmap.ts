@@ -34,12 +34,20 @@ import {
 } from '../../engine/config/map.js'
 import { CMAP_HANDLES_MAX, PROGRAM_KEYS_MAX } from '../../engine/services/cmap/limits.js'
 import { readValue, typeNumber, valueLength, writeValue } from '../../engine/services/cmap/value-bytes.js'
-import { argumentBytes, type Bytes, checkObject, checkText, checkWhole, checkWord, wrongArgument } from './arguments.js'
 import { ClusterError, callError } from './errors.js'
 import { EventStream, type Tracking } from './event-stream.js'
-import { LENIENT, type Strictness } from './ignored-input.js'
-import { checkOptions, unchecked } from './options.js'
 import { callOn, type ServiceAccess, ServiceClient } from './service-client.js'
+import {
+  argumentBytes,
+  type Bytes,
+  checkObject,
+  checkText,
+  checkWhole,
+  checkWord,
+  wrongArgument,
+} from './validation/arguments.js'
+import { LENIENT, type Strictness } from './validation/ignored-input.js'
+import { checkOptions, unchecked } from './validation/options.js'
 
 /** A change of a key. */
 export interface MapChange {

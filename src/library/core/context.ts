@@ -7,7 +7,7 @@ import type { LogRecord } from '../../runtime/log/record.js'
 import type { AvailabilityReading } from '../../runtime/observe/availability-reading.js'
 import { ReplicaDeparture } from './departure.js'
 import type { NodePauses } from './engine-connection.js'
-import type { Reconnector } from './reconnector.js'
+import type { Reconnector } from './reconnect/reconnector.js'
 import { SYSTEM_TIMERS, type Timers } from './timers.js'
 
 /** Identifies a feature and its type. The module that owns the feature declares it as a constant. */

@@ -2,8 +2,8 @@
 // state to the replicas that lack it. In: the replicas and a time limit. Out: calls to the replicas. This module is
 // independent of the replication algorithm.
 
-import { checkWhole } from './arguments.js'
 import type { Timers } from './timers.js'
+import { checkWhole } from './validation/arguments.js'
 
 /** The default time limit of a handover. It is below the 10 s after which Docker kills a container. */
 export const HAND_OVER_MS = 8000

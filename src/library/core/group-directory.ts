@@ -14,11 +14,11 @@ import {
 import { readText, textBytes } from '../../base/wire/text.js'
 import { ITERATIONS_MAX } from '../../engine/services/cpg/library.js'
 import { CPG_MAX_NAME_LENGTH } from '../../engine/services/cpg/types.js'
-import { checkText } from './arguments.js'
 import { ClusterError, callError } from './errors.js'
 import type { GroupMember, Member } from './events.js'
 import { toMember } from './events.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
+import { checkText } from './validation/arguments.js'
 
 /** The iteration types of the CPG service: group names only, or all members. */
 const Iteration = { NAMES: 1, ALL: 3 } as const

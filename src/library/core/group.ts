@@ -11,7 +11,6 @@ import {
   CPG_MAX_NAME_LENGTH,
   CPG_MEMBERS_MAX,
 } from '../../engine/services/cpg/types.js'
-import { argumentBytes, type Bytes, checkBoolean, checkFunction, checkText, checkWord } from './arguments.js'
 import { MAX_GROUP_MESSAGE_BYTES } from './assembly.js'
 import { invokeCallback, reportUncaught } from './callbacks.js'
 import type { EngineConnection } from './engine-connection.js'
@@ -26,11 +25,12 @@ import {
   serviceError,
 } from './errors.js'
 import type { GroupEvent, Member, MembershipEvent, RingEvent, SafeGroupEvent } from './events.js'
-import type { Strictness } from './ignored-input.js'
 import type { ConnectionEnd, MemberConnection } from './member-connection.js'
 import type { SendAnswer } from './open-sends.js'
-import { checkOptions } from './options.js'
 import { TimeSlices } from './time-slices.js'
+import { argumentBytes, type Bytes, checkBoolean, checkFunction, checkText, checkWord } from './validation/arguments.js'
+import type { Strictness } from './validation/ignored-input.js'
+import { checkOptions } from './validation/options.js'
 
 interface EventOptions<Event> {
   /** Called with every event, in order, after `join` has resolved. The group then has no iterator. */

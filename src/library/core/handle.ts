@@ -17,7 +17,7 @@ import type { GroupMember, Member, RingEvent, SafeGroupEvent } from './events.js
 import { Group, type JoinOptions, type SafeJoinOptions } from './group.js'
 import { GroupDirectory } from './group-directory.js'
 import { Quorum } from './quorum.js'
-import type { ReconnectEvent } from './reconnector.js'
+import type { ReconnectEvent } from './reconnect/reconnector.js'
 import { VoteQuorum } from './votequorum.js'
 
 /** Opens the connection to the node, with the handle as its listener. */

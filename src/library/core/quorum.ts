@@ -16,13 +16,13 @@ import {
   readQuorumV1Quorum,
   TrackFlag,
 } from '../../base/wire/quorum-ipc.js'
-import { checkWord } from './arguments.js'
 import { type ClusterError, callError } from './errors.js'
 import type { Tracking } from './event-stream.js'
-import { LENIENT, type Strictness } from './ignored-input.js'
-import { checkOptions, unchecked } from './options.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
+import { checkWord } from './validation/arguments.js'
+import { LENIENT, type Strictness } from './validation/ignored-input.js'
+import { checkOptions, unchecked } from './validation/options.js'
 
 export interface RingId {
   /** The node id of the ring's representative; 0 if the daemon does not report it (model 0). */

@@ -3,7 +3,7 @@
 // may be removed sooner.
 
 import type { ClusterHandle } from './handle.js'
-import { isMapUnsupported } from './node-keys.js'
+import { isMapUnsupported } from './nodelist/node-keys.js'
 
 export const RING_TIMER_KEYS = 'runtime.config.totem.'
 export const SLOW_NODES_KEY = 'totem.remove_slow_nodes'

@@ -7,7 +7,7 @@ import { HOST_LITTLE_ENDIAN } from '../../base/wire/cursor.js'
 import { RESPONSE_HEADER_LENGTH, responseError } from '../../base/wire/service.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
 import { ClosedError, type ClusterError, ConnectionLostError, callError, QueueFullError } from './errors.js'
-import type { MissedEvents, Reconnector, Resumable } from './reconnector.js'
+import type { MissedEvents, Reconnector, Resumable } from './reconnect/reconnector.js'
 import { SYSTEM_TIMERS, type Timers } from './timers.js'
 
 /** The initial and the maximum delay between retries. */

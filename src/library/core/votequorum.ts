@@ -17,14 +17,14 @@ import {
   type VotequorumRequestFields,
   writeVotequorumRequest,
 } from '../../base/wire/votequorum-ipc.js'
-import { checkBoolean, checkObject, checkText, checkWhole, U32_MAX } from './arguments.js'
 import { type ClusterError, callError } from './errors.js'
 import type { Tracking } from './event-stream.js'
-import { LENIENT, type Strictness } from './ignored-input.js'
-import { checkOptions, unchecked } from './options.js'
 import type { RingId } from './quorum.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
+import { checkBoolean, checkObject, checkText, checkWhole, U32_MAX } from './validation/arguments.js'
+import { LENIENT, type Strictness } from './validation/ignored-input.js'
+import { checkOptions, unchecked } from './validation/options.js'
 
 /** The state of a node in votequorum. `none` is reported for the quorum device, which has no state. */
 export type VoterState = 'member' | 'dead' | 'leaving' | 'none'

@@ -7,7 +7,7 @@ import { Disk, type DiskFile } from '../../base/sys/disk.js'
 import { diskThreads } from '../../base/sys/disk-threads.js'
 import { RING_SEQUENCE_LENGTH, readRingSequence, writeRingSequence } from '../../engine/node/ring-sequence.js'
 import { RingIdFileError } from '../../runtime/executive/ring-id-file.js'
-import { settledWithin } from '../core/wait-options.js'
+import { settledWithin } from '../core/validation/wait-options.js'
 
 const IS_LITTLE_ENDIAN = endianness() === 'LE'
 const WARNING_MS = 5000

@@ -8,10 +8,10 @@ import { KEY_BYTES_MAX, KEY_BYTES_MIN } from '../../engine/config/crypto.js'
 import { isLoopback, parseIp } from '../../engine/config/ip.js'
 import { weaknessOfKey } from '../../engine/config/key-strength.js'
 import type { Configuration } from '../../engine/config/types.js'
-import { ArgumentError, argumentBytes, type Bytes, checkText, isPromise } from '../core/arguments.js'
 import { ClusterError } from '../core/errors.js'
-import type { Strictness } from '../core/ignored-input.js'
-import { checkOptions } from '../core/options.js'
+import { ArgumentError, argumentBytes, type Bytes, checkText, isPromise } from '../core/validation/arguments.js'
+import type { Strictness } from '../core/validation/ignored-input.js'
+import { checkOptions } from '../core/validation/options.js'
 import type { NodeDescription } from './node-description.js'
 
 /** `key`: 32 to 4096 random bytes or characters. `keyFile`: the path of a file that corosync-keygen has created. */

@@ -4,7 +4,7 @@
 
 import { isMainThread } from 'node:worker_threads'
 import { exitBySignal } from '../../base/sys/exit-by-signal.js'
-import { settledWithin } from '../core/wait-options.js'
+import { settledWithin } from '../core/validation/wait-options.js'
 
 /** A shutdown step, which may be asynchronous. */
 type Farewell = () => unknown

@@ -7,9 +7,9 @@ import { numericAddress } from '../../engine/config/addresses.js'
 import { type FromPeers, fixedListReason, type ToPeers } from '../../runtime/executive/peers.js'
 import type { ExecutiveSetup } from '../../runtime/executive/setup.js'
 import type { TransportMember } from '../../runtime/net/transport.js'
-import { ArgumentError, checkWhole, wrongArgument } from '../core/arguments.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
 import type { DatagramListener, PeerControl, PeerNode } from '../core/peer-control.js'
+import { ArgumentError, checkWhole, wrongArgument } from '../core/validation/arguments.js'
 
 const PORT_MAX = 65535
 

@@ -5,7 +5,7 @@
 import { asksForEncryption } from '../../engine/config/clear-text.js'
 import { findKey, meantKey, schemaOf } from '../../engine/config/keys.js'
 import type { ConfigProblem, Configuration } from '../../engine/config/types.js'
-import { isMisspelling } from '../core/nearest-option.js'
+import { isMisspelling } from '../core/validation/nearest-option.js'
 
 const SETTINGS = ['transport', 'secauth', 'key', 'keyfile', 'crypto_cipher', 'crypto_hash', 'crypto_model'] as const
 type Setting = (typeof SETTINGS)[number]

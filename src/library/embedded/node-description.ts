@@ -2,6 +2,7 @@
 // corosync.conf and loaded like a file, so the same rules apply.
 
 import { CsError } from '../../base/cs-errors.js'
+import { ClusterError } from '../core/errors.js'
 import {
   checkBoolean,
   checkObject,
@@ -10,8 +11,7 @@ import {
   isPromise,
   U32_MAX,
   wrongArgument,
-} from '../core/arguments.js'
-import { ClusterError } from '../core/errors.js'
+} from '../core/validation/arguments.js'
 
 export interface NodeDescription {
   /** The id of this node; one of `nodes`. */

@@ -3,9 +3,9 @@
 
 import { findKey } from '../../engine/config/keys.js'
 import { SCHEMA } from '../../engine/config/schema.js'
-import type { Strictness } from '../core/ignored-input.js'
-import { nearestOption } from '../core/nearest-option.js'
-import { reportUnknownOption } from '../core/options.js'
+import type { Strictness } from '../core/validation/ignored-input.js'
+import { nearestOption } from '../core/validation/nearest-option.js'
+import { reportUnknownOption } from '../core/validation/options.js'
 import type { NodeDescription } from './node-description.js'
 
 const DESCRIPTION_FIELDS = Object.keys({

@@ -5,15 +5,15 @@
 import { CsError } from '../../base/cs-errors.js'
 import { keptBytes } from '../../base/pooled-bytes.js'
 import { EVS_GROUP } from '../../engine/services/cpg/shared-groups.js'
-import { argumentBytes, type Bytes, checkWord, wrongArgument } from '../core/arguments.js'
 import { FeatureKey } from '../core/context.js'
 import { ClosedError, ClusterError, callError } from '../core/errors.js'
 import { EventStream, STREAM_EVENTS_MAX } from '../core/event-stream.js'
 import type { GroupEvent, MessageEvent } from '../core/events.js'
 import type { Group } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
-import { checkOptions } from '../core/options.js'
 import { type Closable, RefCounted } from '../core/ref-counted.js'
+import { argumentBytes, type Bytes, checkWord, wrongArgument } from '../core/validation/arguments.js'
+import { checkOptions } from '../core/validation/options.js'
 import {
   Configurations,
   decodeEvsMessage,

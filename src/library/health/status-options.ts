@@ -1,9 +1,9 @@
 // The option `status` of an embedded node. It is converted to the keys `system.status_*`, so the same rules apply.
 
 import { resolve } from 'node:path'
-import { ArgumentError, checkBoolean, checkObject, checkText, wrongArgument } from '../core/arguments.js'
-import { STRICT } from '../core/ignored-input.js'
-import { checkOptions, type OptionChecks } from '../core/options.js'
+import { ArgumentError, checkBoolean, checkObject, checkText, wrongArgument } from '../core/validation/arguments.js'
+import { STRICT } from '../core/validation/ignored-input.js'
+import { checkOptions, type OptionChecks } from '../core/validation/options.js'
 
 export interface StatusOptions {
   /** Serves the status page, health checks and metrics at this IP address and port, such as `127.0.0.1:9644`. */

@@ -3,9 +3,9 @@
 // admission.ts answers nodes that join.
 
 import { Disk } from '../../base/sys/disk.js'
-import { spaceOf } from '../coordination/replica/service-space.js'
-import { ConfiguredNodes } from '../core/configured-nodes.js'
+import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import type { PeerControl } from '../core/peer-control.js'
 import type { Timer } from '../core/timers.js'
 import { Admission } from './admission.js'

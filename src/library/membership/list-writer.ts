@@ -1,7 +1,7 @@
 // Stores the node lists of an embedded node in the background. In: lists. Out: a promise that resolves
 // once the write has completed or failed. A write that hangs counts as failed.
 
-import { settledWithin } from '../core/wait-options.js'
+import { settledWithin } from '../core/validation/wait-options.js'
 import type { KnownList } from './gossip.js'
 
 /** Peers get no reply during a write. This is less than the time after which they take a node for an older release. */

@@ -1,7 +1,7 @@
 // The voters of the replicas in this process, as far as they decide whether a node can be removed. In: a cluster
 // handle. Out: lists of voters, and the reason why a removal would stop a replica.
 
-import { loadedReplicas } from '../coordination/service/service-replica.js'
+import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { syncReplica } from '../replication/commands.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'

@@ -2,7 +2,7 @@
 // stricter than those of a configuration file.
 
 import { parseIp } from '../../engine/config/ip.js'
-import { checkBoolean, checkText, checkWhole, U32_MAX, wrongArgument } from '../core/arguments.js'
+import { checkBoolean, checkText, checkWhole, U32_MAX, wrongArgument } from '../core/validation/arguments.js'
 import type { ClusterMember } from './node-list.js'
 
 const HOST_NAME = /^(?![\d.]+$)\w(?:[\w.-]{0,251}[\w.])?$/

@@ -3,9 +3,9 @@
 
 import { randomInt } from 'node:crypto'
 import { PACKAGE_VERSION } from '../../base/version.js'
-import type { ConfiguredNodes } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { KeptOutWatch } from '../core/kept-out-watch.js'
+import type { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { isMajority, quorumOf } from './arguments.js'
 import type { ServiceOptions } from './consensus/context.js'
 import { FEATURE_LEVEL } from './consensus/features.js'

@@ -1,6 +1,9 @@
 // Checks the arguments of `replicate` and `witness`, before any group is joined.
 
 import { CsError } from '../../base/cs-errors.js'
+import { ClusterError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import {
   argumentBytes,
   checkAmount,
@@ -9,11 +12,8 @@ import {
   checkObject,
   checkText,
   wrongArgument,
-} from '../core/arguments.js'
-import { ConfiguredNodes } from '../core/configured-nodes.js'
-import { ClusterError } from '../core/errors.js'
-import type { ClusterHandle } from '../core/handle.js'
-import { checkOptions } from '../core/options.js'
+} from '../core/validation/arguments.js'
+import { checkOptions } from '../core/validation/options.js'
 import type { GivenSnapshot, StateMachine } from './machine/types.js'
 import type { ReplicaOptions } from './replicate.js'
 import type { WitnessOptions } from './witness.js'

@@ -3,11 +3,11 @@
 // states the guarantees, including those for partitions that merge.
 
 import { CsError } from '../../base/cs-errors.js'
-import { argumentBytes, type Bytes, checkWhole, U32_MAX } from '../core/arguments.js'
 import { FeatureKey } from '../core/context.js'
 import { callError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { argumentBytes, type Bytes, checkWhole, U32_MAX } from '../core/validation/arguments.js'
 import { type AlgorithmOptions, createAlgorithm } from './algorithm.js'
 import { checkReplicate, checkSnapshot, configuredVoters, isMajority, quorumOf } from './arguments.js'
 import { relayCommand, submitCommand } from './commands.js'

@@ -2,12 +2,12 @@
 // driver takes over, exactly as if the process had restarted, so the algorithms need no rule for outages. In: a
 // function that creates a driver. Out: the current driver, and callbacks that hide the change.
 
-import { isPromise } from '../core/arguments.js'
 import { invokeCallback } from '../core/callbacks.js'
 import { ClosedError, withFate } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
-import { Restarter } from '../core/restarter.js'
+import { Restarter } from '../core/reconnect/restarter.js'
+import { isPromise } from '../core/validation/arguments.js'
 import { syncReplica } from './commands.js'
 import type { ReplicaDriver, ReplicaDriverOptions } from './driver.js'
 import type { GivenSnapshot, ReplicaState, StateMachine } from './machine/types.js'

@@ -1,5 +1,5 @@
 // `witness()`: a voter that stores no state. With two replicas and a witness, either replica may fail. The rules for
-// its vote are in consensus/choice.ts, and docs/reference/library.md explains them for users.
+// its vote are in consensus/election/choice.ts, and docs/reference/library.md explains them for users.
 
 import { randomInt } from 'node:crypto'
 import type { Member } from '../core/events.js'

@@ -1,7 +1,7 @@
 // `connect()`: a `Cluster` whose node is the daemon of this host.
 
 import { Cluster } from '../cluster/cluster.js'
-import { type ConnectOptions, connectHandle } from '../remote/connect.js'
+import { type ConnectOptions, connectHandle } from '../daemon-ipc/connect.js'
 
 /**
  * Connects to the daemon of this host; resolves when it is ready. Rejects with ConnectionError: LIBRARY or NOT_EXIST if

@@ -6,9 +6,9 @@ import { disk } from '../../base/sys/disk.js'
 import type { Configuration } from '../../engine/config/index.js'
 import { BackupError, checkBackupPath } from '../backup/file-system.js'
 import type { RestoreInfo } from '../backup/restore.js'
-import { mountPointOf } from '../coordination/replica/folder-check.js'
-import { isAbsence, readMarker, writeMarker } from '../coordination/replica/host-marker.js'
-import { configuredFolderIn } from '../coordination/replica/service-directories.js'
+import { mountPointOf } from '../coordination/replica/disk/folder-check.js'
+import { isAbsence, readMarker, writeMarker } from '../coordination/replica/disk/host-marker.js'
+import { configuredFolderIn } from '../coordination/replica/disk/service-directories.js'
 import { checkStart, configuredLevel, type StartOptions, servicesFolder, startConfiguration } from './start.js'
 
 /** Documented in lazy-start.ts. */

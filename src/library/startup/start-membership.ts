@@ -2,10 +2,10 @@
 
 import type { Configuration } from '../../engine/config/index.js'
 import { engineControlOf } from '../cluster/cluster-membership.js'
-import { awaitFolderAtStart } from '../coordination/replica/storage-wait.js'
-import { haltListenerOf } from '../coordination/service/service-replica.js'
-import { U32_MAX } from '../core/arguments.js'
+import { haltListenerOf } from '../coordination/lifecycle/service-replica.js'
+import { awaitFolderAtStart } from '../coordination/replica/disk/storage-wait.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { U32_MAX } from '../core/validation/arguments.js'
 import type { NodeDescription } from '../embedded/node-description.js'
 import { MembershipDriver } from '../membership/driver.js'
 import type { KnownList } from '../membership/gossip.js'

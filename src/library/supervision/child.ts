@@ -3,10 +3,10 @@
 // decides (recovery.ts).
 
 import { CsError } from '../../base/cs-errors.js'
-import { type Bytes, checkBoolean, checkFunction } from '../core/arguments.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
-import { LENIENT } from '../core/ignored-input.js'
-import { checkOptions } from '../core/options.js'
+import { type Bytes, checkBoolean, checkFunction } from '../core/validation/arguments.js'
+import { LENIENT } from '../core/validation/ignored-input.js'
+import { checkOptions } from '../core/validation/options.js'
 import {
   markedMessage,
   SUPERVISOR_VARIABLE,

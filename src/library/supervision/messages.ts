@@ -4,8 +4,8 @@
 
 import { constants } from 'node:os'
 import { CsError } from '../../base/cs-errors.js'
-import { argumentBytes, wrongArgument } from '../core/arguments.js'
 import { ClusterError } from '../core/errors.js'
+import { argumentBytes, wrongArgument } from '../core/validation/arguments.js'
 
 /** The environment variable that gives a child the process id of its supervisor. */
 export const SUPERVISOR_VARIABLE = 'COROSYNC_SAM_SUPERVISOR'

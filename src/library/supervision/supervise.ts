@@ -6,6 +6,9 @@ import type { ChildProcess, ForkOptions } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { CsError } from '../../base/cs-errors.js'
+import { invokeCallback } from '../core/callbacks.js'
+import { ClusterError } from '../core/errors.js'
+import type { Quorum } from '../core/quorum.js'
 import {
   type Bytes,
   checkAmount,
@@ -15,12 +18,9 @@ import {
   checkText,
   checkWord,
   wrongArgument,
-} from '../core/arguments.js'
-import { invokeCallback } from '../core/callbacks.js'
-import { ClusterError } from '../core/errors.js'
-import { LENIENT } from '../core/ignored-input.js'
-import { checkOptions, unchecked } from '../core/options.js'
-import type { Quorum } from '../core/quorum.js'
+} from '../core/validation/arguments.js'
+import { LENIENT } from '../core/validation/ignored-input.js'
+import { checkOptions, unchecked } from '../core/validation/options.js'
 import { ProcessKeys, type ProcessKeysMap } from './keys.js'
 import { checkSignal, storedData } from './messages.js'
 import type { RecoveryPolicy, RecoveryReason, SupervisionEndReason } from './recovery.js'

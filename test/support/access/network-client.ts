@@ -3,14 +3,14 @@
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { parseEndpoint } from '../../../src/library/access/options.js'
-import { CALLS_GREETING } from '../../../src/library/calls/client.js'
-import { FrameReader } from '../../../src/library/calls/frame-reader.js'
+import { CALLS_GREETING } from '../../../src/library/call-protocol/client.js'
+import { FrameReader } from '../../../src/library/call-protocol/frame-reader.js'
 import {
   type CallMessage,
   decodeCallMessage,
   encodeCallMessage,
   errorOfCallFailure,
-} from '../../../src/library/calls/messages.js'
+} from '../../../src/library/call-protocol/messages.js'
 
 export function tokenHandshake(token: string): Buffer {
   return Buffer.concat([CALLS_GREETING, encodeCallMessage({ token })])

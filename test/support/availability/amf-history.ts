@@ -5,9 +5,9 @@
 
 import assert from 'node:assert/strict'
 import { AMF_OPERATIONS } from '../../../src/library/availability/manager/administration.js'
-import { Catalog } from '../../../src/library/availability/manager/catalog.js'
+import { checkAmf } from '../../../src/library/availability/manager/explanations/problems.js'
 import { AmfManager, type AmfOrder } from '../../../src/library/availability/manager/manager.js'
-import { checkAmf } from '../../../src/library/availability/manager/problems.js'
+import { Catalog } from '../../../src/library/availability/manager/model/catalog.js'
 import { V0_1_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/features.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { randomEdit } from './amf-random-edit.js'

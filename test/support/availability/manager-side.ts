@@ -1,7 +1,7 @@
 // One side of a cluster, as its availability manager sees it. A test plays the agents, and lets timers end by name.
 
 import assert from 'node:assert/strict'
-import { explainAmf } from '../../../src/library/availability/manager/explain.js'
+import { explainAmf } from '../../../src/library/availability/manager/explanations/explain.js'
 import {
   type AmfAnswer,
   type AmfCommand,

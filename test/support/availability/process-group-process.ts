@@ -2,14 +2,14 @@
 // the child may run after SIGUSR2; AWAKE_MS, after which this process counts as hung; LAST_COMMAND, a script to run at
 // the end. SIGUSR2 sets the deadlines and freezes this process.
 
-import { hostClock } from '../../../src/library/availability/agent/host-clock.js'
-import { ProcessGroup } from '../../../src/library/availability/agent/process-group.js'
+import { ProcessGroup } from '../../../src/library/availability/agent/guard/process-group.js'
 import {
   GUARD_NAME,
   guardUntil,
   keepCleanup,
   killUnlessAwake,
-} from '../../../src/library/availability/agent/process-guard.js'
+} from '../../../src/library/availability/agent/guard/process-guard.js'
+import { hostClock } from '../../../src/library/availability/agent/processes/host-clock.js'
 import { WAIT_MS } from '../processes/eventually.js'
 
 const [path = '', ...words] = process.argv.slice(2)

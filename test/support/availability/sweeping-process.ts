@@ -2,8 +2,8 @@
 
 // The mutation campaign passes its mutant in the environment.
 if (process.env.MUTATED_MODULE !== undefined) await import('../mutants/mutated-import.js')
-const { GuardCleanups } = await import('../../../src/library/availability/agent/guard-cleanups.js')
-const { guardSupervisor } = await import('../../../src/library/availability/agent/guard-processes.js')
+const { GuardCleanups } = await import('../../../src/library/availability/agent/guard/guard-cleanups.js')
+const { guardSupervisor } = await import('../../../src/library/availability/agent/guard/guard-processes.js')
 
 guardSupervisor.start()
 const cleanups = new GuardCleanups()

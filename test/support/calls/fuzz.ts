@@ -5,10 +5,14 @@ import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { CallDispatcher } from '../../../src/library/calls/dispatcher.js'
-import { FrameReader } from '../../../src/library/calls/frame-reader.js'
-import { decodeCallMessage, encodeCallMessage, errorOfCallFailure } from '../../../src/library/calls/messages.js'
-import type { CallTable } from '../../../src/library/calls/session.js'
+import { CallDispatcher } from '../../../src/library/call-protocol/dispatcher.js'
+import { FrameReader } from '../../../src/library/call-protocol/frame-reader.js'
+import {
+  decodeCallMessage,
+  encodeCallMessage,
+  errorOfCallFailure,
+} from '../../../src/library/call-protocol/messages.js'
+import type { CallTable } from '../../../src/library/call-protocol/session.js'
 import type { ClusterHandle } from '../../../src/library/core/handle.js'
 import { Prng } from '../../../src/sim/prng.js'
 

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { mock } from 'node:test'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'
-import { spaceOf } from '../../../src/library/coordination/replica/service-space.js'
+import { spaceOf } from '../../../src/library/coordination/replica/disk/service-space.js'
 import { ReplicaDirectory } from '../../../src/library/replication/storage/directory.js'
 import type { StorageFiles } from '../../../src/library/replication/storage/files.js'
 import { VolumeFiles } from '../../../src/library/replication/storage/volume-files.js'

@@ -10,7 +10,7 @@ import {
 import { type MapAnswer, MapTable, type SharedEntry } from '../../../src/library/coordination/maps/state.js'
 import { type MapTracking, MapWatchers } from '../../../src/library/coordination/maps/watchers.js'
 import type { Owner } from '../../../src/library/coordination/state/tickets.js'
-import { JSON_VALUES } from '../../../src/library/core/values.js'
+import { JSON_VALUES } from '../../../src/library/core/validation/values.js'
 import { isBaseLevel, V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
 
 export const MAPS_START = 1_800_000_000_000_000

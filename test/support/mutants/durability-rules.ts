@@ -32,7 +32,7 @@ export function caughtIn(path: string, table: Table): readonly TestedMutation[] 
 const NO_PROMISE = JSON.stringify({ count: 0, value: NO_TERM })
 
 export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('coordination/replica/service-storage', {
+  ...caughtIn('coordination/replica/disk/service-storage', {
     'fails with the cause while a directory is unusable': [
       ['an unusable directory gives way to memory', skip('unusable-directory-is-an-error')],
     ],
@@ -359,7 +359,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('coordination/replica/backup-pause', {
     'delays the next command': [['commands do not pause behind a marker', skip('marker-pauses-commands')]],
   }),
-  ...caughtIn('coordination/service/backup-snapshots', {
+  ...caughtIn('coordination/lifecycle/backup-snapshots', {
     'if a marker was committed after the pause': [
       ['a late marker is accepted', force('late-marker-repeats-backup', false)],
     ],
@@ -397,7 +397,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'does not shorten the first deadlines': [['a first start is corrected', skip('first-start-is-not-corrected')]],
     'that another replica uses': [['a used time is corrected', skip('used-time-is-not-corrected')]],
   }),
-  ...caughtIn('availability/agent/guard-cleanups', {
+  ...caughtIn('availability/agent/guard/guard-cleanups', {
     'reverse the starts': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
     'excuse a failed stop command': [
       ['a stop command always succeeds', force('stop-may-find-nothing', true)],
@@ -416,24 +416,24 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'without a leader': [['any group with that id is killed', force('reused-group-is-spared', true)]],
     'that others can write': [['any folder has the records', skip('run-folder-is-private')]],
   }),
-  ...caughtIn('availability/agent/monitoring', {
+  ...caughtIn('availability/agent/reporting/monitoring', {
     'never passes an action': [['a test powers off the node', set('fence-test-replaces-action', 'parameters')]],
     'may ignore the action': [['a test runs any script', set('unknown-fence-agent-is-not-tested', 'true')]],
   }),
-  ...caughtIn('availability/agent/scripts', {
+  ...caughtIn('availability/agent/components/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
     'blocks its work': [['a retry excuses a failed stop', set('retry-is-no-repair', '$2')]],
     'gets a longer stop timeout': [['a stop may outlast the takeover wait', skip('takeover-wait-grows-first')]],
     'has started when its monitor': [['a start does not wait for the monitor', force('start-waits-for-monitor', true)]],
   }),
-  ...caughtIn('availability/agent/process-supervisor', {
+  ...caughtIn('availability/agent/processes/process-supervisor', {
     'without its supervisor': [['marks are ignored', skip('marked-orphan-is-a-member')]],
     'has lost its marks': [['an unmarked orphan survives', set('unmarked-orphan-is-a-member', '[]')]],
     'the scope of the guard': [['any cgroup is used', skip('only-own-scope-is-changed')]],
     'ends at the deadline': [['a stop outlasts the lease', set('grace-ends-before-takeover', '() => end')]],
     'their timeouts': [['a program uses the time of stop commands', set('grace-leaves-time-for-commands', '0')]],
   }),
-  ...caughtIn('availability/agent/address-lifetime', {
+  ...caughtIn('availability/agent/addresses/address-lifetime', {
     'ends before the takeover': [
       ["the kernel's delay is ignored", set('address-expires-before-takeover', 'endsWithinMs')],
     ],
@@ -443,16 +443,16 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'is awaited': [['an unchecked unit becomes active', skip('activation-awaits-fitness')]],
     'moves the service': [['an unfit unit is chosen', skip('unfit-unit-is-not-chosen')]],
   }),
-  ...caughtIn('availability/agent/process-guard', {
+  ...caughtIn('availability/agent/guard/process-guard', {
     'is replaced when': [['a frozen guard stays', skip('silent-guard-is-replaced')]],
   }),
-  ...caughtIn('availability/agent/guard-watchdog', {
+  ...caughtIn('availability/agent/guard/guard-watchdog', {
     'is neither fed': [
       ['the watchdog is always fed', force('unsafe-host-is-not-fed', true)],
       ['the watchdog can always be disarmed', skip('unsafe-host-keeps-countdown')],
     ],
   }),
-  ...caughtIn('availability/agent/fencer', {
+  ...caughtIn('availability/agent/fencing/fencer', {
     'spares a node': [['a node is fenced while its agent restarts', force('restarting-agent-is-spared', true)]],
   }),
   ...caughtIn('availability/manager/fencing', {
@@ -473,10 +473,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'stay below one': [['the stops go on after a failure', force('failed-stop-halts-the-stops', false)]],
     'restart with the one': [['dependents keep running', skip('dependents-stop-too')]],
   }),
-  ...caughtIn('availability/agent/component-commands', {
+  ...caughtIn('availability/agent/components/component-commands', {
     'if it has a monitor': [['the end of a helper is a failure', force('monitor-decides', false)]],
   }),
-  ...caughtIn('replication/consensus/choice', {
+  ...caughtIn('replication/consensus/election/choice', {
     'for a slow member': [['locks are recovered beside a slow member', skip('recovery-waits-for-slow-member')]],
   }),
   ...caughtIn('coordination/replica/evictor', {

@@ -33,7 +33,7 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
     ],
     'counts from': [['a merge expires a lease', skip('blocked-follower-assumes-renewals')]],
   }),
-  ...caughtIn('availability/agent/lease', {
+  ...caughtIn('availability/agent/leases/lease', {
     'stays expired': [['a late renewal counts', skip('expired-lease-stays-expired')]],
     'committed time': [['an uncommitted lease counts', set('renewal-keeps-committed-time', 'this.#owner.times()')]],
     'only after a poll': [
@@ -41,7 +41,7 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
       ['any answer ends a lease', force('renewed-lease-is-not-reported', false)],
     ],
   }),
-  ...caughtIn('availability/agent/watchdog-feeder', {
+  ...caughtIn('availability/agent/guard/watchdog-feeder', {
     'is fed after': [['a clean stop resets the host', force('nowayout-stays-fed', false)]],
   }),
   ...caughtIn('coordination/replica/lease-marker', {

@@ -41,7 +41,7 @@ async function disableSyncs(): Promise<void> {
 const boot = Number(process.env.boot)
 if (process.env.fsync === 'no') await disableSyncs()
 const { startNode } = await import('../../../src/index.js')
-const { SERVICE_NAMES } = await import('../../../src/library/services/services.js')
+const { SERVICE_NAMES } = await import('../../../src/library/operations/services.js')
 // The replicas of the unused services would take most of the time of a boot.
 ;(SERVICE_NAMES as string[]).splice(0, SERVICE_NAMES.length, 'maps')
 

@@ -5,11 +5,14 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { connect, RevisionUnavailableError } from '../../../src/index.js'
-import { CallClient } from '../../../src/library/calls/client.js'
-import { askServerStatus, type ServerStatus } from '../../../src/library/coordination/client/server-requests.js'
+import { CallClient } from '../../../src/library/call-protocol/client.js'
 import type { EventBatch } from '../../../src/library/coordination/common/call-protocol.js'
+import { thinServicesOf } from '../../../src/library/coordination/lifecycle/server-choice.js'
 import { mapsOf } from '../../../src/library/coordination/maps/replica.js'
-import { thinServicesOf } from '../../../src/library/coordination/service/server-choice.js'
+import {
+  askServerStatus,
+  type ServerStatus,
+} from '../../../src/library/coordination/server-connection/server-requests.js'
 import { eventually } from '../processes/eventually.js'
 import { collect, nextReconnect, type Site } from './site.js'
 

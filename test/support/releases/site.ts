@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { appendFileSync, closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { SERVICE_NAMES } from '../../../src/library/services/services.js'
+import { SERVICE_NAMES } from '../../../src/library/operations/services.js'
 import { READY } from '../daemon/single-daemon.js'
 import { readJournal, summaryOf, violationsOf } from '../deploys/journal.js'
 import { NodeProcess } from '../deploys/node-process.js'

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'
 import { encodeWith } from '../../../src/library/codecs/codecs.js'
-import { loadedReplicas } from '../../../src/library/coordination/service/service-replica.js'
+import { loadedReplicas } from '../../../src/library/coordination/lifecycle/service-replica.js'
 import { SESSIONS_STATE, type SessionTable } from '../../../src/library/coordination/state/sessions.js'
 import type { Host } from '../coordination/history/deployment.js'
 import type { Focus } from '../coordination/history/setup.js'

@@ -5,7 +5,7 @@ import { statSync, writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { chooseTarget, splitTargetOptions } from '../../../src/cli/services/target.js'
 import { parseStandaloneOptions } from '../../../src/cli/standalone/options.js'
-import { connectClient } from '../../../src/library/client/client.js'
+import { connectClient } from '../../../src/library/network-client/client.js'
 import { StandaloneSite } from '../../support/tools/standalone-site.js'
 
 const SECRETS = '--secrets-dir s --listen 127.0.0.1:0'

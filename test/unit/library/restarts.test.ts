@@ -14,7 +14,7 @@ import {
   startNode,
   WaitTimeoutError,
 } from '../../../src/index.js'
-import { nodeDirectoryPath } from '../../../src/library/coordination/replica/service-directories.js'
+import { nodeDirectoryPath } from '../../../src/library/coordination/replica/disk/service-directories.js'
 import { ReplicaDirectory } from '../../../src/library/replication/storage/directory.js'
 import { newStateFolder, STEADY_RING } from '../../support/library/loopback.js'
 import { Child } from '../../support/processes/child.js'

@@ -3,16 +3,16 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { PeriodicMonitor } from '../../../engine/config/amf/model.js'
-import { type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
 import type { ManagerContext } from '../manager/context.js'
 import { addressesOfUnit, hasActiveRole, reportsFitness } from '../manager/fitness.js'
 import { AmfManager } from '../manager/manager.js'
-import { takenText } from './address-messages.js'
-import { runToEnd } from './component-commands.js'
-import { hostClock } from './host-clock.js'
-import { startLongTimer } from './long-timer.js'
-import type { NodeAddresses } from './node-addresses.js'
-import type { ManagerAccess } from './node-components.js'
+import { type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
+import { takenText } from './addresses/address-messages.js'
+import type { NodeAddresses } from './addresses/node-addresses.js'
+import { runToEnd } from './components/component-commands.js'
+import type { ManagerAccess } from './components/node-components.js'
+import { hostClock } from './processes/host-clock.js'
+import { startLongTimer } from './processes/long-timer.js'
 
 /** The pause before a report is repeated. */
 const AGAIN_MS = 100

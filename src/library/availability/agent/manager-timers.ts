@@ -4,7 +4,7 @@
 import { ClosedError } from '../../core/errors.js'
 import type { AmfCommand } from '../manager/manager.js'
 import type { TimerState } from '../manager/state.js'
-import { startLongTimer } from './long-timer.js'
+import { startLongTimer } from './processes/long-timer.js'
 
 const AGAIN_MS = 1000
 

@@ -1,12 +1,12 @@
 // Reports the content of this node's amf.conf to the manager, which shows the files that differ from its model, and
-// tells edits from stale copies (manager/model-copies.ts). In: the path. Out: a command whenever the content changes.
+// tells edits from stale copies (manager/model/model-copies.ts). In: the path. Out: a command whenever the content changes.
 
 import { readFile } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
 import { readAmfModel } from '../../../engine/config/amf/read-model.js'
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'
-import { copyOf, digestOf } from '../manager/model-copies.js'
+import { copyOf, digestOf } from '../manager/model/model-copies.js'
 import type { AmfService } from './manager-service.js'
 
 const POLL_MS = 1000

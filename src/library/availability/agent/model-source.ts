@@ -10,8 +10,8 @@ import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { AmfProblem } from '../../../engine/config/amf/object-reader.js'
 import { type AmfReading, readAmfModel } from '../../../engine/config/amf/read-model.js'
 import { ClusterError } from '../../core/errors.js'
-import { describeModel, type ModelDescription } from '../manager/describe-model.js'
-import { describeServices, type ServicesDescription } from '../manager/describe-services.js'
+import { describeModel, type ModelDescription } from '../manager/model/describe-model.js'
+import { describeServices, type ServicesDescription } from '../manager/model/describe-services.js'
 
 export type ModelSource = ModelDescription | ServicesDescription | string | URL
 

@@ -3,13 +3,13 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { LogLevel } from '../../../base/log-types.js'
-import { nodeDnOf } from '../manager/catalog.js'
+import { nameInDn } from '../manager/explanations/overview.js'
 import type { MaintenanceReport } from '../manager/maintenance.js'
 import { AmfManager } from '../manager/manager.js'
-import { nameInDn } from '../manager/overview.js'
+import { nodeDnOf } from '../manager/model/catalog.js'
 import type { MaintenanceState } from '../manager/state.js'
-import type { HeldComponents } from './held-components.js'
-import type { ManagerAccess } from './node-components.js'
+import type { HeldComponents } from './components/held-components.js'
+import type { ManagerAccess } from './components/node-components.js'
 
 const AGAIN_MS = 1000
 /** The pause between checks of held components while the end of the mode waits for another node. */

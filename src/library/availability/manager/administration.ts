@@ -2,9 +2,9 @@
 // distinguished name. Out: state changes, or a refusal.
 
 import type { PlannedAssignment } from './assignment.js'
-import type { Catalog, CatalogComponent, CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { fitnessProblemOf, holdsAddresses } from './fitness.js'
+import type { Catalog, CatalogComponent, CatalogUnit } from './model/catalog.js'
 import { groupsOf } from './progress.js'
 import type { AdminState } from './state.js'
 

@@ -3,7 +3,7 @@
 // handed over.
 
 import type { RedundancyModel, ServiceGroup, ServiceInstance } from '../../../engine/config/amf/model.js'
-import { inRankOrder } from './catalog.js'
+import { inRankOrder } from './model/catalog.js'
 import { type HaRole, type PartAssignment, UnitLoad } from './unit-load.js'
 
 export interface InstanceAssignment {

@@ -1,11 +1,11 @@
 // Queries on the manager's state, and the primitive changes that all decisions use: orders and timers. Must not know:
 // why an order is issued.
 
-import { Catalog, type CatalogComponent, type CatalogUnit } from './catalog.js'
 import { dependentParts, isServing } from './dependencies.js'
-import { changeBlocker } from './model-change.js'
-import { diffModels, type ModelDiff } from './model-diff.js'
-import { endingGroups } from './replace-model.js'
+import { Catalog, type CatalogComponent, type CatalogUnit } from './model/catalog.js'
+import { changeBlocker } from './model/model-change.js'
+import { diffModels, type ModelDiff } from './model/model-diff.js'
+import { endingGroups } from './model/replace-model.js'
 import {
   ADMIN_STATES,
   type AdminState,

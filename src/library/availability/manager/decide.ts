@@ -6,7 +6,7 @@ import type { ManagerContext } from './context.js'
 import { Handover } from './handover.js'
 import { Lifecycle } from './lifecycle.js'
 import { Maintenance } from './maintenance.js'
-import { dropLingering } from './model-probes.js'
+import { dropLingering } from './model/model-probes.js'
 import { ErrorHandling } from './recovery.js'
 
 export const STARTUP = 'startup'

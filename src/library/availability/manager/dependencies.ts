@@ -1,8 +1,8 @@
 // The start order of components, and its reverse for stops. In: the context. Out: which components depend on one, and
 // whether an order has to wait for them. These rules apply from feature level 4 on.
 
-import { type CatalogComponent, unitDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
+import { type CatalogComponent, unitDnOf } from './model/catalog.js'
 import type { PartState } from './state.js'
 
 /** True if the part is active, and its component is neither starting nor stopping. */

@@ -1,8 +1,8 @@
 // The results of the periodic tests of fence devices. In: the reports of agents. Out: the results that still count.
 // No decision depends on them: a device that has failed its test is still used.
 
-import { nodeDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
+import { nodeDnOf } from './model/catalog.js'
 import { type AmfOwner, type FenceTestResult, isSameOwner } from './state.js'
 
 export interface FenceTest extends FenceTestResult {

@@ -5,8 +5,8 @@
 // A fence is claimed by a committed command, so only a quorate side fences, and only one agent at a time.
 
 import type { AmfModel } from '../../../engine/config/amf/model.js'
-import type { CatalogGroup, CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
+import type { CatalogGroup, CatalogUnit } from './model/catalog.js'
 import { type AmfOwner, isSameOwner, type QuorumRule } from './state.js'
 
 const FENCE_DELAY_MS = 5000

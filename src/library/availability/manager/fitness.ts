@@ -3,8 +3,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { FloatingAddress } from '../../../engine/config/amf/model.js'
-import type { CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
+import type { CatalogUnit } from './model/catalog.js'
 import { type AmfOwner, isSameOwner } from './state.js'
 
 export interface FitnessReport {

@@ -4,11 +4,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceGroup } from '../../../engine/config/amf/model.js'
 import { type PlannedAssignment, planAssignments } from './assignment.js'
-import type { CatalogGroup, CatalogInstance, CatalogUnit } from './catalog.js'
 import { type ManagerContext, partKey } from './context.js'
 import { dependentParts, hasDependencies } from './dependencies.js'
 import { doubtfulUnit } from './fencing.js'
 import { addressRival, awaitsFitness, fitnessProblemOf, hasActiveRole, holdsAddresses } from './fitness.js'
+import type { CatalogGroup, CatalogInstance, CatalogUnit } from './model/catalog.js'
 import { awaitsPossibleCopy } from './possible-copies.js'
 import type { HaState, PartState } from './state.js'
 

@@ -2,10 +2,10 @@
 // events. In: the context after an event, and the command's timestamp. Out: facts and events in the replicated state.
 // No decision depends on them.
 
-import { type Catalog, type CatalogInstance, nodeDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { claimedNode, fenceCause, isLost, lostTimer } from './fencing.js'
 import type { AmfCommand } from './manager.js'
+import { type Catalog, type CatalogInstance, nodeDnOf } from './model/catalog.js'
 import type { AmfEvent, AmfEventKind, AmfOwner, PartState } from './state.js'
 
 const EVENTS_MAX = 200

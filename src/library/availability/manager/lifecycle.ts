@@ -1,10 +1,10 @@
 // Starts the components that should run, and stops the others. In: the context after an event; order results. Out:
 // orders to instantiate, terminate and clean up.
 
-import type { CatalogComponent, CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { backoffMs } from './fencing.js'
 import { fitnessProblemOf } from './fitness.js'
+import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
 
 export class Lifecycle {
   readonly #context: ManagerContext

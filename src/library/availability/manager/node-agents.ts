@@ -1,7 +1,6 @@
 // The agents of the nodes: they join, send heartbeats, leave, or are lost. In: their commands, departures, and the end
 // of a lost node's lease. Out: the owner of each node, its timer, and the release of its work.
 
-import { nodeDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import {
   dropClaim,
@@ -13,7 +12,8 @@ import {
   straysTimer,
 } from './fencing.js'
 import { Maintenance } from './maintenance.js'
-import { endProbeWait, unprobedAtJoin } from './model-probes.js'
+import { nodeDnOf } from './model/catalog.js'
+import { endProbeWait, unprobedAtJoin } from './model/model-probes.js'
 import { notePossibleCopies } from './possible-copies.js'
 import {
   type AmfNodeState,

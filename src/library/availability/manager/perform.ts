@@ -8,7 +8,6 @@ import {
   addressRefusal,
   OPERATION_BLOCKERS,
 } from './administration.js'
-import { nodeDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { lifecycleOf, STARTUP } from './decide.js'
 import { noteFenceTest } from './fence-tests.js'
@@ -16,8 +15,9 @@ import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost } from './fenc
 import { applyFitness } from './fitness.js'
 import { IN_MAINTENANCE, Maintenance } from './maintenance.js'
 import type { AmfAnswer, AmfCommand } from './manager.js'
-import { noteCopy } from './model-copies.js'
-import { noteProbe, probeIdleComponents } from './model-probes.js'
+import { nodeDnOf } from './model/catalog.js'
+import { noteCopy } from './model/model-copies.js'
+import { noteProbe, probeIdleComponents } from './model/model-probes.js'
 import { NodeAgents } from './node-agents.js'
 import { notePossibleCopies } from './possible-copies.js'
 import { groupsOf } from './progress.js'

@@ -1,8 +1,8 @@
-// Components of which a node may have a copy that it cannot stop (agent/possible-copies.ts). In: the reports of agents.
+// Components of which a node may have a copy that it cannot stop (agent/components/). In: the reports of agents.
 // Out: the copies that prevent a start.
 
-import type { CatalogComponent, CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
+import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
 import { type AmfOwner, isSameOwner } from './state.js'
 
 export const COPY_REMEDY =

@@ -1,9 +1,9 @@
 // Checks whether all decided actions have completed. In: the manager's state, a distinguished name. Out: the result for
 // the service groups that the name refers to.
 
-import { Catalog, type CatalogGroup, type CatalogUnit } from './catalog.js'
 import { ManagerContext } from './context.js'
 import { awaitsFitness } from './fitness.js'
+import { Catalog, type CatalogGroup, type CatalogUnit } from './model/catalog.js'
 import { awaitsPossibleCopy } from './possible-copies.js'
 import type { AmfState } from './state.js'
 

@@ -3,8 +3,8 @@
 // units and nodes.
 
 import type { ErrorRecovery } from '../../../engine/config/amf/model.js'
-import type { CatalogComponent, CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
+import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
 
 export class ErrorHandling {
   readonly #context: ManagerContext

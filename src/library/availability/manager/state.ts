@@ -3,7 +3,7 @@
 
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { PlannedAssignment } from './assignment.js'
-import type { Catalog } from './catalog.js'
+import type { Catalog } from './model/catalog.js'
 import { readPlainText, writePlainText } from './plain-text.js'
 
 /** The administrative states, from least to most restrictive. */

@@ -2,13 +2,13 @@
 // new plan for the group, or a refusal before anything stops.
 
 import { type PlannedAssignment, planAssignments } from './assignment.js'
-import type { CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
+import { readinessOf } from './explanations/overview.js'
 import { doubtfulUnit } from './fencing.js'
 import { awaitsFitness } from './fitness.js'
 import type { Lifecycle } from './lifecycle.js'
 import type { AmfAnswer } from './manager.js'
-import { readinessOf } from './overview.js'
+import type { CatalogUnit } from './model/catalog.js'
 
 /** `target`: the name or the distinguished name of a unit or a node. */
 export function swapTo(context: ManagerContext, lifecycle: Lifecycle, dn: string, target: string): AmfAnswer {

@@ -1,7 +1,7 @@
 // Timeouts for the lease and the graceful shutdown of an availability manager agent.
 
 import type { Component } from '../../../engine/config/amf/model.js'
-import { type Catalog, cleanupCommandName } from './catalog.js'
+import { type Catalog, cleanupCommandName } from './model/catalog.js'
 
 /** The shortest lease if the manager follows the cluster's quorum. */
 export const FOLLOWER_LEASE_MIN_MS = 7500

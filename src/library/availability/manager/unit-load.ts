@@ -2,7 +2,7 @@
 // takes which part of them. A unit takes an instance only as a whole.
 
 import type { Component, ServiceInstance, ServiceUnit } from '../../../engine/config/amf/model.js'
-import { isPreinstantiable } from './catalog.js'
+import { isPreinstantiable } from './model/catalog.js'
 
 export type HaRole = 'active' | 'standby'
 

@@ -1,9 +1,9 @@
 // The options and events of channels, and their checks.
 
-import { checkBoolean, checkFunction } from '../../core/arguments.js'
 import type { Member } from '../../core/events.js'
-import type { OptionChecks } from '../../core/options.js'
-import { checkTime } from '../../core/wait-options.js'
+import { checkBoolean, checkFunction } from '../../core/validation/arguments.js'
+import type { OptionChecks } from '../../core/validation/options.js'
+import { checkTime } from '../../core/validation/wait-options.js'
 
 export interface PublishOptions {
   /** Retains the event for this long, for clients that subscribe later. `Infinity` retains it until `clear`. */

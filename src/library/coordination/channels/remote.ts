@@ -1,7 +1,7 @@
 // Retained events on the coordination server (spec: coordination-calls 8).
 
-import type { ServerCaller } from '../client/server-caller.js'
 import type { KeyedValue } from '../maps/watchers.js'
+import type { ServerCaller } from '../server-connection/server-caller.js'
 import type { RetainedStore } from './store.js'
 
 export class RemoteRetainedStore implements RetainedStore {

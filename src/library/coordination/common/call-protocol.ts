@@ -2,7 +2,7 @@
 // events, and results that travel in parts.
 
 import type { ShortLivedMap } from '../../../base/short-lived-map.js'
-import type { CallMessage } from '../../calls/messages.js'
+import type { CallMessage } from '../../call-protocol/messages.js'
 import type { Owner } from '../state/tickets.js'
 import type { StateIdentity } from './service-backend.js'
 

@@ -1,6 +1,6 @@
 // Which locks, maps, queues and channels a client may see. Calls and listings apply the same rule.
 
-import type { Credential } from '../../calls/session.js'
+import type { Credential } from '../../call-protocol/session.js'
 
 /** The library keeps its own data under such names, for example the node list and the credentials. */
 export const INTERNAL_NAME_PREFIX = 'corosync-ts/'

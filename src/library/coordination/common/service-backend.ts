@@ -1,6 +1,6 @@
 // The source of a service's state: a replica in this process (../replica/local-replica.ts), or the coordination server
 // of this host, with a copy of the state in this process (../compat/server-connection.ts) or without one
-// (../client/connection.ts).
+// (../server-connection/connection.ts).
 
 import type { ReplicaState } from '../../replication/machine/types.js'
 

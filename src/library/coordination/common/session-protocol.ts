@@ -1,9 +1,9 @@
 // What servers and clients both know of sessions (spec: sessions): limits, events, and which errors end a connection.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { checkWhole } from '../../core/arguments.js'
 import { ClusterError, ReplicaFilesError, WriteSkippedError } from '../../core/errors.js'
-import { checkName } from '../../core/values.js'
+import { checkWhole } from '../../core/validation/arguments.js'
+import { checkName } from '../../core/validation/values.js'
 import type { TicketChanges } from './call-protocol.js'
 
 export const SESSION_LEASE_MIN_MS = 1000

@@ -2,7 +2,7 @@
 // connection. A write is a name and its arguments, the same in this process as in the call protocol.
 
 import type { ClusterHandle } from '../../core/handle.js'
-import type { Restarter } from '../../core/restarter.js'
+import type { Restarter } from '../../core/reconnect/restarter.js'
 import type { Timers } from '../../core/timers.js'
 import type { HeldLease, LeaseHolder } from './lease.js'
 import type { CommandSource } from './service-backend.js'

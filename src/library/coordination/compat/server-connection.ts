@@ -3,14 +3,12 @@
 
 import { connect, type Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
-import { FrameReader } from '../../calls/frame-reader.js'
+import { FrameReader } from '../../call-protocol/frame-reader.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
 import { BASE_LEVEL, isBaseLevel } from '../../replication/consensus/features.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import type { ServiceConnectionOptions } from '../client/connection.js'
-import { ServerWatchdog } from '../client/server-watchdog.js'
 import { LeaseLength } from '../common/lease.js'
 import {
   CLIENT_LEVELS,
@@ -23,6 +21,8 @@ import {
 } from '../common/server-frames.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
 import { ServiceClock } from '../common/service-clock.js'
+import type { ServiceConnectionOptions } from '../server-connection/connection.js'
+import { ServerWatchdog } from '../server-connection/server-watchdog.js'
 import type { OwnedMachine } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 

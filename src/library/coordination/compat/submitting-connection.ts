@@ -2,13 +2,13 @@
 // to a server of version 0.1.0. Such a client could also write keys of any length, which a named call cannot carry.
 
 import { CsError } from '../../../base/cs-errors.js'
-import type { CallMessage } from '../../calls/messages.js'
-import { REQUEST_TEXT_BYTES_MAX } from '../../calls/messages.js'
+import type { CallMessage } from '../../call-protocol/messages.js'
+import { REQUEST_TEXT_BYTES_MAX } from '../../call-protocol/messages.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import { callError } from '../../core/errors.js'
-import type { ServiceConnectionOptions } from '../client/connection.js'
-import { ThinConnection } from '../client/connection.js'
 import type { CommandSource, ServiceBackend } from '../common/service-backend.js'
+import type { ServiceConnectionOptions } from '../server-connection/connection.js'
+import { ThinConnection } from '../server-connection/connection.js'
 
 /** Upper bounds in JSON text: a field without its text, and a character, which may be escaped. */
 const FIELD_BYTES_MAX = 64

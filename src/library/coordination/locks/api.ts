@@ -3,11 +3,11 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
-import { ArgumentError, checkBoolean } from '../../core/arguments.js'
-import { checkOptions, unchecked } from '../../core/options.js'
-import { checkSurplusArguments } from '../../core/surplus-arguments.js'
-import { checkName } from '../../core/values.js'
-import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
+import { ArgumentError, checkBoolean } from '../../core/validation/arguments.js'
+import { checkOptions, unchecked } from '../../core/validation/options.js'
+import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
+import { checkName } from '../../core/validation/values.js'
+import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/validation/wait-options.js'
 import { LockKind } from './kind.js'
 import { encodeLeaderValue } from './leader-value.js'
 import type { LockClaim, LockService } from './service.js'

@@ -1,9 +1,9 @@
 // The value that a leader publishes: JSON text of a bounded size. In: values of the application, and stored leaders.
 // Out: bytes for commands, and leaders as the application sees them.
 
-import { ArgumentError } from '../../core/arguments.js'
-import type { Strictness } from '../../core/ignored-input.js'
-import { JSON_VALUES, valueFormatOf } from '../../core/values.js'
+import { ArgumentError } from '../../core/validation/arguments.js'
+import type { Strictness } from '../../core/validation/ignored-input.js'
+import { JSON_VALUES, valueFormatOf } from '../../core/validation/values.js'
 import type { Leader, StoredLeader } from './store.js'
 
 /** Every replica holds the value of each candidate, and no quota counts it. */

@@ -1,9 +1,9 @@
 // Locks on the coordination server (spec: coordination-calls 3). In: reads. Out: calls, and the changes of leaders.
 
 import type { Timers } from '../../core/timers.js'
-import type { StoreConnection } from '../client/connection.js'
-import { withDates } from '../client/server-caller.js'
-import { ServerStreamReader } from '../client/stream-reader.js'
+import type { StoreConnection } from '../server-connection/connection.js'
+import { withDates } from '../server-connection/server-caller.js'
+import { ServerStreamReader } from '../server-connection/stream-reader.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
 import type { LeaderEvent, LeaderObserver, LockInfo, LockStore, OwnLockTicket, StoredLeader } from './store.js'

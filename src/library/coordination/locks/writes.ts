@@ -4,7 +4,7 @@
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
-import { submitUpgraded } from '../service/upgraded-command.js'
+import { submitUpgraded } from '../lifecycle/upgraded-command.js'
 import { LockKind } from './kind.js'
 import type { LockAnswer, LockRequest } from './state.js'
 import { acquireCommand, publishCommand, releaseCommand, renewCommand } from './state.js'

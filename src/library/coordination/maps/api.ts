@@ -4,12 +4,12 @@
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
 import { isDeepStrictEqual } from 'node:util'
-import { checkFunction, checkWhole } from '../../core/arguments.js'
-import { STRICT } from '../../core/ignored-input.js'
-import { checkOptions, type OptionChecks } from '../../core/options.js'
-import { checkSurplusArguments } from '../../core/surplus-arguments.js'
-import { checkName, type ValueFormat } from '../../core/values.js'
-import { unlessAborted } from '../../core/wait-options.js'
+import { checkFunction, checkWhole } from '../../core/validation/arguments.js'
+import { STRICT } from '../../core/validation/ignored-input.js'
+import { checkOptions, type OptionChecks } from '../../core/validation/options.js'
+import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
+import { checkName, type ValueFormat } from '../../core/validation/values.js'
+import { unlessAborted } from '../../core/validation/wait-options.js'
 import { decodeMapValue } from './decoding.js'
 import { visitEntries } from './entry-steps.js'
 import type { VersionedValue } from './history.js'

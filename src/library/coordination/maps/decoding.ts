@@ -4,7 +4,7 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { escapeControls } from '../../../base/printable.js'
 import { ClusterError } from '../../core/errors.js'
-import type { ValueFormat } from '../../core/values.js'
+import type { ValueFormat } from '../../core/validation/values.js'
 
 /** Throws a ClusterError for a value of another format. */
 export function decodeMapValue<Value>(format: ValueFormat<Value>, map: string, key: string, bytes: Uint8Array): Value {

@@ -1,11 +1,11 @@
 // The options of the calls of a map, and their checks. In: what the application passes. Out: arguments of writes, or
 // a TypeError that names the argument.
 
-import { ArgumentError, checkBoolean, checkObject, checkWhole, wrongArgument } from '../../core/arguments.js'
-import { STRICT } from '../../core/ignored-input.js'
-import { checkOptions, type OptionChecks, unchecked } from '../../core/options.js'
-import { checkName, type ValueFormat } from '../../core/values.js'
-import { checkTime, WAIT_CHECKS } from '../../core/wait-options.js'
+import { ArgumentError, checkBoolean, checkObject, checkWhole, wrongArgument } from '../../core/validation/arguments.js'
+import { STRICT } from '../../core/validation/ignored-input.js'
+import { checkOptions, type OptionChecks, unchecked } from '../../core/validation/options.js'
+import { checkName, type ValueFormat } from '../../core/validation/values.js'
+import { checkTime, WAIT_CHECKS } from '../../core/validation/wait-options.js'
 import type { VersionCondition } from './commands.js'
 
 export interface EntryOptions {

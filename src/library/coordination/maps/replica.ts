@@ -2,10 +2,10 @@
 
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import type { ValueOptions } from '../../core/values.js'
-import { valueFormatOf } from '../../core/values.js'
+import type { ValueOptions } from '../../core/validation/values.js'
+import { valueFormatOf } from '../../core/validation/values.js'
 import type { StateListener } from '../common/store-access.js'
-import { StoreReplica } from '../service/store-replica.js'
+import { StoreReplica } from '../lifecycle/store-replica.js'
 import { SharedMap } from './api.js'
 import { EntryExpiry } from './entry-expiry.js'
 import { LocalMapStore } from './local.js'

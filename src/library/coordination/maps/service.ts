@@ -3,7 +3,7 @@
 
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import { stoppedIfUnreachable } from '../../core/event-stream.js'
-import type { Strictness } from '../../core/ignored-input.js'
+import type { Strictness } from '../../core/validation/ignored-input.js'
 import type { HeldLease } from '../common/lease.js'
 import type { VersionedValue } from './history.js'
 import { KeyTurns } from './key-turns.js'

@@ -2,8 +2,8 @@
 // the entries under its prefix, because a restarted server does not know what it has reported.
 
 import { keptBytes } from '../../../base/pooled-bytes.js'
-import type { ServerStreamReader } from '../client/stream-reader.js'
 import type { EventBatch } from '../common/call-protocol.js'
+import type { ServerStreamReader } from '../server-connection/stream-reader.js'
 import { isSameWrite } from './catch-up.js'
 import type { VersionedValue } from './history.js'
 import type { MapTable } from './state.js'

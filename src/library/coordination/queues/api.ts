@@ -3,9 +3,9 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
-import { checkOptions } from '../../core/options.js'
-import { checkSurplusArguments } from '../../core/surplus-arguments.js'
-import type { ValueFormat } from '../../core/values.js'
+import { checkOptions } from '../../core/validation/options.js'
+import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
+import type { ValueFormat } from '../../core/validation/values.js'
 import { Job } from './job.js'
 import {
   checkedPutOptions,

@@ -2,7 +2,7 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
-import { checkSurplusArguments } from '../../core/surplus-arguments.js'
+import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
 import { type FailOptions, failureOf } from './options.js'
 import { attemptsOf, deliveryEnd, PUT_BACK } from './records.js'
 import type { JobClaim, Jobs } from './service.js'

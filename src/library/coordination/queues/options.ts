@@ -2,11 +2,11 @@
 // commands, or a TypeError that names the argument.
 
 import { inspect } from 'node:util'
-import { checkBoolean, checkWhole, U32_MAX, wrongArgument } from '../../core/arguments.js'
-import { reportIgnored, type Strictness } from '../../core/ignored-input.js'
-import { checkOptions } from '../../core/options.js'
-import { checkName } from '../../core/values.js'
-import { checkTime, DURATION_MAX_MS, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
+import { checkBoolean, checkWhole, U32_MAX, wrongArgument } from '../../core/validation/arguments.js'
+import { reportIgnored, type Strictness } from '../../core/validation/ignored-input.js'
+import { checkOptions } from '../../core/validation/options.js'
+import { checkName } from '../../core/validation/values.js'
+import { checkTime, DURATION_MAX_MS, WAIT_CHECKS, type WaitOptions } from '../../core/validation/wait-options.js'
 import type { AddJobRequest } from './commands.js'
 import { type DeliveryEnd, deliveryEnd } from './records.js'
 

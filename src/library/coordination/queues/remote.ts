@@ -1,7 +1,7 @@
 // Job queues on the coordination server (spec: coordination-calls 5). In: reads. Out: calls.
 
-import type { StoreConnection } from '../client/connection.js'
-import { withDates } from '../client/server-caller.js'
+import type { StoreConnection } from '../server-connection/connection.js'
+import { withDates } from '../server-connection/server-caller.js'
 import type { JobCounts } from './records.js'
 import type { JobDetails, OwnJobTicket, QueueInfo, QueueStore, StoredDeadLetter } from './store.js'
 

@@ -2,7 +2,7 @@
 // have expired. In: changed queues. Out: the names of the queues to wake.
 
 import { ExpiryWatch } from '../common/expiry.js'
-import type { ServiceReplica } from '../service/service-replica.js'
+import type { ServiceReplica } from '../lifecycle/service-replica.js'
 import type { QueueContent } from './content.js'
 import type { QueueAnswer, QueueTable } from './state.js'
 

@@ -6,7 +6,7 @@ import { ClusterError } from '../../core/errors.js'
 import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
-import { submitUpgraded } from '../service/upgraded-command.js'
+import { submitUpgraded } from '../lifecycle/upgraded-command.js'
 import type { TakeRequest } from './commands.js'
 import {
   addJobCommand,

@@ -1,4 +1,4 @@
-// The pause that makes a backup consistent across services (../service/backup-snapshots.ts). A marker in the log makes
+// The pause that makes a backup consistent across services (../lifecycle/backup-snapshots.ts). A marker in the log makes
 // every replica delay the commands behind it for some milliseconds. In: a state machine. Out: the same, with these
 // delays.
 //

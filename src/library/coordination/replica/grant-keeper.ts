@@ -3,9 +3,9 @@
 // nothing before the first request, because a state without commands counts as unused and may be replaced.
 // In: the gate, the ring, the wall clocks. Out: commands of the gate.
 
-import { ConfiguredNodes } from '../../core/configured-nodes.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember, nodesInWords } from '../../core/members.js'
+import { ConfiguredNodes } from '../../core/nodelist/configured-nodes.js'
 import { SYSTEM_TIMERS, type Timers } from '../../core/timers.js'
 import { submitCommand } from '../../replication/commands.js'
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'

@@ -6,7 +6,7 @@ import { escapeControls } from '../../../base/printable.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { isMapUnsupported } from '../../core/node-keys.js'
+import { isMapUnsupported } from '../../core/nodelist/node-keys.js'
 import { FEATURE_LEVEL, V0_1_LEVEL } from '../../replication/consensus/features.js'
 
 const LEVEL_HOLD = new FeatureKey<LevelHold>()

@@ -13,10 +13,10 @@ import {
   serviceKindOf,
   splitCause,
 } from '../../../engine/config/shared-state.js'
-import { ConfiguredNodes, type NodeLists } from '../../core/configured-nodes.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { ConfiguredNodes, type NodeLists } from '../../core/nodelist/configured-nodes.js'
 import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { QuorumDecisions } from './quorum-decisions.js'

@@ -3,7 +3,7 @@
 
 import { constants, readFile, rm, writeFile } from 'node:fs/promises'
 import { CsError } from '../../../base/cs-errors.js'
-import type { SessionTerms } from '../../calls/session.js'
+import type { SessionTerms } from '../../call-protocol/session.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 

@@ -1,5 +1,5 @@
 // Both ends of a backup through the coordination server, which holds the replicas of its host. In: the names of the
-// services, on a connection of its own. Out: one frame for each snapshot (../service/backup-snapshots.ts), then a last
+// services, on a connection of its own. Out: one frame for each snapshot (../lifecycle/backup-snapshots.ts), then a last
 // frame. Neither end holds a whole frame in memory.
 
 import { once } from 'node:events'
@@ -12,8 +12,8 @@ import {
   type ServiceSnapshot,
   type SnapshotSink,
   snapshotServices,
-} from '../service/backup-snapshots.js'
-import type { AnyServiceReplica } from '../service/service-replica.js'
+} from '../lifecycle/backup-snapshots.js'
+import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 
 /** A client that reads nothing for this long is disconnected, because its views retain old data. */
 const UNREAD_MS = 60_000

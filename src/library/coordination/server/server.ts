@@ -1,22 +1,21 @@
 // The coordination server: one replica of each service for all clients on this host. In: connections on a Unix socket.
 // Most clients send calls, which ../../calls/ executes. A replicating client instead gets a snapshot of one service,
 // then every command in order. The state outlives the clients; what a client holds is released when it disconnects.
-// ../../services/services.ts lists the services. ../../access/ adds authenticated TCP connections, which only call.
+// ../../operations/services.ts lists the services. ../../access/ adds authenticated TCP connections, which only call.
 
 import { randomInt } from 'node:crypto'
 import { createServer, type Server, type Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
 import { SenderLog } from '../../../base/log-rate-limit.js'
 import type { PeerCredentials } from '../../../base/sys/unix-socket.js'
-import { CallDispatcher } from '../../calls/dispatcher.js'
-import { CHUNK_OVERHEAD_BYTES, FrameReader } from '../../calls/frame-reader.js'
-import { MemoryBudget } from '../../calls/memory-budget.js'
-import { CALLS_QUERY } from '../../calls/messages.js'
-import type { CallSessionOptions, CallTable } from '../../calls/session.js'
+import { CallDispatcher } from '../../call-protocol/dispatcher.js'
+import { CHUNK_OVERHEAD_BYTES, FrameReader } from '../../call-protocol/frame-reader.js'
+import { MemoryBudget } from '../../call-protocol/memory-budget.js'
+import { CALLS_QUERY } from '../../call-protocol/messages.js'
+import type { CallSessionOptions, CallTable } from '../../call-protocol/session.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { settledWithin } from '../../core/wait-options.js'
-import type { ServerStatus } from '../client/server-requests.js'
+import { settledWithin } from '../../core/validation/wait-options.js'
 import {
   CLIENT_FRAME_BYTES_MAX,
   CLIENT_LEVELS,
@@ -30,9 +29,10 @@ import {
   USAGE_QUERY,
 } from '../common/server-frames.js'
 import { ClientFeed } from '../compat/client-feed.js'
+import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 import { changesCredentials } from '../maps/commands.js'
 import { MapTable } from '../maps/state.js'
-import type { AnyServiceReplica } from '../service/service-replica.js'
+import type { ServerStatus } from '../server-connection/server-requests.js'
 import { FIRST_CONNECTION } from '../state/connections.js'
 import { credentialsOfSocket } from './server-access.js'
 import { serveSnapshots } from './server-backup.js'

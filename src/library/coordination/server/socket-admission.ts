@@ -11,10 +11,10 @@ import { setAccessList, type UsersAndGroups } from '../../../base/sys/access-lis
 import { peerGroups } from '../../../base/sys/unix-socket.js'
 import { uidgidKeysOf } from '../../../base/uidgid-keys.js'
 import type { MapValue } from '../../../engine/config/map.js'
-import { callFailureOf, encodeCallMessage } from '../../calls/messages.js'
+import { callFailureOf, encodeCallMessage } from '../../call-protocol/messages.js'
 import { ClusterError } from '../../core/errors.js'
-import { ACCESS_ADVICE } from '../client/server-refusal.js'
 import { encodeFrame } from '../common/server-frames.js'
+import { ACCESS_ADVICE } from '../server-connection/server-refusal.js'
 import { credentialsOfSocket, descriptorOf } from './server-access.js'
 
 /** A refused connection stays open this long, because a client whose greeting fails does not read the reason. */

@@ -4,7 +4,7 @@ import { ClusterConfiguration } from '../../core/cfg.js'
 import { ConfigurationMap } from '../../core/cmap.js'
 import { Quorum } from '../../core/quorum.js'
 import { VoteQuorum } from '../../core/votequorum.js'
-import { type DaemonAddress, daemonAccess, daemonOptions } from '../../remote/daemon-access.js'
+import { type DaemonAddress, daemonAccess, daemonOptions } from '../../daemon-ipc/daemon-access.js'
 import { QUORUM_REPLY_MS } from './quorum.js'
 import type { NodeClients } from './session.js'
 

@@ -1,8 +1,8 @@
 // The topics and options of an explanation, for the library, its HTTP handler and `corosync-explain`.
 
-import { checkWhole, checkWord, U32_MAX } from '../../core/arguments.js'
-import type { Strictness } from '../../core/ignored-input.js'
-import { checkOptions } from '../../core/options.js'
+import { checkWhole, checkWord, U32_MAX } from '../../core/validation/arguments.js'
+import type { Strictness } from '../../core/validation/ignored-input.js'
+import { checkOptions } from '../../core/validation/options.js'
 
 export const EXPLAIN_TOPICS = ['membership', 'quorum', 'timers', 'why-not-joining'] as const
 export const EXPLAIN_SCHEMA = 'corosync-explain/1'

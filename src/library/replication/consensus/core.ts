@@ -12,10 +12,17 @@
 // A replica that joins later receives the state without interrupting the others. If all holders leave while the ring
 // stays, the remaining replicas choose a log again in a new round.
 
-import { type BlockingReason, nextTerm } from './choice.js'
 import { atBaseLevel } from './command-parts.js'
 import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
-import { Election } from './election.js'
+import { type BlockingReason, nextTerm } from './election/choice.js'
+import { Election } from './election/election.js'
+import {
+  awaitsNewDirectories,
+  hasLastNeededDirectory,
+  needsElectionForDirectories,
+} from './election/new-directories.js'
+import { isBackup, isOfLaterEra, outlasts, winsMerge } from './election/precedence.js'
+import { reportedLevels, reportedLog, statusReports } from './election/status.js'
 import { BASE_LEVEL, isBaseLevel } from './features.js'
 import { ReplicaGroup } from './group.js'
 import { Journal, type SavedReplica } from './journal.js'
@@ -33,10 +40,8 @@ import {
   type StatusReport,
   type TransferMarker,
 } from './messages.js'
-import { awaitsNewDirectories, hasLastNeededDirectory, needsElectionForDirectories } from './new-directories.js'
 import { OpenTerm, type TransferPhase } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
-import { isBackup, isOfLaterEra, outlasts, winsMerge } from './precedence.js'
 import {
   compareAddresses,
   keepsState,
@@ -45,7 +50,6 @@ import {
   type ReplicaId,
   sameReplica,
 } from './replica-id.js'
-import { reportedLevels, reportedLog, statusReports } from './status.js'
 import { decodeHistory } from './stored-history.js'
 import {
   compareLogs,

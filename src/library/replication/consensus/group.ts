@@ -2,7 +2,7 @@
 // were present when the term opened; a later member learns the holders from the state transfer. It knows nothing of log
 // contents.
 
-import type { ReplicaStatus } from './choice.js'
+import type { ReplicaStatus } from './election/choice.js'
 import { BASE_LEVEL } from './features.js'
 import type { ReleaseMessage } from './messages.js'
 import {

@@ -6,9 +6,9 @@ import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { ConsensusOutput } from './context.js'
 import { InvariantError } from './invariant.js'
 import type { CommittedEntry, LogEntry, ReplicaLog } from './log.js'
-import type { RecentEntries } from './recent-entries.js'
 import { encodeHistory } from './stored-history.js'
 import { compareTerms, type LogPoint, NO_TERM, type Term } from './term.js'
+import type { RecentEntries } from './transfer/recent-entries.js'
 
 /** A log, with a snapshot of the state machine at the log's commit index. */
 export interface ReplicaImage {

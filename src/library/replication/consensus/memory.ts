@@ -6,8 +6,8 @@ import { Copies } from './copies.js'
 import { V0_1_LEVEL } from './features.js'
 import type { Journal, LogBound, SavedReplica } from './journal.js'
 import { type CommittedEntry, type LogBeginning, type LogEntry, ReplicaLog } from './log.js'
-import { RecentEntries } from './recent-entries.js'
 import { compareTerms, type Fingerprint, type LogPoint, NO_TERM, type Term } from './term.js'
+import { RecentEntries } from './transfer/recent-entries.js'
 
 /** A round number above that of any real term. */
 const LAST_ROUND = 0xffffffff

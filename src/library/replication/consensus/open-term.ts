@@ -1,11 +1,12 @@
 // An open term on one replica. If the replica has the log, it appends and commits entries; otherwise it receives the
 // state (donor.ts, receiver.ts). In: the term's messages in order. Out: messages, committed entries.
 
-import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
-import { Donor } from './donor.js'
+import type { ReplicaStatus } from './election/choice.js'
+import { followsInterruptedTakeover } from './election/interrupted-takeover.js'
+import { hasDurableWrites } from './election/status.js'
+import { winsOverUnrelated } from './election/unrelated.js'
 import { BASE_LEVEL, V0_2_LEVEL } from './features.js'
-import { followsInterruptedTakeover } from './interrupted-takeover.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import {
   type CatchUpMarker,
@@ -21,9 +22,7 @@ import {
   type TransferChunk,
   type TransferMarker,
 } from './messages.js'
-import { type ReceivingTerm, TransferReceiver } from './receiver.js'
 import { keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
-import { hasDurableWrites } from './status.js'
 import {
   areInOrder,
   compareTerms,
@@ -34,8 +33,9 @@ import {
   sameLog,
   type Term,
 } from './term.js'
-import { TransferPace } from './transfer-pace.js'
-import { winsOverUnrelated } from './unrelated.js'
+import { Donor } from './transfer/donor.js'
+import { type ReceivingTerm, TransferReceiver } from './transfer/receiver.js'
+import { TransferPace } from './transfer/transfer-pace.js'
 import { allowedLevelOf, blocksFinalize, commonLevel, durableDirectoryIds, levelLimits } from './upgrade.js'
 import { blockingOf } from './voters.js'
 

@@ -1,8 +1,8 @@
 // Decides when a log may rise to a higher feature level or become durable. In: the voters, and what the members have
 // reported. Out: the level and the directories that count, or what is missing for them.
 
-import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext, ServiceOptions } from './context.js'
+import type { ReplicaStatus } from './election/choice.js'
 import { BASE_LEVEL, isBaseLevel, V0_1_LEVEL } from './features.js'
 import { NO_REPLICA, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 

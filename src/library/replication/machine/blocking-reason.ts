@@ -1,7 +1,7 @@
 // Explains to an operator why majority replicas cannot commit, and what to do about it.
 
 import { nodesInWords } from '../../core/members.js'
-import type { BlockingReason } from '../consensus/choice.js'
+import type { BlockingReason } from '../consensus/election/choice.js'
 
 export interface ReplicaObstacle {
   /**

@@ -1,7 +1,7 @@
 // Calls of the application's state machine, which may return promises. The next call must wait until a promise has
 // settled. In: calls. Out: their results, and a callback when the next call may follow.
 
-import { isPromise } from '../../core/arguments.js'
+import { isPromise } from '../../core/validation/arguments.js'
 
 export class MachineCalls {
   readonly #goOn: () => void

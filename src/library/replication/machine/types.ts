@@ -3,8 +3,8 @@
 
 import type { RestoreSteps, SnapshotInput } from '../../codecs/snapshot-input.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
-import type { Bytes } from '../../core/arguments.js'
 import type { Member, MemberChange } from '../../core/events.js'
+import type { Bytes } from '../../core/validation/arguments.js'
 import type { WriteLoss } from '../consensus/context.js'
 import type { HandoverState } from '../consensus/core.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'

@@ -3,7 +3,7 @@
 // its node's configuration, so that two configurations never compete. It does not know where the list comes from or how
 // changes are committed.
 
-import type { NodeLists } from '../../core/configured-nodes.js'
+import type { NodeLists } from '../../core/nodelist/configured-nodes.js'
 import type { ConsensusCore } from '../consensus/core.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import { compareTerms, type Term } from '../consensus/term.js'

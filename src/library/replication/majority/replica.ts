@@ -6,7 +6,6 @@ import { CsError } from '../../../base/cs-errors.js'
 import { SequenceMap } from '../../../base/sequence-map.js'
 import { earlyKindOf } from '../../../base/wire/cpg-safety-ipc.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
-import type { ChangingList, NodeLists } from '../../core/configured-nodes.js'
 import {
   ClusterError,
   CommandOutdatedError,
@@ -16,6 +15,7 @@ import {
 } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, sameMember } from '../../core/members.js'
+import type { ChangingList, NodeLists } from '../../core/nodelist/configured-nodes.js'
 import { splitCommand } from '../consensus/command-parts.js'
 import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
 import type { ConsensusOutput, HaltReason, ServiceOptions, StateReceiver, WriteLoss } from '../consensus/context.js'

@@ -2,8 +2,8 @@
 
 import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
+import { hasDurableWrites } from '../consensus/election/status.js'
 import { V0_1_LEVEL } from '../consensus/features.js'
-import { hasDurableWrites } from '../consensus/status.js'
 import { directoryIdsOf, nodesWithoutDirectory } from '../consensus/upgrade.js'
 import type { ReplicaHealth } from '../machine/types.js'
 

@@ -1,6 +1,11 @@
 // Reassembles a state transfer of the optimistic algorithm, and buffers the commands that arrive meanwhile.
 
-import { HISTORY_LENGTH_BYTES, MAX_BACKLOG_BYTES, type StateChunk, type TransferId } from '../consensus/transfer.js'
+import {
+  HISTORY_LENGTH_BYTES,
+  MAX_BACKLOG_BYTES,
+  type StateChunk,
+  type TransferId,
+} from '../consensus/transfer/transfer.js'
 
 /** The receiving side of a transfer. `Postponed` is the type of the items buffered until it completes. */
 export class IncomingState<Postponed> {

@@ -15,11 +15,11 @@
 // A command that is delivered while no member applies commands has no effect. Its submitter sees this and resends it.
 
 import { Fifo } from '../../../base/fifo.js'
-import { argumentBytes, isPromise } from '../../core/arguments.js'
 import { NoQuorumError, ResultUnknownError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, keyOf, sameMember, sameMemberList } from '../../core/members.js'
-import { DEFAULT_CHUNK_BYTES, MAX_BACKLOG_BYTES, OutgoingState } from '../consensus/transfer.js'
+import { argumentBytes, isPromise } from '../../core/validation/arguments.js'
+import { DEFAULT_CHUNK_BYTES, MAX_BACKLOG_BYTES, OutgoingState } from '../consensus/transfer/transfer.js'
 import { MachineCalls } from '../machine/calls.js'
 import { History } from '../machine/history.js'
 import type {

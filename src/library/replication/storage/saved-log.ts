@@ -5,9 +5,9 @@
 import { FEATURE_LEVEL } from '../consensus/features.js'
 import type { Replayed, ReplicaImage, SavedReplica, StoredEntry } from '../consensus/journal.js'
 import type { ReplicaLog } from '../consensus/log.js'
-import { RecentEntries } from '../consensus/recent-entries.js'
 import { decodeHistory, encodeHistory } from '../consensus/stored-history.js'
-import { ENTRY_COST_BYTES } from '../consensus/transfer.js'
+import { RecentEntries } from '../consensus/transfer/recent-entries.js'
+import { ENTRY_COST_BYTES } from '../consensus/transfer/transfer.js'
 import type { StateStart } from './state-file.js'
 
 /** Reads the verified files again. */

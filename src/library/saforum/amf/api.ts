@@ -2,9 +2,9 @@
 // 9.5). In: calls. Out: results, and callbacks that the client dispatches. The node's agent executes the requests.
 
 import { ERROR_RECOVERIES, type ErrorRecovery } from '../../../engine/config/amf/model.js'
-import type { ComponentRequest } from '../../availability/agent/component-frames.js'
-import { COMPONENT_VARIABLE } from '../../availability/agent/guard-messages.js'
-import { U32_MAX } from '../../core/arguments.js'
+import { COMPONENT_VARIABLE } from '../../availability/agent/guard/guard-messages.js'
+import type { ComponentRequest } from '../../availability/agent/registration/component-frames.js'
+import { U32_MAX } from '../../core/validation/arguments.js'
 import {
   SA_AIS_ERR_FAILED_OPERATION,
   SA_AIS_ERR_INVALID_PARAM,

@@ -1,10 +1,13 @@
 // One client's session with the availability management framework. In: calls from the agent. Out: callbacks that the
 // client dispatches, and its responses (spec: ais 9.5).
 
-import { ComponentConnection, type ComponentConnectionListener } from '../../availability/agent/component-connection.js'
-import type { ComponentCall, ProtectionMember } from '../../availability/agent/component-frames.js'
-import { AGENT_VARIABLE } from '../../availability/agent/component-frames.js'
-import { workNameOf } from '../../availability/agent/component-work.js'
+import {
+  ComponentConnection,
+  type ComponentConnectionListener,
+} from '../../availability/agent/registration/component-connection.js'
+import type { ComponentCall, ProtectionMember } from '../../availability/agent/registration/component-frames.js'
+import { AGENT_VARIABLE } from '../../availability/agent/registration/component-frames.js'
+import { workNameOf } from '../../availability/agent/registration/component-work.js'
 import {
   SA_AIS_ERR_INVALID_PARAM,
   SA_AIS_ERR_NOT_EXIST,

@@ -1,7 +1,7 @@
 // Computes protection group notifications (spec: ais 9.5). In: the members after each change. Out: the differences from
 // the previous members. Must not know: how clients are notified.
 
-import type { ComponentHaState, ProtectionMember } from '../../availability/agent/component-frames.js'
+import type { ComponentHaState, ProtectionMember } from '../../availability/agent/registration/component-frames.js'
 import {
   SA_AMF_HA_ACTIVE,
   SA_AMF_HA_QUIESCED,

@@ -4,7 +4,7 @@
 // quorum.
 
 import { clock } from '../../coordination/common/clock.js'
-import { ServiceReplica } from '../../coordination/service/service-replica.js'
+import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FIRST_CONNECTION } from '../../coordination/state/connections.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'

@@ -3,7 +3,7 @@
 // agree on a view.
 
 import { isIPv6 } from 'node:net'
-import { U32_MAX } from '../../core/arguments.js'
+import { U32_MAX } from '../../core/validation/arguments.js'
 import {
   SA_AIS_ERR_INIT,
   SA_AIS_ERR_INVALID_PARAM,

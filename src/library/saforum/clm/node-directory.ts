@@ -7,7 +7,7 @@ import { RELOAD_KEY } from '../../../engine/services/cfg/reload.js'
 import type { MapChange } from '../../core/cmap.js'
 import type { Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { NODE_LIST, type NodeKeys, readNodeKeys } from '../../core/node-keys.js'
+import { NODE_LIST, type NodeKeys, readNodeKeys } from '../../core/nodelist/node-keys.js'
 
 export class NodeDirectory {
   readonly #cluster: ClusterHandle

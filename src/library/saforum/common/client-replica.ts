@@ -1,8 +1,8 @@
 // The server's replica of a service, as a client uses it. In: commands. Out: the same commands with the client
 // as their owner, and the client's departure. Replicas of older releases know both from clients that replicate.
 
+import type { AnyServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import type { StateFollower } from '../../coordination/replica/served-clients.js'
-import type { AnyServiceReplica } from '../../coordination/service/service-replica.js'
 import { connectionCommand } from '../../coordination/state/connections.js'
 import type { Owner, Ticket } from '../../coordination/state/tickets.js'
 import { ClosedError } from '../../core/errors.js'

@@ -13,7 +13,7 @@ import {
 } from '../../../base/wire/openais-nodes.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { isMapUnsupported } from '../../core/node-keys.js'
+import { isMapUnsupported } from '../../core/nodelist/node-keys.js'
 import { SA_AIS_ERR_TRY_AGAIN } from './ais.js'
 import { SaError, within } from './session.js'
 import { warn } from './warnings.js'

@@ -3,7 +3,7 @@
 
 import { BackgroundQueue, runInSteps } from '../../coordination/common/background.js'
 import { type Expiring, ExpiryWatch } from '../../coordination/common/expiry.js'
-import type { ServiceReplica } from '../../coordination/service/service-replica.js'
+import type { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import type { OwnedMachine } from '../../coordination/state/connections.js'
 import { LargeMap } from '../../coordination/state/large-map.js'
 import type { RetentionStarts } from '../../coordination/state/retention-starts.js'

@@ -3,10 +3,10 @@
 
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { ClosedError, ClusterError, QueueFullError } from '../../core/errors.js'
-import { LENIENT } from '../../core/ignored-input.js'
-import { checkOptions, unchecked } from '../../core/options.js'
-import { UNPAIRED_SURROGATE } from '../../core/values.js'
-import { startTimer } from '../../core/wait-options.js'
+import { LENIENT } from '../../core/validation/ignored-input.js'
+import { checkOptions, unchecked } from '../../core/validation/options.js'
+import { UNPAIRED_SURROGATE } from '../../core/validation/values.js'
+import { startTimer } from '../../core/validation/wait-options.js'
 import {
   SA_AIS_ERR_ACCESS,
   SA_AIS_ERR_BAD_FLAGS,

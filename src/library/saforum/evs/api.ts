@@ -2,7 +2,7 @@
 // cs_error_t, callbacks that the program dispatches. Each handle has groups of its own.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { argumentBytes, type Bytes } from '../../core/arguments.js'
+import { argumentBytes, type Bytes } from '../../core/validation/arguments.js'
 import { type EvsGuarantee, keysOf } from '../../evs/api.js'
 import type { SaDispatchFlagsT } from '../common/ais.js'
 import { resultOf, SaError, type SaSelectionObject, SaService } from '../common/session.js'

@@ -4,7 +4,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { clock } from '../../coordination/common/clock.js'
-import { ServiceReplica } from '../../coordination/service/service-replica.js'
+import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'

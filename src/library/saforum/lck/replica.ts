@@ -4,9 +4,9 @@
 
 import { randomInt } from 'node:crypto'
 import type { ServiceView } from '../../coordination/common/store-access.js'
-import type { Claim, ClaimRequest } from '../../coordination/service/claim.js'
-import { Claims } from '../../coordination/service/claims.js'
-import { ServiceReplica } from '../../coordination/service/service-replica.js'
+import type { Claim, ClaimRequest } from '../../coordination/lifecycle/claim.js'
+import { Claims } from '../../coordination/lifecycle/claims.js'
+import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { firstNumberOf, type Ticket } from '../../coordination/state/tickets.js'
 import { FeatureKey } from '../../core/context.js'
 import { CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'

@@ -1,7 +1,7 @@
 // Revokes the checkpoint changes of former lock holders, before their successors are notified of a grant. In: the lock
 // state. Out: a new epoch in the log of the checkpoints, and then a command that clears those holders' entries.
 
-import type { ServiceReplica } from '../../coordination/service/service-replica.js'
+import type { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { ckptStateOf } from '../ckpt/replica.js'
 import { clearLckCommands } from './commands.js'
 import type { LckAnswer, LckTable } from './state.js'

@@ -1,7 +1,7 @@
 // The setting of the lock service in corosync.conf.
 
 import type { ClusterHandle } from '../../core/handle.js'
-import { isMapUnsupported } from '../../core/node-keys.js'
+import { isMapUnsupported } from '../../core/nodelist/node-keys.js'
 import { SA_AIS_ERR_INVALID_PARAM } from '../common/ais.js'
 import { SaError } from '../common/session.js'
 import { warn } from '../common/warnings.js'

@@ -5,7 +5,7 @@
 import { clock } from '../../coordination/common/clock.js'
 import { processOf } from '../../coordination/state/tickets.js'
 import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
-import { startTimer } from '../../core/wait-options.js'
+import { startTimer } from '../../core/validation/wait-options.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError } from '../common/session.js'
 import { encodeMsgCommand, type MsgAnswer, type MsgBody, msgAnswer } from './commands.js'

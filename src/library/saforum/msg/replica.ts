@@ -2,7 +2,7 @@
 // closed queues. In: requests, a cluster. Out: results, and change notifications for watchers.
 
 import { clock } from '../../coordination/common/clock.js'
-import { ServiceReplica } from '../../coordination/service/service-replica.js'
+import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'

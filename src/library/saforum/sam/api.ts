@@ -4,8 +4,8 @@
 
 import { constants } from 'node:os'
 import { CsError } from '../../../base/cs-errors.js'
-import { type Bytes, checkFunction, checkWhole, wrongArgument } from '../../core/arguments.js'
 import { ClusterError } from '../../core/errors.js'
+import { type Bytes, checkFunction, checkWhole, wrongArgument } from '../../core/validation/arguments.js'
 import { checkSupervisor, isSupervised, SupervisorConnection } from '../../supervision/child.js'
 import { storedData } from '../../supervision/messages.js'
 import { superviseAs } from '../../supervision/supervise.js'

@@ -1,4 +1,4 @@
-// A replica's view of the host reports, which it reads late, as coordination/replica/host-reports.ts does. Input: the
+// A replica's view of the host reports, which it reads late, as coordination/replica/disk/host-reports.ts does. Input: the
 // markers of the simulated hosts. Output: `RingHosts` for the consensus core.
 
 import type { HostReport } from '../../../base/wire/host-report.js'

@@ -2,9 +2,9 @@
 // timers, and a state machine whose state is a node in the checker's state tree. Input: group events, turns and client
 // calls. Output: messages, and client-visible events for the checker.
 
-import type { ChangingList, NodeLists } from '../../../library/core/configured-nodes.js'
 import type { Member, MemberChange } from '../../../library/core/events.js'
 import { includesMember } from '../../../library/core/members.js'
+import type { ChangingList, NodeLists } from '../../../library/core/nodelist/configured-nodes.js'
 import type { ServiceOptions } from '../../../library/replication/consensus/context.js'
 import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'

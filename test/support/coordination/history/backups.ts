@@ -4,7 +4,7 @@ import { SHARED_GROUP_PREFIX } from '../../../../src/engine/services/cpg/shared-
 import type { BackupOrigin } from '../../../../src/library/backup/counter-floors.js'
 import { bytesOf } from '../../../../src/library/codecs/snapshot-view.js'
 import { clock } from '../../../../src/library/coordination/common/clock.js'
-import { loadedReplicas } from '../../../../src/library/coordination/service/service-replica.js'
+import { loadedReplicas } from '../../../../src/library/coordination/lifecycle/service-replica.js'
 import { restoredImage } from '../../../../src/library/replication/majority/restored.js'
 import { createWithImage } from '../../../../src/library/replication/storage/recovery.js'
 import { SimulatedFiles } from '../../replication/simulated-files.js'

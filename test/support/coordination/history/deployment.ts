@@ -2,15 +2,15 @@
 // Out: clients, each with a record of what has happened to it, in which the checks look for documented causes.
 
 import type { Cluster } from '../../../../src/library/cluster/cluster.js'
-import { COORDINATION_CALLS } from '../../../../src/library/coordination/calls/table.js'
-import { storageOf } from '../../../../src/library/coordination/replica/service-storage.js'
+import { COORDINATION_CALLS } from '../../../../src/library/coordination/handlers/table.js'
+import { storageOf } from '../../../../src/library/coordination/replica/disk/service-storage.js'
 import { CoordinationServer } from '../../../../src/library/coordination/server/server.js'
 import { HAND_OVER_MS } from '../../../../src/library/core/departure.js'
 import { ClusterError } from '../../../../src/library/core/errors.js'
 import { RING_TIMER_KEYS, SLOW_NODES_KEY } from '../../../../src/library/core/ring-change-time.js'
+import { keepReplica } from '../../../../src/library/operations/services.js'
 import { FIRST_WITNESS } from '../../../../src/library/replication/consensus/replica-id.js'
 import { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
-import { keepReplica } from '../../../../src/library/services/services.js'
 import type { Prng } from '../../../../src/sim/prng.js'
 import type { FakeNode } from '../../library/fake-cpg.js'
 import { type ListedNodes, ListedNodesMap } from '../../library/listed-nodes.js'

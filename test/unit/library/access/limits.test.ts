@@ -8,19 +8,18 @@ import { describe, it, type TestContext } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'
 import { LISTENER_CALLS } from '../../../../src/library/access/listener.js'
 import { NAME_BYTES_MAX } from '../../../../src/library/access/rules.js'
-import { CallClient } from '../../../../src/library/calls/client.js'
-import { FrameReader } from '../../../../src/library/calls/frame-reader.js'
-import { CallSession, type CallSessionOptions } from '../../../../src/library/calls/session.js'
-import { readCredentialFile } from '../../../../src/library/client/settings.js'
+import { CallClient } from '../../../../src/library/call-protocol/client.js'
+import { FrameReader } from '../../../../src/library/call-protocol/frame-reader.js'
+import { CallSession, type CallSessionOptions } from '../../../../src/library/call-protocol/session.js'
+import { decodeFrame, encodeFrame, SERVER_VERSION } from '../../../../src/library/coordination/common/server-frames.js'
 import {
   CONNECTION_CHANNELS_MAX,
   reserveChannel,
   SERVER_CHANNELS_MAX,
-} from '../../../../src/library/coordination/calls/channel-limits.js'
-import { defineCall } from '../../../../src/library/coordination/calls/define.js'
-import { ConnectionShare, EXECUTING_BYTES_MAX } from '../../../../src/library/coordination/calls/share.js'
-import { CallStream } from '../../../../src/library/coordination/calls/streams.js'
-import { decodeFrame, encodeFrame, SERVER_VERSION } from '../../../../src/library/coordination/common/server-frames.js'
+} from '../../../../src/library/coordination/handlers/channel-limits.js'
+import { defineCall } from '../../../../src/library/coordination/handlers/define.js'
+import { ConnectionShare, EXECUTING_BYTES_MAX } from '../../../../src/library/coordination/handlers/share.js'
+import { CallStream } from '../../../../src/library/coordination/handlers/streams.js'
 import { LockKind } from '../../../../src/library/coordination/locks/kind.js'
 import { locksOf } from '../../../../src/library/coordination/locks/replica.js'
 import { acquireCommand } from '../../../../src/library/coordination/locks/state.js'
@@ -32,17 +31,18 @@ import {
 import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
 import { takeCommand } from '../../../../src/library/coordination/queues/commands.js'
 import { queuesOf } from '../../../../src/library/coordination/queues/replica.js'
+import { spaceOf } from '../../../../src/library/coordination/replica/disk/service-space.js'
 import { commandLimitOf } from '../../../../src/library/coordination/replica/local-replica.js'
-import { spaceOf } from '../../../../src/library/coordination/replica/service-space.js'
 import { STATE_BYTES_MAX } from '../../../../src/library/coordination/state/size-limit.js'
 import {
   ALL_SESSION_TICKETS_MAX,
   SESSION_TICKETS_MAX,
   TicketBook,
 } from '../../../../src/library/coordination/state/tickets.js'
-import { describeValue } from '../../../../src/library/core/arguments.js'
 import { ClusterContext } from '../../../../src/library/core/context.js'
 import { ClusterError } from '../../../../src/library/core/errors.js'
+import { describeValue } from '../../../../src/library/core/validation/arguments.js'
+import { readCredentialFile } from '../../../../src/library/network-client/settings.js'
 import { ListeningCluster } from '../../../support/access/listening-cluster.js'
 import { eventually } from '../../../support/processes/eventually.js'
 

@@ -15,7 +15,7 @@ import {
 import { MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { QueueTable } from '../../../../src/library/coordination/queues/state.js'
 import { ConnectedMachine, type OwnedMachine } from '../../../../src/library/coordination/state/connections.js'
-import { SERVICE_NAMES, serviceReplica } from '../../../../src/library/services/services.js'
+import { SERVICE_NAMES, serviceReplica } from '../../../../src/library/operations/services.js'
 import { queueState } from '../../../support/coordination/queue-state.js'
 import { readBackupFile, writeBackupFile } from '../../../support/coordination/whole-backups.js'
 import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.js'

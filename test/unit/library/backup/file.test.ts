@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { BackupError, restoreBackup } from '../../../../src/index.js'
 import { RESTORED_SERVICES } from '../../../../src/library/backup/machines.js'
-import { SERVICE_NAMES } from '../../../../src/library/services/services.js'
+import { SERVICE_NAMES } from '../../../../src/library/operations/services.js'
 import {
   type BackupContent,
   readBackupFile,

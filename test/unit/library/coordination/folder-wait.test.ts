@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { awaitFolder, awaitFolderAtStart } from '../../../../src/library/coordination/replica/storage-wait.js'
+import { awaitFolder, awaitFolderAtStart } from '../../../../src/library/coordination/replica/disk/storage-wait.js'
 import type { ClusterHandle } from '../../../../src/library/core/handle.js'
 
 const HUNG = new Promise<never>(() => {})

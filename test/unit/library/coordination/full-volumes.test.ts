@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import { NODE_LIST_MAP } from '../../../../src/library/coordination/maps/commands.js'
 import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
-import { spaceOf } from '../../../../src/library/coordination/replica/service-space.js'
+import { spaceOf } from '../../../../src/library/coordination/replica/disk/service-space.js'
 import { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
 import {
   isStored,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
-import { listService } from '../../../../src/library/services/service-listing.js'
+import { listService } from '../../../../src/library/operations/service-listing.js'
 import { STORE_KINDS, StoreCluster } from '../../../support/coordination/store-cluster.js'
 import { channelBehaviour } from './channels/behaviour.js'
 import { lockBehaviour } from './locks/behaviour.js'

@@ -10,8 +10,8 @@ import { ChannelReplica } from '../../../../src/library/coordination/channels/re
 import { LockTable } from '../../../../src/library/coordination/locks/state.js'
 import { changeCommand, MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { NoQuorumError } from '../../../../src/library/core/errors.js'
-import { JSON_VALUES, type ValueFormat } from '../../../../src/library/core/values.js'
-import { serviceReplica } from '../../../../src/library/services/services.js'
+import { JSON_VALUES, type ValueFormat } from '../../../../src/library/core/validation/values.js'
+import { serviceReplica } from '../../../../src/library/operations/services.js'
 import { threePrograms } from '../../../support/coordination/fake-programs.js'
 import { fakeCluster, quiesce, skipIdleTime } from '../../../support/library/fake-cluster.js'
 

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { startNode } from '../../../../src/index.js'
+import { loadedReplicas } from '../../../../src/library/coordination/lifecycle/service-replica.js'
 import { LockKind, type LockKindCode } from '../../../../src/library/coordination/locks/kind.js'
 import {
   PAUSED_REQUEST_KEPT_MS,
@@ -11,11 +12,10 @@ import {
 } from '../../../../src/library/coordination/locks/paused-requests.js'
 import { acquireCommand, LockTable } from '../../../../src/library/coordination/locks/state.js'
 import { listenerSourceOf } from '../../../../src/library/coordination/server/listener-reading.js'
-import { loadedReplicas } from '../../../../src/library/coordination/service/service-replica.js'
 import { healthSourceOf } from '../../../../src/library/health/cluster-source.js'
-import { LABEL_KEPT_MS, QUEUE_LABELS_MAX, QueueLabels } from '../../../../src/library/services/usage/queue-labels.js'
-import { OWNERS_MAX, usageOf } from '../../../../src/library/services/usage/reading.js'
-import { EXAMINED_MAX, examine, NAME_LENGTH_MAX, ROWS_MAX } from '../../../../src/library/services/usage/rows.js'
+import { LABEL_KEPT_MS, QUEUE_LABELS_MAX, QueueLabels } from '../../../../src/library/operations/usage/queue-labels.js'
+import { OWNERS_MAX, usageOf } from '../../../../src/library/operations/usage/reading.js'
+import { EXAMINED_MAX, examine, NAME_LENGTH_MAX, ROWS_MAX } from '../../../../src/library/operations/usage/rows.js'
 import { startConfiguration } from '../../../../src/library/startup/start.js'
 import { withoutNames } from '../../../../src/runtime/observe/usage.js'
 import { createTestCluster } from '../../../../src/testing/test-cluster.js'

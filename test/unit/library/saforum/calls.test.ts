@@ -3,23 +3,23 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'
-import { CallSession } from '../../../../src/library/calls/session.js'
+import { CallSession } from '../../../../src/library/call-protocol/session.js'
 import { FIRST_CONNECTION } from '../../../../src/library/coordination/state/connections.js'
 import { processOf } from '../../../../src/library/coordination/state/tickets.js'
 import { ClusterError, NoQuorumError, ResultUnknownError } from '../../../../src/library/core/errors.js'
-import {
-  CLIENT_SESSIONS_MAX,
-  type SaConnection,
-  type SaReply,
-} from '../../../../src/library/saforum/calls/connection.js'
-import { SA_CALLS } from '../../../../src/library/saforum/calls/table.js'
 import { CLIENT_BYTES_MAX, CLIENT_HANDLES_MAX, SaClient } from '../../../../src/library/saforum/common/client.js'
 import { saNameLength, saNameOf } from '../../../../src/library/saforum/common/names.js'
 import { SaSession } from '../../../../src/library/saforum/common/session.js'
 import { PIPELINED_EVENTS_MAX } from '../../../../src/library/saforum/evt/pipeline.js'
 import { evtStateOf } from '../../../../src/library/saforum/evt/replica.js'
+import { SA_BULK_CALLS } from '../../../../src/library/saforum/forwarding/bulk-calls.js'
 import { lckStateOf } from '../../../../src/library/saforum/lck/replica.js'
-import { SA_BULK_CALLS } from '../../../../src/library/saforum/remote/bulk-calls.js'
+import {
+  CLIENT_SESSIONS_MAX,
+  type SaConnection,
+  type SaReply,
+} from '../../../../src/library/saforum/server-functions/connection.js'
+import { SA_CALLS } from '../../../../src/library/saforum/server-functions/table.js'
 import * as sa from '../../../../src/sa.js'
 import { fakeCluster, quiesce, settled } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'

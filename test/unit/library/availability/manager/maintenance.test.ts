@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { explainAmf } from '../../../../../src/library/availability/manager/explain.js'
+import { explainAmf } from '../../../../../src/library/availability/manager/explanations/explain.js'
+import { checkAmf } from '../../../../../src/library/availability/manager/explanations/problems.js'
 import { needsFence, PROBE_WAIT_MS } from '../../../../../src/library/availability/manager/fencing.js'
 import { mayRestoreAddress } from '../../../../../src/library/availability/manager/fitness.js'
 import { type AmfAnswer, AmfManager } from '../../../../../src/library/availability/manager/manager.js'
-import { checkAmf } from '../../../../../src/library/availability/manager/problems.js'
 import { awaitsAbsentNode } from '../../../../../src/library/availability/manager/progress.js'
 import type { QuorumRule } from '../../../../../src/library/availability/manager/state.js'
 import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'

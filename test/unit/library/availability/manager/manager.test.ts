@@ -4,8 +4,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { AmfOperation } from '../../../../../src/library/availability/manager/administration.js'
-import { describeModel } from '../../../../../src/library/availability/manager/describe-model.js'
 import type { AmfOrder } from '../../../../../src/library/availability/manager/manager.js'
+import { describeModel } from '../../../../../src/library/availability/manager/model/describe-model.js'
 import { amfModel, type ShortModel } from '../../../../support/availability/amf-models.js'
 import { AmfWorld, type Outcome } from '../../../../support/availability/amf-world.js'
 

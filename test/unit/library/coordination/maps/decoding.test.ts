@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type EntryChange, MapWatchers } from '../../../../../src/library/coordination/maps/watchers.js'
 import { EventStream } from '../../../../../src/library/core/event-stream.js'
-import { JSON_VALUES } from '../../../../../src/library/core/values.js'
+import { JSON_VALUES } from '../../../../../src/library/core/validation/values.js'
 import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
 
 describe('a value that is not JSON', { timeout: 120_000 }, () => {

@@ -10,7 +10,7 @@ import { RUN_SCAN_MAX } from '../../../../../src/library/coordination/maps/mass-
 import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import type { EntryChange, MapTracking } from '../../../../../src/library/coordination/maps/watchers.js'
 import { ClosedError } from '../../../../../src/library/core/errors.js'
-import { JSON_VALUES } from '../../../../../src/library/core/values.js'
+import { JSON_VALUES } from '../../../../../src/library/core/validation/values.js'
 import { createTestCluster } from '../../../../../src/testing.js'
 import { ownerOn, TimedMaps } from '../../../../support/coordination/timed-maps.js'
 import { eventually } from '../../../../support/processes/eventually.js'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { JOB_ERROR_LENGTH_MAX } from '../../../../../src/library/coordination/queues/options.js'
-import { DURATION_MAX_MS } from '../../../../../src/library/core/wait-options.js'
+import { DURATION_MAX_MS } from '../../../../../src/library/core/validation/wait-options.js'
 import type { StoreCluster } from '../../../../support/coordination/store-cluster.js'
 import { workerBehaviour } from './worker-behaviour.js'
 

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { loadedReplicas } from '../../../../../src/library/coordination/lifecycle/service-replica.js'
 import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
 import { clockOffsetOf } from '../../../../../src/library/coordination/replica/downtime.js'
 import { HOLD_VARIABLE } from '../../../../../src/library/coordination/replica/level-hold.js'
-import { loadedReplicas } from '../../../../../src/library/coordination/service/service-replica.js'
 import { ABSENT_REPORTS_MAX } from '../../../../../src/library/coordination/state/clock-offsets.js'
 import {
   ConnectedMachine,

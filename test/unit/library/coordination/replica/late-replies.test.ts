@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { ServiceReplica } from '../../../../../src/library/coordination/lifecycle/service-replica.js'
 import { TimeKeeper } from '../../../../../src/library/coordination/replica/time-keeper.js'
-import { ServiceReplica } from '../../../../../src/library/coordination/service/service-replica.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'
 

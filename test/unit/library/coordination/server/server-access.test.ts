@@ -3,16 +3,16 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { askServer } from '../../../../../src/library/coordination/client/server-requests.js'
 import { SERVER_VERSION } from '../../../../../src/library/coordination/common/server-frames.js'
+import { forceQuorumOnServer } from '../../../../../src/library/coordination/lifecycle/force-quorum.js'
 import { CoordinationServer } from '../../../../../src/library/coordination/server/server.js'
 import {
   AdministratorCheck,
   type AdministratorCheckOptions,
 } from '../../../../../src/library/coordination/server/server-access.js'
 import { snapshotsFromServer } from '../../../../../src/library/coordination/server/server-backup.js'
-import { forceQuorumOnServer } from '../../../../../src/library/coordination/service/force-quorum.js'
-import { serviceReplica } from '../../../../../src/library/services/services.js'
+import { askServer } from '../../../../../src/library/coordination/server-connection/server-requests.js'
+import { serviceReplica } from '../../../../../src/library/operations/services.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
 
 const OUTSIDER = { pid: 1, uid: 3_000_000_001, gid: 3_000_000_002 }

@@ -11,14 +11,14 @@ import {
   type ServerFrame,
 } from '../../../../../src/library/coordination/common/server-frames.js'
 import { ServerConnection } from '../../../../../src/library/coordination/compat/server-connection.js'
+import {
+  type AnyServiceReplica,
+  ServiceReplica,
+} from '../../../../../src/library/coordination/lifecycle/service-replica.js'
 import type { Lock } from '../../../../../src/library/coordination/locks/api.js'
 import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
 import { CoordinationServer } from '../../../../../src/library/coordination/server/server.js'
-import {
-  type AnyServiceReplica,
-  ServiceReplica,
-} from '../../../../../src/library/coordination/service/service-replica.js'
 import { NoQuorumError, QueueFullError } from '../../../../../src/library/core/errors.js'
 import type { StateLostEvent } from '../../../../../src/library/core/handle.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'

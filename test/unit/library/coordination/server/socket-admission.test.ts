@@ -6,13 +6,13 @@ import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
-import { CallClient } from '../../../../../src/library/calls/client.js'
-import { askServerStatus } from '../../../../../src/library/coordination/client/server-requests.js'
+import { CallClient } from '../../../../../src/library/call-protocol/client.js'
 import { CoordinationServer } from '../../../../../src/library/coordination/server/server.js'
 import {
   REFUSED_CONNECTIONS_MAX,
   SocketAdmission,
 } from '../../../../../src/library/coordination/server/socket-admission.js'
+import { askServerStatus } from '../../../../../src/library/coordination/server-connection/server-requests.js'
 
 const USER = { pid: 1, uid: 61_001, gid: 61_002 }
 const DENIED = { code: 'CS_ERR_ACCESS' }

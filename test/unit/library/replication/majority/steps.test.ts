@@ -6,11 +6,17 @@ import { describe, it } from 'node:test'
 import { FieldReader } from '../../../../../src/library/codecs/fields.js'
 import type { RestoreSteps, SnapshotInput } from '../../../../../src/library/codecs/snapshot-input.js'
 import { bytesOf, chunksOf, type SnapshotView, viewOfChunks } from '../../../../../src/library/codecs/snapshot-view.js'
-import { RECEIVER_TIMEOUT_TICKS, UNDECODED_BYTES_MAX } from '../../../../../src/library/replication/consensus/donor.js'
 import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
 import { EntryKind, readEntry } from '../../../../../src/library/replication/consensus/log.js'
-import { RECENT_BYTES_MAX, RecentEntries } from '../../../../../src/library/replication/consensus/recent-entries.js'
-import { MAX_BACKLOG_BYTES } from '../../../../../src/library/replication/consensus/transfer.js'
+import {
+  RECEIVER_TIMEOUT_TICKS,
+  UNDECODED_BYTES_MAX,
+} from '../../../../../src/library/replication/consensus/transfer/donor.js'
+import {
+  RECENT_BYTES_MAX,
+  RecentEntries,
+} from '../../../../../src/library/replication/consensus/transfer/recent-entries.js'
+import { MAX_BACKLOG_BYTES } from '../../../../../src/library/replication/consensus/transfer/transfer.js'
 import { MajorityReplica } from '../../../../../src/library/replication/majority/replica.js'
 import { ReplicaDirectory } from '../../../../../src/library/replication/storage/directory.js'
 import { isStateChunk } from '../../../../../src/library/replication/upgrade/messages.js'

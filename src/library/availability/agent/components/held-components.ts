@@ -1,0 +1,175 @@
+// Holds components in maintenance mode, and adopts them afterwards. The agent and the guard forget a held component, so
+// that only its run record remains, and any later agent on this host can adopt it. In: units. Out: what runs.
+
+import type { Component } from '../../../../engine/config/amf/model.js'
+import type { CatalogUnit } from '../../manager/model/catalog.js'
+import type { UnitState } from '../../manager/state.js'
+import { takenText } from '../addresses/address-messages.js'
+import { confirmLease, forgetProcesses } from '../guard/process-guard.js'
+import { removeRecordFile } from '../guard/record-files.js'
+import { copyOfRunRecord, isProcessRunning, type Leftover, restoreRunRecord } from '../guard/run-records.js'
+import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
+import { guardKeyOf, monitorOf, runMonitor, statusMonitorOf } from './component-commands.js'
+import type { ComponentProgram } from './component-program.js'
+
+export interface ComponentHost {
+  readonly cleanups: ComponentCleanups
+  /** The components that have started and are not being stopped, in the order of their starts. */
+  readonly running: Set<string>
+  open(dn: string): { readonly program: ComponentProgram; readonly component: Component }
+  /** Drops the program and its pending failure reports, and has the next probe include the component. */
+  forget(dn: string): void
+  probe(units: readonly CatalogUnit[]): Promise<readonly string[]>
+  endAll(names: readonly string[]): Promise<readonly CleanupFailure[]>
+}
+
+export class HeldComponents {
+  readonly #host: ComponentHost
+
+  constructor(host: ComponentHost) {
+    this.#host = host
+  }
+
+  /** Throws if the run records cannot be read. */
+  get names(): readonly string[] {
+    return this.#host.cleanups.heldRecords().map(({ cleanup }) => cleanup.component)
+  }
+
+  get recordPath(): string {
+    return this.#host.cleanups.recordPath
+  }
+
+  /** Copies of the run records of these held components, for the manager's state. */
+  copiesOf(names: readonly string[]): Readonly<Record<string, string>> {
+    const records = this.#host.cleanups.heldRecords().filter(({ cleanup }) => names.includes(cleanup.component))
+    return Object.fromEntries(records.map(record => [record.cleanup.component, copyOfRunRecord(record)]))
+  }
+
+  /** Restores deleted records. Without its record, a running component would count as stopped, and start twice. */
+  restore(copies: Readonly<Record<string, string>> = {}): void {
+    const { cleanups } = this.#host
+    for (const [dn, copy] of Object.entries(copies)) {
+      if (cleanups.names.some(name => cleanups.componentOf(name) === dn)) continue
+      if (restoreRunRecord(copy, this.recordPath)) cleanups.warn(`it has restored the deleted run record of ${dn}`)
+    }
+  }
+
+  /** Resolves with the held components of these units. */
+  async hold(units: readonly CatalogUnit[]): Promise<readonly string[]> {
+    const { cleanups, running } = this.#host
+    const own = componentsOf(units)
+    for (const record of cleanups.heldRecords()) {
+      const { component: dn, expires } = record.cleanup
+      if (expires && own.includes(dn) && !running.has(dn)) await this.#completeHold(record)
+    }
+    // If the lease expires halfway, the guard stops only components on which no held one depends.
+    for (const dn of running) {
+      if (!own.includes(dn)) continue
+      const { program, component } = this.#host.open(dn)
+      await cleanups.hold(dn, program.launched ?? {})
+      if (running.has(dn)) await program.hold!()
+      forgetProcesses(guardKeyOf(dn, component))
+      this.#host.forget(dn)
+    }
+    return this.names.filter(dn => own.includes(dn))
+  }
+
+  /** The agent that has marked the record of an address may have died before it made the address permanent. */
+  async #completeHold(record: Leftover): Promise<void> {
+    const { cleanups } = this.#host
+    const dn = record.cleanup.component
+    const { program, component } = this.#host.open(dn)
+    const { verdict, text } = await runMonitor(statusMonitorOf(dn, component)!)
+    if (verdict === 'unclear') throw new Error(text)
+    if (verdict === 'running') await program.hold!()
+    else {
+      // It is not added again, because an administrator may have moved it.
+      cleanups.warn(`${dn} has disappeared before maintenance mode was confirmed`)
+      removeRecordFile(record.cleanup.file)
+    }
+    this.#host.forget(dn)
+  }
+
+  /** Resolves with the components of these units that still work. Starts and stops nothing. */
+  async inspect(units: readonly CatalogUnit[]): Promise<readonly string[]> {
+    const own = componentsOf(units)
+    const working = own.filter(dn => this.#host.running.has(dn))
+    for (const { cleanup, groups } of this.#host.cleanups.heldRecords()) {
+      const { component: dn, held: { pid, watched } = {} } = cleanup
+      const family = groups.find(each => each.pid === pid)
+      const hasExited = family === undefined ? watched !== undefined : watched === 'first' && !isProcessRunning(family)
+      if (!own.includes(dn) || hasExited) continue
+      const monitor = monitorOf(dn, this.#host.open(dn).component)
+      if (monitor === undefined || (await runMonitor(monitor)).verdict === 'running') working.push(dn)
+    }
+    return working
+  }
+
+  /** Puts the units under the lease again, and stops the components that the manager does not expect on this node. */
+  async adopt(
+    units: readonly CatalogUnit[],
+    isExpected: (dn: string) => boolean,
+  ): Promise<Readonly<Record<'running' | 'stuck', readonly string[]>>> {
+    const host = this.#host
+    const { cleanups, running } = host
+    const own = componentsOf(units)
+    const records = cleanups.heldRecords().filter(({ cleanup }) => own.includes(cleanup.component))
+    for (const dn of own) if (!cleanups.names.includes(dn)) host.forget(dn)
+    const unwanted = own.filter(dn => !isExpected(dn))
+    const addresses: Promise<boolean>[] = []
+    const adoptions = records.map(async record => {
+      const { component: dn, held, expires } = record.cleanup
+      const { program, component } = host.open(dn)
+      const { isUntracked } = cleanups.resume(record, component)
+      if (!isExpected(dn)) return
+      running.add(dn)
+      try {
+        // A monitor may need an earlier address that has to be added again.
+        if (!expires) await Promise.allSettled(addresses)
+        if (!running.has(dn)) return
+        const adoption = program.adopt!(held!, record.groups)
+        if (expires) addresses.push(adoption)
+        const works = await adoption
+        if (works && !isUntracked) return
+        if (works) cleanups.warn(`it restarts ${dn}, which was started by hand, so that its processes are tracked`)
+        // A sick component fails its monitor too. Where there is one, only its "not running" excuses a failed stop.
+        else if (running.has(dn) && (isUntracked || statusMonitorOf(dn, component) === undefined))
+          cleanups.move(dn, ['running'], 'unknown')
+      } catch (error) {
+        // An address may still be permanent, so the lease does not cover it.
+        cleanups.warn(`it stops ${dn}, which it cannot adopt: ${(error as Error).message}`)
+        unwanted.push(dn)
+      }
+      running.delete(dn)
+    })
+    await Promise.all(adoptions)
+    // A run record of an earlier agent, whose cleanup has failed, is not under this agent's control either.
+    const leftovers = own.flatMap(dn => cleanups.namesOf(dn).filter(name => name !== dn))
+    const failures = await host.endAll([...new Set([...unwanted, ...leftovers, ...(await host.probe(units))])])
+    await confirmLease()
+    return { running: own.filter(dn => running.has(dn)), stuck: failures.map(({ component }) => component) }
+  }
+
+  /** Rejects if the host may have an address of this idle unit that its fitness, which lags, does not show yet. */
+  async confirmAddresses({ components }: CatalogUnit, fitness: () => UnitState['fitness']): Promise<void> {
+    for (const {
+      dn,
+      component: { address },
+    } of components) {
+      if (address === undefined) continue
+      const { verdict, text } = await runMonitor(statusMonitorOf(dn, this.#host.open(dn).component)!)
+      if (verdict === 'running' && !fitness()?.isTaken) throw new Error(takenText(address))
+      if (verdict === 'unclear' && fitness()?.problem === undefined) throw new Error(text)
+    }
+  }
+
+  /** Adds the components that the manager no longer knows as held to the next cleanup. */
+  abandonUnless(isHeld: (dn: string) => boolean): void {
+    const { cleanups } = this.#host
+    for (const record of cleanups.heldRecords()) if (!isHeld(record.cleanup.component)) cleanups.abandon(record)
+  }
+}
+
+function componentsOf(units: readonly CatalogUnit[]): readonly string[] {
+  return units.flatMap(({ components }) => components.map(({ dn }) => dn))
+}

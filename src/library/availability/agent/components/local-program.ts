@@ -1,0 +1,46 @@
+// Controls a component that is an ordinary program, unaware of the availability manager (spec: ais 9.4). In: start and
+// stop orders. Out: their results, and a notification if it exits unexpectedly.
+
+import type { Component } from '../../../../engine/config/amf/model.js'
+import { attributesInText, type ComponentWork } from '../registration/component-frames.js'
+import { StartedByCommand } from './component-commands.js'
+import type { ComponentProgram, HeldProcesses } from './component-program.js'
+
+export class LocalProgram implements ComponentProgram {
+  readonly #started: StartedByCommand
+
+  /** `ended` is called if the program exits unexpectedly. */
+  constructor(dn: string, component: Component, ended: (reason: string) => void) {
+    this.#started = new StartedByCommand(dn, component, ['instantiate', 'terminate'], ended)
+  }
+
+  /** Starts the program, with the attributes of its work as environment variables. */
+  instantiate(work: readonly ComponentWork[]): Promise<void> {
+    return this.#started.start(Object.assign({}, ...work.map(({ attributes }) => attributesInText(attributes))))
+  }
+
+  get launched(): ComponentProgram['launched'] {
+    return this.#started.launched
+  }
+
+  async hold(): Promise<void> {
+    this.#started.hold()
+  }
+
+  async adopt(...processes: HeldProcesses): Promise<boolean> {
+    return this.#started.adopt(...processes)
+  }
+
+  terminate(): Promise<void> {
+    return this.#started.stop()
+  }
+
+  cleanUp(): Promise<void> {
+    return this.#started.kill()
+  }
+
+  /** Always rejects: such a program is started for its work and stopped with it. */
+  async assign(): Promise<void> {
+    throw new Error('it takes no work while it runs')
+  }
+}

@@ -1,0 +1,439 @@
+// Manages all components of a node, and their requests to the agent. In: the manager's orders, and its state after each
+// change. Out: order results, and component errors.
+
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
+import { CsError } from '../../../../base/cs-errors.js'
+import type { Component, ErrorRecovery } from '../../../../engine/config/amf/model.js'
+import { ClosedError, ClusterError } from '../../../core/errors.js'
+import { mayRestoreAddress } from '../../manager/fitness.js'
+import { IN_MAINTENANCE } from '../../manager/maintenance.js'
+import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../../manager/manager.js'
+import { type CatalogUnit, isPreinstantiable, nodeDnOf, unitDnOf } from '../../manager/model/catalog.js'
+import { needsRestart } from '../../manager/model/model-diff.js'
+import { AddressProgram, withAddressCommands } from '../addresses/address-program.js'
+import { NodeAddresses } from '../addresses/node-addresses.js'
+import { createSocketFolder, removeSocketFolder } from '../guard/process-guard.js'
+import { hostClock } from '../processes/host-clock.js'
+import { AGENT_VARIABLE, type ComponentWork } from '../registration/component-frames.js'
+import { ComponentRegistry } from '../registration/component-registry.js'
+import { ComponentRequests } from '../registration/component-requests.js'
+import { ComponentServer, type ComponentServerListener } from '../registration/component-server.js'
+import { ActiveHistory, standbyRankOf, workNameOf } from '../registration/component-work.js'
+import type { CoordinationSocket } from '../registration/coordination-socket.js'
+import { AwareProgram } from './aware-program.js'
+import { type CleanupFailure, ComponentCleanups } from './component-cleanups.js'
+import { checkUser } from './component-commands.js'
+import { MonitoredProgram } from './component-monitor.js'
+import type { ComponentProgram } from './component-program.js'
+import { ConsecutiveFailures } from './consecutive-failures.js'
+import { HeldComponents } from './held-components.js'
+import { LocalProgram } from './local-program.js'
+import { PolledProgram } from './polled-program.js'
+import type { PossibleCopies } from './possible-copies.js'
+import { ProxiedProgram } from './proxied-program.js'
+
+export interface ManagerAccess {
+  readonly manager: AmfManager
+  /** Undefined below feature level 5. */
+  readonly copies?: PossibleCopies | undefined
+  submit(command: AmfCommand): Promise<AmfAnswer>
+  warn(words: string): void
+}
+
+const AGAIN_MS = 1000
+const ANSWER_POLL_MS = 20
+/** The environment variables that let components find their agent's daemon if it is not the default one. */
+const DAEMON_VARIABLES = ['COROSYNC_IPC_PREFIX', 'COROSYNC_SERVICES_SOCKET']
+const REFUSALS = {
+  not_exist: CsError.NOT_EXIST,
+  bad_operation: CsError.BAD_OPERATION,
+  no_op: CsError.BAD_OPERATION,
+} as const
+
+export class NodeComponents {
+  readonly addresses = new NodeAddresses(words => this.#access.warn(words))
+  readonly #nodeDn: string
+  readonly #access: ManagerAccess
+  readonly #path: string | undefined
+  /** The folder that holds the socket for components. */
+  #folder: string | undefined
+  readonly #programs = new Map<string, ComponentProgram>()
+  /** The configuration from which each program was created. */
+  readonly #configured = new Map<string, Component>()
+  /** Each component's configuration, with this agent's environment variables added. */
+  readonly #runnable = new Map<string, Component>()
+  readonly #polled = new Map<string, PolledProgram>()
+  readonly #aware = new Map<string, AwareProgram>()
+  /** The number of cleanups of each component, used to discard errors from before the latest one. */
+  readonly #ends = new Map<string, number>()
+  readonly #cleanups = new ComponentCleanups(
+    words => this.#access.warn(words),
+    () => this.#access.copies,
+  )
+  /** The cleanups in progress. Errors of these components are not reported as failures. */
+  readonly #cleaning = new Map<string, Promise<void>>()
+  /** For each component whose last cleanup failed, the number of the order that requested it. */
+  readonly #failedOrders = new Map<string, number>()
+  /** The components that were probed before their first start, with their configuration at that time. */
+  readonly #probed = new Map<string, Component>()
+  readonly #failures = new ConsecutiveFailures()
+  readonly #running = new Set<string>()
+  readonly held = new HeldComponents({
+    cleanups: this.#cleanups,
+    running: this.#running,
+    open: dn => ({ program: this.#programOf(dn), component: this.#runnable.get(dn)! }),
+    forget: dn => {
+      this.#ends.set(dn, (this.#ends.get(dn) ?? 0) + 1)
+      for (const each of [this.#running, this.#programs, this.#probed]) each.delete(dn)
+    },
+    probe: units => this.probe(units),
+    endAll: names => this.endAll(names),
+  })
+  readonly #history = new ActiveHistory()
+  readonly #registry: ComponentRegistry
+  readonly #requests: ComponentRequests
+  /** `#server` accepts this agent's components; `#hostServer` accepts other clients on this host. */
+  readonly #server: ComponentServer
+  readonly #hostServer: ComponentServer
+  readonly #sharing: CoordinationSocket | undefined
+  #hostListening: Promise<void> | undefined
+  #listening: Promise<void> | undefined
+
+  /**
+   * `path`: the socket for clients that this agent did not start. `sharing`: the coordination server of an embedded
+   * node.
+   */
+  constructor(node: string, access: ManagerAccess, path?: string, sharing?: CoordinationSocket) {
+    this.#sharing = sharing
+    this.#nodeDn = nodeDnOf(node)
+    this.#access = access
+    this.#path = path
+    this.#registry = new ComponentRegistry(component => this.#requests.forget(component))
+    this.#requests = new ComponentRequests({
+      get manager() {
+        return access.manager
+      },
+      registry: this.#registry,
+      isLocal: component => this.#isLocal(component),
+      failed: (component, recovery, reason) => this.#failed(component, recovery, reason),
+      report: (component, recovery, reason) => this.#order({ do: 'error', component, recovery, reason }),
+      clear: name => this.#order({ do: 'administer', operation: 'repaired', name }),
+      outcomeOf: (component, pid) => this.#aware.get(component)?.outcomeOf(pid),
+    })
+    const listener: ComponentServerListener = {
+      asked: (program, request) => this.#requests.perform(program, request),
+      disconnected: program => this.#requests.disconnected(program),
+    }
+    this.#server = new ComponentServer(listener)
+    this.#hostServer = new ComponentServer(listener)
+  }
+
+  /** Resolves when all programs of this host can connect. Rejects if the socket cannot be opened. */
+  async listen(): Promise<void> {
+    if (this.#path !== undefined) this.#hostListening ??= this.#hostServer.listen(this.#path)
+    await this.#hostListening
+  }
+
+  #listenToComponents(): Promise<void> {
+    this.#listening ??= this.#server.listen(this.#socketPath).catch(error => {
+      this.#listening = undefined
+      throw error
+    })
+    return this.#listening
+  }
+
+  get #socketPath(): string {
+    this.#folder ??= createSocketFolder()
+    return join(this.#folder, 'agent.sock')
+  }
+
+  /** Stops all components, then closes the sockets. */
+  async close(): Promise<void> {
+    await this.endAll()
+    this.addresses.close()
+    await Promise.all([this.#server.close(), this.#hostServer.close()])
+    await this.#sharing?.close()
+    if (this.#folder !== undefined) removeSocketFolder(this.#folder)
+  }
+
+  /** Called after each change of the manager's state. */
+  review(): void {
+    const { state } = this.#access.manager
+    if (state === undefined) return
+    this.#history.review(state)
+    this.#requests.review()
+  }
+
+  /**
+   * Adds the components left by earlier agents to the next `endAll`. Returns false while one of their guards is
+   * running.
+   */
+  adoptLeftovers(scope: readonly string[]): boolean {
+    return this.#cleanups.adopt(scope)
+  }
+
+  /** Runs the monitor of each component that this agent has not probed yet. Resolves with those that need a cleanup. */
+  async probe(units: readonly CatalogUnit[] = this.#leasedUnits): Promise<readonly string[]> {
+    for (const dn of this.#probed.keys())
+      if (this.#access.manager.componentOf(dn) === undefined) this.#probed.delete(dn)
+    for (const dn of this.#access.manager.state?.nodes.get(this.#nodeDn)?.unprobed ?? []) this.#probed.delete(dn)
+    const probes = units.map(async ({ components, unit }) => {
+      const found: string[] = []
+      let hasGap = false
+      // Probe sequentially in model order, so that the cleanups run in the reverse of that order.
+      for (const { dn, component } of components) {
+        if (component.monitor === undefined && component.address === undefined) continue
+        if (isDeepStrictEqual(component, this.#probed.get(dn))) {
+          hasGap ||= !this.#cleanups.names.includes(dn)
+          continue
+        }
+        this.#probed.set(dn, component)
+        const verdict = await this.#cleanups.probe(dn, this.#withVariables(component), hasGap, unit)
+        if (verdict === 'stopped') hasGap = true
+        else if (verdict !== undefined) found.push(dn)
+      }
+      return found
+    })
+    return (await Promise.all(probes)).flat()
+  }
+
+  get #leasedUnits(): readonly CatalogUnit[] {
+    const context = AmfManager.contextOf(this.#access.manager)
+    return context?.unitsOn(this.#nodeDn).filter(unit => !context.isHeld(unit)) ?? []
+  }
+
+  get unstopped(): readonly string[] {
+    return this.#cleanups.components
+  }
+
+  get hasFailure(): boolean {
+    return this.#failedOrders.size > 0
+  }
+
+  mayRunOthersThan(components: readonly string[]): boolean {
+    const names = components.flatMap(dn => this.#cleanups.namesOf(dn))
+    return this.#cleanups.names.some(name => !names.includes(name))
+  }
+
+  /** Cleans up the named components, by default all. Resolves with those that may still be running. */
+  async endAll(
+    names: readonly string[] = [...new Set([...this.#programs.keys(), ...this.#cleanups.names])],
+  ): Promise<readonly CleanupFailure[]> {
+    const failures = names.map(name =>
+      this.#cleanUp(name, true).then(
+        () => [],
+        ({ message }: Error) => {
+          const failure = this.#cleanups.describeFailure(name, message)
+          this.#failedOrders.set(failure.component, 0)
+          return failure
+        },
+      ),
+    )
+    return (await Promise.all(failures)).flat()
+  }
+
+  /** Executes an order from the manager. Rejects with the reason if it fails. */
+  async perform(order: AmfOrder): Promise<void> {
+    const { component: dn } = order
+    if (order.kind === 'instantiate') this.#followModel(dn)
+    const program = this.#programOf(dn)
+    switch (order.kind) {
+      case 'instantiate': {
+        const ends = this.#ends.get(dn)
+        // Ignore socket errors here, because only some components need the sockets.
+        await Promise.allSettled([this.#listenToComponents(), this.#sharing?.listen()])
+        // With an unknown user, the stop command would fail too, and block the service or get the node fenced.
+        await checkUser(this.#runnable.get(dn)!)
+        await this.#access.copies?.forget(dn)
+        if (this.#ends.get(dn) !== ends) throw new Error('it has to end before it has started')
+        this.#cleanups.starting(dn, this.#runnable.get(dn)!)
+        await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
+        this.#failures.started(dn, hostClock())
+        if (this.#ends.get(dn) !== ends) return
+        this.#cleanups.move(dn, ['starting'], 'running')
+        this.#running.add(dn)
+        return
+      }
+      case 'terminate':
+        return this.#terminate(dn, program)
+      case 'cleanup':
+        return this.#cleanUpByOrder(dn, order.number, order.isRetry === true)
+      case 'assign': {
+        const { to, isGraceful, instance, part } = order
+        const work = this.#workOf(instance, part)
+        const state = this.#access.manager.state!
+        const before = this.#history.before(state, dn, workNameOf(work))
+        const unit = unitDnOf(dn)
+        const standbyRank = to === 'standby' ? standbyRankOf(state, { unit, instance }) : 0
+        return program.assign({ work, to, isGraceful, standbyRank, ...before })
+      }
+    }
+  }
+
+  async #terminate(dn: string, program: ComponentProgram): Promise<void> {
+    this.#running.delete(dn)
+    const ends = this.#ends.get(dn)
+    await program.terminate().catch(error => {
+      // A program without a stop command has already had SIGTERM, and its time.
+      const hasStop = this.#runnable.get(dn)?.commands.terminate !== undefined
+      if (this.#ends.get(dn) === ends && !hasStop) this.#cleanups.endGrace(dn)
+      throw error
+    })
+    if (this.#ends.get(dn) === ends) await this.#cleanups.sweep(dn)
+    if (this.#ends.get(dn) === ends) this.#cleanups.stopped(dn)
+  }
+
+  async #cleanUpByOrder(dn: string, number: number, isRetry: boolean): Promise<void> {
+    const names = this.#cleanups.namesOf(dn)
+    // The cleanup of a failed SA-aware component is abrupt (spec: ais 9.4), so that its hot standby takes over at once.
+    if (this.#aware.has(dn) && !this.#cleaning.has(dn)) this.#cleanups.endGrace(dn)
+    // After a failed cleanup, a new order that is not a retry comes from `repair`, so the administrator may have
+    // stopped the component by hand.
+    // rule: retry-is-no-repair
+    const isRepair = !isRetry && (this.#failedOrders.get(dn) ?? number) !== number
+    // A retry that is still running does not know of the repair, so its failure must not be the result.
+    if (isRepair) await Promise.allSettled(names.map(name => this.#cleaning.get(name)))
+    for (const name of isRepair ? names : []) this.#cleanups.move(name, ['starting', 'running'], 'unknown')
+    try {
+      await Promise.all(names.map(name => this.#cleanUp(name, false)))
+    } catch (error) {
+      // A failed repair must not excuse a later retry.
+      for (const name of isRepair ? names : []) this.#cleanups.move(name, ['unknown'], 'running')
+      this.#failedOrders.set(dn, number)
+      throw error
+    }
+  }
+
+  #cleanUp(name: string, isInOrder: boolean): Promise<void> {
+    const running = this.#cleaning.get(name)
+    if (running !== undefined) return running
+    this.#running.delete(name)
+    this.#ends.set(name, (this.#ends.get(name) ?? 0) + 1)
+    const dn = this.#cleanups.componentOf(name)
+    const cleaning = this.#cleanups
+      .run(name, isInOrder, () => this.#programs.get(name)?.cleanUp())
+      .then(() => void this.#failedOrders.delete(dn))
+      .finally(() => this.#cleaning.delete(name))
+    this.#cleaning.set(name, cleaning)
+    return cleaning
+  }
+
+  #workOf(instance: string, part: string): ComponentWork {
+    return { instance, part, attributes: this.#access.manager.attributesOf([{ instance, part }]) }
+  }
+
+  #isAddressFree(dn: string): boolean | undefined {
+    const context = AmfManager.contextOf(this.#access.manager)
+    const unit = context?.catalog.units.get(unitDnOf(dn))
+    return unit !== undefined && mayRestoreAddress(context!, unit.groupDn)
+  }
+
+  #isLocal(component: string): boolean {
+    const unit = unitDnOf(component)
+    const { catalog } = this.#access.manager
+    return catalog?.units.get(unit)?.nodeDn === this.#nodeDn
+  }
+
+  /** Reports a failure to the manager, retrying until it is committed or the component has been cleaned up. */
+  async #failed(component: string, recommended: ErrorRecovery, reason: string): Promise<void> {
+    if (this.#cleaning.has(component)) return
+    const ends = this.#ends.get(component)
+    let recovery: ErrorRecovery | undefined
+    while (this.#ends.get(component) === ends) {
+      // The manager ignores failures until it has the answer to its order.
+      if (this.#access.manager.state?.components.get(component)?.order?.kind === 'instantiate') {
+        await pause(ANSWER_POLL_MS, undefined, { ref: false })
+        continue
+      }
+      recovery ??= this.#recoveryOf(component, recommended)
+      try {
+        const answer = await this.#access.submit({ do: 'error', component, recovery, reason })
+        if (answer.reason !== IN_MAINTENANCE) return
+      } catch (error) {
+        if (error instanceof ClosedError || (error as Partial<ClusterError>).applied === 'yes') return
+      }
+      await pause(AGAIN_MS, undefined, { ref: false })
+    }
+  }
+
+  /** Counts only failures on which the manager acts. */
+  #recoveryOf(dn: string, recommended: ErrorRecovery): ErrorRecovery {
+    const { state, catalog } = this.#access.manager
+    const { presence, order } = state?.components.get(dn) ?? {}
+    const isRunning = presence === 'instantiated' && order === undefined
+    return isRunning ? this.#failures.failed(catalog!, dn, recommended, hostClock()) : recommended
+  }
+
+  async #order(command: AmfCommand): Promise<void> {
+    const { isDone, reason = '', refusal } = await this.#access.submit(command)
+    if (isDone) return
+    throw new ClusterError(refusal === undefined ? CsError.NOT_EXIST : REFUSALS[refusal], reason)
+  }
+
+  /** Applies the settings of the current model that need no restart, such as timeouts. */
+  updateSettings(): void {
+    for (const [dn, old] of this.#configured) {
+      const next = this.#access.manager.componentOf(dn)
+      if (next === undefined || isDeepStrictEqual(old, next) || needsRestart(old, next)) continue
+      this.#configured.set(dn, next)
+      // The component's programs share this object, and read it whenever they run a command.
+      const runnable = Object.assign(this.#runnable.get(dn)!, { stopTimeoutMs: undefined }, this.#withVariables(next))
+      this.#cleanups.update(dn, runnable)
+      this.#polled.get(dn)?.reschedule()
+    }
+  }
+
+  /** Called before a component starts. Discards its program if the model has changed its configuration. */
+  #followModel(dn: string): void {
+    const configured = this.#access.manager.componentOf(dn)
+    if (!isDeepStrictEqual(configured, this.#configured.get(dn))) this.#programs.delete(dn)
+  }
+
+  #programOf(dn: string): ComponentProgram {
+    const known = this.#programs.get(dn)
+    if (known !== undefined) return known
+    const configured = this.#access.manager.componentOf(dn) as Component
+    this.#configured.set(dn, configured)
+    const component = this.#withVariables(configured)
+    this.#runnable.set(dn, component)
+    const failed = (reason: string) => this.#failed(dn, 'no_recommendation', reason)
+    const create = (ended: (reason: string) => void) => this.#createProgram(dn, component, ended)
+    const warn = (line: string): void => this.#access.warn(line)
+    const program =
+      component.monitor === undefined || component.address !== undefined
+        ? create(failed)
+        : new PolledProgram(dn, component, create, failed, warn)
+    if (program instanceof PolledProgram) this.#polled.set(dn, program)
+    const { startMonitor } = component.commands
+    const monitorFailed = (reason: string) => failed(`monitor ${reason}`)
+    const watched = startMonitor === undefined ? program : new MonitoredProgram(dn, component, program, monitorFailed)
+    this.#programs.set(dn, watched)
+    return watched
+  }
+
+  #withVariables(component: Component): Component {
+    const own = { ...daemonVariables(), ...this.#sharing?.variables, [AGENT_VARIABLE]: this.#socketPath }
+    return { ...withAddressCommands(component), environment: { ...own, ...component.environment } }
+  }
+
+  #createProgram(dn: string, component: Component, failed: (reason: string) => void): ComponentProgram {
+    if (component.address !== undefined)
+      return new AddressProgram(dn, component, this.addresses, failed, () => this.#isAddressFree(dn))
+    if (component.category === 'proxied') return new ProxiedProgram(dn, component, this.#registry)
+    if (!isPreinstantiable(component)) return new LocalProgram(dn, component, failed)
+    const program = new AwareProgram(dn, component, this.#registry)
+    this.#aware.set(dn, program)
+    return program
+  }
+}
+
+function daemonVariables(): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    DAEMON_VARIABLES.flatMap(name => {
+      const value = process.env[name]
+      return value === undefined ? [] : [[name, value]]
+    }),
+  )
+}

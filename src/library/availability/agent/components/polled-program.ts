@@ -1,0 +1,139 @@
+// Adds a periodic monitor to a component. The component counts as started when the monitor first succeeds, and as
+// failed when a later run fails. In: a ComponentProgram. Out: a monitored one.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Component } from '../../../../engine/config/amf/model.js'
+import { hostClock } from '../processes/host-clock.js'
+import { startLongTimer } from '../processes/long-timer.js'
+import { guardKeyOf, monitorOf, runMonitor } from './component-commands.js'
+import type { ComponentProgram, HeldProcesses, WorkAssignment } from './component-program.js'
+
+const FIRST_PAUSE_MS = 20
+const PAUSE_MAX_MS = 1000
+
+/** One start of the component, until it is stopped. */
+interface Run {
+  hasStarted: boolean
+  /** The reason why the start has failed. */
+  failure?: string
+  isDegraded: boolean
+  timer?: ReturnType<typeof startLongTimer>
+}
+
+export class PolledProgram implements ComponentProgram {
+  readonly #dn: string
+  readonly #component: Component
+  readonly #program: ComponentProgram
+  readonly #failed: (reason: string) => void
+  readonly #warn: (line: string) => void
+  #run: Run | undefined
+
+  constructor(
+    dn: string,
+    component: Component,
+    create: (failed: (reason: string) => void) => ComponentProgram,
+    failed: (reason: string) => void,
+    warn: (line: string) => void,
+  ) {
+    this.#warn = warn
+    this.#dn = dn
+    this.#component = component
+    this.#failed = failed
+    this.#program = create(reason => {
+      if (this.#run?.hasStarted === false) this.#run.failure = reason
+      else failed(reason)
+    })
+  }
+
+  async instantiate(...work: Parameters<ComponentProgram['instantiate']>): Promise<void> {
+    this.#stopPolling()
+    const run: Run = { hasStarted: false, isDegraded: false }
+    this.#run = run
+    const { commands, monitor } = this.#component
+    const timeoutMs = commands.instantiate?.timeoutMs ?? monitor!.timeoutMs
+    const deadline = hostClock() + timeoutMs
+    await this.#program.instantiate(...work)
+    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
+      const failure = this.#run === run ? await this.#check(run) : undefined
+      if (this.#run !== run) throw new Error('it was stopped before it had started')
+      if (run.failure !== undefined) throw new Error(run.failure)
+      // rule: start-waits-for-monitor
+      if (failure === undefined) break
+      if (hostClock() >= deadline) throw new Error(`it is not running ${timeoutMs} ms after its start: ${failure}`)
+      await pause(pauseMs)
+    }
+    run.hasStarted = true
+    this.#poll(run)
+  }
+
+  /** Restarts the pause before the next run of the monitor, whose interval may have changed. */
+  reschedule(): void {
+    if (this.#run?.timer === undefined) return
+    this.#run.timer.cancel()
+    this.#poll(this.#run)
+  }
+
+  #poll(run: Run): void {
+    run.timer = startLongTimer(this.#component.monitor!.intervalMs, async () => {
+      delete run.timer
+      const failure = await this.#check(run)
+      if (this.#run !== run) return
+      if (failure === undefined) this.#poll(run)
+      else this.#failed(failure)
+    })
+  }
+
+  /** Resolves with the reason if the monitor has failed. */
+  async #check(run: Run): Promise<string | undefined> {
+    const monitor = monitorOf(this.#dn, this.#component)!
+    const { verdict, outcome, text } = await runMonitor(monitor, guardKeyOf(this.#dn, this.#component))
+    // The monitor cannot be spawned, so waiting would not help.
+    if (`${outcome}`.startsWith('spawn ')) run.failure ??= `monitor ${text}`
+    if (verdict !== 'running') return `monitor ${text}`
+    if (run.isDegraded !== (outcome !== 0)) {
+      run.isDegraded = !run.isDegraded
+      this.#warn(`${this.#dn} ${run.isDegraded ? `runs, but is degraded: monitor ${text}` : 'is no longer degraded'}`)
+    }
+    return undefined
+  }
+
+  #stopPolling(): void {
+    this.#run?.timer?.cancel()
+    this.#run = undefined
+  }
+
+  get launched(): ComponentProgram['launched'] {
+    return this.#program.launched
+  }
+
+  async hold(): Promise<void> {
+    this.#stopPolling()
+    await this.#program.hold!()
+  }
+
+  async adopt(...processes: HeldProcesses): Promise<boolean> {
+    const run: Run = { hasStarted: false, isDegraded: false }
+    this.#run = run
+    if (!(await this.#program.adopt!(...processes))) return false
+    const failure = (await this.#check(run)) ?? run.failure
+    if (failure !== undefined) this.#warn(`${this.#dn} has failed in maintenance mode: ${failure}`)
+    if (failure !== undefined || this.#run !== run) return false
+    run.hasStarted = true
+    this.#poll(run)
+    return true
+  }
+
+  terminate(): Promise<void> {
+    this.#stopPolling()
+    return this.#program.terminate()
+  }
+
+  cleanUp(): Promise<void> {
+    this.#stopPolling()
+    return this.#program.cleanUp()
+  }
+
+  assign(assignment: WorkAssignment): Promise<void> {
+    return this.#program.assign(assignment)
+  }
+}

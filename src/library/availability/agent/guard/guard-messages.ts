@@ -1,0 +1,150 @@
+// The messages between an agent and its guard (guard-program.ts): one JSON text per line.
+
+import type { MonitorCodes } from '../../../../engine/config/amf/component-types.js'
+import type { FamilyIdentity } from '../processes/process-family.js'
+import { exitInWords, type ProcessOutcome } from '../processes/process-table.js'
+
+export const COMPONENT_VARIABLE = 'SA_AMF_COMPONENT_NAME'
+/** The environment variable that holds the node id and the socket path. */
+export const NODE_VARIABLE = 'COROSYNC_AMF_NODE'
+
+export interface GuardedCommand {
+  /** The absolute path of the executable. */
+  readonly path: string
+  readonly arguments: readonly string[]
+  readonly environment: Readonly<Record<string, string>>
+  readonly user?: string
+  /** The text to write to the command's standard input. */
+  readonly input?: string
+  /** If true, the command's output appears only in error messages. */
+  readonly isQuiet?: boolean
+}
+
+export interface TimedCommand extends GuardedCommand {
+  readonly timeoutMs: number
+}
+
+export interface MonitorCommand extends TimedCommand, MonitorCodes {
+  /** The exit codes that mean "stopped"; see PeriodicMonitor. */
+  readonly stoppedCodes?: readonly number[]
+}
+
+const COMMAND_LENGTH_MAX = 200
+
+/** The command, its exit code and its last output. `outcome` is undefined after a timeout. */
+export function outcomeText(command: TimedCommand, outcome: ProcessOutcome | undefined, output: string): string {
+  const whole = [command.path, ...command.arguments.map(word => word || '""')].join(' ')
+  const words = whole.length > COMMAND_LENGTH_MAX ? `${whole.slice(0, COMMAND_LENGTH_MAX)}...` : whole
+  const result = outcome === undefined ? ` has not ended within ${command.timeoutMs} ms` : `: ${exitInWords(outcome)}`
+  return `'${words}'${result}${output === '' ? '' : `; last output: ${output}`}`
+}
+
+export interface WatchdogSetting {
+  readonly device: string
+  readonly timeoutMs: number
+}
+
+/** The start command of a component, as far as it has left processes. */
+export interface LaunchedCommand {
+  readonly pid?: number | undefined
+  /** Whose exit is a failure: that of the first process, or of the last. */
+  readonly watched?: 'first' | 'last' | undefined
+}
+
+/** The steps to stop a component that may be running. */
+export interface Cleanup {
+  readonly component: string
+  /** The components of one unit are cleaned up in the reverse order of their starts. */
+  readonly unit: string
+  /** True for an address that the kernel removes in time. Its command's timeout delays no takeover and no cleanup. */
+  readonly expires?: true
+  readonly command?: TimedCommand | undefined
+  /** The time between SIGTERM and SIGKILL, as far as the lease allows. If absent, there is no SIGTERM. */
+  readonly graceMs?: number | undefined
+  /** The monitor decides whether the component still runs if the cleanup command fails. */
+  readonly monitor?: MonitorCommand | undefined
+  /** A monitor that has succeeded, but may have reached the active node. A failed stop is then no failed cleanup. */
+  readonly untrustedMonitor?: MonitorCommand
+  /** True if `command` is the stop command, because the component has no cleanup command. */
+  readonly isStopCommand: boolean
+  /** `unknown`: the manager has not started the component, or its stop command or an administrator has stopped it. */
+  readonly state: 'starting' | 'running' | 'unknown'
+  /** The exit code with which the resource agent has refused its probe. A start with that code has done nothing. */
+  readonly refusalCode?: number | undefined
+  /** Set in the run record of a component in maintenance mode, which no guard stops. */
+  readonly held?: LaunchedCommand | undefined
+  /** Set beside `held` if processes of the start command were running. */
+  readonly hadProcesses?: boolean
+  /** An administrator may have restarted the component, so the guard does not know its processes. */
+  readonly isUntracked?: boolean
+  /** The path of the component's run record (run-records.ts). */
+  readonly file?: string | undefined
+}
+
+/**
+ * True if the stop command runs before the kill, because it needs the processes that it stops. An unfinished start is
+ * killed first.
+ */
+export function stopsBeforeKill({ isStopCommand, state }: Cleanup): boolean {
+  // rule: unfinished-start-is-killed-first
+  return isStopCommand && state !== 'starting'
+}
+
+/**
+ * A message from the agent to its guard. Times use the host's clock (host-clock.ts). A `key` identifies one component
+ * of one agent.
+ */
+export type GuardMessage =
+  /** Listens on a socket, which shows other agents that this guard's components may still be running. */
+  | { readonly do: 'listen'; readonly name: string }
+  /** Starts a process in its own group. `isEnding`: a stop command, which may run even after the lease has expired. */
+  | {
+      readonly do: 'start'
+      readonly id: number
+      readonly command: GuardedCommand
+      readonly isEnding: boolean
+      readonly key: string | undefined
+    }
+  /** Stops the processes that any command of a stopped component has left behind. */
+  | { readonly do: 'sweep'; readonly id: number; readonly key: string }
+  /**
+   * Registers the cleanup to run when the lease expires or the agent exits. `groups`: processes from an earlier
+   * guard. `isBeforeStart`: the start command is still to come.
+   */
+  | {
+      readonly do: 'keep'
+      readonly key: string
+      readonly cleanup: Cleanup
+      readonly groups?: readonly FamilyIdentity[]
+      readonly isBeforeStart?: boolean
+    }
+  | { readonly do: 'drop'; readonly key: string }
+  /** Marks the run record as held, and forgets the component. The outcome is 0, or the reason for a refusal. */
+  | { readonly do: 'hold'; readonly id: number; readonly key: string; readonly held: LaunchedCommand }
+  /** The outcome is 0 if the guard has a lease, at whose end it runs the cleanups that it has received. */
+  | { readonly do: 'confirm'; readonly id: number }
+  /** Runs the cleanup now. With `isInOrder`, the unit's components that started later are cleaned up first. */
+  | { readonly do: 'cleanUp'; readonly id: number; readonly key: string; readonly isInOrder: boolean }
+  /** Sets the lease deadline, after which the guard stops all components. Null removes the deadline. */
+  | { readonly do: 'lease'; readonly key: string; readonly until: number | null; readonly stopBy?: number | undefined }
+  /** Arms the watchdog device, or disarms the current one. The outcome is the timeout in ms, or an error text. */
+  | { readonly do: 'watchdog'; readonly id: number; readonly setting?: WatchdogSetting | undefined }
+  /** A liveness check, which the guard answers with `pong`. */
+  | { readonly do: 'ping' }
+  /** A folder to remove when the agent has exited. */
+  | { readonly do: 'folder'; readonly path: string }
+  /** Sets the deadline after which the guard kills the agent's process. */
+  | { readonly do: 'awake'; readonly until: number }
+
+export type GuardReport =
+  | { readonly id: number; readonly started: FamilyIdentity }
+  /** The exit code of a process, or why it has none, and its last output. For a cleanup: 0, or why it has failed. */
+  | {
+      readonly id: number
+      readonly outcome: ProcessOutcome
+      readonly output?: string
+      readonly family?: FamilyIdentity | undefined
+    }
+  | { readonly pong: true }
+  /** The guard stops all components, because one of these leases has expired. */
+  | { readonly expired: readonly string[] }

@@ -1,0 +1,61 @@
+// How long a component may take to exit after SIGTERM, before another node may take over. In: the leases, and the
+// cleanups of the node. Out: the time for SIGKILL. Both the guard and its agent apply it, because either may hang.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import type { LeaseTimes } from '../leases/lease-times.js'
+import { hostClock } from '../processes/host-clock.js'
+import { type Cleanup, stopsBeforeKill } from './guard-messages.js'
+
+/** Times on the host's clock. */
+export interface LeaseDeadlines {
+  /** The guard starts the cleanups at this time. */
+  readonly until: number
+  /** All cleanups must have finished by this time. */
+  readonly stopBy?: number | undefined
+}
+
+const POLL_MS = 10
+/** The time for SIGKILL on a busy host, before a takeover: this plus a fraction of the lease. */
+const MARGIN_MS = 100
+const MARGIN_PART = 1 / 50
+
+/** The `stopBy` of a heartbeat that was submitted at `since`. */
+export function stopByOf(
+  since: number,
+  { leaseMs, endsWithinMs }: Pick<LeaseTimes, 'leaseMs' | 'endsWithinMs'>,
+): number {
+  return since + endsWithinMs - MARGIN_MS - leaseMs * MARGIN_PART
+}
+
+/**
+ * The latest time for SIGKILL that leaves the unit's remaining cleanup commands their timeouts. `cleanups` are in the
+ * order of the starts. Without a lease, another node may already be active, so there is no time.
+ */
+export function killDeadline(
+  key: string,
+  cleanups: ReadonlyMap<string, Cleanup>,
+  leases: Iterable<LeaseDeadlines>,
+  hasWatchdog: boolean,
+): number {
+  const own = cleanups.get(key)
+  if (own === undefined) return 0
+  const earlier = [...cleanups.values()].slice(0, [...cleanups.keys()].indexOf(key))
+  const remaining = [...earlier.filter(({ unit }) => unit === own.unit), ...(stopsBeforeKill(own) ? [] : [own])]
+  // rule: grace-leaves-time-for-commands
+  const commandMs = remaining.reduce((sum, { command, expires }) => sum + (expires ? 0 : (command?.timeoutMs ?? 0)), 0)
+  // After the lease, a watchdog counts down to a reset.
+  const ends = [...leases].map(({ until, stopBy = 0 }) => (hasWatchdog ? until : Math.max(until, stopBy - commandMs)))
+  return ends.length === 0 ? 0 : Math.min(...ends)
+}
+
+/** Waits until `isDone`, or until a deadline on the host's clock, which may move meanwhile. */
+export async function pollUntil(isDone: () => boolean, deadline: () => number): Promise<void> {
+  while (!isDone() && hostClock() + POLL_MS < deadline()) await pause(POLL_MS)
+}
+
+/** Like `pollUntil`, for a promise. */
+export async function awaitUntil(work: Promise<unknown> | undefined, deadline: () => number): Promise<void> {
+  let isDone = false
+  await Promise.race([work, pollUntil(() => isDone, deadline)])
+  isDone = true
+}

@@ -1,0 +1,143 @@
+// Starts commands so that all their descendants can be found. It serves the guard of the availability manager, and
+// `corosync-services lock`, `elect` and `take`. In: spawns. Out: a process family for each; orphans are reaped.
+// Must not know what the commands are for, or when they have to stop.
+
+import type { ChildProcess } from 'node:child_process'
+import { becomeSubreaper, hasZombieChild, reapOrphan } from '../../../../base/sys/subreaper.js'
+import { inNewCgroup, removeCgroup } from './process-cgroups.js'
+import { type FamilyIdentity, ProcessFamily, type ProcessScan, scanProcesses } from './process-family.js'
+import { type MarkVariables, withNewMarks } from './process-marks.js'
+import { readProcess } from './process-table.js'
+
+const REVIEW_MS = 1000
+/** Orphans that exit within this time are reaped after one scan. */
+const REAP_MS = 50
+
+export interface SupervisedChild {
+  readonly child: ChildProcess
+  /** Undefined if the command could not be started. */
+  readonly family: ProcessFamily | undefined
+}
+
+export class ProcessSupervisor {
+  readonly #families = new Set<ProcessFamily>()
+  readonly #checks = new WeakSet<ProcessFamily>()
+  /** The children whose exit status another part of this process collects. */
+  readonly #children = new Set<number | undefined>()
+  readonly #session = readProcess(process.pid)?.session
+  readonly #reapers = ownLineage()
+  readonly #warn: (line: string) => void
+  #cgroup: string | undefined
+  #isSubreaper = false
+  #reaping: NodeJS.Timeout | undefined
+
+  constructor(warn: (line: string) => void) {
+    this.#warn = warn
+  }
+
+  /** Makes this process the parent of all its orphaned descendants. `cgroup`: the result of `delegatedCgroup`. */
+  start(cgroup?: string): void {
+    this.#cgroup = cgroup
+    setInterval(() => this.#poll(), REVIEW_MS).unref()
+    try {
+      becomeSubreaper()
+      this.#isSubreaper = true
+      process.on('SIGCHLD', () => this.#reapSoon())
+    } catch (error) {
+      const [reason] = (error as Error).message.split('\n')
+      if (cgroup === undefined)
+        this.#warn(`without a subreaper, a daemon that clears its environment may be missed: ${reason}`)
+    }
+  }
+
+  /**
+   * `spawn` must start one detached child, with the variables in its environment. `isCheck`: the command runs often,
+   * and is not meant to leave processes behind. It gets no cgroup, because entering one takes milliseconds.
+   */
+  spawn(spawn: (variables: MarkVariables) => ChildProcess, isCheck = false): SupervisedChild {
+    const inUse = [...this.#families].map(({ marks }) => marks)
+    const [[child, marks], cgroup] = inNewCgroup(isCheck ? undefined : this.#cgroup, () => withNewMarks(inUse, spawn))
+    const { pid } = child
+    if (pid === undefined) {
+      removeCgroup(cgroup)
+      return { child, family: undefined }
+    }
+    this.exempt(child)
+    const family = this.adopt({ pid, startTime: readProcess(pid)?.startTime, marks, reapers: this.#reapers, cgroup })
+    if (isCheck) this.#checks.add(family)
+    child.once('exit', () => this.#review())
+    return { child, family }
+  }
+
+  /** Declares that a detached child of this process is no orphan. */
+  exempt(child: ChildProcess): void {
+    this.#children.add(child.pid)
+    child.once('exit', () => this.#children.delete(child.pid))
+  }
+
+  /** Tracks a family, which an earlier supervisor may have started. */
+  adopt(identity: FamilyIdentity): ProcessFamily {
+    const known = [...this.#families].find(({ marks }) => marks !== undefined && marks.id === identity.marks?.id)
+    if (known !== undefined) return known
+    const family = new ProcessFamily(identity, () => this.#review())
+    this.#families.add(family)
+    family.gone.then(() => {
+      this.#families.delete(family)
+      removeCgroup(identity.cgroup)
+    })
+    return family
+  }
+
+  #poll(): void {
+    // Without a subreaper, a descendant that has lost its marks must be seen before its parent exits.
+    if (!this.#isSubreaper && this.#families.size > 0) this.#review()
+    for (const family of this.#families) if (!family.isAlive) this.#families.delete(family)
+  }
+
+  #reapSoon(): void {
+    this.#reaping ??= setTimeout(() => {
+      this.#reaping = undefined
+      if (hasZombieChild()) this.#review()
+    }, REAP_MS).unref()
+  }
+
+  #review(): void {
+    const families = [...this.#families]
+    const scan = scanProcesses(families)
+    if (scan === undefined) return
+    const orphans = this.#orphansIn(scan)
+    const claimed = orphans.length === 0 ? [] : families.map(family => family.find(scan))
+    const unmarked = new Map<ProcessFamily, number[]>(families.map(family => [family, []]))
+    for (const pid of orphans) {
+      if (scan.get(pid)!.ends !== undefined) reapOrphan(pid)
+      else if (!claimed.some(members => members.has(pid))) {
+        for (const family of this.#possibleOrigins(pid, scan)) unmarked.get(family)!.push(pid)
+      }
+    }
+    for (const family of families) family.update(scan, unmarked.get(family))
+  }
+
+  #orphansIn(scan: ProcessScan): readonly number[] {
+    const children = this.#isSubreaper ? [...scan].filter(([, { parent }]) => parent === process.pid) : []
+    // No descendant of a command can be in this process's session.
+    return children.flatMap(([pid, { session }]) => (this.#children.has(pid) || session === this.#session ? [] : [pid]))
+  }
+
+  /** An orphan without marks belongs to every command that may have started it, so it outlives none of them. */
+  #possibleOrigins(pid: number, scan: ProcessScan): readonly ProcessFamily[] {
+    // rule: unmarked-orphan-is-a-member
+    const possible = [...this.#families].filter(family => family.mayHaveOrphaned(scan.get(pid)!))
+    const likely = possible.filter(family => !this.#checks.has(family))
+    if (likely.length > 1) {
+      this.#warn(`process ${pid} descends from one of ${likely.length} commands, and is stopped with the first of them`)
+    }
+    return likely.length > 0 ? likely : possible
+  }
+}
+
+/** This process and its ancestors. */
+function ownLineage(): readonly number[] {
+  const lineage = new Set([1])
+  for (let pid = process.pid; pid > 0 && !lineage.has(pid); pid = readProcess(pid)?.parent ?? 0) lineage.add(pid)
+  return [...lineage]
+}

@@ -1,0 +1,298 @@
+// Handles client requests to a node's agent (spec: ais 9.5, 9.8): registration, health monitoring and assignment
+// queries. In: requests. Out: replies, errors with codes, failure reports.
+
+import { CsError, type CsErrorCode } from '../../../../base/cs-errors.js'
+import { type Component, ERROR_RECOVERIES, type ErrorRecovery } from '../../../../engine/config/amf/model.js'
+import { ClusterError } from '../../../core/errors.js'
+import type { AmfManager } from '../../manager/manager.js'
+import type { ProcessOutcome } from '../processes/process-table.js'
+import type { ComponentReply, ComponentRequest, ProtectionMember } from './component-frames.js'
+import { HealthWatch } from './component-health.js'
+import { ProcessWatches } from './component-processes.js'
+import type { ComponentRegistry } from './component-registry.js'
+import type { ConnectedProgram } from './component-server.js'
+import { protectionGroupOf } from './component-work.js'
+
+export interface ComponentEnvironment {
+  readonly manager: AmfManager
+  readonly registry: ComponentRegistry
+  /** The component runs on this node. */
+  isLocal(component: string): boolean
+  failed(component: string, recovery: ErrorRecovery, reason: string): void
+  /** Resolves when the manager has recorded the error; rejects if it refuses the report. */
+  report(component: string, recovery: ErrorRecovery, reason: string): Promise<void>
+  clear(component: string): Promise<void>
+  outcomeOf(component: string, pid: number): ProcessOutcome | undefined
+}
+
+interface StartedHealthcheck {
+  readonly component: string
+  readonly key: string
+  readonly program: ConnectedProgram
+  readonly watch: HealthWatch
+}
+
+type Asked<Name extends ComponentRequest['ask']> = Extract<ComponentRequest, { readonly ask: Name }>
+
+/** The default health check for library components that have none configured. */
+const LIBRARY_CHECK = { key: '', periodMs: 5000, maxDurationMs: 5000 }
+const NOTHING: ComponentReply = {}
+/** How long to wait for a process to exit after its connection has closed. */
+const PROCESS_END_MS = 200
+const LOOK_MS = 10
+
+export class ComponentRequests {
+  readonly #host: ComponentEnvironment
+  readonly #processes: ProcessWatches
+  #healthchecks: StartedHealthcheck[] = []
+  /** The component service instances that each client tracks, with the members last sent to it. */
+  readonly #tracked = new Map<ConnectedProgram, Map<string, string>>()
+
+  constructor(host: ComponentEnvironment) {
+    this.#host = host
+    this.#processes = new ProcessWatches(
+      ({ component, pid, recovery }) => host.failed(component, recovery, `process ${pid} or a descendant has ended`),
+      (component, pid) => host.outcomeOf(component, pid),
+    )
+  }
+
+  /** Executes a request. Rejects with the error to return to the client. */
+  async perform(program: ConnectedProgram, request: ComponentRequest): Promise<ComponentReply> {
+    checkRequest(request)
+    if (this.#host.manager.state === undefined) throw refusal(CsError.TRY_AGAIN, 'the manager has no model yet')
+    // Let the client's earlier responses take effect first.
+    await new Promise(resolve => setImmediate(resolve))
+    switch (request.ask) {
+      case 'register':
+        return this.#register(program, request)
+      case 'unregister':
+        return this.#unregister(program, request.component)
+      case 'checkHealth':
+        return this.#checkHealth(program, request.component)
+      case 'startHealthcheck':
+        return this.#startHealthcheck(program, request)
+      case 'confirmHealthcheck':
+        return this.#confirmHealthcheck(request)
+      case 'stopHealthcheck': {
+        const { component, key = undefined } = request
+        if (this.#stopHealthchecks(each => each.component === component && (key ?? each.key) === each.key))
+          return NOTHING
+        throw refusal(CsError.NOT_EXIST, 'there is no such health check')
+      }
+      case 'watchProcess':
+        return this.#watchProcess(request)
+      case 'unwatchProcess':
+        return this.#unwatchProcess(request)
+      case 'haState':
+        return this.#haState(request)
+      case 'members':
+        return { members: this.#membersOf(request.work) }
+      case 'track':
+        return this.#track(program, request.work)
+      case 'untrack':
+        if (this.#tracked.get(program)?.delete(request.work) === true) return NOTHING
+        throw refusal(CsError.NOT_EXIST, `'${request.work}' is not tracked`)
+      case 'reportError':
+        this.#componentOf(request.component)
+        await this.#host.report(request.component, request.recovery, request.reason)
+        return NOTHING
+      case 'clearError':
+        this.#componentOf(request.component)
+        await this.#host.clear(request.component)
+        return NOTHING
+      default:
+        throw refusal(CsError.INVALID_PARAM, 'unknown request')
+    }
+  }
+
+  /** Notifies trackers of protection group changes. Called after each change of the manager's state. */
+  review(): void {
+    for (const [program, works] of this.#tracked) {
+      for (const [work, known] of works) {
+        const members = protectionGroupOf(this.#host.manager.state!, work) ?? []
+        const now = JSON.stringify(members)
+        if (now === known) continue
+        works.set(work, now)
+        program.send({ kind: 'members', work, members })
+      }
+    }
+  }
+
+  /** Stops all health checks and process watches of a component that is stopping. */
+  forget(component: string): void {
+    this.#stopHealthchecks(each => each.component === component)
+    this.#processes.forget(component)
+  }
+
+  disconnected(program: ConnectedProgram): void {
+    this.#tracked.delete(program)
+    this.#stopHealthchecks(each => each.program === program)
+    for (const component of this.#host.registry.componentsOf(program)) this.#lost(component)
+  }
+
+  /** Reports a lost connection. If the process is watched, waits briefly for its exit, which is more informative. */
+  async #lost(component: string): Promise<void> {
+    const { registry } = this.#host
+    const program = registry.programOf(component)
+    const isLost = () => registry.programOf(component) === program
+    for (let waitedMs = 0; this.#processes.has(component) && waitedMs < PROCESS_END_MS; waitedMs += LOOK_MS) {
+      this.#processes.look()
+      await new Promise(resolve => setTimeout(resolve, LOOK_MS))
+    }
+    if (isLost()) this.#host.failed(component, 'no_recommendation', 'has ended its connection to the agent')
+  }
+
+  /** Throws if there is no component with that name. */
+  #componentOf(name: string, code: CsErrorCode = CsError.NOT_EXIST): Component {
+    const component = this.#host.manager.componentOf(name)
+    if (component === undefined) throw refusal(code, `there is no component '${name}'`)
+    return component
+  }
+
+  #register(program: ConnectedProgram, { component: name, proxy }: Asked<'register' | 'unregister'>): ComponentReply {
+    const { registry, manager } = this.#host
+    const component = this.#componentOf(name, CsError.INVALID_PARAM)
+    if (registry.programOf(name) !== undefined) throw refusal(CsError.EXIST, `the component '${name}' is registered`)
+    if (proxy !== undefined) {
+      const isProxy =
+        registry.programOf(proxy) === program && registry.isActiveFor(proxy, component.proxyInstance ?? '')
+      if (!isProxy) throw refusal(CsError.BAD_OPERATION, `'${proxy}' is no active proxy of '${name}' here`)
+    }
+    if (!registry.isExpected(name)) {
+      const isEnded = manager.state?.components.get(name)?.presence === 'uninstantiated'
+      const reason = `the availability manager has not started the component '${name}' on this node`
+      throw refusal(isEnded ? CsError.TRY_AGAIN : CsError.BAD_OPERATION, reason)
+    }
+    registry.register(name, program)
+    return NOTHING
+  }
+
+  /** A component that unregisters without being ordered to stop has failed. */
+  #unregister(program: ConnectedProgram, name: string): ComponentReply {
+    const { registry } = this.#host
+    if (registry.programOf(name) !== program) {
+      throw refusal(CsError.NOT_EXIST, `this client has not registered a component '${name}'`)
+    }
+    this.#host.failed(name, 'no_recommendation', 'has unregistered')
+    registry.forget(name)
+    return NOTHING
+  }
+
+  #checkHealth(program: ConnectedProgram, component: string): ComponentReply {
+    const { healthchecks } = this.#componentOf(component)
+    for (const check of healthchecks.length > 0 ? healthchecks : [LIBRARY_CHECK]) {
+      this.#watchHealth(program, component, check, 'no_recommendation')
+    }
+    return NOTHING
+  }
+
+  #startHealthcheck(program: ConnectedProgram, request: Asked<'startHealthcheck'>): ComponentReply {
+    const { component, key, isAsked, recovery } = request
+    const check = this.#componentOf(component).healthchecks.find(each => each.key === key)
+    if (check === undefined) throw refusal(CsError.NOT_EXIST, `'${component}' has no health check '${key}'`)
+    if (this.#findHealthcheck(component, key) !== undefined) {
+      throw refusal(CsError.EXIST, `the health check '${key}' is already running`)
+    }
+    this.#watchHealth(program, component, check, recovery, isAsked)
+    return NOTHING
+  }
+
+  #watchHealth(
+    program: ConnectedProgram,
+    component: string,
+    { key, periodMs, maxDurationMs }: Component['healthchecks'][number],
+    recovery: ErrorRecovery,
+    isAsked = true,
+  ): void {
+    const ask = () => program.call(component, { call: 'healthcheck', key }, maxDurationMs)
+    const failed = (reason: string) => this.#host.failed(component, recovery, reason)
+    const watch = new HealthWatch(periodMs, isAsked ? ask : undefined, failed)
+    this.#healthchecks.push({ component, key, program, watch })
+  }
+
+  #findHealthcheck(component: string, key: string): StartedHealthcheck | undefined {
+    return this.#healthchecks.find(each => each.component === component && each.key === key)
+  }
+
+  #confirmHealthcheck({ component, key, isHealthy }: Asked<'confirmHealthcheck'>): ComponentReply {
+    const check = this.#findHealthcheck(component, key)
+    if (check === undefined) throw refusal(CsError.NOT_EXIST, `the health check '${key}' has not been started`)
+    if (check.watch.confirm === undefined)
+      throw refusal(CsError.INVALID_PARAM, 'this health check is invoked by the manager, not by the component')
+    check.watch.confirm(isHealthy)
+    return NOTHING
+  }
+
+  #stopHealthchecks(isMeant: (check: StartedHealthcheck) => boolean): boolean {
+    const stopped = this.#healthchecks.filter(isMeant)
+    for (const { watch } of stopped) watch.stop()
+    this.#healthchecks = this.#healthchecks.filter(each => !stopped.includes(each))
+    return stopped.length > 0
+  }
+
+  #watchProcess({ ask: _, ...watch }: Asked<'watchProcess'>): ComponentReply {
+    const { component, pid } = watch
+    this.#componentOf(component)
+    const presence = this.#host.manager.state?.components.get(component)?.presence ?? ''
+    if (!this.#host.isLocal(component) || !['instantiating', 'instantiated', 'restarting'].includes(presence)) {
+      throw refusal(CsError.FAILED_OPERATION, `'${component}' does not run on this node`)
+    }
+    if (!this.#processes.start(watch)) throw refusal(CsError.INVALID_PARAM, `there is no process ${pid}`)
+    return NOTHING
+  }
+
+  #unwatchProcess({ component, pid, isWithDescendants, ends }: Asked<'unwatchProcess'>): ComponentReply {
+    if (this.#processes.stop(component, pid, isWithDescendants, ends)) return NOTHING
+    throw refusal(CsError.NOT_EXIST, 'no such process is watched')
+  }
+
+  #haState({ component, work }: Asked<'haState'>): ComponentReply {
+    this.#componentOf(component)
+    const members = this.#membersOf(work)
+    const state =
+      this.#host.registry.stateOf(component, work) ?? members.find(each => each.component === component)?.state
+    if (state === undefined) throw refusal(CsError.NOT_EXIST, `'${component}' does not have '${work}'`)
+    return { state }
+  }
+
+  #membersOf(work: string): readonly ProtectionMember[] {
+    const members = protectionGroupOf(this.#host.manager.state!, work)
+    if (members === undefined) throw refusal(CsError.NOT_EXIST, `there is no component service instance '${work}'`)
+    return members
+  }
+
+  #track(program: ConnectedProgram, work: string): ComponentReply {
+    const members = this.#membersOf(work)
+    const works = this.#tracked.get(program) ?? new Map<string, string>()
+    this.#tracked.set(program, works.set(work, JSON.stringify(members)))
+    return { members }
+  }
+}
+
+const FIELDS: Readonly<Record<string, (value: unknown) => boolean>> = {
+  component: isText,
+  proxy: isText,
+  key: isText,
+  work: isText,
+  reason: isText,
+  recovery: value => ERROR_RECOVERIES.some(each => each === value),
+  pid: Number.isInteger,
+  depth: Number.isInteger,
+  ends: Number.isInteger,
+}
+
+function isText(value: unknown): boolean {
+  return typeof value === 'string'
+}
+
+/** Validates a request, because the client may use another library version, or none. */
+function checkRequest(request: ComponentRequest): void {
+  for (const [name, value] of Object.entries(request ?? {})) {
+    if (FIELDS[name]?.(value) === false)
+      throw refusal(CsError.INVALID_PARAM, `${name} is invalid: ${JSON.stringify(value)}`)
+  }
+}
+
+function refusal(code: CsErrorCode, reason: string): ClusterError {
+  return new ClusterError(code, reason)
+}

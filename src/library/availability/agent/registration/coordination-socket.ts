@@ -1,0 +1,49 @@
+// The coordination server for the components of an embedded node. Components of a daemon use corosync-services instead.
+// In: the node's cluster handle. Out: a socket, and the environment variable that names it.
+
+import { join } from 'node:path'
+import { runningStatus } from '../../../coordination/lifecycle/service-replica.js'
+import type { OpenService } from '../../../coordination/server/server.js'
+import { CoordinationServer } from '../../../coordination/server/server.js'
+import type { ClusterHandle } from '../../../core/handle.js'
+import { NODE_VARIABLE } from '../guard/guard-messages.js'
+import { createSocketFolder, removeSocketFolder } from '../guard/process-guard.js'
+
+const OWN_USER_ONLY = 0o600
+
+export class CoordinationSocket {
+  readonly #cluster: ClusterHandle
+  readonly #folder = createSocketFolder()
+  readonly #host: CoordinationServer
+  #listening: Promise<void> | undefined
+
+  constructor(cluster: ClusterHandle, openService: OpenService) {
+    this.#cluster = cluster
+    this.#host = new CoordinationServer({
+      path: this.#path,
+      mode: OWN_USER_ONLY,
+      replicaOf: openService,
+      status: async () => ({ services: runningStatus(cluster) }),
+      log: line => cluster.context.log('warning', line),
+    })
+  }
+
+  get #path(): string {
+    return join(this.#folder, 'shared.sock')
+  }
+
+  get variables(): Readonly<Record<string, string>> {
+    return { [NODE_VARIABLE]: `${this.#cluster.nodeId} ${this.#path}` }
+  }
+
+  /** Resolves when components can connect. */
+  listen(): Promise<void> {
+    this.#listening ??= this.#host.listen()
+    return this.#listening
+  }
+
+  async close(): Promise<void> {
+    if (this.#listening !== undefined) await this.#listening.then(() => this.#host.close()).catch(() => {})
+    removeSocketFolder(this.#folder)
+  }
+}

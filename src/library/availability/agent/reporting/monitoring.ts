@@ -1,0 +1,50 @@
+// Drives a node's fence tests and notifications from a timer, so that no order or heartbeat waits for them. In: the
+// local replica of the manager. Out: side commands, test results, and a log line when a service stays down.
+
+import type { LogLevel } from '../../../../base/log-types.js'
+import { V0_2_LEVEL } from '../../../replication/consensus/features.js'
+import { AmfManager } from '../../manager/manager.js'
+import { FenceTester } from '../fencing/fence-tester.js'
+import type { AmfService } from '../manager-service.js'
+import { runSideCommand } from '../processes/side-command.js'
+import { Notices } from './notices.js'
+import { Notifier } from './notifier.js'
+
+const POLL_MS = 1000
+
+/** Returns a function that stops the monitoring, and kills its commands. */
+export function startMonitoring(
+  node: string,
+  service: AmfService,
+  log: (level: LogLevel, message: string) => void,
+): () => void {
+  const tester = new FenceTester(node, { run: runSideCommand, log, submit: command => service.submit(command) })
+  const notices = new Notices(node)
+  const notifier = new Notifier(runSideCommand, message => log('warning', message))
+  const poll = (): void => {
+    const { manager, isActive } = service
+    const context = AmfManager.contextOf(manager)
+    if (context === undefined) return
+    const now = performance.now()
+    notifier.command = context.state.model.notify
+    for (const notice of notices.poll(context, isActive, now)) {
+      if (notice.event === 'service_down' && notice.status === 'firing')
+        log('warning', notice.message.replaceAll('\n', ' '))
+      notifier.send(notice)
+    }
+    if (isActive && manager.hasJoined(service.self)) {
+      tester.poll(context, now)
+      if (service.replica.level >= V0_2_LEVEL) tester.publish(context)
+    } else tester.cancel()
+  }
+  // The first state that this node sees separates old events from new ones.
+  const listener = { changed(): void {}, activeChanged: poll }
+  service.listen(listener)
+  const timer = setInterval(poll, POLL_MS).unref()
+  return () => {
+    clearInterval(timer)
+    service.unlisten(listener)
+    tester.cancel()
+    notifier.close()
+  }
+}

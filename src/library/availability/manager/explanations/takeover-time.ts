@@ -1,0 +1,76 @@
+// Explains how long a takeover from a lost node waits, and which setting shortens each part. In: the manager's state,
+// a node or a service instance. Out: lines for `explain`. The times are those that the node's agent has reported.
+
+import type { ManagerContext } from '../context.js'
+import { mayBeSplit, quorumRuleOf } from '../fencing.js'
+import { addressesOfUnit } from '../fitness.js'
+import type { TakeoverParts } from '../state.js'
+import { cleanupTimeOf, FOLLOWER_LEASE_MIN_MS } from '../times.js'
+import { unitsWith } from './overview.js'
+import { seconds } from './words.js'
+
+export function takeoverLines(context: ManagerContext, dn: string): readonly string[] {
+  const nodes = context.catalog.instances.has(dn) ? unitsWith(context, dn, 'active').map(({ nodeDn }) => nodeDn) : [dn]
+  return [...new Set(nodes)].flatMap(nodeDn => linesOfNode(context, nodeDn))
+}
+
+function linesOfNode(context: ManagerContext, dn: string): readonly string[] {
+  const node = context.state.nodes.get(dn)
+  if (node?.takeover === undefined || node.owner === undefined || context.unitsOn(dn).length === 0) return []
+  const { takeover, endsWithinMs, hasWatchdog } = node
+  const { name, fence } = context.catalog.nodes.get(dn)!
+  const start = `If node ${name} is lost, a takeover starts`
+  const needsProof = mayBeSplit(context) || (fence !== undefined && !hasWatchdog)
+  if (needsProof && fence === undefined) {
+    return [`${start} only after 'corosync-amf confirm-down ${name}'. A fence agent or a quorum device avoids that.`]
+  }
+  const ring = part(takeover.ringChangeMs, 'at most to form a new ring', 'totem.token')
+  const detection = [ring, ...devicePart(takeover, 'at most')]
+  if (needsProof) {
+    const lease = node.leaseMs === undefined || quorumRuleOf(context) === 'split' ? detection : leaseParts(takeover)
+    const delay = quorumRuleOf(context) === 'split' ? ['  the delay of a standby before it fences (fence_delay)'] : []
+    return [`${start} when it is fenced:`, ...lease, ...delay, `  the time that ${fence!.path} takes`]
+  }
+  // If the manager follows the quorum, the wait counts from the node's departure, not from its last heartbeat.
+  const follows = quorumRuleOf(context) !== 'majority'
+  const hasAddress = context.unitsOn(dn).flatMap(addressesOfUnit).length > 0
+  const margin = `as a safety margin${hasAddress ? ', in which the kernel removes its addresses at the latest' : ''}`
+  const totalMs = endsWithinMs + (follows ? takeover.ringChangeMs + takeover.deviceMs : 0)
+  return [
+    `${start} within ${seconds(totalMs)}${fence === undefined ? '' : ', or as soon as it is fenced'}:`,
+    ...(follows ? detection : []),
+    ...leaseParts(takeover, follows),
+    ...(hasWatchdog
+      ? [part(takeover.stopMs, 'for its watchdog, twice the timeout', 'watchdog_timeout')]
+      : stopParts(context, dn, takeover)),
+    `  ${seconds(endsWithinMs - takeover.leaseMs - takeover.stopMs)} ${margin}`,
+  ]
+}
+
+function part(ms: number, purpose: string, setting: string): string {
+  return `  ${seconds(ms)} ${purpose} (to shorten it, lower ${setting})`
+}
+
+function devicePart({ deviceMs }: TakeoverParts, words: string): readonly string[] {
+  return deviceMs === 0 ? [] : [part(deviceMs, `${words} for the quorum device to decide`, 'quorum.device.timeout')]
+}
+
+function leaseParts(takeover: TakeoverParts, follows = false): readonly string[] {
+  const { leaseMs, deviceMs, ringChangeMs } = takeover
+  if (follows && leaseMs === FOLLOWER_LEASE_MIN_MS) return [`  ${seconds(leaseMs)} for its lease, which is the minimum`]
+  const purpose = `for its lease, which outlasts ${seconds(ringChangeMs)} of token and consensus timeouts`
+  const ring = part(leaseMs - deviceMs, purpose, 'totem.token or totem.token_coefficient')
+  return [ring, ...devicePart(takeover, 'more of its lease')]
+}
+
+/** Units stop in parallel, so only the slowest one counts, even if it belongs to another service. */
+function stopParts(context: ManagerContext, dn: string, { stopMs }: TakeoverParts): readonly string[] {
+  if (stopMs === 0) return []
+  const units = context.unitsOn(dn).map(({ unit }) => unit)
+  const slowest = units.find(unit => unit.components.reduce((sum, each) => sum + cleanupTimeOf(each), 0) === stopMs)
+  // The agent reports the times of a new model with its next heartbeat.
+  if (slowest === undefined) return [part(stopMs, 'to stop its components', 'stop_timeout')]
+  return slowest.components
+    .filter(each => cleanupTimeOf(each) > 0)
+    .map(each => part(cleanupTimeOf(each), `to stop component ${each.name} of unit ${slowest.name}`, 'stop_timeout'))
+}

@@ -1,0 +1,42 @@
+// The settings that version 0.1.0 would ignore. A model that has one is not loaded below feature level 5. In: a model.
+// Out: the keys of amf.conf that need that level.
+
+import {
+  type AmfModel,
+  type AmfNode,
+  allComponents,
+  type Component,
+  type FenceAgent,
+  type ServiceGroup,
+} from '../../../../engine/config/amf/model.js'
+
+/** For each field of the model, the key that sets it. */
+type Keys<Entity> = { readonly [Field in keyof Entity]?: string }
+
+const CLUSTER_KEYS: Keys<AmfModel> = { notify: 'notify' }
+
+const NODE_KEYS: Keys<AmfNode> = {}
+
+const FENCE_KEYS: Keys<FenceAgent> = { testIntervalMs: 'fence_test_interval' }
+
+const GROUP_KEYS: Keys<ServiceGroup> = { standbyCheck: 'standby_check' }
+
+const COMPONENT_KEYS: Keys<Component> = { address: 'address', user: 'user' }
+
+export function newerKeysOf(model: AmfModel): readonly string[] {
+  const fences = model.nodes.flatMap(({ fence }) => fence ?? [])
+  const groups = model.applications.flatMap(application => application.groups)
+  const components = allComponents(model)
+  return [
+    ...usedKeys(CLUSTER_KEYS, [model]),
+    ...usedKeys(NODE_KEYS, model.nodes),
+    ...usedKeys(FENCE_KEYS, fences),
+    ...usedKeys(GROUP_KEYS, groups),
+    ...usedKeys(COMPONENT_KEYS, components),
+  ]
+}
+
+function usedKeys<Entity>(keys: Keys<Entity>, entities: readonly Entity[]): readonly string[] {
+  const rows = Object.entries(keys) as [keyof Entity, string][]
+  return rows.filter(([field]) => entities.some(entity => entity[field] !== undefined)).map(([, key]) => key)
+}

@@ -1,0 +1,97 @@
+// The calls of channels (spec: coordination-calls 6). The coordination server is the member of the channel's group.
+
+import type { CallTable } from '../../call-protocol/session.js'
+import { FeatureKey } from '../../core/context.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { checkBoolean } from '../../core/validation/arguments.js'
+import { checkName } from '../../core/validation/values.js'
+import { checkTime } from '../../core/validation/wait-options.js'
+import { EventChannel } from '../channels/api.js'
+import { channelsOf } from '../channels/replica.js'
+import { reserveChannel } from './channel-limits.js'
+import {
+  CALL_VALUES,
+  type CallValue,
+  checkCallValue,
+  defineCall,
+  HANDLE_CHECKS,
+  type HandleArguments,
+} from './define.js'
+import { ConnectionShare } from './share.js'
+import { CallStream } from './streams.js'
+
+const GAP_STREAMS = new FeatureKey<Set<CallStream>>()
+
+/** The subscriptions that are notified of each new ring, because events may have been published beyond the old one. */
+function gapStreamsOf(cluster: ClusterHandle): Set<CallStream> {
+  return cluster.context.feature(GAP_STREAMS, () => {
+    const streams = new Set<CallStream>()
+    cluster.on('ring', () => {
+      for (const stream of streams) stream.push({ isGap: true })
+    })
+    return streams
+  })
+}
+
+/** Ends its subscriptions when it closes, whether or not other clients have the channel open. */
+class ServedChannel extends EventChannel<CallValue> {
+  readonly streams = new Set<CallStream>()
+  onClosed: (() => void) | undefined
+
+  override close(): Promise<void> {
+    for (const stream of this.streams) stream.stop()
+    return super.close().finally(this.onClosed)
+  }
+}
+
+export const CHANNEL_CALLS: CallTable = {
+  ...defineCall<{ readonly name: string }>('channel.open', {
+    required: { name: checkName },
+    async run({ name }, { session }) {
+      const service = channelsOf(session.cluster).service
+      const release = reserveChannel(session, name)
+      const group = await service.open(name).catch(error => {
+        release()
+        throw error
+      })
+      const channel = new ServedChannel(service, name, CALL_VALUES, group)
+      channel.onClosed = release
+      return { handle: session.add(channel) }
+    },
+  }),
+  ...defineCall<HandleArguments & { readonly value: CallValue; readonly retainMs?: number | 'forever' }>(
+    'channel.publish',
+    {
+      required: { ...HANDLE_CHECKS, value: checkCallValue },
+      optional: { retainMs: (name, time) => time === 'forever' || checkTime(name, time) },
+      run({ handle, value, retainMs: time }, { session }) {
+        const retainMs = time === 'forever' ? Number.POSITIVE_INFINITY : time
+        return session.get(handle, ServedChannel).publish(value, retainMs === undefined ? {} : { retainMs })
+      },
+    },
+  ),
+  ...defineCall<HandleArguments & { readonly retained?: boolean; readonly gaps?: boolean }>('channel.subscribe', {
+    required: HANDLE_CHECKS,
+    optional: { retained: checkBoolean, gaps: checkBoolean },
+    async run({ handle, retained = false, gaps }, { session }) {
+      const channel = session.get(handle, ServedChannel)
+      const createSink = (what: string, onStop: () => Promise<void>): CallStream => {
+        const stream: CallStream = CallStream.creator(session)(what, () => {
+          channel.streams.delete(stream)
+          if (gaps) gapStreamsOf(session.cluster).delete(stream)
+          return onStop()
+        })
+        channel.streams.add(stream)
+        if (gaps) gapStreamsOf(session.cluster).add(stream)
+        return stream
+      }
+      return {
+        handle: session.add(await channel.subscribeWith(createSink, { retained }, ConnectionShare.of(session).turn)),
+      }
+    },
+  }),
+  ...defineCall<HandleArguments>('channel.clear', {
+    required: HANDLE_CHECKS,
+    run: ({ handle }, { session }) => session.get(handle, ServedChannel).clear(),
+  }),
+}

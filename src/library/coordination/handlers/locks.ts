@@ -1,0 +1,91 @@
+// The calls of locks and elections (spec: coordination-calls 3), on the lock service of the coordination server.
+
+import type { CallMessage } from '../../call-protocol/messages.js'
+import type { CallTable, RunningCall } from '../../call-protocol/session.js'
+import { checkAmount, checkBoolean } from '../../core/validation/arguments.js'
+import { checkName } from '../../core/validation/values.js'
+import { checkTime } from '../../core/validation/wait-options.js'
+import { visibleItems } from '../common/name-access.js'
+import type { LockOptions } from '../locks/api.js'
+import type { LockKindCode } from '../locks/kind.js'
+import { LockKind } from '../locks/kind.js'
+import { checkedLeaderValue } from '../locks/leader-value.js'
+import { locksOf } from '../locks/replica.js'
+import type { LockClaim } from '../locks/service.js'
+import type { OwnLockTicket } from '../locks/store.js'
+import {
+  CALL_VALUES,
+  type CallValue,
+  checkCallValue,
+  defineCall,
+  HANDLE_CHECKS,
+  type HandleArguments,
+} from './define.js'
+import { longResult } from './long-results.js'
+import { ServedClaim } from './ownership.js'
+import { ConnectionShare } from './share.js'
+import { CallStream } from './streams.js'
+
+interface Named {
+  readonly name: string
+}
+
+type Acquiring = Named & LockOptions & { readonly value?: CallValue }
+
+const NAME = { name: checkName }
+const TIMES = { waitMs: checkAmount, ttlMs: checkTime }
+
+class ServedLead extends ServedClaim<LockClaim['request'], OwnLockTicket> {}
+
+async function acquire(kind: LockKindCode, args: Acquiring, { session, signal }: RunningCall): Promise<CallMessage> {
+  const { name, ttlMs = 0, shared = false } = args
+  const value = args.value === undefined ? undefined : checkedLeaderValue(CALL_VALUES.encode(args.value))
+  const locks = locksOf(session.cluster)
+  const claim = await locks.service.claim(
+    { kind, name, ttlMs, isShared: shared, value, clientPid: session.peer.pid },
+    { ...args, signal },
+  )
+  const served = kind === LockKind.LOCK ? new ServedClaim(locks, claim) : new ServedLead(locks, claim)
+  const validMs = served.promiseMs()
+  return { handle: session.add(served), [kind === LockKind.LOCK ? 'fence' : 'term']: claim.ticket!.fence, validMs }
+}
+
+async function list(kind: LockKindCode, { session }: RunningCall): Promise<CallMessage> {
+  const { turn } = ConnectionShare.of(session)
+  const locks = await locksOf(session.cluster).replica.serve(store => store.list(kind, turn))
+  return longResult(session, { locks: visibleItems(session.credential, locks) })
+}
+
+export const LOCK_CALLS: CallTable = {
+  ...defineCall<Named & LockOptions>('lock.acquire', {
+    required: NAME,
+    optional: { ...TIMES, shared: checkBoolean },
+    kind: 'claim',
+    run: (args, call) => acquire(LockKind.LOCK, args, call),
+  }),
+  ...defineCall('lock.list', { run: (_, call) => list(LockKind.LOCK, call) }),
+  ...defineCall<Acquiring>('election.campaign', {
+    required: NAME,
+    optional: { ...TIMES, value: checkCallValue },
+    kind: 'claim',
+    run: (args, call) => acquire(LockKind.ELECTION, args, call),
+  }),
+  ...defineCall<HandleArguments & { readonly value: CallValue }>('election.publish', {
+    required: { ...HANDLE_CHECKS, value: checkCallValue },
+    run({ handle, value }, { session }) {
+      const { claim } = session.get(handle, ServedLead)
+      return locksOf(session.cluster).service.publish(claim, checkedLeaderValue(CALL_VALUES.encode(value)))
+    },
+  }),
+  ...defineCall('election.list', { run: (_, call) => list(LockKind.ELECTION, call) }),
+  ...defineCall<Named>('election.leader', {
+    required: NAME,
+    run: async ({ name }, { session }) => ({ leader: await locksOf(session.cluster).service.storedLeader(name) }),
+  }),
+  ...defineCall<Named>('election.observe', {
+    required: NAME,
+    async run({ name }, { session }) {
+      return { handle: session.add(await locksOf(session.cluster).service.follow(name, CallStream.creator(session))) }
+    },
+  }),
+}

@@ -1,0 +1,105 @@
+// Results with long lists, which travel in parts (spec: coordination-calls 1). The server keeps
+// references to the remaining items, so all parts show the same moment.
+
+import { CsError } from '../../../base/cs-errors.js'
+import type { CallMessage } from '../../call-protocol/messages.js'
+import type { CallSession, CallTable } from '../../call-protocol/session.js'
+import { ClusterError } from '../../core/errors.js'
+import { NO_ROOM_FOR_LIST } from '../common/call-protocol.js'
+import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
+import { type Backlog, CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from './share.js'
+
+/** A part, or a batch of events, ends with the item that reaches this size. */
+export const REPLY_PART_BYTES = 1 << 20
+/** The size counted for an item or event in addition to its key and value. */
+export const ITEM_OVERHEAD_BYTES = 256
+/** Listed items share their memory with the state or with other lists, so only this fraction of their size counts. */
+const LISTED_SHARE = 1 / 16
+
+interface SizedItem {
+  readonly key?: string
+  readonly name?: string
+  readonly value?: Uint8Array | string | undefined
+}
+
+export function sizeOfItem({ key, name, value }: SizedItem): number {
+  return ITEM_OVERHEAD_BYTES + ((key ?? name)?.length ?? 0) + (value?.length ?? 0)
+}
+
+/** The size that a list counts against the limits. It is capped, so that a list of any length can be read. */
+export function listCharge(items: readonly object[], fraction = LISTED_SHARE): number {
+  const bytes = items.reduce<number>((sum, item) => sum + sizeOfItem(item), 0)
+  return Math.min(Math.ceil(bytes * fraction), CONNECTION_UNREAD_BYTES_MAX / 2)
+}
+
+class ListCursor<Item extends object> implements Backlog {
+  readonly #share: ConnectionShare
+  readonly #format: (item: Item) => object
+  /** Undefined after an overflow. */
+  #lists: { readonly name: string; readonly items: readonly Item[]; next: number }[] | undefined
+
+  constructor(
+    share: ConnectionShare,
+    lists: Readonly<Record<string, readonly Item[]>>,
+    format: (item: Item) => object,
+  ) {
+    this.#share = share
+    this.#format = format
+    this.#lists = Object.entries(lists).map(([name, items]) => ({ name, items, next: 0 }))
+  }
+
+  get isDone(): boolean {
+    return this.#lists?.every(({ items, next }) => next === items.length) ?? true
+  }
+
+  nextPart(): CallMessage {
+    if (this.#lists === undefined) throw new ClusterError(CsError.TRY_AGAIN, NO_ROOM_FOR_LIST)
+    const part: CallMessage = {}
+    let bytes = 0
+    for (const list of this.#lists) {
+      const { name, items, next } = list
+      while (list.next < items.length && bytes < REPLY_PART_BYTES) bytes += sizeOfItem(items[list.next++]!)
+      part[name] = items.slice(next, list.next).map(this.#format)
+    }
+    return part
+  }
+
+  overflow(): void {
+    this.close()
+  }
+
+  close(): void {
+    this.#lists = undefined
+    this.#share.charge(this, 0)
+  }
+}
+
+/** Returns the first part of these lists, with `more` if there are others. Copies count at their full size. */
+export function longResult<Item extends object>(
+  session: CallSession,
+  lists: Readonly<Record<string, readonly Item[]>>,
+  format: (item: Item) => object = item => item,
+  { areCopies = false } = {},
+): CallMessage {
+  const share = ConnectionShare.of(session)
+  const cursor = new ListCursor(share, lists, format)
+  const first = cursor.nextPart()
+  if (cursor.isDone) return first
+  const bytes = Math.max(...Object.values(lists).map(items => listCharge(items, areCopies ? 1 : LISTED_SHARE)))
+  if (!share.hasRoomFor(bytes)) throw new ClusterError(CsError.TRY_AGAIN, NO_ROOM_FOR_LIST)
+  share.charge(cursor, bytes)
+  return { ...first, more: session.add(cursor) }
+}
+
+export const LIST_CALLS: CallTable = defineCall<HandleArguments>('more', {
+  required: HANDLE_CHECKS,
+  async run({ handle }, { session }) {
+    await ConnectionShare.of(session).turn()
+    const cursor = session.get(handle, ListCursor)
+    try {
+      return { ...cursor.nextPart(), more: cursor.isDone ? undefined : handle }
+    } finally {
+      if (cursor.isDone) session.remove(handle).close()
+    }
+  },
+})

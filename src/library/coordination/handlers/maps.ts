@@ -1,0 +1,203 @@
+// The calls of maps (spec: coordination-calls 4), on the map service of the coordination server.
+
+import type { CallMessage } from '../../call-protocol/messages.js'
+import type { CallSession, CallTable, RunningCall } from '../../call-protocol/session.js'
+import { ClosedError } from '../../core/errors.js'
+import { checkBoolean, checkWhole } from '../../core/validation/arguments.js'
+import { unchecked } from '../../core/validation/options.js'
+import { checkName } from '../../core/validation/values.js'
+import { checkTime } from '../../core/validation/wait-options.js'
+import type { CommandSink } from '../common/store-access.js'
+import { CREDENTIALS_MAP } from '../maps/commands.js'
+import type { LocalMapStore } from '../maps/local.js'
+import {
+  checkedTransaction,
+  checkRevision,
+  ENTRY_CHECKS,
+  type EntryOptions,
+  finiteTtlOf,
+  INCREMENT_CHECKS,
+  type IncrementOptions,
+  type MapTransaction,
+  type MapWatchOptions,
+  PAGE_CHECKS,
+  type PageOptions,
+  READ_CHECKS,
+  type ReadOptions,
+  WATCH_CHECKS,
+} from '../maps/options.js'
+import { mapsOf } from '../maps/replica.js'
+import type { MapAnswer } from '../maps/state.js'
+import { type KeyedValue, visitEntriesBefore, watchStartOf } from '../maps/watchers.js'
+import type { SwapArguments } from '../maps/writes.js'
+import { MAP_WRITES } from '../maps/writes.js'
+import { CALL_VALUES, type CallValue, checkCallBytes, checkCallValue, defineCall } from './define.js'
+import { longResult } from './long-results.js'
+import { ConnectionShare } from './share.js'
+import { CallStream } from './streams.js'
+import { sinkOf } from './writes.js'
+
+interface InMap {
+  readonly map: string
+}
+
+interface AtKey extends InMap {
+  readonly key: string
+}
+
+interface WatchArguments extends InMap, MapWatchOptions {
+  readonly prefix?: string
+  readonly entries?: boolean
+  readonly progress?: boolean
+}
+
+const UNPACED_BYTES_MAX = 8192
+const MAP = { map: checkName }
+const KEY = { ...MAP, key: checkName }
+
+function read<Value>({ cluster }: CallSession, action: (store: LocalMapStore) => Promise<Value>): Promise<Value> {
+  return mapsOf(cluster).replica.serve(action)
+}
+
+function sink(call: RunningCall, map: string, isEphemeral?: boolean): CommandSink<MapAnswer> {
+  const { replica } = mapsOf(call.session.cluster)
+  if (map !== CREDENTIALS_MAP) return sinkOf(call, replica, isEphemeral)
+  return {
+    service: replica,
+    async submit(command) {
+      await call.session.authorize('credentials')
+      return sinkOf<MapAnswer>(call, replica, isEphemeral).submit(command)
+    },
+  }
+}
+
+/** Paces the reads of large values, so that concurrent ones do not all copy them into replies at once. */
+export function turnForValue(session: CallSession, map: string, key: string): Promise<void> | undefined {
+  const bytes = mapsOf(session.cluster).replica.machine.store.find(map, key)?.value.length ?? 0
+  return bytes > UNPACED_BYTES_MAX ? ConnectionShare.of(session).turn() : undefined
+}
+
+export function entriesResult(session: CallSession, entries: readonly KeyedValue[]): CallMessage {
+  return longResult(session, { entries }, ({ key, value, version }) => ({ key, value, version }))
+}
+
+async function watch(args: WatchArguments, { session, signal }: RunningCall): Promise<CallMessage> {
+  const { map, prefix = '', afterRevision, requireQuorum = false, entries = true, progress } = args
+  const { replica, service } = mapsOf(session.cluster)
+  const { turn } = ConnectionShare.of(session)
+  const table = await replica.serve(store =>
+    store.settled((table, now) => (entries ? table.store.overdue(map, prefix, now) : []), false, turn),
+  )
+  signal.throwIfAborted()
+  if (replica.driver === undefined || table !== replica.machine) throw new ClosedError('the service of maps')
+  if (afterRevision !== undefined) replica.checkUpgraded('watch with afterRevision')
+  const passed = progress ? (revision: number): void => stream.progress(revision) : undefined
+  const request = { map, prefix, afterRevision, requireQuorum, format: CALL_VALUES, passed }
+  const { revision, changes } = watchStartOf(table, request)
+  const stream: CallStream = service.watchers.add(request, changes, CallStream.creator(session)).stream
+  const handle = session.add(stream)
+  if (requireQuorum) service.monitorQuorum()
+  if (afterRevision !== undefined) passed?.(table.revisionOf(map))
+  try {
+    if (!entries) return { handle, revision }
+    const listed: KeyedValue[] = []
+    await ConnectionShare.of(session).holdTurns(
+      visitEntriesBefore(table, request, changes, entry => listed.push(entry)),
+    )
+    signal.throwIfAborted()
+    return { handle, revision, ...entriesResult(session, listed) }
+  } catch (error) {
+    session.remove(handle).close()
+    throw error
+  }
+}
+
+export const MAP_CALLS: CallTable = {
+  ...defineCall<AtKey & ReadOptions>('map.get', {
+    required: KEY,
+    optional: READ_CHECKS,
+    run: ({ map, key, local = false }, { session }) =>
+      read(session, store => store.get(map, key, local, () => turnForValue(session, map, key))),
+  }),
+  ...defineCall<AtKey & ReadOptions>('map.has', {
+    required: KEY,
+    optional: READ_CHECKS,
+    async run({ map, key, local = false }, { session }) {
+      return { exists: await read(session, store => store.has(map, key, local)) }
+    },
+  }),
+  ...defineCall<InMap & PageOptions>('map.entries', {
+    required: MAP,
+    optional: { ...READ_CHECKS, prefix: checkName },
+    async run({ map, prefix = '', local = false }, { session }) {
+      const { turn } = ConnectionShare.of(session)
+      return entriesResult(session, await read(session, store => store.entries(map, prefix, local, turn)))
+    },
+  }),
+  ...defineCall<InMap & PageOptions>('map.page', {
+    required: MAP,
+    optional: PAGE_CHECKS,
+    async run(args, { session }) {
+      const { turn } = ConnectionShare.of(session)
+      const { entries, next } = await read(session, store => store.page(args.map, args, turn))
+      return { ...entriesResult(session, entries), next }
+    },
+  }),
+  ...defineCall<AtKey & EntryOptions & { readonly value: CallValue }>('map.set', {
+    required: { ...KEY, value: checkCallValue },
+    optional: ENTRY_CHECKS,
+    run: ({ map, key, value, ttlMs, ephemeral }, call) =>
+      MAP_WRITES['map.set'](sink(call, map, ephemeral), {
+        map,
+        key,
+        value: CALL_VALUES.encode(value),
+        ttlMs: finiteTtlOf(ttlMs),
+        ephemeral,
+      }),
+  }),
+  ...defineCall<SwapArguments>('map.swap', {
+    required: { ...KEY, version: checkRevision },
+    optional: {
+      value: checkCallBytes,
+      ephemeral: checkBoolean,
+      ttlMs: (name, time) => time === 0 || time === 'keep' || checkTime(name, time),
+    },
+    run: (args, call) => MAP_WRITES['map.swap'](sink(call, args.map, args.ephemeral), args),
+  }),
+  ...defineCall<AtKey>('map.delete', {
+    required: KEY,
+    run: (args, call) => MAP_WRITES['map.delete'](sink(call, args.map), args),
+  }),
+  ...defineCall<InMap>('map.clear', {
+    required: MAP,
+    run: (args, call) => MAP_WRITES['map.clear'](sink(call, args.map), args),
+  }),
+  ...defineCall<AtKey & IncrementOptions & { readonly by?: number }>('map.increment', {
+    required: KEY,
+    optional: {
+      ...INCREMENT_CHECKS,
+      by: (name, by) => checkWhole(name, by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
+    },
+    run: (args, call) => MAP_WRITES['map.increment'](sink(call, args.map), { ...args, ttlMs: finiteTtlOf(args.ttlMs) }),
+  }),
+  ...defineCall<InMap & MapTransaction<CallValue>>('map.transaction', {
+    required: MAP,
+    optional: { conditions: unchecked, writes: unchecked },
+    run({ map, ...transaction }, call) {
+      const { conditions, writes } = checkedTransaction(transaction, CALL_VALUES)
+      const isEphemeral = writes.some(({ ephemeral }) => ephemeral)
+      return MAP_WRITES['map.transaction'](sink(call, map, isEphemeral), { map, conditions, writes })
+    },
+  }),
+  ...defineCall<WatchArguments>('map.watch', {
+    required: MAP,
+    optional: {
+      prefix: checkName,
+      afterRevision: WATCH_CHECKS.afterRevision,
+      requireQuorum: checkBoolean,
+      entries: checkBoolean,
+      progress: checkBoolean,
+    },
+    run: watch,
+  }),
+}

@@ -1,0 +1,112 @@
+// A lock, leadership or job that the coordination server holds for a client (spec: coordination-calls 3). In: calls on
+// its handle. Out: how long the client may rely on it. After a loss, the server does not hand it on before that time.
+
+import type { CallTable } from '../../call-protocol/session.js'
+import type { Timer } from '../../core/timers.js'
+import { unlessAborted } from '../../core/validation/wait-options.js'
+import type { Claim, ClaimRequest } from '../lifecycle/claim.js'
+import type { ExpiringClaims, ExpiringTicket } from '../lifecycle/expiring-claims.js'
+import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
+import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
+
+export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTicket> {
+  readonly claim: Claim<Request, Held>
+  readonly #service: ExpiringClaims<Request, Held>
+  readonly #replica: AnyServiceReplica
+  /** The calls that wait for the claim to be lost or released. */
+  readonly #waiters = new Set<() => void>()
+  /** The end of the longest validity that the client was given, on the monotonic clock. */
+  #promisedUntil = Number.NEGATIVE_INFINITY
+  #releaseTimer: Timer | undefined
+
+  constructor(
+    { service, replica }: { readonly service: ExpiringClaims<Request, Held>; readonly replica: AnyServiceReplica },
+    claim: Claim<Request, Held>,
+  ) {
+    this.claim = claim
+    this.#service = service
+    this.#replica = replica
+    if (claim.signal.aborted) this.#lose()
+    else claim.signal.addEventListener('abort', () => this.#lose())
+  }
+
+  /** Promises the client the rest of the lease or of the time to live, and returns it. Throws after a loss. */
+  promiseMs(): number {
+    this.#service.checkHeld(this.claim)
+    this.#promisedUntil = Math.min(this.#service.lease.end, this.claim.expiresAtMs)
+    return this.#promisedMs
+  }
+
+  get #promisedMs(): number {
+    return Math.max(0, Math.floor(this.#promisedUntil - this.#replica.timers.now()))
+  }
+
+  async renew(): Promise<void> {
+    await this.#service.renew(this.claim)
+  }
+
+  /** Resolves when the claim is lost or released. */
+  async ended(signal: AbortSignal): Promise<{ readonly reason: string; readonly validMs: number }> {
+    const { claim } = this
+    let wake = (): void => {}
+    const woken = new Promise<void>(resolve => {
+      wake = resolve
+    })
+    this.#waiters.add(wake)
+    try {
+      if (claim.state === 'held') await unlessAborted(signal, woken)
+    } finally {
+      this.#waiters.delete(wake)
+    }
+    if (!claim.signal.aborted) return { reason: 'the handle was closed', validMs: 0 }
+    const { driver, isUpgraded, machine, self } = this.#replica
+    const isReserved = driver?.isClosed === false && isUpgraded && machine.find(self, claim.number) !== undefined
+    return { reason: claim.signal.reason.message, validMs: isReserved ? this.#promisedMs : 0 }
+  }
+
+  close(): Promise<void> {
+    return this.finish(() => this.#service.release(this.claim))
+  }
+
+  /** Ends the claim with `end`, which is also called after a loss. */
+  async finish(end: () => Promise<void>): Promise<void> {
+    this.#releaseTimer?.cancel()
+    try {
+      if (this.claim.signal.aborted) this.#service.releaseLost(this.claim)
+      await end()
+    } finally {
+      if (this.claim.state !== 'held') this.#wakeAll()
+    }
+  }
+
+  #lose(): void {
+    const release = (): unknown => this.#service.releaseLost(this.claim)
+    this.#releaseTimer = this.#replica.timers.after(this.#promisedMs + 1, release).unref()
+    this.#wakeAll()
+  }
+
+  #wakeAll(): void {
+    for (const wake of this.#waiters) wake()
+  }
+}
+
+export const OWNERSHIP_CALLS: CallTable = {
+  ...defineCall<HandleArguments>('lease', {
+    required: HANDLE_CHECKS,
+    kind: 'urgent',
+    run: ({ handle }, { session }) => ({ validMs: session.get(handle, ServedClaim).promiseMs() }),
+  }),
+  ...defineCall<HandleArguments>('lost', {
+    required: HANDLE_CHECKS,
+    kind: 'urgent',
+    run: ({ handle }, { session, signal }) => session.get(handle, ServedClaim).ended(signal),
+  }),
+  ...defineCall<HandleArguments>('renew', {
+    required: HANDLE_CHECKS,
+    async run({ handle }, { session }) {
+      const served = session.get(handle, ServedClaim)
+      await served.renew()
+      return { validMs: served.promiseMs() }
+    },
+  }),
+}

@@ -1,0 +1,178 @@
+// The calls of job queues (spec: coordination-calls 5), on the queue service of the coordination server.
+
+import type { CallSession, CallTable, RunningCall } from '../../call-protocol/session.js'
+import { checkAmount, checkText } from '../../core/validation/arguments.js'
+import { STRICT } from '../../core/validation/ignored-input.js'
+import { unchecked } from '../../core/validation/options.js'
+import { checkName } from '../../core/validation/values.js'
+import { checkTime } from '../../core/validation/wait-options.js'
+import type { CommandSink } from '../common/store-access.js'
+import {
+  checkedPutOptions,
+  checkJobId,
+  DEAD_LETTER_CHECKS,
+  type DeadLetterOptions,
+  type DeadLetterSelection,
+  FAIL_CHECKS,
+  type FailOptions,
+  failureOf,
+  PUT_CHECKS,
+  type PutOptions,
+  selectedIds,
+  type TakeOptions,
+} from '../queues/options.js'
+import { attemptsOf, PUT_BACK } from '../queues/records.js'
+import { type QueueReplica, queuesOf } from '../queues/replica.js'
+import type { JobClaim, Jobs } from '../queues/service.js'
+import type { QueueAnswer } from '../queues/state.js'
+import { DEPARTED } from '../queues/state.js'
+import type { OwnJobTicket } from '../queues/store.js'
+import { QUEUE_WRITES } from '../queues/writes.js'
+import {
+  CALL_VALUES,
+  type CallValue,
+  checkCallValue,
+  defineCall,
+  HANDLE_CHECKS,
+  type HandleArguments,
+} from './define.js'
+import { longResult } from './long-results.js'
+import { ServedClaim } from './ownership.js'
+import { ConnectionShare } from './share.js'
+import { sinkOf } from './writes.js'
+
+interface InQueue {
+  readonly queue: string
+}
+
+interface OfJob extends InQueue {
+  readonly id: number
+}
+
+const QUEUE = { queue: checkName }
+const JOB = { ...QUEUE, id: checkJobId }
+
+class ServedJob extends ServedClaim<JobClaim['request'], OwnJobTicket> {
+  readonly #jobs: Jobs
+
+  constructor(queues: QueueReplica, claim: JobClaim) {
+    super(queues, claim)
+    this.#jobs = queues.service
+  }
+
+  override close(): Promise<void> {
+    return this.finish(() => this.#jobs.end(this.claim, DEPARTED))
+  }
+}
+
+/** Closes the handle of a job, and ends its delivery. */
+function endJob(
+  session: CallSession,
+  handle: number,
+  end: (jobs: Jobs, claim: JobClaim) => Promise<void>,
+): Promise<void> {
+  const served = session.get(handle, ServedJob)
+  session.remove(handle)
+  return served.finish(() => end(queuesOf(session.cluster).service, served.claim))
+}
+
+function sink(call: RunningCall): CommandSink<QueueAnswer> {
+  return sinkOf(call, queuesOf(call.session.cluster).replica)
+}
+
+function deadLetterCall(name: 'queue.requeueDeadLetters' | 'queue.removeDeadLetters'): CallTable {
+  return defineCall<InQueue & { readonly ids: DeadLetterSelection }>(name, {
+    required: { ...QUEUE, ids: unchecked },
+    run: ({ queue, ids }, call) => QUEUE_WRITES[name](sink(call), { queue, ids: selectedIds(ids) }),
+  })
+}
+
+export const QUEUE_CALLS: CallTable = {
+  ...defineCall<InQueue & PutOptions & { readonly value: CallValue }>('queue.put', {
+    required: { ...QUEUE, value: checkCallValue },
+    optional: PUT_CHECKS,
+    run({ queue, value, ...options }, call) {
+      const job = { queue, value: CALL_VALUES.encode(value), ...checkedPutOptions(options, STRICT) }
+      return QUEUE_WRITES['queue.put'](sink(call), job)
+    },
+  }),
+  ...defineCall<InQueue & TakeOptions>('queue.take', {
+    required: QUEUE,
+    optional: { waitMs: checkAmount, ttlMs: checkTime },
+    kind: 'claim',
+    async run({ queue, ...options }, { session, signal }) {
+      const queues = queuesOf(session.cluster)
+      const served = await queues.service.take(
+        queue,
+        { ...options, signal },
+        claim => new ServedJob(queues, claim),
+        session.peer.pid,
+      )
+      const validMs = served.promiseMs()
+      const job = served.claim.ticket!.job!
+      const { id, value, lastError } = job
+      return { handle: session.add(served), id, value, attempts: attemptsOf(job), lastError, validMs }
+    },
+  }),
+  ...defineCall<HandleArguments>('job.done', {
+    required: HANDLE_CHECKS,
+    run: ({ handle }, { session }) => endJob(session, handle, (jobs, claim) => jobs.acknowledge(claim)),
+  }),
+  ...defineCall<HandleArguments & FailOptions & { readonly error?: string }>('job.fail', {
+    required: HANDLE_CHECKS,
+    optional: { ...FAIL_CHECKS, error: checkText },
+    run({ handle, error, ...options }, { session }) {
+      // A call that is refused leaves the handle open.
+      const failure = failureOf(error, options, STRICT)
+      if (session.get(handle, ServedJob).claim.state === 'held')
+        queuesOf(session.cluster).replica.checkUpgraded('job.fail')
+      return endJob(session, handle, (jobs, claim) => jobs.end(claim, failure))
+    },
+  }),
+  ...defineCall<HandleArguments>('job.putBack', {
+    required: HANDLE_CHECKS,
+    run: ({ handle }, { session }) => endJob(session, handle, (jobs, claim) => jobs.end(claim, PUT_BACK)),
+  }),
+  ...defineCall<InQueue>('queue.info', {
+    required: QUEUE,
+    async run({ queue }, { session }) {
+      const { turn } = ConnectionShare.of(session)
+      const info = await queuesOf(session.cluster).replica.serve(store => store.info(queue, turn))
+      return longResult<object>(session, { ...info })
+    },
+  }),
+  ...defineCall<InQueue>('queue.counts', {
+    required: QUEUE,
+    run: ({ queue }, { session }) => queuesOf(session.cluster).replica.serve(store => store.counts(queue)),
+  }),
+  ...defineCall<OfJob>('queue.get', {
+    required: JOB,
+    async run({ queue, id }, { session }) {
+      const { turn } = ConnectionShare.of(session)
+      return { job: await queuesOf(session.cluster).replica.serve(store => store.get(queue, id, turn)) }
+    },
+  }),
+  ...defineCall<OfJob>('queue.cancel', {
+    required: JOB,
+    run: (args, call) => QUEUE_WRITES['queue.cancel'](sink(call), args),
+  }),
+  ...defineCall<InQueue>('queue.clear', {
+    required: QUEUE,
+    run: (args, call) => QUEUE_WRITES['queue.clear'](sink(call), args),
+  }),
+  ...defineCall<InQueue>('queue.forgetDeduplicationIds', {
+    required: QUEUE,
+    run: (args, call) => QUEUE_WRITES['queue.forgetDeduplicationIds'](sink(call), args),
+  }),
+  ...defineCall<InQueue & DeadLetterOptions>('queue.deadLetters', {
+    required: QUEUE,
+    optional: DEAD_LETTER_CHECKS,
+    async run({ queue, after, limit }, { session }) {
+      const { turn } = ConnectionShare.of(session)
+      const jobs = await queuesOf(session.cluster).replica.serve(store => store.deadLetters(queue, after, limit, turn))
+      return longResult(session, { jobs }, undefined, { areCopies: true })
+    },
+  }),
+  ...deadLetterCall('queue.requeueDeadLetters'),
+  ...deadLetterCall('queue.removeDeadLetters'),
+}

@@ -1,0 +1,214 @@
+// One connection's hold on a session of one service (spec: sessions). In: the calls of sessions.ts, and writes. Out:
+// session commands, and the session's tickets. When the connection closes, the session and all that it owns remain.
+
+import { randomInt } from 'node:crypto'
+import { CsError } from '../../../base/cs-errors.js'
+import type { CallSession, RunningCall } from '../../call-protocol/session.js'
+import {
+  ClosedError,
+  ClusterError,
+  ConnectionLostError,
+  quorumFailureOf,
+  WaitTimeoutError,
+  WriteSkippedError,
+  withFate,
+} from '../../core/errors.js'
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
+import type { CommandSource } from '../common/service-backend.js'
+import { GRANTS_PAUSED, isInterruption, type SessionEvent } from '../common/session-protocol.js'
+import type { CommandSink } from '../common/store-access.js'
+import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
+import { isNonBlockingRequest } from '../locks/state.js'
+import { grantPauseMs, grantsResumed } from '../replica/grant-keeper.js'
+import { GrantsPausedError, isOutOfTokens } from '../state/grant-gate.js'
+import type { SessionCommand, SessionConnection } from '../state/session-commands.js'
+import type { Owner } from '../state/tickets.js'
+import { type SessionMember, SessionService } from './session-service.js'
+import { TicketFeed } from './ticket-feed.js'
+
+const ID_LIMIT = 2 ** 48
+
+const served = new WeakMap<CallSession, Map<AnyServiceReplica, ServedSession>>()
+
+/** Undefined unless the connection has opened or resumed a session of that service. */
+export function sessionSinkOf<Result>(call: RunningCall, replica: AnyServiceReplica): CommandSink<Result> | undefined {
+  return served.get(call.session)?.get(replica)?.sink(call)
+}
+
+export class ServedSession implements SessionMember {
+  readonly replica: AnyServiceReplica
+  readonly #client: CallSession
+  readonly #name: string
+  #service: SessionService | undefined
+  #connection: SessionConnection | undefined
+  #tickets: TicketFeed | undefined
+  /** Set after a write whose fate only a `resume` can tell. Later writes must not overtake it. */
+  #interruption: Error | undefined
+  #isOpening = false
+  #isClosed = false
+
+  static of(client: CallSession, name: string, replica: AnyServiceReplica): ServedSession {
+    return client.state(`session of ${name}`, () => new ServedSession(client, name, replica))
+  }
+
+  private constructor(client: CallSession, name: string, replica: AnyServiceReplica) {
+    this.#client = client
+    this.#name = name
+    this.replica = replica
+    served.set(client, (served.get(client) ?? new Map()).set(replica, this))
+  }
+
+  /** Resolves with the id of a new session. */
+  async open(leaseMs: number, label: string): Promise<number> {
+    if (this.#isOpening || this.#hasSession) {
+      const message = `this connection already has a session of the service '${this.#name}'`
+      throw withFate(new ClusterError(CsError.EXIST, message), 'no')
+    }
+    this.#isOpening = true
+    try {
+      return await this.#open(leaseMs, label)
+    } finally {
+      this.#isOpening = false
+    }
+  }
+
+  get #hasSession(): boolean {
+    if (this.#connection === undefined) return false
+    const { driver, sessions } = this.#service!.backend
+    return !driver.isClosed && sessions.of(this.#tickets!.owner)?.id === this.#connection.id
+  }
+
+  async #open(leaseMs: number, label: string): Promise<number> {
+    const { credential, sessions: terms } = this.#client
+    const joined = await this.#join()
+    const { backend } = joined
+    await joined.passShortPause()
+    if (backend.gate !== undefined) await terms!.recordUse(backend.driver.algorithm.voters)
+    const id = randomInt(1, ID_LIMIT)
+    const identity = { credentialId: credential?.id ?? '', credentialName: credential?.name ?? '', label }
+    const service = await this.#connect({ kind: 'open', id, ...identity, leaseMs, maxLeaseMs: terms!.maxLeaseMs }, 0)
+    if (service.backend.gate !== undefined) await service.storeMaxLease()
+    return id
+  }
+
+  async resume(id: number, epoch: number): Promise<void> {
+    await this.#connect({ kind: 'resume', id, epoch, credentialId: this.#client.credential?.id ?? '' }, epoch)
+  }
+
+  renew(acknowledged: number, mayWait: boolean): Promise<void> {
+    const { id, epoch } = this.#connection!
+    return this.#service!.heartbeat({ id, epoch, acknowledged }, mayWait)
+  }
+
+  /** Resolves when this replica is up to date. It renews nothing. */
+  async sync(mayWait: boolean): Promise<void> {
+    await (this.#service ?? (await this.#join())).heartbeat(undefined, mayWait)
+  }
+
+  /** Ends the session, which releases all that it owns. */
+  async end(): Promise<void> {
+    await this.#service!.backend.submitForSessions({ kind: 'close', ...this.#connection! })
+  }
+
+  /** Throws CS_ERR_BAD_HANDLE unless this connection has opened or resumed a session. */
+  opened(): this {
+    if (this.#connection !== undefined) return this
+    throw new ClusterError(CsError.BAD_HANDLE, `this connection has no session of the service '${this.#name}'`)
+  }
+
+  sink<Result>(call: RunningCall): CommandSink<Result> | undefined {
+    if (this.#connection === undefined) return undefined
+    return { service: this.replica, submit: command => this.#write(call, command) as Promise<Result> }
+  }
+
+  async #write({ sequence = 0, acknowledged = 0 }: RunningCall, command: CommandSource): Promise<unknown> {
+    if (this.#interruption !== undefined) throw this.#interruption
+    const connection = this.#connection!
+    const { backend } = this.#service!
+    const write = { id: connection.id, epoch: connection.epoch, sequence, acknowledged }
+    try {
+      // Before the checks of the quota, which would report an applied write as refused.
+      return backend.sessions.storedResult(write) ?? (await backend.writeInSession(write, command))
+    } catch (cause) {
+      if (cause instanceof GrantsPausedError) {
+        const seconds = Math.ceil(grantPauseMs(cause.gate) / 1000)
+        if (seconds > 0 && isNonBlockingRequest(typeof command === 'function' ? command(V0_2_LEVEL) : command))
+          throw withFate(new WaitTimeoutError(`${GRANTS_PAUSED}, in about ${seconds} s`), 'no')
+        await grantsResumed(cause, this.replica.timers)
+        throw new WriteSkippedError(GRANTS_PAUSED)
+      }
+      // All servers would refuse it alike.
+      if (isOutOfTokens(cause)) throw withFate(new ClusterError(CsError.NO_RESOURCES, cause.message), 'no')
+      if (!isInterruption(cause) && !backend.driver.isClosed) throw cause
+      const error = withFate(new ConnectionLostError(quorumFailureOf(cause) ?? (cause as Error).message), 'unknown')
+      if (connection === this.#connection) this.#interruption = error
+      throw error
+    }
+  }
+
+  async #join(): Promise<SessionService> {
+    const reason = this.replica.blockingReason
+    if (reason !== undefined) this.blocked(reason)
+    const service = await SessionService.of(this.replica)
+    if (this.#isClosed) throw new ClosedError('the connection')
+    this.#service ??= service
+    this.#service.members.add(this)
+    return this.#service
+  }
+
+  async #connect(command: SessionCommand<'open' | 'resume'>, epoch: number): Promise<SessionService> {
+    const { replica } = this
+    const service = await this.#join()
+    if (replica.level < V0_2_LEVEL) await service.backend.sync()
+    if (replica.level < V0_2_LEVEL) throw replica.unsupported('a session')
+    const owner = (await service.backend.submitForSessions(command)) as Owner
+    if (this.#isClosed) throw new ClosedError('the connection')
+    const connection = { id: command.id, epoch }
+    const isCurrent = (): boolean => {
+      const session = service.backend.sessions.of(owner)
+      return session?.id === connection.id && session.epoch === epoch
+    }
+    if (!isCurrent()) throw service.backend.sessions.refusalOf(connection)
+    this.#unfollow()
+    this.#connection = connection
+    this.#interruption = undefined
+    this.#tickets = new TicketFeed(replica, owner, changes => {
+      // After a loss of the state, another session may have the same owner.
+      if (isCurrent() && !service.backend.driver.isClosed)
+        this.#notify({ event: 'tickets', service: this.#name, ...changes })
+      else this.blocked('the session is closed or has moved')
+    })
+    replica.clients.sessions.set(owner.pid, this.#tickets.changed)
+    this.#tickets.reportAll()
+    return service
+  }
+
+  replaced(): void {
+    this.#tickets?.reportAll()
+  }
+
+  blocked(reason: string): void {
+    this.#notify({ event: 'blocked', service: this.#name, reason })
+  }
+
+  lost(message: string): void {
+    this.#notify({ event: 'stateLost', service: this.#name, message })
+  }
+
+  #notify(event: SessionEvent): void {
+    this.#client.notify(event)
+  }
+
+  #unfollow(): void {
+    const tickets = this.#tickets
+    const { sessions } = this.replica.clients
+    // The session may have moved to another connection of this server.
+    if (tickets !== undefined && sessions.get(tickets.owner.pid) === tickets.changed) sessions.delete(tickets.owner.pid)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#service?.members.delete(this)
+    this.#unfollow()
+  }
+}

@@ -1,0 +1,26 @@
+// The calls of the coordination services (spec: coordination-calls).
+
+import type { CallTable } from '../../call-protocol/session.js'
+import { CHANNEL_CALLS } from './channels.js'
+import { LIBRARY_CALLS } from './library.js'
+import { LOCK_CALLS } from './locks.js'
+import { LIST_CALLS } from './long-results.js'
+import { MAP_CALLS } from './maps.js'
+import { OWNERSHIP_CALLS } from './ownership.js'
+import { QUEUE_CALLS } from './queues.js'
+import { RAW_COMMAND_CALLS } from './raw-commands.js'
+import { SESSION_CALLS } from './sessions.js'
+import { STREAM_CALLS } from './streams.js'
+
+export const COORDINATION_CALLS: CallTable = {
+  ...LIST_CALLS,
+  ...STREAM_CALLS,
+  ...OWNERSHIP_CALLS,
+  ...LOCK_CALLS,
+  ...MAP_CALLS,
+  ...QUEUE_CALLS,
+  ...CHANNEL_CALLS,
+  ...LIBRARY_CALLS,
+  ...SESSION_CALLS,
+  ...RAW_COMMAND_CALLS,
+}

@@ -1,0 +1,53 @@
+// Reports the tickets of one owner to its client. In: the numbers of changed tickets. Out: their changes, when the
+// command is fully applied, which is before the reply to any call.
+
+import type { ClientTicket, TicketChanges } from '../common/call-protocol.js'
+import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
+import type { Owner } from '../state/tickets.js'
+
+export class TicketFeed {
+  readonly owner: Owner
+  readonly #replica: AnyServiceReplica
+  readonly #send: (changes: TicketChanges) => void
+  /** The tickets that the client knows, each with the job that it was sent. */
+  readonly #known = new Map<number, object | undefined>()
+  readonly #unreported = new Set<number>()
+
+  constructor(replica: AnyServiceReplica, owner: Owner, send: (changes: TicketChanges) => void) {
+    this.#replica = replica
+    this.owner = owner
+    this.#send = send
+  }
+
+  readonly changed = (number: number): void => {
+    if (this.#unreported.size === 0) queueMicrotask(() => this.report())
+    this.#unreported.add(number)
+  }
+
+  /** Reports all tickets, as after a replacement of the state. */
+  reportAll(): void {
+    const tickets: readonly ClientTicket[] = this.#replica.machine.ticketsOf?.(this.owner) ?? []
+    for (const number of this.#known.keys()) this.#unreported.add(number)
+    for (const { number } of tickets) this.#unreported.add(number)
+    this.report()
+  }
+
+  report(): void {
+    if (this.#unreported.size === 0) return
+    const removed: number[] = []
+    const changed: ClientTicket[] = []
+    for (const number of this.#unreported) {
+      const ticket: ClientTicket | undefined = this.#replica.machine.find(this.owner, number)
+      const sentJob = this.#known.get(number)
+      if (ticket === undefined || (sentJob !== undefined && ticket.job === undefined)) removed.push(number)
+      if (ticket === undefined) this.#known.delete(number)
+      else {
+        const { expiresAt, fence, job } = ticket
+        changed.push({ number, expiresAt, fence, job: job === sentJob ? undefined : job })
+        this.#known.set(number, job)
+      }
+    }
+    this.#unreported.clear()
+    this.#send({ removed, changed })
+  }
+}

@@ -1,0 +1,54 @@
+// Claims with a time to live: locks, leaderships and jobs. The holder renews or releases its claim. If it hangs, any
+// replica expires the claim (ticket-replica.ts). In: calls. Out: renewals.
+
+import { OwnershipLostError } from '../../core/errors.js'
+import { unlessAborted } from '../../core/validation/wait-options.js'
+import type { TimedTicket } from '../state/tickets.js'
+import type { Claim, ClaimRequest } from './claim.js'
+import { Claims } from './claims.js'
+
+export type ExpiringTicket = Pick<TimedTicket, 'expiresAt'>
+
+export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends ExpiringTicket> extends Claims<
+  Request,
+  Held
+> {
+  protected abstract override restartTtl(claim: Claim<Request, Held>): Promise<void>
+
+  protected override ttlLeftMs({ request }: Claim<Request, Held>, ticket: Held | undefined): number | undefined {
+    if (!this.access.isUpgraded) return request.ttlMs
+    const now = ticket?.expiresAt ? this.access.now() : undefined
+    return now === undefined ? undefined : (ticket!.expiresAt! - now) / 1000
+  }
+
+  /** Restarts the time to live. Rejects as soon as the claim is lost. */
+  async renew(claim: Claim<Request, Held>): Promise<void> {
+    this.checkHeld(claim)
+    await unlessAborted(claim.signal, this.renewTtl(claim))
+    this.checkHeld(claim)
+    this.startTtl(claim)
+  }
+
+  /** False as soon as the lease or the time to live is known to be over, even if their timers are late. */
+  isHeld(claim: Claim<Request, Held>): boolean {
+    return claim.state === 'held' && this.lease.checkValid() && this.access.timers.now() < claim.expiresAtMs
+  }
+
+  /** Throws if the claim was lost rather than released, even if its signal has not aborted yet. */
+  checkNotLost(claim: Claim<Request, Held>): void {
+    if (this.isHeld(claim)) return
+    claim.signal.throwIfAborted()
+    if (claim.state === 'held')
+      throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: its ttlMs or its lease has expired`)
+  }
+
+  checkHeld(claim: Claim<Request, Held>): void {
+    if (claim.state === 'held') return
+    throw claim.signal.reason ?? new OwnershipLostError(`${this.nameOf(claim.request)} ${this.endingOf(claim)}`)
+  }
+
+  /** For error messages: how the application released the claim. */
+  protected endingOf(_claim: Claim<Request, Held>): string {
+    return 'was already released'
+  }
+}

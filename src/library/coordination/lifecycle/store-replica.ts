@@ -1,0 +1,89 @@
+// A service whose clients need no copy of the state: maps, locks, queues and retained events. It chooses the local or
+// the remote store when a connection opens. In: reads and named writes. Out: their results.
+
+import type { ClusterHandle } from '../../core/handle.js'
+import type { CommandSource, ServiceBackend } from '../common/service-backend.js'
+import type { StateListener, StoreAccess, WriteArguments, WriteTable } from '../common/store-access.js'
+import type { SubmittingConnection } from '../compat/submitting-connection.js'
+import type { ThinConnection } from '../server-connection/connection.js'
+import type { OwnedMachine } from '../state/connections.js'
+import type { ServerChoiceOptions } from './server-choice.js'
+import { ServiceReplica } from './service-replica.js'
+import type { StateCopy } from './state-copy.js'
+
+export interface StoreReplicaOptions<Machine, Result, Store, Local, Writes> {
+  readonly service: string
+  readonly createMachine: () => Machine
+  readonly writes: Writes
+  readonly local: (copy: StateCopy<Machine, Result>) => Local
+  readonly remote: (connection: ThinConnection) => Store
+  readonly listener: StateListener
+}
+
+export class StoreReplica<
+    Machine extends OwnedMachine<Result>,
+    Result,
+    Store,
+    Local extends Store,
+    Writes extends WriteTable<Result>,
+  >
+  extends ServiceReplica<Machine, Result>
+  implements StoreAccess<Store, Writes>
+{
+  readonly #options: StoreReplicaOptions<Machine, Result, Store, Local, Writes>
+  #local: Local | undefined
+  #remote: { readonly store: Store; readonly connection: SubmittingConnection<unknown> } | undefined
+
+  constructor(cluster: ClusterHandle, options: StoreReplicaOptions<Machine, Result, Store, Local, Writes>) {
+    super(cluster, options.service, options.createMachine, options.listener)
+    this.#options = options
+  }
+
+  protected override connect(options: ServerChoiceOptions<Result>): Promise<ServiceBackend<Result> | undefined> {
+    this.#local = undefined
+    this.#remote = undefined
+    return super.connect({
+      ...options,
+      attached: connection => {
+        this.#remote = { store: this.#options.remote(connection), connection }
+      },
+    })
+  }
+
+  get store(): Store {
+    return this.#remote?.store ?? this.#localStore
+  }
+
+  get #localStore(): Local {
+    this.#local ??= this.#options.local(this.copy)
+    return this.#local
+  }
+
+  read<Value>(action: (store: Store) => Promise<Value>): Promise<Value> {
+    return this.lifecycle.read(() => action(this.store))
+  }
+
+  /** Like `read`, for the calls of a coordination server, whose store is always local. */
+  serve<Value>(action: (store: Local) => Promise<Value>): Promise<Value> {
+    return this.lifecycle.read(() => action(this.#localStore))
+  }
+
+  write<Name extends keyof Writes & string>(name: Name, args: WriteArguments<Writes[Name]>): ReturnType<Writes[Name]> {
+    return this.lifecycle.write(() => this.#send(name, args)) as ReturnType<Writes[Name]>
+  }
+
+  async writeIfOpen<Name extends keyof Writes & string>(
+    name: Name,
+    args: WriteArguments<Writes[Name]>,
+    placed: () => void,
+  ): Promise<void> {
+    if (this.lifecycle.isOpen) await this.lifecycle.write(() => this.#send(name, args, placed))
+  }
+
+  #send(name: string, args: object, placed?: () => void): Promise<unknown> {
+    const connection = this.#remote?.connection
+    if (connection?.canName(args)) return connection.write(name, args)
+    const submit = (command: CommandSource): Promise<Result> => this.copy.submit(command, placed)
+    return this.#options.writes[name]!({ submit, service: this }, args as never)
+  }
+}

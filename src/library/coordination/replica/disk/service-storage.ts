@@ -1,0 +1,234 @@
+// Opens the directories of a node's coordination services. In: the node's folder, or why it has none. Out: directories,
+// or an error. Only a default folder that has never had a state gives way to memory, with one warning.
+
+import { basename, dirname, join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { CsError } from '../../../../base/cs-errors.js'
+import { hostDisk } from '../../../../base/sys/disk.js'
+import { FeatureKey } from '../../../core/context.js'
+import { ClusterError, ReplicaFilesError } from '../../../core/errors.js'
+import type { ClusterHandle } from '../../../core/handle.js'
+import { ConfiguredNodes } from '../../../core/nodelist/configured-nodes.js'
+import type { StoredStateFacts } from '../../../replication/consensus/context.js'
+import type { ReplicaDriver } from '../../../replication/driver.js'
+import type { ReplicaDirectory } from '../../../replication/storage/directory.js'
+import { openServiceDirectory } from '../../../replication/storage/open.js'
+import { VolumeFiles } from '../../../replication/storage/volume-files.js'
+import { isAbsence } from './host-marker.js'
+import { HostStorage } from './host-storage.js'
+import { serviceFolderName } from './service-directories.js'
+import { spaceOf } from './service-space.js'
+
+export const SERVICE_STORAGE = new FeatureKey<ServiceStorage>()
+
+/** How long to wait for a locked directory, which another process on this host may hold during a handover. */
+const BUSY_MS = 15_000
+const BUSY_RETRY_MS = 50
+/** The service whose directory has the reserve of all. */
+const RESERVE_SERVICE = 'maps'
+
+export function storageOf(cluster: ClusterHandle): ServiceStorage {
+  return cluster.context.feature(SERVICE_STORAGE, () => new ServiceStorage(cluster))
+}
+
+export interface FolderOptions {
+  /** Services whose directory belongs to another process of this node. */
+  readonly except?: readonly string[]
+  /** True for a default folder without a state. If it cannot be created, the services run in memory. */
+  readonly isOptional?: boolean
+}
+
+export class ServiceStorage {
+  /** Undefined for a node without a state directory. A client of a daemon sets it in `findHost`. */
+  host: HostStorage | undefined
+  /** Set for a server or agent. It updates the host's marker when its first service starts. */
+  marksHost = false
+  /** The last error with which `open` has rejected. */
+  openError: Error | undefined
+  readonly #cluster: ClusterHandle
+  #path: string | undefined
+  #except: readonly string[] = []
+  #isOptional = false
+  /** Why there is no directory, unless the user has chosen that. */
+  #lack: string | undefined = 'no coordination server (corosync-services serve) runs on it'
+  /** Why the directory of a service could not be opened. */
+  readonly #failures = new Map<string, string>()
+  readonly #stalls = new Map<string, Error>()
+  /** The names of the directories in the folder. */
+  #existing = new Set<string>()
+  #hasWarned = false
+  #marking: Promise<void> | undefined
+
+  constructor(cluster: ClusterHandle) {
+    this.#cluster = cluster
+  }
+
+  /** The folder of this node. Undefined if state is kept in memory only. */
+  get path(): string | undefined {
+    return this.#path
+  }
+
+  /** Call this or `useMemory` before any service starts. */
+  async useFolder(path: string, { except = [], isOptional = false }: FolderOptions = {}): Promise<void> {
+    this.#path = path
+    this.#except = except
+    this.#isOptional = isOptional
+    this.#lack = undefined
+    const names = await hostDisk.readdir(path).catch(() => undefined)
+    this.#existing = new Set(names)
+    const others = names === undefined ? await foldersOfSameNode(path, this.#cluster.nodeId) : []
+    if (others.length === 0) return
+    const advice = `If the cluster was renamed, stop this node and rename that folder to ${basename(path)}.`
+    const message = `${path} is new, and does not have the state in ${others.join(', ')}. ${advice}`
+    this.#cluster.context.log('warning', message)
+  }
+
+  /** Keeps the services in memory only. `lack` is the reason to warn about; omit it if the user has chosen this. */
+  useMemory(lack?: string): void {
+    this.#lack = lack
+  }
+
+  /** True if this process is meant to keep the service on disk. */
+  isResponsibleFor(service: string): boolean {
+    return this.#path !== undefined && !this.#except.includes(service)
+  }
+
+  hasDirectory(service: string): boolean {
+    return this.#existing.has(serviceFolderName(service))
+  }
+
+  failureOf(service: string): string | undefined {
+    return this.#failures.get(service)
+  }
+
+  /**
+   * Defined while the opening of a service's directory waits for a disk that hangs. No replica runs until then: what
+   * it has read may not be on disk, so it could neither vote nor acknowledge with it.
+   */
+  stallOf(service: string): Error | undefined {
+    return this.#stalls.get(service)
+  }
+
+  /** Reads the marker of a daemon's host. */
+  async findHost(): Promise<void> {
+    if (!this.#cluster.context.sharesHostWithDaemon) return
+    this.host ??= await HostStorage.besideDaemon(this.#cluster)
+    await this.host.watch(this.host.reread())
+  }
+
+  async factsOf(service: string, hasDirectory: boolean): Promise<StoredStateFacts> {
+    const { host } = this
+    if (host === undefined) return { hasUnreadState: false, wasDurable: false }
+    const facts = host.factsOf(service, hasDirectory ? this.#path : undefined)
+    return host.watch(facts).catch(() => ({ hasUnreadState: true, wasDurable: true }))
+  }
+
+  /** Records in the host's marker that a state has become durable. */
+  noteDurability(driver: ReplicaDriver<unknown> | undefined): void {
+    if (this.host?.awaitsDurable && driver?.status.isDurable) this.host.watch(this.host.noteDurable()).catch(() => {})
+  }
+
+  /** Opens a service's directory, or rejects. Resolves with undefined if the service is meant to run without one. */
+  async open(service: string, group: string, batchMs: number): Promise<ReplicaDirectory | undefined> {
+    if (this.#path === undefined) await this.#markHost()
+    if (this.#path === undefined || !this.isResponsibleFor(service)) return undefined
+    const path = join(this.#path, serviceFolderName(service))
+    const { lists } = await ConfiguredNodes.of(this.#cluster)
+    const isVoter = lists?.voters.includes(this.#cluster.nodeId) ?? true
+    if (this.#cluster.context.departure.isClosed) return undefined
+    // Skip the directory on a non-voter, except in a daemon, which a reload can make a voter, or if it already exists:
+    // a former voter counts until its removal is committed.
+    if (!isVoter && this.#cluster.engine !== 'daemon' && (await hostDisk.access(path).catch(isAbsence)))
+      return undefined
+    try {
+      await this.#markHost()
+      const directory = await this.#openWhenFree(service, group, path, batchMs)
+      this.#failures.delete(service)
+      this.#existing.add(serviceFolderName(service))
+      this.#isOptional = false
+      return directory
+    } catch (error) {
+      if (this.#cluster.context.departure.isClosed) return undefined
+      const { message } = error as Error
+      const isRepeated = this.#failures.get(service) === message
+      this.#failures.set(service, message)
+      // Another process of this host may have stored a state there since the start.
+      if (isBusy(error)) this.#isOptional = false
+      // rule: unusable-directory-is-an-error
+      if (!this.#isOptional) {
+        this.openError = this.#unavailable(service, error as Error, isRepeated)
+        throw this.openError
+      }
+      this.#warn(message, true)
+      return undefined
+    } finally {
+      this.#stalls.delete(service)
+    }
+  }
+
+  /** Logs why a service cannot start, and returns the error for its calls. */
+  #unavailable(service: string, cause: Error, isRepeated: boolean): Error {
+    const text = `node ${this.#cluster.nodeId} cannot open the directory of the service '${service}': ${cause.message}`
+    const code = cause instanceof ClusterError ? cause.number : CsError.LIBRARY
+    if (!isRepeated) this.#cluster.context.alert('error', `The service is unavailable on this node: ${text}`)
+    return Object.assign(new ReplicaFilesError(code, text, { cause }), { applied: 'no' as const })
+  }
+
+  /** Warns about memory-only storage once a service is in use. A node that uses no service needs no directory. */
+  noteUse(): void {
+    if (this.#lack !== undefined) this.#warn(this.#lack, false)
+  }
+
+  async #markHost(): Promise<void> {
+    const { host } = this
+    if (!this.marksHost || host === undefined) return
+    const problem = this.#path === undefined ? undefined : await host.watch(host.missingVolume(this.#path))
+    if (problem !== undefined) throw problem
+    this.#marking ??= host.watch(host.mark(this.#path))
+    await this.#marking
+  }
+
+  async #openWhenFree(service: string, group: string, path: string, batchMs: number): Promise<ReplicaDirectory> {
+    const cluster = this.#cluster
+    const until = performance.now() + (cluster.engine === 'daemon' ? BUSY_MS : 0)
+    for (;;) {
+      try {
+        return await openServiceDirectory(cluster, group, path, {
+          batchMs,
+          onOpeningStalled: ({ message }) => {
+            const cause = new ReplicaFilesError(CsError.TIMEOUT, `${path} cannot be used yet: ${message}`)
+            this.#stalls.set(service, this.#unavailable(service, cause, this.#stalls.has(service)))
+          },
+          onVolume: files => new VolumeFiles(files, spaceOf(cluster).volume, service === RESERVE_SERVICE),
+        })
+      } catch (error) {
+        if (!isBusy(error) || performance.now() >= until || cluster.context.departure.isClosed) throw error
+      }
+      await pause(BUSY_RETRY_MS)
+    }
+  }
+
+  #warn(reason: string, isAlert: boolean): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    const { context } = this.#cluster
+    const message = `This node keeps locks, maps, queues and other shared state in memory only: ${reason.replace(/\.$/, '')}.`
+    const warn = (): void => (isAlert ? context.alert('warning', message) : context.log('warning', message))
+    ConfiguredNodes.of(this.#cluster).then(configured => configured.whenVoting('memory only', warn))
+  }
+}
+
+function isBusy(error: unknown): boolean {
+  return error instanceof ClusterError && error.number === CsError.BUSY
+}
+
+/** The folders that the same node id has under other cluster names. */
+async function foldersOfSameNode(path: string, nodeId: number): Promise<readonly string[]> {
+  try {
+    const names = await hostDisk.readdir(dirname(path))
+    return names.filter(name => name.startsWith('services-') && name.endsWith(`-${nodeId}`))
+  } catch {
+    // The error is reported when the directories are opened.
+    return []
+  }
+}

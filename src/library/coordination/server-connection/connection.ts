@@ -1,0 +1,190 @@
+// A client's connection to one service of the coordination server, without a copy of the state (spec:
+// coordination-calls 8). In: writes. Out: their results, the replica's status, and the tickets of this client.
+
+import { ShortLivedMap } from '../../../base/short-lived-map.js'
+import { CallClient } from '../../call-protocol/client.js'
+import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
+import { ClosedError, ConnectionLostError, QueueFullError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import type { ReplicaState } from '../../replication/machine/types.js'
+import {
+  type AttachmentEvent,
+  type AttachReply,
+  applyTicketChanges,
+  type ClientTicket,
+} from '../common/call-protocol.js'
+import { LeaseLength } from '../common/lease.js'
+import type { StateIdentity } from '../common/service-backend.js'
+import { ServiceClock } from '../common/service-clock.js'
+import type { Owner } from '../state/tickets.js'
+import { ServerCaller } from './server-caller.js'
+import { ServerWatchdog } from './server-watchdog.js'
+
+export interface ServiceConnectionOptions {
+  /** The connection closes when this cluster handle closes. */
+  readonly cluster: ClusterHandle
+  readonly path: string
+  readonly service: string
+  /** Reports the client's identity as an owner. Called once, before anything is applied. */
+  readonly welcomed: (self: Owner) => void
+  /** A later state has replaced the current one. */
+  readonly replaced: () => void
+  /**
+   * Reports the replica's state. With `keepsOwnership`, this client keeps its locks and jobs although it is not active.
+   */
+  readonly changed: (state: ReplicaState, keepsOwnership: boolean) => void
+  /** Reports why the server cannot commit commands. */
+  readonly blocked?: (reason: string) => void
+  readonly levelChanged?: (level: number) => void
+  /** Acknowledged writes are lost, or may be. */
+  readonly lost?: (message: string) => void
+  /** Called when the connection closes. Before `open` has returned, `open` rejects instead. */
+  readonly ended: (error: Error) => void
+}
+
+/** The connection of a remote store. */
+export type StoreConnection = Pick<ThinConnection, 'server' | 'tickets' | 'state' | 'onTicketChange'>
+
+/** Connects to the coordination server of this host. Calls fail if it is frozen. */
+export function localServerCaller(
+  cluster: ClusterHandle,
+  path: string,
+  onClose?: (error: Error) => void,
+): ServerCaller {
+  return new ServerCaller(
+    new CallClient(path),
+    cluster.context.timers,
+    calls => new ServerWatchdog(cluster, calls),
+    onClose,
+  )
+}
+
+export class ThinConnection {
+  readonly server: ServerCaller
+  /** This client's requests for locks or jobs, as the replicated state has them. */
+  readonly tickets = new ShortLivedMap<number, ClientTicket>()
+  state: ReplicaState = 'joining'
+  identity: StateIdentity | undefined
+  /** Called when one of `tickets` was added, changed or removed. */
+  onTicketChange: (number: number) => void = () => {}
+  /** The feature level of the state. The server reports it before the connection opens. */
+  protected level = 0
+  protected hasNamedWrites = false
+  readonly #options: ServiceConnectionOptions
+  readonly #clock: ServiceClock
+  #writes = 0
+  /** The last status before the reply to `service.attach`. */
+  #firstStatus: AttachmentEvent<'status'> | undefined
+  #hasClusterEnded = false
+
+  constructor(options: ServiceConnectionOptions) {
+    const { cluster, path } = options
+    this.#options = options
+    this.#clock = new ServiceClock(cluster.context.timers)
+    this.server = localServerCaller(cluster, path, error => this.#closed(error))
+    this.server.client.onEvent = event => this.#handle(event as AttachmentEvent)
+    cluster.once('end', this.#clusterEnded)
+    cluster.once('disconnect', this.#clusterEnded)
+  }
+
+  /** Undefined if no server listens, 'ending' if it is exiting, and 'older' if its clients must replicate. */
+  async open(): Promise<this | 'ending' | 'older' | undefined> {
+    const { server } = this
+    try {
+      await server.greet()
+      this.#attached(await server.call('service.attach', { service: this.#options.service }))
+      return this
+    } catch (error) {
+      server.client.close()
+      const absence = server.absenceOf(error)
+      if (absence === 'absent') return undefined
+      if (absence === undefined || this.#hasClusterEnded) throw error
+      return absence
+    }
+  }
+
+  now(): number | undefined {
+    return this.#clock.now()
+  }
+
+  /** Sends a write. The server starts the calls of a connection in order. */
+  async write<Result>(name: string, args: object): Promise<Result> {
+    if (this.#writes >= WAITING_COMMANDS_MAX) throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
+    this.#writes++
+    try {
+      return await this.server.call<Result>(name, args, true)
+    } finally {
+      this.#writes--
+    }
+  }
+
+  sync(): Promise<void> {
+    return this.server.call('service.sync')
+  }
+
+  heartbeat(): Promise<void> {
+    return this.server.call('service.heartbeat')
+  }
+
+  #attached({ nodeId, pid, namedWrites }: AttachReply): void {
+    this.hasNamedWrites = namedWrites === true
+    this.#options.welcomed({ nodeId, pid })
+    this.#options.replaced()
+    this.state = 'readonly'
+    if (this.#firstStatus !== undefined) this.#setState(this.#firstStatus)
+  }
+
+  #handle(message: AttachmentEvent): void {
+    const options = this.#options
+    switch (message.event) {
+      case 'status':
+        this.#observe(message.nowMicros)
+        this.identity = message.identity ?? this.identity
+        this.level = message.level
+        LeaseLength.of(options.cluster).ms = message.leaseMs
+        options.levelChanged?.(message.level)
+        if (message.reason !== undefined) options.blocked?.(message.reason)
+        if (this.state === 'joining') this.#firstStatus = message
+        else this.#setState(message)
+        break
+      case 'tickets':
+        this.#observe(message.nowMicros)
+        applyTicketChanges(this.tickets, message, number => this.onTicketChange(number))
+        break
+      case 'stateLost':
+        options.lost?.(message.message)
+        break
+      case 'detached':
+        // Later replies are dropped, so that the interrupted calls fail only once the outage is known.
+        this.server.client.close(
+          new ConnectionLostError('the coordination server (corosync-services) closed the connection'),
+        )
+    }
+  }
+
+  #observe(nowMicros: number | undefined): void {
+    if (nowMicros === undefined) this.#clock.reset()
+    else this.#clock.observe(nowMicros)
+    this.#clock.isKnown = nowMicros !== undefined
+  }
+
+  #setState({ reason, keepsOwnership }: AttachmentEvent<'status'>): void {
+    this.state = reason === undefined ? 'active' : 'readonly'
+    this.#options.changed(this.state, keepsOwnership)
+  }
+
+  #closed(error: Error): void {
+    const wasOpen = this.state !== 'joining'
+    this.state = 'closed'
+    this.#options.cluster.off('end', this.#clusterEnded)
+    this.#options.cluster.off('disconnect', this.#clusterEnded)
+    if (wasOpen) this.#options.ended(error)
+  }
+
+  /** The server then releases everything that this client held. `error` is absent after `close`. */
+  readonly #clusterEnded = (error: Error = new ClosedError(`the service of ${this.#options.service}`)): void => {
+    this.#hasClusterEnded = true
+    this.server.client.socket.uncork()
+    this.server.client.close(error)
+  }
+}

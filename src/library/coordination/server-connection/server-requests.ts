@@ -1,0 +1,80 @@
+// Single requests to the coordination server of this host, each on a connection of its own. In: the server's socket.
+// Out: its reply.
+
+import { connect } from 'node:net'
+import { CsError } from '../../../base/cs-errors.js'
+import type { ReplicaReading } from '../../../runtime/observe/metrics.js'
+import { FrameReader } from '../../call-protocol/frame-reader.js'
+import { type ClusterError, ConnectionLostError } from '../../core/errors.js'
+import type { UpgradeState } from '../../replication/machine/types.js'
+import {
+  type ClientFrame,
+  decodeFrame,
+  encodeFrame,
+  SERVER_FRAME_BYTES_MAX,
+  SERVER_VERSION,
+  type ServerFrame,
+  STATUS_QUERY,
+} from '../common/server-frames.js'
+import type { ServiceStatus } from '../replica/service-status.js'
+
+/** These errors do not show that no server listens. EAGAIN is the full backlog of a frozen one. */
+const OVERLOAD_CODES: readonly unknown[] = ['EAGAIN', 'EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM']
+
+/** The feature level of a coordination service, and the versions of its nodes. */
+export interface UpgradeStatus extends Omit<UpgradeState, 'finalizeRefusal'> {
+  readonly service: string
+}
+
+export interface ServerStatus {
+  /** The folder of the node's services. Absent if the server keeps them in memory only. */
+  readonly folder?: string | undefined
+  readonly services: readonly ServiceStatus[]
+  /** Absent in the replies of older releases. */
+  readonly replicas?: readonly ReplicaReading[] | undefined
+  /** Absent in the replies of version 0.1.0. */
+  readonly upgrade?: readonly UpgradeStatus[] | undefined
+}
+
+/** Sends a request and resolves with the first frame of the reply, or with undefined if no server listens. */
+export function askServer(path: string, request: ClientFrame, signal?: AbortSignal): Promise<ServerFrame | undefined> {
+  return new Promise((resolve, reject) => {
+    const socket = connect(path)
+    const frames = new FrameReader(SERVER_FRAME_BYTES_MAX)
+    const abort = (): unknown => socket.destroy()
+    signal?.addEventListener('abort', abort)
+    let isThere = false
+    socket.on('connect', () => {
+      isThere = true
+      socket.write(encodeFrame(request))
+    })
+    socket.on('data', chunk => {
+      try {
+        for (const bytes of frames.take(chunk)) {
+          const frame = decodeFrame(bytes) as ServerFrame | undefined
+          if (frame !== undefined) resolve(frame)
+        }
+      } catch (error) {
+        reject(new ConnectionLostError(`the coordination server sent an invalid reply: ${(error as Error).message}`))
+        socket.destroy()
+      }
+    })
+    socket.on('error', (cause: NodeJS.ErrnoException) => {
+      if (!OVERLOAD_CODES.includes(cause.code)) return
+      reject(new ConnectionLostError(`cannot connect to the coordination server: ${cause.message}`, { cause }))
+    })
+    socket.on('close', () => {
+      signal?.removeEventListener('abort', abort)
+      if (isThere) reject(new ConnectionLostError('the coordination server did not reply'))
+      else resolve(undefined)
+    })
+  })
+}
+
+/** Resolves with the server's status, 'older' if its release reports none, or undefined if no server listens. */
+export async function askServerStatus(path: string, signal?: AbortSignal): Promise<ServerStatus | 'older' | undefined> {
+  const reply = await askServer(path, { kind: 'open', version: SERVER_VERSION, service: STATUS_QUERY }, signal)
+  if (reply === undefined) return undefined
+  if (reply.kind === 'failed' && (reply.error as ClusterError).number === CsError.ACCESS) throw reply.error
+  return reply.kind === 'status' ? (JSON.parse(reply.json) as ServerStatus) : 'older'
+}

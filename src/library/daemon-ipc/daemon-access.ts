@@ -1,0 +1,89 @@
+// Connections to the services of a daemon on this host. In: its location. Out: connections. While the daemon is
+// starting, connecting is retried for some time.
+
+import { Errno } from '../../base/sys/errno.js'
+import { IpcClient, type IpcClientOptions } from '../../runtime/ipc/client.js'
+import { IpcError } from '../../runtime/ipc/errors.js'
+import { LoopHold } from '../../runtime/ipc/loop-hold.js'
+import { hostSocketDirectory } from '../../runtime/ipc/names.js'
+import { ConnectionError } from '../core/errors.js'
+import type { Reconnector } from '../core/reconnect/reconnector.js'
+import {
+  lostError,
+  pause,
+  RETRY_MAX_MS,
+  RETRY_MIN_MS,
+  type ServiceAccess,
+  type ServiceListener,
+} from '../core/service-client.js'
+
+export interface DaemonAccessOptions extends IpcClientOptions {
+  /** How long calls are retried while the daemon is starting or busy, in milliseconds. */
+  readonly timeoutMs: number
+  /** Set with the `reconnect` option. It learns of every lost connection first. */
+  readonly reconnector?: Reconnector | undefined
+}
+
+/** The location of a daemon. */
+export interface DaemonAddress {
+  /** Prefix of the names of the daemon's sockets; the default is COROSYNC_IPC_PREFIX, or no prefix. */
+  readonly prefix?: string
+  /**
+   * Directory of the daemon's sockets, or 'abstract' for sockets without a file. The default is that of libqb:
+   * abstract, unless /etc/libqb/force-filesystem-sockets exists.
+   */
+  readonly sockets?: string
+  /** How long calls are retried while the daemon is starting or busy (10 000 ms). */
+  readonly timeoutMs?: number
+}
+
+const TIMEOUT_MS = 10_000
+
+export function daemonOptions({ prefix, sockets, timeoutMs }: DaemonAddress = {}): DaemonAccessOptions {
+  return {
+    prefix: prefix ?? process.env.COROSYNC_IPC_PREFIX ?? '',
+    directory: sockets === 'abstract' ? undefined : (sockets ?? hostSocketDirectory()),
+    timeoutMs: timeoutMs ?? TIMEOUT_MS,
+    hold: new LoopHold(),
+  }
+}
+
+/** Connects; retries while the daemon is not ready. Rejects with ConnectionError. */
+export async function openConnection(
+  service: string,
+  options: DaemonAccessOptions,
+  listener: ServiceListener,
+): Promise<IpcClient> {
+  const until = performance.now() + options.timeoutMs
+  for (let wait = RETRY_MIN_MS; ; wait = Math.min(wait * 2, RETRY_MAX_MS)) {
+    try {
+      return await IpcClient.connect(service, options, {
+        event: (buf, off, len) => listener.event(buf, off, len),
+        lost: cause => {
+          const error = lostError(service, cause)
+          options.reconnector?.lost(error)
+          listener.lost(error)
+        },
+      })
+    } catch (error) {
+      if (!(error instanceof IpcError)) throw error
+      if (error.errno !== Errno.EAGAIN || performance.now() >= until) {
+        throw new ConnectionError(error.errno, error.message, { cause: error })
+      }
+    }
+    await pause(wait)
+  }
+}
+
+export function daemonAccess(options: DaemonAccessOptions): ServiceAccess {
+  return {
+    timeoutMs: options.timeoutMs,
+    reconnector: options.reconnector,
+    connect: (service, listener) => openConnection(service, options, listener),
+  }
+}
+
+/** Saves system calls in bursts, in the whole process. Only for one that runs no application code. */
+export function batchMulticasts(): void {
+  IpcClient.batchesPosts = true
+}

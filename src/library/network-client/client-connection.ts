@@ -1,0 +1,208 @@
+// The connection of a client to the cluster, through any of its servers. In: settings, and the services in use. Out:
+// each server's connection and events for those services, and events for the application.
+
+import { CsError } from '../../base/cs-errors.js'
+import type { CallClient } from '../call-protocol/client.js'
+import type { CallMessage } from '../call-protocol/messages.js'
+import { CLIENT_LEAVE_MS } from '../call-protocol/network.js'
+import { NO_SESSIONS_SERVED, type SessionEvent } from '../coordination/common/session-protocol.js'
+import type { WriteTable } from '../coordination/common/store-access.js'
+import { ClusterContext } from '../core/context.js'
+import { ClosedError, ClusterError, ConnectionLostError, WaitTimeoutError } from '../core/errors.js'
+import { ArgumentError } from '../core/validation/arguments.js'
+import { type ClientEnvironment, Connector } from './connector.js'
+import { SessionAccess, type SessionAccessOptions } from './session-access.js'
+import type { ClientSettings } from './settings.js'
+
+/** Two thirds of it outlast a membership change with the default timeouts, and the move to another server. */
+const LEASE_MS = 20_000
+/** Below the 10 s after which Docker kills a container. */
+const CLOSE_MS = 8000
+
+export interface ClientEvents {
+  /** The connection has closed. Calls wait for the next server, and the client keeps what it holds. */
+  disconnect: [error: Error]
+  reconnect: [server: string]
+  /** The cluster has released this client's locks, jobs or ephemeral entries. The next write opens a new session. */
+  sessionExpired: [event: { readonly service: string }]
+  /** Acknowledged writes are lost, or may be. */
+  stateLost: [event: { readonly service: string; readonly message: string }]
+  /** The client has closed: without an error after `close`, and with one if its credential was revoked. */
+  end: [error: Error | undefined]
+}
+
+/** Returns false if the application does not listen. */
+type Emit = <Name extends keyof ClientEvents>(name: Name, ...args: ClientEvents[Name]) => boolean
+
+export class ClientConnection {
+  readonly context = new ClusterContext()
+  /** The calls in flight that cannot be repeated. The client completes them before it leaves a stopping server. */
+  readonly unrepeatable = new Set<Promise<unknown>>()
+  emit: Emit = () => false
+  readonly #settings: ClientSettings
+  readonly #connector: Connector
+  readonly #services = new Map<string, SessionAccess<unknown, WriteTable>>()
+  /** The latest connection, which may be closed. */
+  #client: CallClient | undefined
+  #leaseMs = LEASE_MS
+  #opened: (error?: Error) => void = () => {}
+  #closing: Promise<void> | undefined
+  #end: Error | undefined
+
+  constructor(settings: ClientSettings, environment: ClientEnvironment) {
+    this.#settings = settings
+    Object.assign(this.context, {
+      timers: environment.timers,
+      logger: settings.log,
+      isStrict: settings.strict === true,
+    })
+    this.#connector = new Connector(settings, environment, {
+      connected: (client, hello) => this.#connected(client, hello),
+      disconnected: error => this.#disconnected(error),
+      refused: error => this.#stop(error),
+    })
+  }
+
+  get server(): string | undefined {
+    return this.#client?.end === undefined ? this.#client?.name : undefined
+  }
+
+  /** Resolves when a server has accepted the client. */
+  open(): Promise<void> {
+    const { timeoutMs } = this.#settings
+    const giveUp = (): void =>
+      this.#stop(new WaitTimeoutError(`cannot connect within ${timeoutMs} ms: ${this.#connector.reasons}`))
+    const timer = Number.isFinite(timeoutMs) ? this.context.timers.after(timeoutMs, giveUp) : undefined
+    return new Promise((resolve, reject) => {
+      this.#opened = error => {
+        timer?.cancel()
+        if (error === undefined) resolve()
+        else reject(error)
+      }
+      this.#connector.start()
+    })
+  }
+
+  /** Call it once for each service, after `open`. */
+  use<Store, Writes extends WriteTable>(
+    service: string,
+    createStore: SessionAccessOptions<Store>['createStore'],
+  ): SessionAccess<Store, Writes> {
+    const { context } = this
+    const { timeoutMs, label } = this.#settings
+    const access = new SessionAccess<Store, Writes>({
+      service,
+      context,
+      timers: context.timers,
+      leaseMs: this.#leaseMs,
+      timeoutMs,
+      label,
+      createStore,
+      reasons: () => this.#connector.reasons,
+      replaced: () => {
+        if (service !== 'locks')
+          this.#stateLost(
+            service,
+            `The state of the service '${service}' is not the one that this client knew: it was restored or lost.`,
+          )
+      },
+      expired: () =>
+        this.#alert(
+          this.emit('sessionExpired', { service }),
+          `The session of the service '${service}' has expired, and the cluster has released what it owned.`,
+        ),
+    })
+    this.#services.set(service, access as SessionAccess<unknown, WriteTable>)
+    access.connected(this.#client!)
+    if (this.#end !== undefined) access.session.stop(this.#end)
+    return access
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    if (this.#end !== undefined) return
+    const error = new ClosedError('the client')
+    const services = [...this.#services.values()]
+    this.#end = error
+    for (const requester of this.context.departure.requesters) requester.withdraw()?.catch(() => {})
+    this.context.departure.isClosed = true
+    const drained = Promise.all(services.map(({ session }) => session.drain()))
+    // The holders stop before other clients can get their locks.
+    for (const access of services) access.refuse(error)
+    const giveUp = (): void => {
+      this.context.log('warning', `The session stays open until its lease ends: ${this.#connector.reasons}.`)
+      for (const { session } of services) session.stop(error)
+    }
+    const timer = this.context.timers.after(Math.min(CLOSE_MS, this.#settings.timeoutMs), giveUp)
+    // The next holder of a lock must see the writes that were made under it.
+    await drained
+    await Promise.allSettled(services.map(({ session }) => session.end()))
+    timer.cancel()
+    if (this.#end === error) this.#stop(error)
+  }
+
+  #stop(error: Error): void {
+    this.#end = error
+    this.context.departure.isClosed = true
+    this.#connector.stop()
+    for (const access of this.#services.values()) {
+      access.session.stop(error)
+      access.refuse(error)
+    }
+    this.#opened(error)
+    if (error instanceof ClosedError) this.emit('end', undefined)
+    else if (this.#client !== undefined)
+      this.#alert(this.emit('end', error), `The client has closed: ${error.message}.`)
+  }
+
+  #connected(client: CallClient, { maxLeaseMs }: CallMessage): void {
+    const { leaseMs } = this.#settings
+    const isFirst = this.#client === undefined
+    if (typeof maxLeaseMs !== 'number')
+      throw new ClusterError(CsError.NOT_SUPPORTED, `${client.name}: ${NO_SESSIONS_SERVED}`)
+    if (isFirst && leaseMs !== undefined && leaseMs > maxLeaseMs)
+      throw new ArgumentError(`leaseMs is ${leaseMs}, but ${client.name} allows at most ${maxLeaseMs} (maxLeaseMs)`)
+    this.#leaseMs = leaseMs ?? Math.min(LEASE_MS, maxLeaseMs)
+    this.#client = client
+    client.onEvent = event => (event.event === 'closing' ? this.#leave(client) : this.#handle(event as SessionEvent))
+    for (const access of this.#services.values()) access.connected(client)
+    this.context.log('info', `Connected to ${client.name}.`)
+    if (isFirst) this.#opened()
+    else this.emit('reconnect', client.name)
+  }
+
+  #disconnected(error: Error): void {
+    for (const { session } of this.#services.values()) session.disconnected()
+    this.context.log('info', `Disconnected: ${error.message}.`)
+    this.emit('disconnect', error)
+  }
+
+  async #leave(client: CallClient): Promise<void> {
+    for (const { session } of this.#services.values()) session.leave()
+    const close = (): void => client.close(new ConnectionLostError(`${client.name}: the server is stopping`))
+    this.context.timers.after(CLIENT_LEAVE_MS, close).unref()
+    await Promise.allSettled(this.unrepeatable)
+    close()
+  }
+
+  #handle(message: SessionEvent): void {
+    const { service } = message
+    const session = this.#services.get(service)?.session
+    if (message.event === 'tickets') session?.ticketsChanged(message)
+    else if (message.event === 'blocked') session?.blocked(message.reason)
+    else if (message.event === 'stateLost') this.#stateLost(service, message.message)
+  }
+
+  #stateLost(service: string, message: string): void {
+    this.#alert(this.emit('stateLost', { service, message }), message)
+  }
+
+  #alert(isHandled: boolean, message: string): void {
+    if (isHandled) this.context.log('warning', message)
+    else this.context.alert('warning', message)
+  }
+}

@@ -1,0 +1,144 @@
+// Lets the services of locks, maps and queues run on a session, as they do on a replica or a coordination server.
+// In: reads and named writes. Out: calls on a remote store, of which each connection has its own.
+
+import type { CallClient } from '../call-protocol/client.js'
+import type { HeldLease, LeaseHolder } from '../coordination/common/lease.js'
+import { GRANTS_PAUSED } from '../coordination/common/session-protocol.js'
+import type { StateListener, StoreAccess, WriteArguments, WriteTable } from '../coordination/common/store-access.js'
+import type { StoreConnection } from '../coordination/server-connection/connection.js'
+import { ServerCaller } from '../coordination/server-connection/server-caller.js'
+import type { ClusterContext } from '../core/context.js'
+import type { Timers } from '../core/timers.js'
+import { ServiceSession, type ServiceSessionOptions } from './service-session.js'
+
+/** That many jobs with the longest errors fit in one request. */
+const RELEASES_MAX = 128
+
+export interface SessionAccessOptions<Store> extends ServiceSessionOptions {
+  readonly context: ClusterContext
+  createStore(connection: StoreConnection): Store
+  expired(): void
+  /** A state with writes was replaced by another, as after a restore. */
+  replaced(): void
+}
+
+export class SessionAccess<Store, Writes extends WriteTable> implements StoreAccess<Store, Writes> {
+  readonly cluster: { readonly context: ClusterContext }
+  readonly timers: Timers
+  readonly session: ServiceSession
+  readonly restarter = undefined
+  /** Only the end of the lease or the session ends ownership. */
+  readonly keepsOwnership = true
+  /** A server refuses a session below the feature level that has them. */
+  readonly isUpgraded = true
+  listener: Omit<StateListener, 'replaced'> | undefined
+  readonly #options: SessionAccessOptions<Store>
+  /** Set by `connected`, which precedes all calls. */
+  #connection: StoreConnection | undefined
+  #store: Store | undefined
+  #stateId: string | undefined
+
+  constructor(options: SessionAccessOptions<Store>) {
+    this.#options = options
+    this.cluster = { context: options.context }
+    this.timers = options.timers
+    this.session = new ServiceSession(options, {
+      readyChanged: isReady => {
+        if (!options.context.departure.isClosed)
+          this.listener?.activeChanged(isReady, 'the client is reconnecting', !isReady)
+      },
+      ticketChanged: number => this.#connection?.onTicketChange(number),
+      expired: () => {
+        this.listener?.activeChanged(false, 'the session has expired', false)
+        if (this.isActive) this.listener?.activeChanged(true, '', false)
+        options.expired()
+      },
+      stateSeen: ({ stateId, isUsed }) => {
+        if (this.#stateId !== undefined && this.#stateId !== stateId) options.replaced()
+        this.#stateId = isUsed || this.session.mayOwn ? stateId : undefined
+      },
+    })
+  }
+
+  get store(): Store {
+    this.#store ??= this.#options.createStore(this.#connection!)
+    return this.#store
+  }
+
+  get isActive(): boolean {
+    return this.session.isReady && !this.cluster.context.departure.isClosed
+  }
+
+  get blockingReason(): string | undefined {
+    return (
+      this.session.blockingReason ?? (this.session.lease.isValid ? undefined : 'this process or its server has stalled')
+    )
+  }
+
+  connected(client: CallClient): void {
+    const { session } = this
+    const server = new ServerCaller(client, this.timers)
+    server.onEvents = () => session.eventsArrived()
+    this.#connection = {
+      server,
+      onTicketChange: () => {},
+      get tickets(): StoreConnection['tickets'] {
+        return session.tickets
+      },
+      get state(): StoreConnection['state'] {
+        return client.end === undefined ? 'active' : 'closed'
+      },
+    }
+    // A store also receives the changes of tickets, so it is not enough to create it for the next read.
+    this.#store &&= this.#options.createStore(this.#connection)
+    session.connected(client)
+  }
+
+  /** Ends the claims and watches of the service. */
+  refuse(error: Error): void {
+    this.listener?.activeChanged(false, error.message, false)
+    this.listener?.closed(error, false)
+  }
+
+  read<Value>(action: (store: Store) => Promise<Value>): Promise<Value> {
+    return this.session.read(() => action(this.store))
+  }
+
+  write<Name extends keyof Writes & string>(name: Name, args: WriteArguments<Writes[Name]>): ReturnType<Writes[Name]> {
+    return this.session.write(name, args) as ReturnType<Writes[Name]>
+  }
+
+  /** The only argument of a release is a list. */
+  async writeIfOpen(name: string, args: object): Promise<void> {
+    if (!this.session.mayOwn) return
+    const [field, items] = Object.entries(args)[0] as [string, readonly unknown[]]
+    const writes: Promise<unknown>[] = []
+    for (let at = 0; at < items.length; at += RELEASES_MAX)
+      writes.push(this.session.write(name, { [field]: items.slice(at, at + RELEASES_MAX) }))
+    await Promise.all(writes)
+  }
+
+  sync(): Promise<void> {
+    return this.session.renew()
+  }
+
+  heartbeat(): Promise<void> {
+    return this.session.renew()
+  }
+
+  now(): number | undefined {
+    return this.session.lease.serviceTime()
+  }
+
+  checkUpgraded(): void {}
+
+  createLease(holder: LeaseHolder): HeldLease {
+    this.session.lease.holder = holder
+    return this.session.lease
+  }
+
+  /** The server has already delayed its reply. */
+  grantPauseOf(error: unknown): Promise<void> | undefined {
+    return (error as Error).message.startsWith(GRANTS_PAUSED) ? Promise.resolve() : undefined
+  }
+}

@@ -1,0 +1,150 @@
+// The options of `connect`. In: options, the environment and a credential file. Out: checked settings, or a TypeError
+// that names the cause.
+
+import { readFile } from 'node:fs/promises'
+import { hostname } from 'node:os'
+import { resolve } from 'node:path'
+import { checkLabel, LABEL_LENGTH_MAX, SESSION_LEASE_MIN_MS } from '../coordination/common/session-protocol.js'
+import type { ClusterContext } from '../core/context.js'
+import {
+  ArgumentError,
+  checkBoolean,
+  checkFunction,
+  checkText,
+  checkWhole,
+  wrongArgument,
+} from '../core/validation/arguments.js'
+import { STRICT } from '../core/validation/ignored-input.js'
+import { checkOptions, type OptionChecks } from '../core/validation/options.js'
+import { parseServerAddress, type ServerAddress } from './addresses.js'
+import { localSocketPath } from './local-socket.js'
+
+const TIMEOUT_MS = 30_000
+const TIME_MAX_MS = 2 ** 31 - 1
+
+export interface ClientOptions {
+  /**
+   * The servers: `host:port` for TLS, `tcp://127.0.0.1:port` without TLS, or the path of a Unix socket. Defaults to
+   * COROSYNC_SERVERS, then to the servers in the credential file, then to this user's standalone node.
+   */
+  readonly servers?: string | readonly string[] | undefined
+  /** A JSON file with `token`, `ca` and `servers`. Defaults to COROSYNC_CREDENTIAL_FILE. */
+  readonly credentialFile?: string | undefined
+  /** Defaults to the token in the credential file, then to COROSYNC_TOKEN. */
+  readonly token?: string | undefined
+  /** PEM certificates that verify the servers. Defaults to those in the credential file, then to the system's. */
+  readonly ca?: string | Uint8Array | undefined
+  /** How long the cluster keeps this client's locks, jobs and ephemeral entries without hearing from it (20 000). */
+  readonly leaseMs?: number | undefined
+  /** How long `connect` and each call wait for a server with a majority (30 000). It may be `Infinity`. */
+  readonly timeoutMs?: number | undefined
+  /** Names this client in listings. Defaults to the host name and the process id. */
+  readonly label?: string | undefined
+  /** Receives log lines, such as the reason for each change of server. */
+  readonly log?: ClusterContext['logger']
+  /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */
+  readonly strict?: boolean | undefined
+}
+
+export interface ClientSettings extends Pick<ClientOptions, 'token' | 'ca' | 'leaseMs' | 'log' | 'strict'> {
+  readonly servers: readonly ServerAddress[]
+  readonly timeoutMs: number
+  readonly label: string
+  /** Reads the credential file again. The token stays, because a session is bound to it. */
+  readonly reload?: () => Promise<ClientSettings>
+}
+
+type CredentialFile = Pick<ClientOptions, 'servers' | 'token' | 'ca'>
+
+function checkServers(name: string, value: unknown): void {
+  if ([value].flat().some(each => typeof each !== 'string')) throw wrongArgument(name, 'a list of addresses', value)
+}
+
+/** The errors of these checks do not show the value. */
+function checkToken(name: string, value: unknown): void {
+  if (typeof value !== 'string' || !/^\S{1,1024}$/.test(value.trim()))
+    throw new ArgumentError(`${name} must be the text of a token`)
+}
+
+function checkCertificates(name: string, value: unknown): void {
+  const isText = typeof value === 'string' || value instanceof Uint8Array
+  if (!isText || !Buffer.from(value as string).includes('-----BEGIN '))
+    throw new ArgumentError(`${name} must contain certificates in PEM format; read the file first`)
+}
+
+const CHECKS: OptionChecks<ClientOptions> = {
+  servers: checkServers,
+  credentialFile: checkText,
+  token: checkToken,
+  ca: checkCertificates,
+  leaseMs: (name, ms) => checkWhole(name, ms, SESSION_LEASE_MIN_MS, TIME_MAX_MS),
+  timeoutMs: (name, ms) => ms === Number.POSITIVE_INFINITY || checkWhole(name, ms, 1, TIME_MAX_MS),
+  label: checkLabel,
+  log: checkFunction,
+  strict: checkBoolean,
+}
+
+export async function clientSettingsOf(options: ClientOptions): Promise<ClientSettings> {
+  checkOptions(options, CHECKS, 'connect', STRICT)
+  const path = options.credentialFile ?? variable('COROSYNC_CREDENTIAL_FILE')
+  const given = { ...options, servers: options.servers ?? variable('COROSYNC_SERVERS') }
+  if (path === undefined) return settingsWith(given, {})
+  const settings = settingsWith(given, await readCredentialFile(path))
+  const absolute = ifPermitted(() => resolve(path)) ?? path
+  const reload = async (): Promise<ClientSettings> =>
+    settingsWith({ ...given, token: settings.token }, await readCredentialFile(absolute))
+  return { ...settings, reload }
+}
+
+function settingsWith(options: ClientOptions, file: CredentialFile): ClientSettings {
+  const token = (options.token ?? file.token ?? variable('COROSYNC_TOKEN'))?.trim()
+  const listed = options.servers ?? file.servers ?? (token ? [] : localSocketPath())
+  const texts = (typeof listed === 'string' ? listed.split(',') : listed).map(text => text.trim())
+  if (texts.length === 0) throw new ArgumentError('there is no server: pass servers, or set COROSYNC_SERVERS')
+  const servers = [...new Set(texts)].map(parseServerAddress)
+  const remote = servers.find(({ kind }) => kind !== 'socket')
+  if (remote !== undefined && servers.some(({ kind }) => kind === 'socket'))
+    throw new ArgumentError('servers cannot mix sockets and network addresses: a session is bound to its credential')
+  if (remote !== undefined && token === undefined) {
+    const advice = 'pass credentialFile or token, or set COROSYNC_CREDENTIAL_FILE'
+    throw new ArgumentError(`the server ${remote.text} needs a credential: ${advice}`)
+  }
+  return {
+    ...options,
+    servers,
+    token,
+    ca: options.ca ?? file.ca ?? undefined,
+    leaseMs: options.leaseMs ?? undefined,
+    timeoutMs: options.timeoutMs ?? TIMEOUT_MS,
+    label: options.label ?? `${ifPermitted(hostname) ?? 'unknown'}:${process.pid}`.slice(-LABEL_LENGTH_MAX),
+  }
+}
+
+export async function readCredentialFile(path: string): Promise<CredentialFile> {
+  try {
+    const file: CredentialFile = JSON.parse(await readFile(path, 'utf8')) ?? {}
+    checkToken('token', file.token)
+    if (file.ca) checkCertificates('ca', file.ca)
+    if (file.servers) checkServers('servers', file.servers)
+    return file
+  } catch (error) {
+    // A syntax error would quote the token.
+    const reason = error instanceof SyntaxError ? 'it is not JSON' : (error as Error).message
+    if (path.trimStart().startsWith('{')) throw new ArgumentError('the credential file must be a path, not its content')
+    if (/cst_[\w-]{43}/.test(path)) throw new ArgumentError('the credential file must be a path, not a token')
+    throw new ArgumentError(`cannot use the credential file ${path}: ${reason}`)
+  }
+}
+
+function variable(name: string): string | undefined {
+  return ifPermitted(() => process.env[name]) || undefined
+}
+
+/** Deno throws unless the user has allowed the access. */
+function ifPermitted(read: () => string | undefined): string | undefined {
+  try {
+    return read()
+  } catch {
+    return undefined
+  }
+}

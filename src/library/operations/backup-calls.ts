@@ -1,0 +1,153 @@
+// Both ends of a backup by calls, which also works over the network (spec: calls 6). In: the replicas of the server.
+// Out: a file at the client. Neither end holds more than one part of a snapshot in memory.
+
+import { CsError } from '../../base/cs-errors.js'
+import { type BackupInfo, writeBackupFile } from '../backup/file.js'
+import { checkBackupPath } from '../backup/file-system.js'
+import type { CallClient } from '../call-protocol/client.js'
+import type { CallSession, CallTable } from '../call-protocol/session.js'
+import { clock } from '../coordination/common/clock.js'
+import { defineCall } from '../coordination/handlers/define.js'
+import { REPLY_PART_BYTES } from '../coordination/handlers/long-results.js'
+import { ConnectionShare } from '../coordination/handlers/share.js'
+import {
+  closeSnapshots,
+  pacedChunks,
+  type ServiceSnapshot,
+  type SnapshotOrigin,
+  snapshotServices,
+} from '../coordination/lifecycle/backup-snapshots.js'
+import { ClusterError } from '../core/errors.js'
+import type { Timer, Timers } from '../core/timers.js'
+import { configuredServices, replicasNamed } from './backup.js'
+
+/** A backup that is not read for this long is dropped, because its views retain old data. */
+const UNREAD_MS = 60_000
+
+interface BackupStart {
+  readonly takenAtMicros: number
+  readonly snapshots: readonly SnapshotOrigin[]
+  readonly omitted: readonly string[]
+}
+
+interface BackupPart {
+  readonly bytes: Uint8Array
+  /** The next part starts the next snapshot. */
+  readonly isLast: boolean
+}
+
+/** The one backup of a connection. */
+class ServedBackup {
+  readonly #timers: Timers
+  #snapshots: readonly ServiceSnapshot[] = []
+  #parts: AsyncGenerator<BackupPart> | undefined
+  #timer: Timer | undefined
+
+  static of(session: CallSession): ServedBackup {
+    return session.state('backup', () => new ServedBackup(session.cluster.context.timers))
+  }
+
+  private constructor(timers: Timers) {
+    this.#timers = timers
+  }
+
+  start(snapshots: readonly ServiceSnapshot[]): void {
+    this.close()
+    this.#snapshots = snapshots
+    this.#parts = partsOf(snapshots)
+    this.#extend()
+  }
+
+  async read(): Promise<BackupPart> {
+    const parts = this.#parts
+    this.#extend()
+    const next = await parts?.next()
+    if (next?.done === false && parts === this.#parts) return next.value
+    const reason = `it was not started, is complete, or was not read for ${UNREAD_MS} ms`
+    throw new ClusterError(CsError.BAD_HANDLE, `this connection has no backup: ${reason}`)
+  }
+
+  #extend(): void {
+    this.#timer?.cancel()
+    this.#timer = this.#timers.after(UNREAD_MS, () => this.close()).unref()
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    closeSnapshots(this.#snapshots)
+    this.#snapshots = []
+    this.#parts = undefined
+  }
+}
+
+async function* partsOf(snapshots: readonly ServiceSnapshot[]): AsyncGenerator<BackupPart> {
+  for (const { state } of snapshots) {
+    const chunks: Uint8Array[] = []
+    let size = 0
+    for await (const chunk of pacedChunks(state)) {
+      chunks.push(Buffer.from(chunk))
+      size += chunk.length
+      if (size < REPLY_PART_BYTES) continue
+      size = 0
+      yield { bytes: Buffer.concat(chunks.splice(0)), isLast: false }
+    }
+    yield { bytes: Buffer.concat(chunks), isLast: true }
+  }
+}
+
+export const BACKUP_CALLS: CallTable = {
+  ...defineCall('backup.start', {
+    async run(_, { session }): Promise<BackupStart> {
+      const { cluster, credential } = session
+      if (credential === undefined) await session.authorize('amf')
+      const all = await configuredServices(cluster)
+      // The availability manager holds the passwords of fence devices.
+      const names = all.filter(name => credential === undefined || name !== 'amf')
+      const snapshots = await snapshotServices(await replicasNamed(cluster, names))
+      try {
+        ServedBackup.of(session).start(snapshots)
+      } catch (error) {
+        closeSnapshots(snapshots)
+        throw error
+      }
+      return {
+        takenAtMicros: clock(),
+        snapshots: snapshots.map(({ state: _, ...origin }) => origin),
+        omitted: all.filter(name => !names.includes(name)),
+      }
+    },
+  }),
+  ...defineCall('backup.read', {
+    async run(_, { session }) {
+      const share = ConnectionShare.of(session)
+      await share.turn()
+      const part = ServedBackup.of(session).read()
+      await share.holdTurns(part.then(() => {}))
+      return part
+    },
+  }),
+}
+
+export async function backupByCalls(
+  server: Pick<CallClient, 'call'>,
+  path: string,
+): Promise<BackupInfo & Pick<BackupStart, 'omitted'>> {
+  checkBackupPath(path)
+  let omitted: readonly string[] = []
+  const info = await writeBackupFile(path, async sink => {
+    const start = await server.call<BackupStart>('backup.start')
+    omitted = start.omitted
+    sink.start(start.snapshots.map(({ service }) => service))
+    for (const origin of start.snapshots) await sink.add(origin, readSnapshot(server))
+    return start.takenAtMicros
+  })
+  return { ...info, omitted }
+}
+
+async function* readSnapshot(server: Pick<CallClient, 'call'>): AsyncGenerator<Uint8Array> {
+  for (;;) {
+    const { bytes, isLast } = await server.call<BackupPart>('backup.read')
+    if (bytes.length > 0) yield bytes
+    if (isLast) return
+  }
+}

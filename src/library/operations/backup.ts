@@ -1,0 +1,85 @@
+// Backups of the coordination services: `backup` of a cluster. In: a running cluster and a path. Out: one file
+// (../backup/file.ts). This module finds the services and their replicas, which are in this process or in the
+// coordination server.
+
+import { CsError } from '../../base/cs-errors.js'
+import { type BackupInfo, writeBackupFile } from '../backup/file.js'
+import { checkBackupPath } from '../backup/file-system.js'
+import { clock } from '../coordination/common/clock.js'
+import {
+  closeSnapshots,
+  pacedChunks,
+  type ServiceSnapshot,
+  snapshotServices,
+} from '../coordination/lifecycle/backup-snapshots.js'
+import type { AnyServiceReplica } from '../coordination/lifecycle/service-replica.js'
+import { isServiceConfigured } from '../coordination/replica/service-voters.js'
+import { snapshotsFromServer } from '../coordination/server/server-backup.js'
+import { ClusterError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { runningServices, SERVICE_NAMES, serviceReplica } from './services.js'
+
+export type { BackupInfo }
+
+/** See `backup` of `Cluster`. */
+export async function takeBackup(cluster: ClusterHandle, path: string): Promise<BackupInfo> {
+  checkBackupPath(path)
+  return writeBackupFile(path, async sink => {
+    const all = await configuredServices(cluster)
+    const { serverSocket } = cluster.context
+    if (serverSocket !== undefined && (await snapshotsFromServer(serverSocket, all, sink))) return clock()
+    const snapshots = await snapshotsOf(cluster, all)
+    const takenAt = clock()
+    try {
+      sink.start(snapshots.map(({ service }) => service))
+      for (const snapshot of snapshots) await sink.add(snapshot, pacedChunks(snapshot.state))
+    } finally {
+      closeSnapshots(snapshots)
+    }
+    return takenAt
+  })
+}
+
+export async function configuredServices(cluster: ClusterHandle): Promise<readonly string[]> {
+  const all: string[] = []
+  for (const name of SERVICE_NAMES) if (await isServiceConfigured(cluster, name)) all.push(name)
+  return all
+}
+
+async function snapshotsOf(cluster: ClusterHandle, all: readonly string[]): Promise<readonly ServiceSnapshot[]> {
+  if (cluster.engine !== 'daemon') return snapshotServices(await replicasNamed(cluster, all))
+  return snapshotsOfUsed(cluster, all)
+}
+
+/**
+ * Without a coordination server, clients of a daemon hold replicas only of the services that they use. Unused services
+ * could not start, so the backup covers only those that are running.
+ */
+async function snapshotsOfUsed(cluster: ClusterHandle, all: readonly string[]): Promise<readonly ServiceSnapshot[]> {
+  let wanted = await runningServices(cluster)
+  if (wanted.length === 0) {
+    const reason = 'no coordination server is running, and no client holds a replica'
+    throw new ClusterError(CsError.NOT_EXIST, `there is no state to back up: ${reason}`)
+  }
+  for (;;) {
+    const replicas = await replicasNamed(cluster, wanted)
+    const snapshots = await snapshotServices(replicas)
+    // A service may have started meanwhile. Servers with directories hold all services, but may still be loading some.
+    const isDurable = [...replicas.values()].some(({ driver }) => driver?.status.isDurable)
+    let missing: readonly string[] | undefined
+    try {
+      missing = (isDurable ? all : await runningServices(cluster)).filter(service => !replicas.has(service))
+    } finally {
+      if (missing?.length !== 0) closeSnapshots(snapshots)
+    }
+    if (missing.length === 0) return snapshots
+    wanted = [...wanted, ...missing]
+  }
+}
+
+export async function replicasNamed(
+  cluster: ClusterHandle,
+  names: readonly string[],
+): Promise<Map<string, AnyServiceReplica>> {
+  return new Map(await Promise.all(names.map(async name => [name, (await serviceReplica(cluster, name))!] as const)))
+}

@@ -1,0 +1,82 @@
+// The status of all coordination services of this node, and waiting until they are ready. In: a cluster handle. Out:
+// the status of each service, from the coordination server of this host or from the replicas of this process.
+
+import { SERVER_IS_DOWN } from '../coordination/lifecycle/server-choice.js'
+import { runningStatus } from '../coordination/lifecycle/service-replica.js'
+import { storageOf } from '../coordination/replica/disk/service-storage.js'
+import { linesByText, type ServiceStatus, unavailableStatus } from '../coordination/replica/service-status.js'
+import { askServerStatus } from '../coordination/server-connection/server-requests.js'
+import { ClosedError, WaitTimeoutError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { SYSTEM_TIMERS } from '../core/timers.js'
+import { checkOptions } from '../core/validation/options.js'
+import { unlessAborted, WAIT_CHECKS, type WaitOptions } from '../core/validation/wait-options.js'
+import { holdServices, runningServices, SERVICE_NAMES, servicesLoaded } from './services.js'
+
+const POLL_MS = 25
+/** How long the coordination server may take to report its status. */
+const REPLY_MS = 2000
+
+/** Queries the status from the coordination server. Undefined if this host has none. */
+export async function statusOnServer(cluster: ClusterHandle): Promise<readonly ServiceStatus[] | 'older' | undefined> {
+  const { departure, serverSocket, reconnector, awaitsServer } = cluster.context
+  if (departure.isClosed) throw new ClosedError('the cluster')
+  const unavailable = (reason: string): readonly ServiceStatus[] =>
+    SERVICE_NAMES.map(service => unavailableStatus(service, reason))
+  if (reconnector?.cause !== undefined) return unavailable(reconnector.cause.message)
+  if (serverSocket === undefined) return undefined
+  try {
+    const status = await askServerStatus(serverSocket, AbortSignal.timeout(REPLY_MS))
+    if (status === undefined && awaitsServer) return unavailable(SERVER_IS_DOWN)
+    return typeof status === 'object' ? status.services : status
+  } catch (error) {
+    return unavailable((error as Error).message)
+  }
+}
+
+/** Returns the status from the coordination server or, without one, of the services that this process runs. */
+export async function serviceStatus(cluster: ClusterHandle): Promise<readonly ServiceStatus[]> {
+  const status = await statusOnServer(cluster)
+  if (typeof status === 'object') return status
+  await servicesLoaded(cluster)
+  return runningStatus(cluster)
+}
+
+/** Like `serviceStatus`. A client that gets no status from a server first opens the services of the other nodes. */
+export async function completeStatus(cluster: ClusterHandle): Promise<readonly ServiceStatus[]> {
+  const status = await statusOnServer(cluster)
+  if (typeof status === 'object') return status
+  if (cluster.engine === 'daemon') holdServices(cluster, await runningServices(cluster))
+  await servicesLoaded(cluster)
+  return runningStatus(cluster)
+}
+
+export async function ready(cluster: ClusterHandle, options: WaitOptions = {}): Promise<void> {
+  checkOptions(options, WAIT_CHECKS, 'ready', cluster.context)
+  if (cluster.engine === 'native' || cluster.engine === 'dgram') storageOf(cluster).noteUse()
+  return untilReady(async () => whatIsMissing(await completeStatus(cluster)), options, cluster.context.timers)
+}
+
+/** Describes why services are not ready. Undefined if all of them are ready. */
+export function whatIsMissing(services: readonly ServiceStatus[]): string | undefined {
+  const waiting = services.filter(({ isReady }) => !isReady)
+  if (waiting.length === 0) return undefined
+  return linesByText(waiting.map(({ service, notReadyReason = '' }) => [service, notReadyReason])).join('; ')
+}
+
+/** Calls `findMissing` until it returns undefined. Rejects with WaitTimeoutError, or with the reason of the signal. */
+export async function untilReady(
+  findMissing: () => Promise<string | undefined>,
+  options: WaitOptions,
+  timers = SYSTEM_TIMERS,
+): Promise<void> {
+  const { signal, waitMs } = options
+  const until = timers.now() + (waitMs ?? Number.POSITIVE_INFINITY)
+  for (;;) {
+    signal?.throwIfAborted()
+    const missing = await (signal ? unlessAborted(signal, findMissing()) : findMissing())
+    if (missing === undefined) return
+    if (timers.now() >= until) throw new WaitTimeoutError(`not ready after ${waitMs} ms: ${missing}`)
+    await new Promise<void>(resolve => timers.after(POLL_MS, resolve))
+  }
+}

@@ -1,0 +1,135 @@
+// The table of coordination services, and the operations that find a service by its name. All services start together
+// on every voter, because a first start needs all voters. In: names of services. Out: their replicas.
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { CsError } from '../../base/cs-errors.js'
+import { type ReplicatedService, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import { channelsOf } from '../coordination/channels/replica.js'
+import { type AnyServiceReplica, loadedReplicas } from '../coordination/lifecycle/service-replica.js'
+import { locksOf } from '../coordination/locks/replica.js'
+import { mapsOf } from '../coordination/maps/replica.js'
+import { queuesOf } from '../coordination/queues/replica.js'
+import { storageOf } from '../coordination/replica/disk/service-storage.js'
+import { isServiceConfigured } from '../coordination/replica/service-voters.js'
+import { FeatureKey } from '../core/context.js'
+import { ClusterError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
+import { settledWithin } from '../core/validation/wait-options.js'
+
+const SERVICES_LOADING = new FeatureKey<{ done: Promise<void>; failure?: Error }>()
+
+/** A start waits this long for the services to join their groups. Reading a large directory may take longer. */
+const JOIN_MS = 1000
+/** The same with nothing to read. The next node to be replaced hands over only to replicas that have joined. */
+const FIRST_JOIN_MS = 15_000
+
+interface Service {
+  readonly replica: AnyServiceReplica
+}
+
+/** Returns the cluster's instance of a service without starting it. */
+type LoadService = (cluster: ClusterHandle) => Service | Promise<Service>
+
+/** The lazily loaded service modules, which a client of a daemon imports only if it uses them. */
+const MODULES = {
+  amf: () => import('../availability/agent/manager-service.js'),
+  ckpt: () => import('../saforum/ckpt/replica.js'),
+  evt: () => import('../saforum/evt/replica.js'),
+  lck: () => import('../saforum/lck/replica.js'),
+  msg: () => import('../saforum/msg/replica.js'),
+}
+
+const SERVICES: ReadonlyMap<string, LoadService> = new Map<ReplicatedService, LoadService>([
+  ['locks', locksOf],
+  ['maps', mapsOf],
+  ['queues', queuesOf],
+  ['events', channelsOf],
+  ['amf', async cluster => (await MODULES.amf()).amfServiceOf(cluster)],
+  ['sa checkpoints', async cluster => (await MODULES.ckpt()).ckptStateOf(cluster)],
+  ['sa events', async cluster => (await MODULES.evt()).evtStateOf(cluster)],
+  ['sa locks', async cluster => (await MODULES.lck()).lckStateOf(cluster)],
+  ['sa messages', async cluster => (await MODULES.msg()).msgStateOf(cluster)],
+])
+
+export const SERVICE_NAMES: readonly string[] = [...SERVICES.keys()]
+
+/**
+ * Loads the code of all services while the node is starting, each in its own turn of the event loop. A load error is
+ * reported later, when the service starts.
+ */
+export async function preloadServices(): Promise<void> {
+  for (const load of Object.values(MODULES)) {
+    await nextTurn()
+    await load().catch(() => {})
+  }
+}
+
+/** The replica of a service, which may not have started yet. Undefined for an unknown name. */
+export async function serviceReplica(cluster: ClusterHandle, name: string): Promise<AnyServiceReplica | undefined> {
+  return (await SERVICES.get(name)?.(cluster))?.replica
+}
+
+/** Like `serviceReplica`, and keeps the replica running until the cluster closes. */
+export async function keepReplica(cluster: ClusterHandle, name: string): Promise<AnyServiceReplica | undefined> {
+  const replica = await serviceReplica(cluster, name)
+  replica?.keepRunning()
+  return replica
+}
+
+/** The names of the services that have a member on any node. */
+export async function runningServices(cluster: ClusterHandle): Promise<readonly string[]> {
+  const groups = await cluster.cpg.groups()
+  const isOwn = (name: string): boolean => loadedReplicas(cluster).get(name)?.driver !== undefined
+  return SERVICE_NAMES.filter(name => isOwn(name) || groups.includes(`${SHARED_GROUP_PREFIX}${name}`))
+}
+
+/** Starts replicas of the named services, if they are configured. Resolves when they have joined their groups. */
+export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Promise<void> {
+  const isNew = names.some(name => !storageOf(cluster).hasDirectory(name))
+  const joins: Promise<void>[] = []
+  const hold = async (name: string): Promise<void> => {
+    const replica = await serviceReplica(cluster, name)
+    // If the configuration cannot be read, the replica reports that and retries.
+    if (replica !== undefined && (await isServiceConfigured(cluster, name).catch(() => true)))
+      joins.push(replica.hold())
+  }
+  const state = loadingOf(cluster)
+  const loading = Promise.all(names.map(hold)).catch((cause: Error) => {
+    state.failure = new ClusterError(CsError.LIBRARY, `Cannot load a built-in service: ${cause.message}`, { cause })
+    cluster.context.alert('error', state.failure.message)
+  })
+  state.done = Promise.all([state.done, loading]).then(() => {})
+  return settledWithin(
+    isNew ? FIRST_JOIN_MS : JOIN_MS,
+    loading.then(() => Promise.all(joins)),
+  )
+}
+
+/** Like `holdServices`, but only on a voter. A node that becomes a voter later starts the replicas then. */
+export async function holdServicesOnVoter(cluster: ClusterHandle, names = SERVICE_NAMES): Promise<void> {
+  let joined: Promise<void> | undefined
+  const configured = await ConfiguredNodes.of(cluster)
+  configured.whenVoting('services', () => {
+    joined = holdServices(cluster, names)
+  })
+  await joined
+}
+
+/** Resolves when every service that `holdServices` was asked for has a status. Rejects if one could not be loaded. */
+export async function servicesLoaded(cluster: ClusterHandle): Promise<void> {
+  const state = loadingOf(cluster)
+  await state.done
+  if (state.failure !== undefined) throw state.failure
+}
+
+function loadingOf(cluster: ClusterHandle): { done: Promise<void>; failure?: Error } {
+  return cluster.context.feature(SERVICES_LOADING, () => ({ done: Promise.resolve() }))
+}
+
+/** Forced recovery of all services that wait for missing nodes. Returns the names of those that needed it. */
+export async function forceQuorum(cluster: ClusterHandle, omitted: readonly string[] = []): Promise<readonly string[]> {
+  const force = async (name: string): Promise<readonly string[]> =>
+    !omitted.includes(name) && (await (await serviceReplica(cluster, name))?.forceQuorum()) ? [name] : []
+  return (await Promise.all((await runningServices(cluster)).map(force))).flat().sort()
+}

@@ -1,0 +1,256 @@
+// One election round of a ring, until its term opens. It collects the replicas' status reports, and sends OPEN if this
+// replica is the chosen one. The rules are in choice.ts.
+
+import type { ReplicaContext } from '../context.js'
+import { BASE_LEVEL, V0_2_LEVEL } from '../features.js'
+import { GroupMessage, type StatusReport } from '../messages.js'
+import { addressKey, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
+import { addToFingerprint, NO_FINGERPRINT, type Term } from '../term.js'
+import { commonLevel, directoryIdsOf, durableDirectoryIds, nodesWithoutDirectory } from '../upgrade.js'
+import { type BlockingReason, type Choice, chooseLog, nextTerm, type ReplicaStatus } from './choice.js'
+
+/**
+ * A service with a directory waits this many timeouts, about 3 s, for the replicas of all voters before it starts a
+ * state. Without them, that state is in memory only.
+ */
+const DURABLE_START_TIMEOUTS = 4
+/** A replica with a sick disk waits this many timeouts for the report of a healthy voter before it takes over. */
+const SICK_TAKEOVER_TIMEOUTS = 4
+
+type Proposal = Exclude<Choice, { readonly kind: 'none' }>
+
+export class Election {
+  readonly #context: ReplicaContext
+  readonly #ring: Term
+  readonly #statuses = new Map<string, ReplicaStatus>()
+  /** Members that have replied to this replica's request to create a new state. */
+  readonly #answered = new Set<string>()
+  #hasAsked = false
+  #timeouts = 0
+  #isForced = false
+  #isTakeoverRequested = false
+  #hasProposed = false
+  #blockingReason: BlockingReason | undefined
+
+  constructor(context: ReplicaContext, ring: Term) {
+    this.#context = context
+    this.#ring = ring
+  }
+
+  /** Why no term is open, as far as this replica can tell. */
+  get blockingReason(): BlockingReason | undefined {
+    return this.#blockingReason
+  }
+
+  /** True if all members have reported, and the election waits only for nodes that have no replica in the group. */
+  get isComplete(): boolean {
+    const kind = this.#blockingReason?.kind
+    return (kind === 'nodes' || kind === 'voters') && this.#statuses.size === this.#context.group.members.length
+  }
+
+  /** The status reports received so far. */
+  get statuses(): readonly ReplicaStatus[] {
+    return [...this.#statuses.values()]
+  }
+
+  hear(sender: ReplicaId, report: StatusReport): void {
+    this.#statuses.set(addressKey(sender), { replica: sender, report })
+    if (report.answered === this.#context.options.self.incarnation) this.#answered.add(addressKey(sender))
+    if (report.asks) this.#context.reportStatus({ answered: sender.incarnation })
+    this.#context.memory.expect(this.#nextTerm)
+    this.#choose()
+  }
+
+  /** Handles a membership change. The status is repeated for new members, which have not received it. */
+  membersChanged(left: readonly ReplicaAddress[], hasJoined: boolean): void {
+    for (const member of left) {
+      this.#statuses.delete(addressKey(member))
+      this.#answered.delete(addressKey(member))
+    }
+    if (hasJoined) {
+      this.#hasAsked = false
+      this.#context.reportStatus()
+    }
+    this.#choose()
+  }
+
+  /** A forced recovery, or the takeover of a replica that follows the cluster's quorum. */
+  forceRecovery(isTakeover: boolean): void {
+    if (isTakeover) this.#isTakeoverRequested = true
+    else this.#isForced = true
+    this.#choose()
+  }
+
+  /** Chooses again, because the cluster's quorum or the host reports have changed. */
+  review(): void {
+    this.#choose()
+  }
+
+  repliesTimedOut(): void {
+    this.#timeouts++
+    this.#choose()
+  }
+
+  /**
+   * True if a takeover was requested and an in-sync replica has reported. A new member may receive the request first.
+   */
+  get #isTakeover(): boolean {
+    const hasAll = this.statuses.some(({ report }) => report.isInSync)
+    return this.#isTakeoverRequested && !this.#isForced && /* rule: takeover-needs-report */ hasAll
+  }
+
+  /** True if only sick disks would vote after a takeover now. A healthy voter whose report is late is worth a wait. */
+  get #isSickTakeover(): boolean {
+    const { sickDisks } = this.#context.group
+    return (
+      this.#isTakeover &&
+      this.statuses.every(({ replica, report }) => !report.isInSync || sickDisks.has(replica.nodeId))
+    )
+  }
+
+  get #isRecoveryForced(): boolean {
+    return this.#isForced || this.#isTakeover
+  }
+
+  get #nextTerm(): Term {
+    return nextTerm(
+      this.#ring,
+      this.statuses.map(({ report }) => report),
+    )
+  }
+
+  #choose(): void {
+    const { group, nodes, options, isCertain } = this.#context
+    const { members } = group
+    if (this.#hasProposed || !isCertain || members.length === 0) return
+    const { configured, voters, self, service } = options
+    const choice = chooseLog({
+      members,
+      statuses: this.#statuses,
+      nodes,
+      configured,
+      voters,
+      isOverdue: this.#timeouts >= (this.#isSickTakeover ? SICK_TAKEOVER_TIMEOUTS : 1),
+      waitsForVoters:
+        service !== undefined && directoryIdsOf(this.statuses).length > 0 && this.#timeouts < DURABLE_START_TIMEOUTS,
+      isQuorate: this.#context.isQuorate,
+      isService: service !== undefined,
+      commitsInMemory: service?.commitsInMemory,
+      running: service?.running?.(),
+      hosts: service?.hosts,
+      followsQuorum: service?.followsQuorum,
+      isRecoveryForced: this.#isRecoveryForced,
+      term: this.#nextTerm,
+    })
+    this.#blockingReason = choice.kind === 'none' ? choice.blockingReason : undefined
+    if (choice.kind === 'none') return
+    const proposer = choice.kind === 'log' ? choice.best.replica : choice.founder
+    if (addressKey(proposer) !== addressKey(self)) return
+    const isRemembered = choice.kind === 'log' && !choice.isLeft
+    // Before creating a state, wait for every member's reply: after replying, a member cannot receive another state
+    // without this replica noticing.
+    if (isRemembered || members.every(member => this.#answered.has(addressKey(member)))) this.#propose(choice)
+    else if (!this.#hasAsked) {
+      this.#hasAsked = true
+      this.#context.reportStatus({ asks: true })
+    }
+  }
+
+  #propose(choice: Proposal): void {
+    this.#hasProposed = true
+    const { options, memory, group, send } = this.#context
+    const { log } = memory
+    const { nodeId, pid, incarnation } = options.self
+    const isNew = choice.kind === 'new'
+    const isRecoveryForced = this.#isRecoveryForced
+    const mayHaveLost = !isNew && (choice.isLeft || choice.mayHaveLost || (isRecoveryForced && !this.#isTakeover))
+    const isOther = isNew || mayHaveLost || isRecoveryForced || choice.replacesDirectories
+    // Start a new era, so that a replica that holds the old state and misses this message cannot block the new one.
+    const givesUpState = (isNew || choice.isLeft) && this.statuses.some(({ report }) => report.remembers)
+    const term = this.#nextTerm
+    const words = [nodeId, pid, incarnation, term.seq, term.round]
+    const members = group.identify(log.members)
+    const voters = isOther ? this.#votersOf(choice, members) : []
+    const level = Math.max(
+      isNew ? BASE_LEVEL : log.features.level,
+      isOther ? this.#commonLevel(voters, isNew) : BASE_LEVEL,
+    )
+    send({
+      type: GroupMessage.OPEN,
+      incarnation,
+      // A forced recovery starts a new era, so that discarded logs lose against it wherever they reappear.
+      // rule: forced-recovery-starts-era
+      term: isRecoveryForced || givesUpState ? { ...term, era: term.era + 1 } : term,
+      isNew,
+      stateId: isOther ? addToFingerprint(NO_FINGERPRINT, words) : log.stateId,
+      point: log.point,
+      voters,
+      directoryIds: isOther ? this.#directoryIdsOf(choice, level, voters) : [],
+      holders: isNew ? [] : choice.holders,
+      members,
+      level,
+      mayHaveLost,
+    })
+  }
+
+  /** Returns the voters for a new state, or for a log that continues under a new state id. */
+  #votersOf(choice: Proposal, members: readonly ReplicaId[]): readonly number[] {
+    const { options, memory } = this.#context
+    const { voters, isDurable } = memory.log
+    if (!this.#isRecoveryForced) return choice.kind === 'new' || voters.length === 0 ? options.voters : voters
+    const present = [...new Set(members.map(({ nodeId }) => nodeId))]
+    const candidates =
+      this.#isTakeover && choice.kind === 'log' ? this.#takeoverVotersOf(choice.holders, present) : [present]
+    // Clients on nodes without a directory must not end the durability of a service.
+    const withoutDirectories =
+      options.service !== undefined && isDurable ? nodesWithoutDirectory(present, directoryIdsOf(this.statuses)) : []
+    const durable = candidates.map(nodes => nodes.filter(node => !withoutDirectories.includes(node)))
+    return [...durable, ...candidates].find(nodes => nodes.length > 0) ?? present
+  }
+
+  /** The possible voters after a takeover, the best first. A non-voter may be the only holder after a merge. */
+  #takeoverVotersOf(holders: readonly ReplicaId[], present: readonly number[]): readonly (readonly number[])[] {
+    const { options, memory } = this.#context
+    const holding = [...new Set(holders.map(({ nodeId }) => nodeId))]
+    const among = (nodes: readonly number[], voters: readonly number[]): readonly number[] =>
+      nodes.filter(node => voters.includes(node))
+    // rule: takeover-prefers-voters
+    const otherVoters = among(present, options.voters)
+    return [
+      this.#votersBesideSickDisks,
+      among(holding, memory.log.voters),
+      among(holding, options.voters),
+      otherVoters,
+      holding,
+    ]
+  }
+
+  /**
+   * The voters that continue without those whose disk is sick; empty if there are none. They must be in sync, because
+   * otherwise a sick disk may still record that its node continues alone.
+   */
+  get #votersBesideSickDisks(): readonly number[] {
+    const { group, memory } = this.#context
+    const { voters, features, isDurable } = memory.log
+    const healthy = voters.filter(node => !group.sickDisks.has(node))
+    if (healthy.length === voters.length || !isDurable || features.level < V0_2_LEVEL) return []
+    const inSync = directoryIdsOf(this.statuses.filter(({ report }) => report.isInSync))
+    // rule: takeover-omits-sick-disks
+    return healthy.filter(node => inSync.some(({ nodeId }) => nodeId === node))
+  }
+
+  #commonLevel(voters: readonly number[], isNew: boolean): number {
+    const { options, group } = this.#context
+    const isKnown = options.service !== undefined && this.#statuses.size === group.members.length
+    return isKnown ? commonLevel(this.#context, voters, this.statuses, isNew) : BASE_LEVEL
+  }
+
+  /** Returns the voting directories for a new state, or for a log that continues under a new state id. */
+  #directoryIdsOf(choice: Proposal, level: number, voters: readonly number[]): readonly ReplicaId[] {
+    const { options, memory } = this.#context
+    if (options.service === undefined) return options.directoryId === undefined ? [] : directoryIdsOf(this.statuses)
+    if (choice.kind === 'log' && choice.mayHaveLost && !choice.replacesDirectories && !this.#isRecoveryForced)
+      return memory.log.directoryIds
+    return durableDirectoryIds(level, voters, this.statuses)
+  }
+}

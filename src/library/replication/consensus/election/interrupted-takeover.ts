@@ -1,0 +1,32 @@
+// Decides whether a holder follows a takeover whose OPEN arrives while the ring ends. In: that OPEN and the reports of
+// its election. Another holder may have had a safe delivery and follows it, or may never receive it.
+//
+// Missing the OPEN is harmless only for a member that cannot be in sync. Any other member could take over as well, and
+// two logs would then record that their node continues alone.
+
+import type { ReplicaContext } from '../context.js'
+import { V0_2_LEVEL } from '../features.js'
+import type { OpenMessage } from '../messages.js'
+import { compareAddresses, type ReplicaAddress } from '../replica-id.js'
+import type { ReplicaStatus } from './choice.js'
+import { isVoter } from './precedence.js'
+
+export function followsInterruptedTakeover(
+  { group, memory: { log }, options, survivors }: ReplicaContext,
+  { isNew, mayHaveLost, voters, holders }: OpenMessage,
+  statuses: readonly ReplicaStatus[],
+): boolean {
+  if (!options.service?.followsQuorum || log.features.level < V0_2_LEVEL || isNew || mayHaveLost) return false
+  const voter = holders.find(({ nodeId }) => voters.includes(nodeId))?.nodeId
+  // A takeover with one holder is simply repeated.
+  if (voter === undefined || voters.length > 1 || holders.length === 1) return false
+  // A non-voter must not be left with a takeover that the voter has missed.
+  if (!survivors?.includes(voter)) return false
+  const mayBeInSync = (member: ReplicaAddress): boolean => {
+    if (holders.some(holder => compareAddresses(holder, member) === 0)) return log.voters.includes(member.nodeId)
+    const status = statuses.find(({ replica }) => compareAddresses(replica, member) === 0)
+    return status === undefined || isVoter(status)
+  }
+  // rule: interrupted-takeover-has-no-rival
+  return !group.members.some(member => member.nodeId !== voter && mayBeInSync(member))
+}

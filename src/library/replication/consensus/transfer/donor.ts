@@ -1,0 +1,241 @@
+// The sending side of state transfers in an open term. In: members that lack the log. Out: a snapshot, or only the
+// entries that a member has missed, or a refusal for a member of an older release. open-term.ts receives them.
+
+import { FieldWriter } from '../../../codecs/fields.js'
+import { STEP_BYTES } from '../../../codecs/snapshot-view.js'
+import type { ReplicaContext } from '../context.js'
+import type { ReplicaStatus } from '../election/choice.js'
+import { isBaseLevel, V0_2_LEVEL } from '../features.js'
+import { ReplicaLog } from '../log.js'
+import { type CatchUpMarker, type DecodedMessage, GroupMessage, MarkerFlag, type TransferChunk } from '../messages.js'
+import { type ReplicaId, sameReplica } from '../replica-id.js'
+import { compareTerms, sameFingerprint, type Term } from '../term.js'
+import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
+import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
+import type { TransferPace } from './transfer-pace.js'
+
+const NO_BYTES = new Uint8Array()
+/** The steps of a transfer that may be sent and not yet delivered. Commands queue behind them. */
+const WINDOW_STEPS = 4
+/** The window while it suffices for `LEAST_STEPS_PER_TICK`, as it does on a LAN unless the application is busy. */
+const SMALL_WINDOW_STEPS = 1 / 2
+const LEAST_STEPS_PER_TICK = 64
+/** The bytes of a snapshot that may be sent and not yet decoded. The receiver holds them in memory. */
+export const UNDECODED_BYTES_MAX = 4 << 20
+/** A receiver that reports nothing for this long may have dropped the transfer, and must not keep the view open. */
+export const RECEIVER_TIMEOUT_TICKS = 10
+
+export class Donor {
+  readonly #context: ReplicaContext
+  readonly #term: Term
+  readonly #pace: TransferPace
+  /** True from the marker of a transfer until its last chunk is sent. */
+  #isGiving = false
+  #outgoing: OutgoingState | undefined
+  /** How much of the outgoing transfer is no longer in flight. */
+  #deliveredBytes = 0
+  /** The ticks since the outgoing transfer began. */
+  #ticks = 0
+  /** The progress of the fastest receiver of the latest snapshot. Undefined if one is of a release without reports. */
+  #progress: { readonly counter: number; readonly offset: number; silentTicks: number } | undefined
+  /** The next chunk needs more steps. */
+  #isEncoding = false
+  #isClosed = false
+  #transfers = 0
+  /** The replicas that were already offered their missed entries. Each gets one offer per term. */
+  readonly #offered: ReplicaId[] = []
+
+  constructor(context: ReplicaContext, term: Term, pace: TransferPace) {
+    this.#context = context
+    this.#term = term
+    this.#pace = pace
+  }
+
+  get #header(): { readonly incarnation: number; readonly term: Term } {
+    return { incarnation: this.#context.options.self.incarnation, term: this.#term }
+  }
+
+  get #chunkBytes(): number {
+    return this.#context.options.chunkBytes ?? DEFAULT_CHUNK_BYTES
+  }
+
+  get isSending(): boolean {
+    return this.#outgoing !== undefined
+  }
+
+  get hasSteps(): boolean {
+    return this.#isEncoding
+  }
+
+  step(): void {
+    try {
+      this.#isEncoding = this.#outgoing?.prepare(this.#chunkBytes) === false
+    } catch (error) {
+      // A broken view stops this replica, not its process.
+      const { output } = this.#context.options
+      this.close()
+      if (output.violated === undefined) throw error
+      output.violated(error as Error)
+    }
+  }
+
+  /** Releases the snapshot, because nothing more is sent in this term. */
+  close(): void {
+    this.#isClosed = true
+    this.#setOutgoing(undefined)
+  }
+
+  #setOutgoing(outgoing: OutgoingState | undefined): void {
+    // rule: donor-closes-view
+    this.#outgoing?.close()
+    this.#outgoing = outgoing
+    this.#deliveredBytes = 0
+    this.#ticks = 0
+    this.#isEncoding = false
+    if (this.#isClosed && outgoing !== undefined) this.close()
+  }
+
+  chunkDelivered({ incarnation, counter, offset, data }: TransferChunk): void {
+    if (counter !== this.#outgoing?.counter || incarnation !== this.#context.options.self.incarnation) return
+    this.#deliveredBytes = Math.max(this.#deliveredBytes, offset + data.length)
+  }
+
+  decoded({ counter, offset }: DecodedMessage): void {
+    if (counter !== this.#progress?.counter || offset <= this.#progress.offset) return
+    this.#progress = { counter, offset, silentTicks: 0 }
+  }
+
+  /** A slow receiver delays its transfer, unless writers, another member or the safety of the state wait for that. */
+  #awaitsReceiver({ counter, sentBytes }: OutgoingState): boolean {
+    const progress = this.#progress
+    if (progress?.counter !== counter || sentBytes - progress.offset < UNDECODED_BYTES_MAX) return false
+    // rule: slow-receiver-spares-writers
+    if (this.#pace.needsChunks) return false
+    const { group, memory } = this.#context
+    const { features, isDurable, voters } = memory.log
+    if (progress.silentTicks >= RECEIVER_TIMEOUT_TICKS || group.nextTransfer(features.level) !== undefined) return false
+    // Without disks, a receiver counts as a copy from its last chunk on, even if it has not decoded it.
+    return isDurable || (group.holders.length > 1 && group.isQuorate(voters))
+  }
+
+  #isWindowFull({ sentBytes }: OutgoingState): boolean {
+    const { group, memory, options } = this.#context
+    const { stepBytes = STEP_BYTES } = options
+    // The first tick may come at once.
+    const isLate = sentBytes < (this.#ticks - 1) * LEAST_STEPS_PER_TICK * stepBytes
+    const isUrgent = isLate || this.#pace.needsChunks || !group.isQuorate(memory.log.voters)
+    return sentBytes - this.#deliveredBytes >= (isUrgent ? WINDOW_STEPS : SMALL_WINDOW_STEPS) * stepBytes
+  }
+
+  /** Opens the window again, because a C daemon may lose messages. */
+  tick(): void {
+    this.#deliveredBytes = this.#outgoing?.sentBytes ?? 0
+    this.#ticks++
+    if (this.#progress !== undefined) this.#progress.silentTicks++
+  }
+
+  /** Announces the next transfer, if one is needed. Only the lowest holder calls this. */
+  review(): void {
+    const { group, memory, send } = this.#context
+    const { log } = memory
+    const { level } = log.features
+    // rule: refuse-older-replicas
+    for (const status of group.takeOutdated(level)) this.#refuse(status)
+    const nextTransfer = group.nextTransfer(level)
+    if (this.#isGiving || nextTransfer === undefined) return
+    this.#isGiving = true
+    const counter = ++this.#transfers | (log.isUnused ? 0 : MarkerFlag.IN_USE)
+    for (const status of group.awaitingState(level)) {
+      const base = this.#baseOf(status)
+      if (base === undefined || this.#offered.some(replica => sameReplica(replica, status.replica))) continue
+      this.#offered.push(status.replica)
+      send({ type: GroupMessage.CATCH_UP, ...this.#header, counter, target: status.replica, base })
+      return
+    }
+    send({ type: GroupMessage.MARKER, ...this.#header, counter, isForWitnesses: nextTransfer === 'witnesses' })
+  }
+
+  /** Returns the position in this log at which the member's log ends, if all later entries are still in memory. */
+  #baseOf({ report }: ReplicaStatus): CatchUpMarker['base'] | undefined {
+    const { log, recent } = this.#context.memory
+    const { term, length } = report.point
+    if (!report.supportedLevel || !report.remembers || !sameFingerprint(report.stateId, log.stateId)) return undefined
+    const fingerprint = recent.checksumAt(length)
+    const ownTerm = log.terms.termAt(length)
+    const isPrefix = ownTerm !== undefined && compareTerms(ownTerm, term) === 0
+    return fingerprint !== undefined && isPrefix ? { term, length, fingerprint } : undefined
+  }
+
+  /** A replica that predates feature levels understands no refusal, so it gets a snapshot that it cannot restore. */
+  #refuse({ replica }: ReplicaStatus): void {
+    const { memory, options, send } = this.#context
+    const { log } = memory
+    const counter = MarkerFlag.REFUSAL + log.features.level
+    const fields = new FieldWriter()
+    // Send an empty log, not this state's id: a replica that has held this state would keep its copy and skip the
+    // snapshot.
+    new ReplicaLog().write(fields)
+    // Two empty lists: the holders of the log, and their stored lengths.
+    fields.u32(0)
+    fields.u32(0)
+    const refusal = new OutgoingState(counter, fields.finish(), options.service?.refusal ?? NO_BYTES)
+    send({ type: GroupMessage.MARKER, ...this.#header, counter, isForWitnesses: false })
+    send({ type: GroupMessage.CHUNK, ...this.#header, counter, ...refusal.take(DEFAULT_CHUNK_BYTES) })
+    options.output.refusedOlder?.(replica)
+  }
+
+  /** Starts a snapshot once this replica's MARKER is delivered. */
+  sendSnapshot(counter: number, isForWitnesses: boolean, receivers: readonly ReplicaStatus[]): void {
+    const { group, memory, options, send } = this.#context
+    const level = Math.min(...receivers.map(({ report }) => report.supportedLevel))
+    const isForOlder = isBaseLevel(memory.log.features.level) && level === 0
+    this.#progress = level >= V0_2_LEVEL ? { counter, offset: 0, silentTicks: 0 } : undefined
+    memory.give()
+    const history = encodeTransferHistory(memory.log, group, isForOlder)
+    if (isForWitnesses) {
+      this.#setOutgoing(new OutgoingState(counter, history, NO_BYTES))
+      return
+    }
+    const { output, stateBytes = MAX_SNAPSHOT_BYTES } = options
+    output.snapshot(state => {
+      const outgoing = new OutgoingState(counter, history, state)
+      const { total } = outgoing
+      if (total <= stateBytes) {
+        this.#setOutgoing(outgoing)
+        return
+      }
+      outgoing.close()
+      this.#isGiving = false
+      send({ type: GroupMessage.CHUNK, ...this.#header, counter, offset: 0, total, data: NO_BYTES })
+      output.tooLarge(total)
+    })
+  }
+
+  /** Starts sending the missed entries once this replica's CATCH_UP is delivered. */
+  sendMissed({ counter, base }: CatchUpMarker): void {
+    const { group, memory } = this.#context
+    // If the entries were dropped meanwhile, the receiver gets none, and asks again.
+    const missed = encodeMissed(memory.log, group, memory.recent.after(base.length))
+    this.#setOutgoing(new OutgoingState(counter, missed, NO_BYTES))
+  }
+
+  /**
+   * Returns the next chunk to send. Calls `onDone` at the last one, because more members may have requested the state.
+   */
+  takeChunk(onDone: () => void): TransferChunk | undefined {
+    const outgoing = this.#outgoing
+    if (outgoing === undefined || this.#isEncoding) return undefined
+    if (this.#isWindowFull(outgoing)) return undefined
+    // rule: donor-waits-for-decoder
+    if (this.#awaitsReceiver(outgoing)) return undefined
+    this.step()
+    if (this.#isEncoding || this.#isClosed) return undefined
+    const chunk = outgoing.take(this.#chunkBytes)
+    if (outgoing.isSent) {
+      this.#setOutgoing(undefined)
+      this.#isGiving = false
+      onDone()
+    }
+    return { type: GroupMessage.CHUNK, ...this.#header, counter: outgoing.counter, ...chunk }
+  }
+}

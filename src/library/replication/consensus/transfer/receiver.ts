@@ -1,0 +1,248 @@
+// Brings a replica that lacks the log into an open term. In: the chunks of one transfer, and the term's events since
+// its marker. Out: the new log and state, and READY. Nothing changes before the last chunk. The replica then catches up
+// in steps, and counts as a holder only afterwards, so it may stop at any prefix of the term's log.
+
+import { Fifo } from '../../../../base/fifo.js'
+import type { HaltReason, ReplicaContext } from '../context.js'
+import { isOfLaterEra, outlasts } from '../election/precedence.js'
+import { hasDurableWrites, reportedLog } from '../election/status.js'
+import { areUnrelated } from '../election/unrelated.js'
+import { BASE_LEVEL } from '../features.js'
+import type { CommittedEntry, ReplicaLog } from '../log.js'
+import { GroupMessage, type TransferChunk } from '../messages.js'
+import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
+import { areInOrder, sameFingerprint, type Term } from '../term.js'
+import { IncomingTransfer, type ReceivedSnapshot } from './incoming-transfer.js'
+import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES } from './transfer.js'
+import { decodeTransferHistory, type Holders, type MissedEntries } from './transfer-history.js'
+import { backlogLimitOf } from './transfer-pace.js'
+
+/** The operations of open-term.ts that a receiver needs. */
+export interface ReceivingTerm {
+  readonly id: Term
+  fits(isStateDurable: boolean): boolean
+  refuseOtherCluster(): void
+  apply(entries: readonly CommittedEntry[]): void
+  /** The replica has the log up to the marker. */
+  begin(): void
+  /** The receiver is done. With `follows`, the replica has the whole log. */
+  ended(follows: boolean): void
+}
+
+export class TransferReceiver {
+  readonly #context: ReplicaContext
+  readonly #term: ReceivingTerm
+  readonly #transfer: IncomingTransfer
+  readonly #backlog = new Fifo<{ readonly replay: () => void; readonly bytes: number }>()
+  #backlogBytes = 0
+  /** Yields the bytes of the entry that it handles next, and returns true if the replica has the whole log. */
+  #catchUp: Generator<number, boolean> | undefined
+  /** Another replica on this node has held the log since the marker. */
+  #hadSibling = false
+
+  constructor(context: ReplicaContext, term: ReceivingTerm, donor: ReplicaId, counter: number, hasEntries: boolean) {
+    this.#context = context
+    this.#term = term
+    this.#transfer = new IncomingTransfer(donor, counter, hasEntries, context.options.output)
+  }
+
+  /** True from the last chunk on. */
+  get isCatchingUp(): boolean {
+    return this.#catchUp !== undefined
+  }
+
+  /** Buffers an event. If the buffer overflows, the state is requested again. */
+  postpone(replay: () => void, bytes = 0): void {
+    this.#backlog.push({ replay, bytes })
+    this.#backlogBytes += bytes
+    const { backlogBytes = backlogLimitOf(this.#transfer.total) } = this.#context.options
+    // The backlog shrinks under any load, because each new event pays for two.
+    if (this.isCatchingUp) this.step(2 * (ENTRY_COST_BYTES + bytes))
+    else if (this.#backlogBytes > backlogBytes) this.#askAgain()
+  }
+
+  holderAdded({ nodeId }: ReplicaId): void {
+    this.#hadSibling ||= nodeId === this.#context.options.self.nodeId
+  }
+
+  membersLeft(left: readonly ReplicaAddress[]): void {
+    const hasDonorLeft = left.some(member => compareAddresses(member, this.#transfer.donor) === 0)
+    if (hasDonorLeft && !this.isCatchingUp) this.#askAgain()
+    else this.postpone(() => this.#context.group.removeHolders(left))
+  }
+
+  /** A malformed transfer is dropped. A replica that follows no log asks again after a timeout. */
+  receive(chunk: TransferChunk): void {
+    if (this.isCatchingUp || !this.#transfer.isPart(chunk)) return
+    // A chunk without data reports that the state is too large.
+    if (chunk.data.length === 0) {
+      this.#context.options.output.tooLarge(chunk.total)
+      return
+    }
+    const received = this.#transfer.add(chunk)
+    if (received === 'more') return
+    if (received !== 'malformed' && 'entries' in received) this.#start(received, this.#appendMissed(received))
+    else {
+      const given = received === 'malformed' ? undefined : this.#takeOver(received)
+      if (given === undefined) this.close()
+      else this.#start(given, this.#replayBacklog(given))
+    }
+  }
+
+  reportDecoded(): void {
+    const { options, isCertain, send } = this.#context
+    const progress = isCertain && options.service !== undefined ? this.#transfer.takeProgress() : undefined
+    if (progress === undefined) return
+    send({ type: GroupMessage.DECODED, incarnation: options.self.incarnation, term: this.#term.id, ...progress })
+  }
+
+  #start({ holders }: Holders, catchUp: Generator<number, boolean>): void {
+    this.#transfer.close()
+    for (const holder of holders) this.holderAdded(holder)
+    this.#catchUp = catchUp
+    this.step()
+    if (this.isCatchingUp && !this.#context.isCertain) this.close()
+  }
+
+  step(budgetBytes = this.#context.options.stepBytes ?? CATCH_UP_STEP_BYTES): void {
+    for (let left = budgetBytes; left > 0 && this.#catchUp !== undefined; ) {
+      const step = this.#catchUp.next()
+      if (step.done) this.#end(step.value)
+      else left -= ENTRY_COST_BYTES + step.value
+    }
+  }
+
+  /** Drops the transfer, or the rest of the backlog. */
+  close(): void {
+    this.#end(false)
+  }
+
+  #end(follows: boolean): void {
+    const { journal, memory, options, send } = this.#context
+    // The dropped entries may have been committed with the vote of this node.
+    // rule: partial-log-beside-sibling-abstains
+    if (!follows && this.isCatchingUp && this.#hadSibling) memory.stayBehind(true)
+    this.#catchUp = undefined
+    this.#transfer.close()
+    this.#term.ended(follows)
+    journal.attach(memory.log)
+    if (follows) send({ type: GroupMessage.READY, incarnation: options.self.incarnation, term: this.#term.id })
+  }
+
+  #askAgain(): void {
+    this.close()
+    this.#context.reportStatus()
+  }
+
+  *#appendMissed(missed: MissedEntries): Generator<number, boolean> {
+    const { memory } = this.#context
+    const { log } = memory
+    const { entries, length, committed } = missed
+    const terms = [log.point.term, entries[0]?.term ?? [], entries.at(-1)?.term ?? [], this.#term.id].flat()
+    if (log.point.length + entries.length !== length || !areInOrder(terms)) return false
+    memory.stayBehind(false)
+    for (const entry of entries) {
+      yield entry.data.length
+      const index = log.point.length + 1
+      memory.appendAll([entry])
+      if (log.point.length !== index) return false
+      this.#term.apply(log.commit(Math.min(committed, index)))
+    }
+    return yield* this.#replayBacklog(missed)
+  }
+
+  *#replayBacklog({ holders, stored }: Holders): Generator<number, boolean> {
+    const { group } = this.#context
+    group.setHolders(holders)
+    group.setStored(stored)
+    this.#term.begin()
+    for (let next = this.#backlog.shift(); next !== undefined; next = this.#backlog.shift()) {
+      yield next.bytes
+      next.replay()
+    }
+    return true
+  }
+
+  #takeOver({ history, state }: ReceivedSnapshot): Holders | undefined {
+    const { journal, memory, options, halt } = this.#context
+    const given = decodeTransferHistory(history)
+    if (given === undefined || !this.#term.fits(given.log.isDurable)) return undefined
+    const { log } = given
+    if (!areInOrder([log.point.term, this.#term.id])) return undefined
+    const own = memory.log
+    // Keep the local log if it outranks the received one. This replica's next status report then triggers a new
+    // election.
+    const logs = [reportedLog(own), reportedLog(log)] as const
+    if (memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
+    const reason = this.#haltReason(log)
+    if (reason !== undefined) {
+      if (reason === 'other cluster') this.#term.refuseOtherCluster()
+      else halt(reason)
+      return undefined
+    }
+    // This replica asks for the state again after a timeout.
+    if (own.isDurable && memory.remembers && this.#isOfOtherCluster(log) && options.service?.mayBeOfOtherCluster?.()) {
+      return undefined
+    }
+    const isSameState = sameFingerprint(own.stateId, log.stateId)
+    const entries = isSameState
+      ? 0
+      : own.writesMissingIn(log, /* rule: report-tail-from-disk */ this.#mustReportTail(log))
+    // rule: report-discarded-writes
+    if (entries > 0) options.output.lost?.({ kind: 'discarded', entries })
+    const isWitness = !keepsState(options.self)
+    if (isWitness) log.forgetData()
+    memory.adopt(log)
+    // Committed entries are the same in all logs, so the state machine is never rolled back.
+    // rule: state-never-goes-back
+    const isAhead = own.committed > 0 && own.committed >= log.committed
+    if (isAhead && isSameState) log.skipCommitted(own.committed)
+    else if (!isWitness) {
+      options.output.levelChanged?.(log.features.levelOf(log.committed))
+      state.install(log.committed)
+    }
+    journal.detach(log)
+    return given
+  }
+
+  /**
+   * True if entries beyond the commit index count as lost writes. A non-voter may have entries that no voter has
+   * stored, so in a merge it leaves them to the voters, whose disks have every acknowledged write.
+   */
+  #mustReportTail(log: ReplicaLog): boolean {
+    const { memory, options } = this.#context
+    const isMerge = options.service?.followsQuorum && sameFingerprint(memory.log.features.root, log.features.root)
+    // rule: only-voters-report-tail
+    if (isMerge && !memory.log.voters.includes(options.self.nodeId)) return false
+    return memory.mayHaveAcknowledgedTail
+  }
+
+  /** Returns the reason why this replica must not replace its log with the given one, if there is any. */
+  #haltReason(log: ReplicaLog): HaltReason | undefined {
+    const { memory, options } = this.#context
+    const own = memory.log
+    if (log.features.level > (options.service?.level ?? BASE_LEVEL)) return 'outdated'
+    const byRestore = own.features.restoredAt - log.features.restoredAt
+    // rule: keep-restored-directory
+    if (byRestore > 0) return 'restored'
+    // rule: refuse-old-cluster
+    if (byRestore < 0 && hasDurableWrites(this.#context.memory)) return 'old cluster'
+    // rule: refuse-other-cluster
+    if (byRestore === 0 && hasDurableWrites(this.#context.memory) && this.#isOfOtherCluster(log)) return 'other cluster'
+    if (!sameFingerprint(own.stateId, log.stateId)) return undefined
+    const common = Math.min(own.committedIn(log), log.point.length)
+    // rule: stop-when-diverged
+    return common < own.committed || own.differsFrom(log) ? 'diverged' : undefined
+  }
+
+  #isOfOtherCluster(log: ReplicaLog): boolean {
+    const { memory, options } = this.#context
+    const { service, self } = options
+    const { voters } = memory.log
+    if (service?.followsQuorum || !areUnrelated(reportedLog(memory.log), reportedLog(log))) return false
+    // A non-voter has only a copy, and follows its voters if they have all started again with new directories.
+    // rule: directory-of-non-voter-yields
+    const yields = service !== undefined && !voters.includes(self.nodeId) && voters.every(id => log.voters.includes(id))
+    return !yields
+  }
+}

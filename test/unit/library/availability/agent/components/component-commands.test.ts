@@ -1,0 +1,223 @@
+// Components and their monitors as commands of the configuration.
+
+import assert from 'node:assert/strict'
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, afterEach, describe, it, type TestContext } from 'node:test'
+import timers from 'node:timers/promises'
+import type { Component } from '../../../../../../src/engine/config/amf/model.js'
+import { StartedByCommand } from '../../../../../../src/library/availability/agent/components/component-commands.js'
+import { MonitoredProgram } from '../../../../../../src/library/availability/agent/components/component-monitor.js'
+import { LocalProgram } from '../../../../../../src/library/availability/agent/components/local-program.js'
+import { amfModel } from '../../../../../support/availability/amf-models.js'
+import { eventually, WAIT_MS } from '../../../../../support/processes/eventually.js'
+import { isAlive } from '../../../../../support/processes/is-alive.js'
+
+const FOLDER = mkdtempSync(join(tmpdir(), 'amf-commands-'))
+const DN = 'safComp=c,safSu=u1,safSg=g,safApp=a'
+let scripts = 0
+
+/** The path of a script with these lines. */
+function script(lines: string): string {
+  const path = join(FOLDER, `script${++scripts}`)
+  writeFileSync(path, `#!/bin/sh\ncd ${FOLDER}\n${lines}\n`)
+  chmodSync(path, 0o755)
+  return path
+}
+
+/** A component with these commands, keyed by their names in the configuration. */
+function componentWith(commands: Readonly<Record<string, string>>, others = ''): Component {
+  const lines = Object.entries(commands).map(([name, text]) => `saAmfComp${name}Cmd=${script(text)}`)
+  const component = [...lines, others].join('\n')
+  const { applications } = amfModel({
+    group: 'saAmfSGRedundancyModel=2n',
+    units: ['n1'],
+    work: ['w'],
+    category: 'local',
+    component,
+  })
+  return applications[0]!.groups[0]!.units[0]!.components[0]!
+}
+
+async function read(name: string): Promise<string> {
+  const file = join(FOLDER, name)
+  await eventually(() => existsSync(file) && readFileSync(file, 'latin1').endsWith('\n'))
+  return readFileSync(file, 'latin1').trim()
+}
+
+/** Extends the 100 ms after which a program counts as started, so that even a slow exit is a failed start. */
+function extendStartup(t: TestContext): void {
+  const pause = timers.setTimeout
+  const { mock } = t.mock.method(timers, 'setTimeout', (...args: Parameters<typeof pause>) =>
+    args[0] === 100 ? pause(WAIT_MS, undefined, { ref: false }) : pause(...args),
+  )
+  syncBuiltinESMExports()
+  t.after(() => {
+    mock.restore()
+    syncBuiltinESMExports()
+  })
+}
+
+after(() => rmSync(FOLDER, { recursive: true }))
+
+describe('a component that knows nothing of the manager', { timeout: 240_000 }, () => {
+  const programs: { cleanUp(): Promise<void> }[] = []
+  const ends: string[] = []
+  const local = (component: Component) => {
+    const program = new LocalProgram(DN, component, reason => ends.push(reason))
+    programs.push(program)
+    return program
+  }
+  afterEach(async () => {
+    for (const program of programs.splice(0)) await program.cleanUp().catch(() => {})
+    ends.length = 0
+  })
+  it('finds its name, its variables and the attributes of its work in its environment', async () => {
+    const component = componentWith(
+      { Instantiate: 'env > environment.part; mv environment.part environment; exec sleep 1000' },
+      'saAmfCompCmdEnv {\nLANG=C\n}',
+    )
+    await local(component).instantiate([{ instance: 'i', part: 'p', attributes: { port: ['80'], hosts: ['a', 'b'] } }])
+    const lines = (await read('environment')).split('\n')
+    for (const line of [`SA_AMF_COMPONENT_NAME=${DN}`, 'LANG=C', 'port=80', 'hosts=a', 'b']) {
+      assert.ok(lines.includes(line), line)
+    }
+  })
+
+  it('may be a program, which runs until it gets SIGTERM', async () => {
+    const program = local(componentWith({ Instantiate: 'echo $$ > program; exec sleep 1000' }))
+    await program.instantiate([])
+    const pid = await read('program')
+    await program.terminate()
+    assert.equal(isAlive(pid), false)
+    assert.deepEqual(ends, [])
+  })
+
+  it('has failed when that program ends by itself', async () => {
+    await local(componentWith({ Instantiate: 'until [ -e crash ]; do sleep 0.01; done; exit 3' })).instantiate([])
+    writeFileSync(join(FOLDER, 'crash'), '')
+    await eventually(() => ends.length > 0)
+    assert.match(ends.join('\n'), /^'\S+script\d+': exit code 3$/)
+  })
+
+  it('has failed when that program exits with an error, even if it has left a child', async () => {
+    const program = local(componentWith({ Instantiate: 'sleep 1000 & exit 1' }))
+    await program.instantiate([]).catch(({ message }) => ends.push(message))
+    await eventually(() => ends.length > 0)
+    assert.match(ends.join('\n'), /^'\S+script\d+': exit code 1$/)
+  })
+
+  it('has not failed when a helper of its script ends, if it has a monitor', async () => {
+    const commands = { Instantiate: 'sleep 1000 & echo $! > $PIDFILE', Terminate: 'exit 0' }
+    const start = (name: string, monitor = {}) =>
+      new LocalProgram(DN, componentWith({ ...commands, ...monitor }), () => ends.push(name)).instantiate([
+        { instance: 'i', part: 'p', attributes: { PIDFILE: [name] } },
+      ])
+    await start('monitored', { AmStart: 'exit 0' })
+    process.kill(Number(await read('monitored')), 'SIGKILL')
+    // Kill two other processes in turn; the first one's exit would have been reported by then.
+    for (const name of ['plain', 'last']) {
+      await start(name)
+      process.kill(Number(await read(name)), 'SIGKILL')
+      await eventually(() => ends.includes(name))
+    }
+    assert.deepEqual(ends, ['plain', 'last'])
+  })
+
+  it('may be what a script starts and another one ends', async () => {
+    const program = local(
+      componentWith({ Instantiate: 'sleep 1000 & echo $! > daemon', Terminate: 'kill $(cat daemon); echo > stopped' }),
+    )
+    await program.instantiate([])
+    const pid = await read('daemon')
+    assert.equal(isAlive(pid), true)
+    await program.terminate()
+    assert.equal(isAlive(pid), false)
+    assert.equal(await read('stopped'), '')
+    assert.deepEqual(ends, [])
+  })
+
+  it('has failed when nothing is left of what a script has started', async () => {
+    const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > lost', Terminate: 'exit 0' }))
+    await program.instantiate([])
+    process.kill(Number(await read('lost')), 'SIGKILL')
+    await eventually(() => ends.length > 0)
+    assert.match(ends.join('\n'), /^'\S+script\d+': exit code 0$/)
+  })
+
+  it('ends with all that a script has started when it is cleaned up', async () => {
+    const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > left', Terminate: 'exit 1' }))
+    await program.instantiate([])
+    const pid = await read('left')
+    await assert.rejects(program.terminate(), /script\d+': exit code 1/)
+    assert.equal(isAlive(pid), true)
+    await program.cleanUp()
+    assert.equal(isAlive(pid), false)
+  })
+
+  it('says why a command does not work', async t => {
+    extendStartup(t)
+    const start = (text: string, others = '') =>
+      local(componentWith({ Instantiate: text, Terminate: 'exit 0' }, others)).instantiate([])
+    await assert.rejects(start('exit 4'), /script\d+': exit code 4$/)
+    await assert.rejects(start('kill -KILL $$'), /script\d+': ended by SIGKILL$/)
+    await assert.rejects(start('sleep 1000', 'saAmfCompInstantiateTimeout=50'), /has not ended within 50 ms$/)
+    await start('sleep 0.1', 'saAmfCompInstantiateTimeout=5000000000')
+    await assert.rejects(local(componentWith({})).instantiate([]), /there is no command to instantiate it$/)
+    await assert.rejects(local(componentWith({ Instantiate: 'exit 5' })).instantiate([]), /exit code 5/)
+  })
+})
+
+describe('a monitor of a component', { timeout: 240_000 }, () => {
+  it('runs as long as the component, and says by its end that this has failed', async () => {
+    const failures: string[] = []
+    const component = componentWith({
+      Instantiate: 'exec sleep 1000',
+      AmStart: 'echo $$ > monitor; while [ ! -e sick ]; do sleep 0.01; done; exit 7',
+    })
+    const failed = (reason: string) => failures.push(reason)
+    const program = new MonitoredProgram(DN, component, new LocalProgram(DN, component, failed), failed)
+    await program.instantiate([])
+    const first = await read('monitor')
+    assert.equal(isAlive(first), true)
+    await program.terminate()
+    assert.equal(isAlive(first), false)
+    assert.deepEqual(failures, [])
+    await program.instantiate([])
+    writeFileSync(join(FOLDER, 'sick'), '')
+    await eventually(() => failures.length > 0)
+    assert.match(failures.join('\n'), /^'\S+script\d+': exit code 7$/)
+    await program.cleanUp()
+  })
+
+  it('is started as often as the configuration says', async t => {
+    extendStartup(t)
+    const start = async (attempts: number) => {
+      const component = componentWith(
+        { Instantiate: 'exit 0', Terminate: 'exit 0', AmStart: 'echo >> tries; exit 1' },
+        `saAmfCompNumMaxAmStartAttempt=${attempts}`,
+      )
+      const program = new MonitoredProgram(DN, component, new LocalProgram(DN, component, assert.fail), assert.fail)
+      await assert.rejects(program.instantiate([]), /exit code 1/)
+      await program.cleanUp()
+      const tries = readFileSync(join(FOLDER, 'tries')).length
+      rmSync(join(FOLDER, 'tries'))
+      return tries
+    }
+    assert.deepEqual([await start(1), await start(3)], [1, 3])
+  })
+})
+
+describe('what one command starts and another one ends', () => {
+  it('is started once, however often that is asked for', async () => {
+    const component = componentWith({ Instantiate: 'echo >> starts; exec sleep 1000' })
+    const started = new StartedByCommand(DN, component, ['instantiate', 'terminate'], () => {})
+    await started.start()
+    await read('starts')
+    await started.start()
+    assert.equal(readFileSync(join(FOLDER, 'starts'), 'latin1'), '\n')
+    await started.kill()
+  })
+})

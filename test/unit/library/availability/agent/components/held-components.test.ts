@@ -1,0 +1,159 @@
+// What an agent concludes from the run records that an earlier one has left in maintenance mode.
+
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, describe, it, mock } from 'node:test'
+import { AddressProgram } from '../../../../../../src/library/availability/agent/addresses/address-program.js'
+import { ComponentCleanups } from '../../../../../../src/library/availability/agent/components/component-cleanups.js'
+import { HeldComponents } from '../../../../../../src/library/availability/agent/components/held-components.js'
+import { guardUntil } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { NO_GUARD, writeRunRecord } from '../../../../../../src/library/availability/agent/guard/run-records.js'
+import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
+import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
+import { Catalog } from '../../../../../../src/library/availability/manager/model/catalog.js'
+import { readModel } from '../../../../../support/availability/amf-models.js'
+
+const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-held-'))
+const UNCLEAR = "monitor = /bin/sh -c 'kill -9 $$'"
+
+/** A held component whose adoption and stop command fail. */
+function leftBehind(monitor: string, isAddress = false, works = false) {
+  process.env.COROSYNC_AMF_RUN_DIR = mkdtempSync(join(FOLDER, 'run-'))
+  const text = `service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\n${monitor}\n}\n}`
+  const units = [...new Catalog(readModel(text)).units.values()]
+  const { dn, component } = units[0]!.components[0]!
+  const cleanups = new ComponentCleanups(() => {})
+  cleanups.adopt(['n1'])
+  const cleanup = { component: dn, unit: 'u', isStopCommand: true, state: 'running', held: {} } as const
+  writeRunRecord(`${cleanups.recordPath}1.json`, { ...cleanup, ...(isAddress && { expires: true }) }, [], NO_GUARD)
+  const hold = mock.fn()
+  const held = new HeldComponents({
+    cleanups,
+    running: new Set(),
+    open: () => ({ component, program: { hold, adopt: async () => works } as never }),
+    forget: () => {},
+    probe: async () => [],
+    endAll: async () => [],
+  })
+  return { dn, units, cleanups, held, hold }
+}
+
+describe('a held component', { timeout: 240_000 }, () => {
+  before(() => guardUntil('lease', hostClock() + 600_000))
+  after(() => {
+    guardUntil('lease', undefined)
+    rmSync(FOLDER, { recursive: true })
+  })
+
+  it('may still run after a failed adoption and a failed stop, if its monitor is unclear', async () => {
+    const outcomes = []
+    for (const monitor of [UNCLEAR, 'monitor = /bin/false', '']) {
+      const { dn, units, cleanups, held } = leftBehind(monitor)
+      await held.adopt(units, () => true)
+      outcomes.push(await cleanups.run(dn, false, () => undefined).catch(({ message }) => message))
+      cleanups.stopped(dn)
+    }
+    assert.deepEqual(outcomes, ["'/bin/false': exit code 1", undefined, undefined])
+  })
+
+  it('has stopped only when its monitor says so, if it was restarted by hand', async () => {
+    for (const isSwept of [false, true]) {
+      const runs = join(FOLDER, `runs-${isSwept}`)
+      const { dn, units, cleanups } = leftBehind(`monitor = /bin/sh -c 'echo >>${runs}; [ $(wc -l <${runs}) = 1 ]'`)
+      const { component } = units[0]!.components[0]!
+      Object.assign(component.commands.terminate!, { path: '/bin/true' })
+      const record = cleanups.heldRecords()[0]!
+      const cleanup = { ...record.cleanup, hadProcesses: true, monitor: { environment: {}, ...component.monitor! } }
+      cleanups.resume({ ...record, cleanup }, component)
+      await (isSwept ? cleanups.sweep(dn) : cleanups.run(dn, false, () => undefined))
+      cleanups.stopped(dn)
+      assert.equal(readFileSync(runs).length, 2)
+    }
+  })
+
+  it('is not adopted after a restart by hand, and its monitor then excuses no failed stop', async () => {
+    for (const works of [false, true]) {
+      const { dn, units, cleanups, held } = leftBehind('monitor = /bin/false', false, works)
+      const { cleanup } = cleanups.heldRecords()[0]!
+      const monitor = { environment: {}, ...units[0]!.components[0]!.component.monitor! }
+      writeRunRecord(cleanup.file, { ...cleanup, hadProcesses: true, monitor }, [], NO_GUARD)
+      assert.deepEqual((await held.adopt(units, () => true)).running, [])
+      const stop = cleanups.run(dn, false, () => undefined)
+      await (works ? assert.rejects(stop, /exit code 1/) : stop)
+      cleanups.stopped(dn)
+    }
+  })
+
+  it('gets its deleted record back, but only while its process runs', async t => {
+    const { dn, cleanups, held } = leftBehind('')
+    const child = spawn('/bin/sleep', ['1000'], { detached: true, stdio: 'ignore' })
+    t.after(() => child.kill())
+    const { cleanup } = cleanups.heldRecords()[0]!
+    writeRunRecord(cleanup.file, cleanup, [{ pid: child.pid!, startTime: readProcess(child.pid!)!.startTime }])
+    const copies = held.copiesOf([dn])
+    rmSync(process.env.COROSYNC_AMF_RUN_DIR!, { recursive: true })
+    held.restore({ [dn]: JSON.stringify({ ...JSON.parse(copies[dn]!), bootId: 'other' }) })
+    assert.deepEqual(held.names, [])
+    held.restore(copies)
+    assert.equal(cleanups.heldRecords()[0]?.groups[0]?.pid, child.pid)
+    child.kill()
+    await once(child, 'exit')
+    rmSync(cleanup.file)
+    held.restore(copies)
+    assert.deepEqual(held.names, [])
+  })
+
+  it('keeps the stop command in a restored record', () => {
+    const { dn, cleanups, held } = leftBehind('', true)
+    const { cleanup } = cleanups.heldRecords()[0]!
+    const command = { path: '/bin/true', arguments: [], environment: {}, timeoutMs: 1 }
+    writeRunRecord(cleanup.file, { ...cleanup, command }, [])
+    const copies = held.copiesOf([dn])
+    rmSync(cleanup.file)
+    held.restore(copies)
+    assert.deepEqual(cleanups.heldRecords()[0]?.cleanup.command, command)
+  })
+
+  it('is checked by its monitor without being adopted', async () => {
+    for (const works of [true, false]) {
+      const { dn, held, units } = leftBehind(`monitor = /bin/${works}`)
+      assert.deepEqual([await held.inspect(units), held.names], [works ? [dn] : [], [dn]])
+    }
+  })
+
+  it('gets its deleted address back, unless another node has it', async () => {
+    const { dn, component } = leftBehind('monitor = /bin/false').units[0]!.components[0]!
+    const adopt = async (isFree: boolean) => {
+      const change = mock.fn()
+      const answers = [undefined, undefined]
+      const program = new AddressProgram(dn, component, { change } as never, assert.fail, () =>
+        answers.length > 0 ? answers.pop() : isFree,
+      )
+      assert.deepEqual([await program.adopt(), change.mock.callCount()], [isFree, Number(isFree)])
+    }
+    await Promise.all([true, false].map(adopt))
+  })
+
+  it('is not reported before the fitness shows an address that was moved here', async () => {
+    const { held, units } = leftBehind('monitor = /bin/true')
+    Object.assign(units[0]!.components[0]!.component, { address: { ip: '192.0.2.1' } })
+    await assert.rejects(
+      held.confirmAddresses(units[0]!, () => ({})),
+      /has the address 192.0.2.1/,
+    )
+    await held.confirmAddresses(units[0]!, () => ({ problem: 'taken', isTaken: true }))
+  })
+
+  it('is confirmed only when its address is permanent', async () => {
+    const present = leftBehind('monitor = /bin/true', true)
+    assert.deepEqual([await present.held.hold(present.units), present.hold.mock.callCount()], [[present.dn], 1])
+    const gone = leftBehind('monitor = /bin/false', true)
+    assert.deepEqual([await gone.held.hold(gone.units), gone.hold.mock.callCount()], [[], 0])
+    const unclear = leftBehind(UNCLEAR, true)
+    await assert.rejects(unclear.held.hold(unclear.units), /SIGKILL/)
+  })
+})

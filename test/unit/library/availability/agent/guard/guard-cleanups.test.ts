@@ -1,0 +1,337 @@
+// The cleanups that a guard runs, and the records from which the next agent learns of them.
+
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import { ComponentCleanups } from '../../../../../../src/library/availability/agent/components/component-cleanups.js'
+import {
+  monitorOf,
+  startCommand,
+  statusMonitorOf,
+} from '../../../../../../src/library/availability/agent/components/component-commands.js'
+import { askMonitor } from '../../../../../../src/library/availability/agent/components/monitor-results.js'
+import { GuardCleanups } from '../../../../../../src/library/availability/agent/guard/guard-cleanups.js'
+import type { Cleanup } from '../../../../../../src/library/availability/agent/guard/guard-messages.js'
+import { killFamilies, spawnGroup } from '../../../../../../src/library/availability/agent/guard/guard-processes.js'
+import { findRecordFile, writeRecordFile } from '../../../../../../src/library/availability/agent/guard/record-files.js'
+import { openRunFolder, readLeftovers } from '../../../../../../src/library/availability/agent/guard/run-records.js'
+import { readModel } from '../../../../../support/availability/amf-models.js'
+import { eventually } from '../../../../../support/processes/eventually.js'
+import { isAlive } from '../../../../../support/processes/is-alive.js'
+
+const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-cleanups-'))
+const RECORDS = new URL('../../../../../../src/library/availability/agent/guard/run-records.js', import.meta.url)
+
+function shell(script: string, timeoutMs = 60_000) {
+  return { path: '/bin/sh', arguments: ['-c', `cd ${FOLDER}; ${script}`], environment: {}, timeoutMs }
+}
+
+function stopWith(script: string, others: Partial<Cleanup> = {}): Cleanup {
+  return { component: 'c', unit: 'u', command: shell(script), isStopCommand: true, state: 'running', ...others }
+}
+
+function run(cleanup: Cleanup, groups: number[] = []): Promise<string | undefined> {
+  const cleanups = new GuardCleanups()
+  cleanups.keep(
+    'c',
+    cleanup,
+    groups.map(pid => ({ pid })),
+  )
+  return cleanups.run('c', false)
+}
+
+after(() => rmSync(FOLDER, { recursive: true }))
+
+describe('the cleanups of a guard', { timeout: 240_000 }, () => {
+  it('reverse the starts, and run once', async () => {
+    const cleanups = new GuardCleanups()
+    cleanups.keep('address', stopWith('echo address >> order'))
+    cleanups.keep('server', stopWith('sleep 0.2; echo server >> order'))
+    await Promise.all([cleanups.runAll(), cleanups.run('server', false)])
+    await cleanups.runAll()
+    assert.equal(readFileSync(join(FOLDER, 'order'), 'latin1'), 'server\naddress\n')
+  })
+
+  it('excuse a failed stop command only if no start was attempted', async () => {
+    for (const [path, isExcused] of [
+      ['/bin/false', false],
+      ['/missing', true],
+    ] as const) {
+      const cleanups = new GuardCleanups()
+      cleanups.keep('c', stopWith('exit 2', { state: 'starting' }), [], true)
+      await cleanups.spawn('c', { ...shell(''), path }).ended
+      assert.equal((await cleanups.run('c', false)) === undefined, isExcused, path)
+    }
+    assert.equal(await run(stopWith('exit 2', { state: 'unknown' })), undefined)
+    assert.match((await run(stopWith('exit 2')))!, /exit 2': exit code 2$/)
+    assert.match((await run(stopWith('exit 2', { state: 'unknown', isStopCommand: false })))!, /exit code 2$/)
+    const hanging = stopWith('', { state: 'unknown', command: shell('sleep 1000', 20) })
+    assert.match((await run(hanging))!, /has not ended within 20 ms$/)
+  })
+
+  it('let a monitor judge a failed stop command', async () => {
+    const checked = (state: Cleanup['state'], code: number) =>
+      run(stopWith('echo busy; exit 1', { state, monitor: { ...shell(`exit ${code}`), stoppedCodes: [7] } }))
+    assert.deepEqual([await checked('running', 7), await checked('unknown', 1)], [undefined, undefined])
+    for (const failure of [await checked('unknown', 0), await checked('starting', 1), await checked('running', 1)]) {
+      assert.match(failure!, /exit code 1; last output: busy$/)
+    }
+  })
+
+  it('kill an unfinished start before the stop command, and other processes after it', async () => {
+    for (const state of ['starting', 'running'] as const) {
+      const pid = spawnGroup(shell('exec sleep 1000')).family!.pid
+      const script = `if grep -qs '^State:.[RSD]' /proc/${pid}/status; then echo running; else echo starting; fi > seen`
+      assert.equal(await run(stopWith(script, { state }), [pid]), undefined)
+      assert.equal(readFileSync(join(FOLDER, 'seen'), 'latin1').trim(), state)
+      assert.equal(isAlive(pid), false)
+    }
+  })
+
+  it('wait for a stop that the agent has begun, and do not repeat it', async () => {
+    const cleanups = new GuardCleanups()
+    const cleanup = stopWith('echo >> begun; until [ -e go ]; do sleep 0.01; done')
+    cleanups.keep('c', cleanup)
+    const { ended } = cleanups.spawn('c', cleanup.command!)
+    const cleaning = cleanups.run('c', false)
+    await eventually(() => existsSync(join(FOLDER, 'begun')))
+    writeFileSync(join(FOLDER, 'go'), '')
+    assert.deepEqual([await cleaning, await ended], [undefined, 0])
+    assert.equal(readFileSync(join(FOLDER, 'begun'), 'latin1'), '\n')
+  })
+
+  it('repeat a hung stop command after a frozen process is killed', async t => {
+    const pid = spawnGroup(shell('exec sleep 1000')).family!.pid
+    const command = shell(`! grep -qs '^State:.[RSD]' /proc/${pid}/status || { touch hung; sleep 1000; }`)
+    const timers = t.mock.method(globalThis, 'setTimeout')
+    const cleaning = run(stopWith('', { command }), [pid])
+    await eventually(() => existsSync(join(FOLDER, 'hung')))
+    const timeOut = timers.mock.calls.find(call => call.arguments[1] === command.timeoutMs)!.arguments[0] as () => void
+    timeOut()
+    assert.equal(await cleaning, undefined)
+  })
+
+  it('honour a timeout above 2^31 ms', async () => {
+    assert.equal(await run(stopWith('', { command: shell('sleep 0.1', 5_000_000_000) })), undefined)
+  })
+
+  it('survive a command that cannot be spawned', async () => {
+    const command = { ...shell(''), arguments: ['x'.repeat(200_000)] }
+    assert.match((await run(stopWith('', { command })))!, /spawn E2BIG$/)
+  })
+
+  it('keep the record of a failure, until an administrator deletes it', async () => {
+    const file = join(FOLDER, 'failed.json')
+    const cleanups = new GuardCleanups()
+    cleanups.keep('c', stopWith('exit 1', { file }))
+    for (const _ of [1, 2]) assert.match((await cleanups.run('c', false))!, /exit code 1/)
+    rmSync(file)
+    assert.equal(await cleanups.run('c', false), undefined)
+  })
+})
+
+describe('a probe', { timeout: 240_000 }, () => {
+  it('does not trust a monitor that may have reached the active node', async () => {
+    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'probes')
+    const text =
+      'service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\nmonitor = /bin/true\n}\n}'
+    const [component] = readModel(text).applications[0]!.groups[0]!.units[0]!.components
+    const cleanups = new ComponentCleanups(() => {})
+    const outcomes = []
+    for (const isAlone of [true, false]) {
+      await cleanups.probe('c,u', component!, isAlone)
+      outcomes.push(await cleanups.run('c,u', false, () => undefined).catch(({ message }) => message))
+    }
+    cleanups.stopped('c,u')
+    assert.deepEqual(outcomes, [undefined, "'/bin/false': exit code 1"])
+  })
+})
+
+describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () => {
+  const componentOf = (lines: string) =>
+    readModel(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`).applications[0]!.groups[0]!.units[0]!
+      .components[0]!
+
+  /** Its start and its monitor exit with that code. Its stop and its health check fail. */
+  function agentWith(exitCode: number) {
+    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'agents')
+    const path = join(FOLDER, `agent-${exitCode}`)
+    writeFileSync(path, `#!/bin/sh\n[ $1 != stop ] && exit ${exitCode}`, { mode: 0o755 })
+    const text = JSON.stringify(componentOf('ocf = a:b\nmonitor = /bin/false'))
+    return JSON.parse(text.replaceAll('/usr/lib/ocf/resource.d/a/b', path))
+  }
+
+  async function excusedCodes(prepare: (cleanups: ComponentCleanups, component: never) => Promise<unknown>) {
+    const excused: number[] = []
+    for (const code of [0, 1, 5, 6, 7, 190]) {
+      const cleanups = new ComponentCleanups(() => {})
+      await prepare(cleanups, agentWith(code) as never)
+      await cleanups
+        .run('c,u', false, () => undefined)
+        .then(
+          () => excused.push(code),
+          () => cleanups.stopped('c,u'),
+        )
+    }
+    return excused
+  }
+
+  it('must report "not running" after a failed stop, whatever a health check says', async () => {
+    const excused = await excusedCodes((cleanups, component) => {
+      cleanups.starting('c,u', component)
+      return startCommand('c,u', component, 'instantiate').ended
+    })
+    assert.deepEqual(excused, [7])
+  })
+
+  it('may refuse both the probe and the start', async () => {
+    const excused = await excusedCodes(async (cleanups, component) => {
+      await cleanups.probe('c,u', component, true)
+      cleanups.stopped('c,u')
+      cleanups.starting('c,u', component)
+      await startCommand('c,u', component, 'instantiate').ended
+    })
+    assert.deepEqual(excused, [5, 6, 7])
+  })
+
+  it('may report a wrong set-up where no start was attempted', async () => {
+    assert.deepEqual(await excusedCodes((cleanups, component) => cleanups.probe('c,u', component, true)), [5, 6, 7])
+  })
+
+  for (const [lines, codes, verdict] of [
+    ['ocf = a:b', [190], 'running'],
+    ['ocf = a:b', [1], 'unclear'],
+    ['ocf = a:b\nmonitor = /check', [190], 'stopped'],
+    ['systemd = db', [1, 1, 0], 'running'],
+    ['systemd = db', [1, 7], 'stopped'],
+    ['systemd = db\nmonitor_timeout = 1', [1], 'unclear'],
+  ] as const) {
+    it(`is ${verdict} after the exit codes ${codes} with ${JSON.stringify(lines)}`, async () => {
+      const left: number[] = [...codes]
+      const run = async () => ({ outcome: left.shift() ?? assert.fail('repeated'), text: '' })
+      assert.equal((await askMonitor(monitorOf('c,u', componentOf(lines))!, run)).verdict, verdict)
+    })
+  }
+
+  it('queries the unit although it has a health check', () => {
+    const monitor = statusMonitorOf('c,u', componentOf('systemd = db@main\nmonitor = /check'))!
+    assert.match(monitor.arguments.join(' '), /ActiveState.* db@main\.service$/)
+  })
+})
+
+describe('the records of running components', { timeout: 240_000 }, () => {
+  /** Writes a record as a guard that has exited would leave it. */
+  function leave(name: string, groups: object[], change: object = {}): string {
+    const file = join(FOLDER, name)
+    const call = [file, stopWith('true'), groups].map(value => JSON.stringify(value)).join()
+    spawnSync(process.execPath, ['-e', `import('${RECORDS}').then(module => module.writeRunRecord(${call}))`])
+    writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...change }))
+    return file
+  }
+
+  it('are taken over only from a dead guard of this boot, without processes that have reused an id', async () => {
+    const family = spawnGroup(shell('exec sleep 1000')).family!
+    const { pid } = family
+    const startTime = readFileSync(`/proc/${pid}/stat`, 'latin1').split(' ')[21]
+    const file = leave('n1+1.json', [
+      { pid, startTime },
+      { pid: process.pid, startTime: '1' },
+    ])
+    const stale = leave('n1+2.json', [], { bootId: 'earlier' })
+    leave('n1+3.json', [], { network: 'another container' })
+    writeFileSync(join(FOLDER, 'n1+4.json'), '{')
+    new GuardCleanups().keep('c', stopWith('true', { file: join(FOLDER, 'n1+5.json') }))
+    const warnings: string[] = []
+    const leftovers = readLeftovers(FOLDER, 'n1+', line => warnings.push(line))
+    await killFamilies([family])
+    assert.deepEqual(leftovers[0], {
+      cleanup: stopWith('true', { file }),
+      groups: [{ pid, startTime }],
+      guard: undefined,
+    })
+    assert.deepEqual(
+      leftovers.map(({ guard }) => guard),
+      [undefined, process.pid],
+    )
+    assert.equal(existsSync(stale), false)
+    assert.match(warnings.join('\n'), /^it ignores \S+n1\+4\.json, which it cannot read: .*$/)
+  })
+
+  it('let the next agent excuse a failed stop only after a successful one', async () => {
+    const cleanups = new GuardCleanups()
+    const cleanup = stopWith('rm address', { file: join(FOLDER, 'n3+1.json') })
+    const repeat = () => run(readLeftovers(FOLDER, 'n3+', assert.fail)[0]!.cleanup)
+    cleanups.keep('c', cleanup)
+    assert.match(`${await repeat()}`, /exit code 1/)
+    writeFileSync(join(FOLDER, 'address'), '')
+    await cleanups.spawn('c', cleanup.command!).ended
+    assert.equal(await repeat(), undefined)
+  })
+
+  it('list a group without a leader only if a member names the component', async () => {
+    // A process has no environment in the middle of an exec.
+    const script = 'sleep 1000 & until grep -qs sleep /proc/$!/comm && grep -qs NAME /proc/$!/environ; do :; done'
+    const groups = ['c', 'another'].map(name =>
+      spawnGroup({ ...shell(script), environment: { SA_AMF_COMPONENT_NAME: name } }),
+    )
+    const pids = groups.map(({ family }) => family!.pid)
+    await Promise.all(groups.map(({ ended }) => ended))
+    leave(
+      'n2+1.json',
+      pids.map(pid => ({ pid, startTime: '1' })),
+    )
+    const leftovers = readLeftovers(FOLDER, 'n2+', assert.fail)
+    await killFamilies(groups.map(({ family }) => family!))
+    assert.deepEqual(leftovers[0]?.groups, [{ pid: pids[0], startTime: '1' }])
+  })
+
+  it('are never in a folder that others can write', () => {
+    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'run')
+    chmodSync(openRunFolder(), 0o777)
+    assert.throws(openRunFolder, /that no other user can write/)
+  })
+})
+
+describe('a run record that its folder does not take', () => {
+  it('is found in a fallback folder, until the component has stopped', t => {
+    const folder = join(FOLDER, 'no-folder')
+    writeFileSync(folder, '')
+    const [cleanups, file] = [new GuardCleanups(), join(folder, 'c.json')]
+    cleanups.keep('c', stopWith('true', { file }))
+    const fallback = dirname(findRecordFile(file)!)
+    t.after(() => rmSync(fallback, { recursive: true }))
+    assert.equal(readLeftovers(folder, '', assert.fail)[0]?.cleanup.file, file)
+    cleanups.drop('c')
+    assert.deepEqual(readLeftovers(folder, '', assert.fail), [])
+  })
+
+  it('avoids a fallback folder that other users can write', t => {
+    const file = join(FOLDER, 'blocked', 'c.json')
+    writeFileSync(dirname(file), '')
+    const [first, second] = [1, 2].map(() => {
+      writeRecordFile(file, '')
+      const fallback = dirname(findRecordFile(file)!)
+      t.after(() => rmSync(fallback, { recursive: true }))
+      chmodSync(fallback, 0o777)
+      return fallback
+    })
+    assert.equal(dirname(first!), dirname(second!))
+    assert.equal(findRecordFile(file), undefined)
+  })
+
+  it('prevents the start if no folder takes it', async t => {
+    // No folder belongs to this user.
+    t.mock.method(process as { geteuid(): number }, 'geteuid', () => -1)
+    const cleanups = new GuardCleanups()
+    cleanups.keep('c', stopWith('true', { file: join(FOLDER, 'c.json'), state: 'starting' }), [], true)
+    const { family, ended } = cleanups.spawn('c', shell('true'))
+    const reason = `${await ended}`
+    for (const path of reason.match(/\S+corosync-amf-records\S+(?= must)/g) ?? [])
+      rmSync(path, { recursive: true, force: true })
+    assert.equal(family, undefined)
+    assert.match(reason, /cannot record that c runs.*set COROSYNC_AMF_RUN_DIR/)
+  })
+})

@@ -1,0 +1,67 @@
+// A real guard that is killed or loses its lease, with components that it holds in maintenance mode, and others.
+
+import assert from 'node:assert/strict'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { ProcessGroup } from '../../../../../../src/library/availability/agent/guard/process-group.js'
+import {
+  confirmLease,
+  dropCleanup,
+  forgetProcesses,
+  guardPid,
+  guardUntil,
+  holdCleanup,
+  keepCleanup,
+  startGuarded,
+} from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
+import { eventually } from '../../../../../support/processes/eventually.js'
+
+describe('a guard whose lease expires', { timeout: 240_000 }, () => {
+  it('stops the components for which it has not confirmed maintenance mode', async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
+    const keys = ['held', 'late', 'unrecorded']
+    const groups = keys.map(key => {
+      const file = key === 'unrecorded' ? undefined : join(folder, key)
+      keepCleanup(key, { component: key, unit: key, isStopCommand: false, state: 'running', file })
+      return new ProcessGroup({ path: '/bin/sleep', arguments: ['1000'], environment: {} }, false, key)
+    })
+    t.after(async () => {
+      for (const key of keys) dropCleanup(key)
+      for (const until of [hostClock() + 60_000, undefined]) guardUntil('lease', until)
+      await Promise.all(groups.map(group => group.end('SIGKILL', 60_000)))
+      rmSync(folder, { recursive: true })
+    })
+    await holdCleanup('held', {})
+    await assert.rejects(holdCleanup('unrecorded', {}), /run record/)
+    guardUntil('lease', 0)
+    await assert.rejects(holdCleanup('late', {}), /has begun to stop it/)
+    await assert.rejects(confirmLease(), /has expired/)
+    await eventually(() => !existsSync(join(folder, 'late')) && !groups[2]!.isAlive)
+    assert.deepEqual(
+      groups.map(({ isAlive }) => isAlive),
+      [true, false, false],
+    )
+  })
+})
+
+describe('a guard that is killed', { timeout: 240_000 }, () => {
+  it('leaves a held component able to write its output', async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
+    const key = 'writer'
+    keepCleanup(key, { component: key, unit: key, isStopCommand: false, state: 'running', file: join(folder, key) })
+    const script = `cd ${folder}; until [ -e go ]; do sleep 0.01; done; echo && echo >&2 && touch written`
+    const command = { path: '/bin/sh', arguments: ['-c', script], environment: {} }
+    const family = (await startGuarded(command, false, key).started)!
+    t.after(() => family.kill().then(() => rmSync(folder, { recursive: true })))
+    await holdCleanup(key, {})
+    forgetProcesses(key)
+    process.kill(guardPid()!, 'SIGKILL')
+    await eventually(() => guardPid() === undefined)
+    writeFileSync(join(folder, 'go'), '')
+    await eventually(() => !family.isAlive)
+    assert.ok(existsSync(join(folder, 'written')))
+  })
+})

@@ -1,0 +1,109 @@
+// The lease of a node whose heartbeats are not committed, on a mock clock.
+
+import assert from 'node:assert/strict'
+import { syncBuiltinESMExports } from 'node:module'
+import os from 'node:os'
+import { describe, it, type TestContext } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
+import { NodeLease } from '../../../../../../src/library/availability/agent/leases/lease.js'
+import { LeaseExpiries } from '../../../../../../src/library/availability/agent/leases/lease-expiries.js'
+import { leaseTimesOf } from '../../../../../../src/library/availability/agent/leases/lease-times.js'
+import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
+import { type AmfCommand, AmfManager, amfCommand } from '../../../../../../src/library/availability/manager/manager.js'
+import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/features.js'
+import { readModel } from '../../../../../support/availability/amf-models.js'
+
+/** A lease of 13.6 s, with a heartbeat every second. */
+const TIMES = leaseTimesOf(10_000, 0)
+const never = (): Promise<never> => new Promise(() => {})
+
+function stalledLease(t: TestContext) {
+  // The guard has the real clock, on which these deadlines are a day away.
+  const clock = { seconds: os.uptime() + 86_400 }
+  const uptime = t.mock.method(os, 'uptime', () => clock.seconds)
+  syncBuiltinESMExports()
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const events: string[] = []
+  const owner = {
+    times: () => TIMES,
+    renew: never,
+    mayRenewInMemory: (): boolean => true,
+    renewInMemory: async (): Promise<void> => {},
+    stalled: () => events.push('stalled'),
+    expired: () => events.push('expired'),
+  }
+  const lease = new NodeLease('test', owner)
+  t.after(() => {
+    lease.end()
+    uptime.mock.restore()
+    t.mock.timers.reset()
+    syncBuiltinESMExports()
+  })
+  lease.begin(hostClock())
+  const run = async (seconds: number): Promise<string> => {
+    for (let i = 0; i < seconds; i++) {
+      clock.seconds++
+      t.mock.timers.tick(1000)
+      await turn()
+    }
+    return events.join()
+  }
+  return { clock, owner, run }
+}
+
+describe('a lease whose heartbeats wait for the disks', () => {
+  it('lasts while it is renewed in memory, each time for the committed time', async t => {
+    const { owner, run } = stalledLease(t)
+    assert.equal(await run(40), 'stalled')
+    owner.times = () => leaseTimesOf(20_000, 0)
+    assert.equal(await run(20), 'stalled')
+    owner.renewInMemory = never
+    assert.equal(await run(14), 'stalled,expired')
+  })
+
+  it('expires if other nodes do not respect such renewals', async t => {
+    const { owner, run } = stalledLease(t)
+    owner.mayRenewInMemory = () => false
+    assert.equal(await run(14), 'expired')
+  })
+
+  it('stays expired after a suspend of the host', async t => {
+    const { clock, run } = stalledLease(t)
+    clock.seconds += 60
+    assert.equal(await run(14), 'expired')
+  })
+})
+
+describe('the timer of a lease in memory', () => {
+  function joined(level: number) {
+    const owner = { nodeId: 7, pid: 1 }
+    const manager = new AmfManager()
+    manager.featureLevelChanged(level)
+    const submit = async (command: AmfCommand) => manager.apply(amfCommand(command), owner)
+    submit({ do: 'load', model: readModel('service = s {\nnodes = n1\ncomponent = a {\nrun = /a\n}\n}') })
+    submit({ do: 'join', node: 'n1', endsWithinMs: 900, renewsInMemory: true })
+    submit({ do: 'time', number: manager.timers.find(({ ms }) => ms === 900)!.number })
+    return { manager, submit, hasLease: () => manager.hasJoined(owner) }
+  }
+
+  it('ends the lease only after a poll has found no renewal', t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const { manager, submit, hasLease } = joined(V0_2_LEVEL)
+    const waits = [900, undefined, 0]
+    new LeaseExpiries(submit).review(manager.state!, {
+      poll: (holder, ms, answer) => {
+        assert.deepEqual([holder, ms], [7, 900])
+        const waitMs = waits.shift()
+        if (waitMs !== undefined) answer(waitMs)
+      },
+    })
+    for (const expected of [true, true, false]) {
+      t.mock.timers.tick(900)
+      assert.equal(hasLease(), expected)
+    }
+  })
+
+  it('ends the lease by itself below feature level 5', () => {
+    assert.equal(joined(V0_1_LEVEL).hasLease(), false)
+  })
+})

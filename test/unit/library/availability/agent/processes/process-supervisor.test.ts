@@ -1,0 +1,182 @@
+// Finding all descendants of a command, the time that they get to exit, and the user that they run as.
+
+import assert from 'node:assert/strict'
+import { execFileSync, spawn } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { after, describe, it, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { checkUser, commandOf } from '../../../../../../src/library/availability/agent/components/component-commands.js'
+import { GuardCleanups } from '../../../../../../src/library/availability/agent/guard/guard-cleanups.js'
+import type { Cleanup } from '../../../../../../src/library/availability/agent/guard/guard-messages.js'
+import { ProcessGroup } from '../../../../../../src/library/availability/agent/guard/process-group.js'
+import { guardPid } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { killDeadline } from '../../../../../../src/library/availability/agent/guard/stop-deadlines.js'
+import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
+import {
+  delegatedCgroup,
+  inNewCgroup,
+} from '../../../../../../src/library/availability/agent/processes/process-cgroups.js'
+import {
+  ProcessFamily,
+  scanProcesses,
+} from '../../../../../../src/library/availability/agent/processes/process-family.js'
+import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
+import { readModel } from '../../../../../support/availability/amf-models.js'
+import { eventually } from '../../../../../support/processes/eventually.js'
+import { isAlive } from '../../../../../support/processes/is-alive.js'
+
+const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-supervisor-'))
+const SWEEPER = fileURLToPath(new URL('../../../../../support/availability/sweeping-process.js', import.meta.url))
+const PROGRAM: Cleanup = { component: 'c', unit: 'u', isStopCommand: false, state: 'running', graceMs: 600_000 }
+
+function shell(script: string, timeoutMs = 60_000) {
+  return { path: '/bin/sh', arguments: ['-c', `cd ${FOLDER}; ${script}`], environment: {}, timeoutMs }
+}
+
+/** A script that forks twice, starts a session, clears the environment and closes its output. */
+function daemonize(name: string): string {
+  return `env -i setsid sh -c 'sleep 1000 & echo $! > ${name}' >/dev/null 2>&1`
+}
+
+async function pidIn(t: TestContext, name: string): Promise<number> {
+  const file = join(FOLDER, name)
+  await eventually(() => existsSync(file) && readFileSync(file, 'latin1').endsWith('\n'))
+  const pid = Number(readFileSync(file, 'latin1'))
+  t.after(() => isAlive(pid) && process.kill(pid, 'SIGKILL'))
+  return pid
+}
+
+after(() => rmSync(FOLDER, { recursive: true }))
+
+describe('a daemon', { timeout: 240_000 }, () => {
+  it('stops with its own command and no other, and is reaped', async t => {
+    const groups = ['a', 'b'].map(name => new ProcessGroup(shell(`${daemonize(name)}; exec sleep 1000`)))
+    const [a, b] = [await pidIn(t, 'a'), await pidIn(t, 'b')]
+    await eventually(() => [a, b].every(pid => readProcess(pid)?.parent === guardPid()))
+    await groups[0]!.end('SIGTERM', 30_000)
+    assert.deepEqual([isAlive(a), isAlive(b)], [false, true])
+    await groups[1]!.end('SIGKILL', 30_000)
+    await eventually(() => [a, b].every(pid => readProcess(pid) === undefined))
+  })
+
+  it('is stopped even if it has lost its marks', async t => {
+    const script = `echo 50000 > /proc/$$/timerslack_ns; prlimit --locks=1000 ${daemonize('unmarked')}`
+    execFileSync(process.execPath, [SWEEPER, `cd ${FOLDER}; ${script}`])
+    const pid = await pidIn(t, 'unmarked')
+    assert.equal(isAlive(pid), false)
+  })
+
+  it('is found without its supervisor, from the identity of its command', async t => {
+    const { family, ended } = new GuardCleanups().spawn(undefined, shell(daemonize('left')))
+    const recorded = JSON.stringify(family!.identity)
+    await ended
+    const pid = await pidIn(t, 'left')
+    await new ProcessFamily(JSON.parse(recorded)).kill()
+    assert.equal(isAlive(pid), false)
+  })
+})
+
+describe('a mock cgroup', () => {
+  const scope = join(FOLDER, 'own.scope')
+  mkdirSync(scope)
+  writeFileSync(join(scope, 'cgroup.procs'), '')
+
+  it('is used only if it is the scope of the guard', () => {
+    const found = ['own', 'other', undefined].map(name => delegatedCgroup(name, '0::/own.scope\n', FOLDER))
+    assert.deepEqual(found, [scope, undefined, undefined])
+    assert.equal(delegatedCgroup('own', '1:name=systemd:/own.scope\n', FOLDER), undefined)
+    assert.deepEqual(
+      inNewCgroup(join(FOLDER, 'missing'), () => 'started'),
+      ['started'],
+    )
+  })
+
+  it('adds its processes to a family, except the supervisor', t => {
+    const [child, cgroup] = inNewCgroup(scope, () => spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' }))
+    t.after(() => child.kill())
+    assert.equal(dirname(cgroup!), scope)
+    for (const each of [scope, cgroup!])
+      assert.equal(readFileSync(join(each, 'cgroup.procs'), 'latin1'), `${process.pid}`)
+    writeFileSync(join(cgroup!, 'cgroup.procs'), `${process.pid}\n${child.pid}\n`)
+    const family = new ProcessFamily({ pid: 0, hasLeftSession: true, reapers: [process.pid], cgroup })
+    assert.deepEqual([...family.find(scanProcesses([])!)], [child.pid])
+  })
+})
+
+describe('the time after SIGTERM', { timeout: 240_000 }, () => {
+  it('lets programs save their data in the reverse order of their starts, even if they are frozen', async t => {
+    const cleanups = new GuardCleanups(() => hostClock() + 600_000)
+    for (const name of ['store', 'web']) {
+      cleanups.keep(name, PROGRAM)
+      cleanups.spawn(
+        name,
+        shell(`trap 'sleep 0.05; echo ${name} >> saved; exit' TERM; echo $$ > ${name}; kill -STOP $$`),
+      )
+      const pid = await pidIn(t, name)
+      await eventually(() => readProcess(pid)!.isStopped)
+    }
+    await cleanups.runAll()
+    assert.equal(readFileSync(join(FOLDER, 'saved'), 'latin1'), 'web\nstore\n')
+  })
+
+  it('ends at the deadline', async t => {
+    const cleanups = new GuardCleanups(() => 0)
+    cleanups.keep('c', PROGRAM)
+    const { ended } = cleanups.spawn('c', shell("trap '' TERM; echo $$ > deaf; exec sleep 1000"))
+    await pidIn(t, 'deaf')
+    const kill = t.mock.method(process, 'kill')
+    const cleaning = cleanups.run('c', true)
+    await new Promise(setImmediate)
+    assert.deepEqual(
+      kill.mock.calls
+        .map(call => call.arguments[1])
+        .filter(Boolean)
+        .slice(0, 2),
+      ['SIGTERM', 'SIGKILL'],
+    )
+    assert.deepEqual([await cleaning, await ended], [undefined, 'ended by SIGKILL'])
+  })
+
+  it('leaves the remaining stop commands their timeouts', () => {
+    const script = (ms: number, unit = 'u'): Cleanup => ({
+      ...PROGRAM,
+      unit,
+      isStopCommand: true,
+      command: shell('', ms),
+    })
+    const all = new Map(Object.entries({ other: script(900, 'v'), disk: script(300), db: PROGRAM, ip: script(200) }))
+    const lease = { until: 1000, stopBy: 1900 }
+    assert.equal(killDeadline('db', all, [lease], false), 1600)
+    assert.equal(killDeadline('db', all, [lease], true), 1000)
+    assert.equal(killDeadline('db', all, [lease, { until: 700 }], false), 700)
+    assert.equal(killDeadline('db', all, [], false), 0)
+  })
+})
+
+describe('the user of a component', { timeout: 240_000 }, () => {
+  const componentOf = (lines: string) =>
+    readModel(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`).applications[0]!.groups[0]!.units[0]!
+      .components[0]!
+
+  it('runs its commands', { skip: process.getuid!() !== 0 && 'needs root' }, async () => {
+    const script = 'test "$(id -G)" = "$(id -G nobody)" && echo $(id -un) $USER $HOME $LD_X'
+    const component = componentOf(`run = /bin/sh -c '${script}'\nuser = nobody\nenv = HOME=/srv LD_X=late`)
+    const group = new ProcessGroup({ ...commandOf('c', component, 'instantiate')!, isQuiet: true })
+    assert.deepEqual([await group.ended, group.output()], [0, 'nobody nobody /srv late'])
+  })
+
+  it('must exist, and no exit code then suggests that the component has stopped', async () => {
+    const component = componentOf('run = /bin/true\nuser = no-such-user')
+    await assert.rejects(checkUser(component), /cannot run as user no-such-user: this host has no such user/)
+    const group = new ProcessGroup({ ...commandOf('c', component, 'instantiate')!, isQuiet: true })
+    assert.equal(await group.ended, 'ended by SIGKILL')
+  })
+
+  it('is refused where it cannot work', () => {
+    assert.throws(() => componentOf('systemd = db\nuser = db'), /cannot have a user/)
+    assert.throws(() => componentOf('run = /bin/true\nuser = a:b'), /is not a user name/)
+    assert.throws(() => componentOf('run = /bin/true\nuser ='), /user/)
+  })
+})

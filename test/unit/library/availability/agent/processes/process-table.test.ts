@@ -1,0 +1,54 @@
+// The table of the processes that run on this host.
+
+import assert from 'node:assert/strict'
+import { afterEach, describe, it } from 'node:test'
+import {
+  GroupLife,
+  readProcess,
+  signalGroup,
+} from '../../../../../../src/library/availability/agent/processes/process-table.js'
+import { Child } from '../../../../../support/processes/child.js'
+import { eventually } from '../../../../../support/processes/eventually.js'
+
+/** A parent that starts a shell in its own process group, and never reaps it. */
+const PARENT = `
+const { spawn } = require('node:child_process')
+const { pid } = spawn('/bin/sh', ['-c', process.argv[1]], { detached: true, stdio: 'ignore' })
+require('node:fs').writeSync(1, 'group ' + pid + '\\n')
+Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
+`
+
+describe('a signal', () => {
+  it('goes to no group that a mistake has named', () => {
+    for (const group of [0, 1]) assert.equal(signalGroup(group, 'SIGCONT'), false)
+  })
+})
+
+describe('a process group', { timeout: 240_000 }, () => {
+  let child: Child | undefined
+  const start = async (script: string) => {
+    child = new Child(process.execPath, ['-e', PARENT, script])
+    await child.until(/group \d+/)
+    return Number(/group (\d+)/.exec(child.stdout)?.[1])
+  }
+  afterEach(() => child?.stop())
+
+  it('is there while something of it runs, and not what its parent has forgotten', async () => {
+    const group = await start('exec sleep 1000')
+    const life = new GroupLife(group)
+    assert.equal(life.isThere, true)
+    process.kill(group, 'SIGKILL')
+    await eventually(() => readProcess(group)?.ends !== undefined)
+    assert.equal(process.kill(-group, 0), true)
+    assert.equal(life.isThere, false)
+  })
+
+  it('is there also without its first process', async () => {
+    const group = await start('sleep 1000 & exit 0')
+    const life = new GroupLife(group)
+    await eventually(() => readProcess(group)?.ends !== undefined)
+    assert.equal(life.isThere, true)
+    process.kill(-group, 'SIGKILL')
+    await eventually(() => !life.isThere)
+  })
+})

@@ -1,0 +1,65 @@
+// Health checks of components.
+
+import assert from 'node:assert/strict'
+import { afterEach, describe, it } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import { HealthWatch } from '../../../../../../src/library/availability/agent/registration/component-health.js'
+import { eventually } from '../../../../../support/processes/eventually.js'
+
+describe('a health check', { timeout: 240_000 }, () => {
+  const failures: string[] = []
+  let watch: HealthWatch | undefined
+  const start = (periodMs: number, ask?: () => Promise<void>) => {
+    watch = new HealthWatch(periodMs, ask, reason => failures.push(reason))
+    return watch
+  }
+  afterEach(() => {
+    watch?.stop()
+    failures.length = 0
+  })
+
+  it('asks again and again', async () => {
+    let asked = 0
+    start(5, async () => {
+      asked++
+    })
+    await eventually(() => asked >= 3)
+    assert.deepEqual(failures, [])
+  })
+
+  it('tells each failure', async () => {
+    start(5, () => Promise.reject(new Error('the disk is full')))
+    await eventually(() => failures.length >= 2)
+    assert.equal(failures[0], 'the disk is full')
+  })
+
+  it('tells when the component does not confirm its health in time, and when it denies it', async () => {
+    const { confirm } = start(40)
+    confirm?.(false)
+    assert.deepEqual(failures, ['says that it is not healthy'])
+    await eventually(() => failures.length >= 2)
+    assert.equal(failures[1], 'has not confirmed its health within 40 ms')
+  })
+
+  it('sees a confirmation that comes while this program is held up', async () => {
+    // Both timers are due when the loop runs again, and the confirmation arrives after them.
+    const arrival = new Promise(resolve => setTimeout(() => setImmediate(resolve), 1))
+    const { confirm } = start(20)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 40)
+    await arrival
+    confirm?.(true)
+    await new Promise(setImmediate)
+    assert.deepEqual(failures, [])
+  })
+
+  it('is over when it is stopped', async () => {
+    let settle = (_: Error) => {}
+    const watch = start(5, () => new Promise((_, reject) => (settle = reject)))
+    const idle = settle
+    await eventually(() => settle !== idle)
+    watch.stop()
+    settle(new Error('too late'))
+    await pause(1)
+    assert.deepEqual(failures, [])
+  })
+})

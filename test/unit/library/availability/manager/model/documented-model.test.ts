@@ -1,0 +1,33 @@
+// The examples of docs/reference/availability.md: they are right, and mean the same.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { loadAmfModel, type ModelSource } from '../../../../../../src/library/availability/agent/model-source.js'
+import { exampleOf } from '../../../../../support/tools/page-examples.js'
+
+const PAGE = 'docs/reference/availability.md'
+
+describe('the applications in the manual', () => {
+  for (const form of ['model', 'short']) {
+    it(`are the same as a file and as an object: ${form}`, async () => {
+      const program = exampleOf(PAGE, `${form}-object`).replace(' as const', '')
+      const given: ModelSource[] = []
+      const cluster = { availability: ({ model }: { model: ModelSource }) => given.push(model) }
+      await new Function('cluster', `return (async () => {${program}\n})()`)(cluster)
+      assert.deepEqual(loadAmfModel(given[0]!, assert.fail), loadAmfModel(exampleOf(PAGE, `${form}-file`), assert.fail))
+    })
+  }
+
+  it('can be given again as the model that they result in', () => {
+    const model = loadAmfModel(exampleOf(PAGE, 'agents') + exampleOf('docs/how-to/fencing.md', 'node'))
+    assert.deepEqual(loadAmfModel(model), model)
+  })
+
+  it('get an error that names a wrong field of the object', () => {
+    const withComponent = (component: object) => () =>
+      loadAmfModel({ services: [{ name: 's', nodes: ['n1'], components: [{ name: 'c', ...component }] }] })
+    assert.throws(withComponent({ run: ['/a'], stopTimeout: 1 }), /c has an unknown key: 'stopTimeout' .*stopTimeoutMs/)
+    assert.throws(withComponent({ run: '/a' }), /run of component c has the wrong type \(write a list of strings\)/)
+    assert.throws(withComponent({ run: ['/a'], parameters: {} }), /parameters of component c has no effect without ocf/)
+  })
+})

@@ -1,0 +1,90 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { digestOf } from '../../../../../../src/library/availability/manager/model/model-copies.js'
+import { probeIdOf } from '../../../../../../src/library/availability/manager/model/model-probes.js'
+import { V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/features.js'
+import { readModel } from '../../../../../support/availability/amf-models.js'
+import { ManagerSide } from '../../../../../support/availability/manager-side.js'
+
+const FILE = 'service = s {\nnodes = n1 n2\ncomponent = a {\nrun = /bin/a\n}\n}'
+const NEXT = readModel(FILE.replace('}', '}\ncomponent = b {\nstart = /bin/b\nstop = /bin/c\nmonitor = /bin/d\n}'))
+const OLD = { probed: digestOf(readModel(FILE)) }
+const REPORT = { do: 'copies', copies: [], probed: digestOf(NEXT) } as const
+
+function loaded(facts = {}): ManagerSide {
+  const side = new ManagerSide(FILE, { ...OLD, ...facts }, V0_2_LEVEL).start()
+  side.submit(1, { do: 'replace', model: NEXT })
+  assert.deepEqual(side.obey(), [])
+  return side
+}
+
+describe('a component that a load adds', () => {
+  it('starts when the other nodes have probed that model', () => {
+    const side = loaded()
+    side.submit(2, { ...REPORT, ...OLD })
+    side.join(2)
+    assert.deepEqual(side.obey(), [])
+    assert.match(side.explain('safSi=s,safApp=s'), /n2 must probe/)
+    side.submit(2, REPORT)
+    assert.deepEqual(side.obey(), ['n1 instantiate b'])
+  })
+
+  it('waits for a copy whose stop has failed', () => {
+    const side = loaded()
+    side.join(2, { probed: REPORT.probed, failed: [{ component: side.component('b', 2), reason: 'it hangs' }] })
+    side.submit(2, REPORT)
+    assert.deepEqual(side.obey(), [])
+    side.expire('cleanup')
+    assert.deepEqual(side.obey(), ['n2 cleanup b'])
+    side.submit(2, REPORT)
+    assert.deepEqual(side.obey(), ['n1 instantiate b'])
+  })
+
+  it('waits for a copy that outlives its stop, unless the monitor succeeds on both nodes', () => {
+    for (const isOnBoth of [false, true]) {
+      const side = loaded()
+      const report = (node: number, lingering = [side.component('b', node)]) =>
+        side.submit(node, { ...REPORT, probed: probeIdOf(side.manager.state!), lingering })
+      report(1, [])
+      for (let round = 0; round < 2; round++) report(2)
+      assert.deepEqual(side.obey(), [])
+      assert.match(side.explain('safSi=s,safApp=s'), /still succeeds after its stop/)
+      if (isOnBoth) report(1)
+      else report(2, [])
+      assert.deepEqual(side.obey(), ['n1 instantiate b'])
+      assert.equal(side.manager.state!.nodes.get('safAmfNode=n2')!.lingering, undefined)
+    }
+  })
+
+  it('waits for such a copy after its node is lost', () => {
+    const side = loaded()
+    side.submit(2, { ...REPORT, lingering: [side.component('b', 2)] })
+    side.lose(2)
+    side.expire('lost safAmfNode=n2')
+    assert.deepEqual(side.obey(), [])
+    assert.match(side.explain('safSi=s,safApp=s'), /confirm-down n2/)
+    side.submit(1, { do: 'confirm-down', node: 'n2' })
+    assert.deepEqual(side.obey(), ['n1 instantiate b'])
+  })
+
+  it('needs a new probe after it was locked', () => {
+    const side = loaded()
+    for (const node of [1, 2]) side.submit(node, REPORT)
+    for (const operation of ['lock', 'unlock'] as const) {
+      side.obey()
+      side.submit(1, { do: 'administer', operation, name: 'safSi=s,safApp=s' })
+    }
+    side.submit(2, REPORT)
+    assert.deepEqual(side.obey(), [])
+    side.submit(2, { ...REPORT, probed: probeIdOf(side.manager.state!) })
+    assert.deepEqual(side.obey(), ['n1 instantiate a', 'n1 instantiate b'])
+  })
+
+  it('does not wait beyond the lease of a lost node', () => {
+    for (const side of [loaded(), loaded({ quorum: 'split' })]) {
+      side.lose(2)
+      side.expire('lost safAmfNode=n2')
+      assert.deepEqual(side.obey(), ['n1 instantiate b'])
+    }
+  })
+})

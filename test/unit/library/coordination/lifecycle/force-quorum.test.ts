@@ -1,0 +1,73 @@
+// Forced recovery, when nodes are missing that the coordination services need to start or continue.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
+import { forceReplicaQuorum } from '../../../../../src/library/coordination/lifecycle/force-quorum.js'
+import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
+import { NoQuorumError } from '../../../../../src/library/core/errors.js'
+import { Fixture } from '../../../../support/coordination/history/fixture.js'
+import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
+import { fakeCluster, quiesce, settled, skipIdleTime } from '../../../../support/library/fake-cluster.js'
+import { FakeCpg } from '../../../../support/library/fake-cpg.js'
+
+describe('locks of which a node is missing', () => {
+  it('begin by order, and not without a need', async t => {
+    skipIdleTime(t)
+    const cpg = new FakeCpg()
+    const [a, b] = [1, 2].map(id => fakeCluster(cpg, id).cluster) as [Cluster, Cluster]
+    cpg.reconfigure([[1, 2]])
+    const lock = a.lock('x')
+    const other = b.lock('y')
+    await quiesce(cpg)
+    assert.equal(await settled(cpg, begin(a)), true)
+    assert.ok((await settled(cpg, lock)).fence < (await settled(cpg, other)).fence)
+    assert.equal(await settled(cpg, begin(b)), false)
+  })
+
+  it('say what can be done', async () => {
+    const fixture = new Fixture('locks')
+    const [host] = fixture.hosts
+    await fixture.stage.run(async () => {
+      await fixture.stage.deployment.start(host)
+      const refusal = await fixture.on(host, cluster => cluster.lock('x').catch((error: unknown) => error))
+      assert.ok(refusal instanceof NoQuorumError)
+      assert.match(refusal.reason, /may have one: start or reconnect nodes 2 3, or take them out of the nodelist$/)
+    })
+  })
+
+  it('begin by order to a host', async t => {
+    skipIdleTime(t)
+    const cpg = new FakeCpg()
+    const shared = new CoordinationServers(cpg)
+    cpg.reconfigure([[1, 2]])
+    await shared.listen()
+    const program = shared.program(1)
+    const lock = program.lock('x')
+    assert.equal(await settled(cpg, begin(program)), true)
+    assert.equal((await settled(cpg, lock)).name, 'x')
+    assert.equal(await settled(cpg, begin(program)), false)
+    await program.close()
+    await shared.close()
+  })
+})
+
+function begin(cluster: Cluster): Promise<boolean> {
+  return locksOf(cluster).replica.forceQuorum()
+}
+
+describe('a forced recovery while other replicas have not answered', () => {
+  function forceWithAnswerAfter(answerMs: number): Promise<boolean> {
+    let now = 0
+    const algorithm = { state: 'joining', blockingReason: { kind: 'answers' }, forceRecovery: () => true }
+    const pause = async (ms: number) => {
+      now += ms
+      if (now >= answerMs) algorithm.state = 'active'
+    }
+    return forceReplicaQuorum({ algorithm, timers: { pause } } as never)
+  }
+
+  it('is not made for an answer that is only late', async () => {
+    assert.deepEqual([await forceWithAnswerAfter(2000), await forceWithAnswerAfter(8000)], [false, true])
+  })
+})

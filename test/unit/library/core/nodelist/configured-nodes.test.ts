@@ -1,0 +1,80 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
+import { ConfiguredNodes } from '../../../../../src/library/core/nodelist/configured-nodes.js'
+import { configurationText } from '../../../../../src/library/embedded/node-description.js'
+import { fakeCluster } from '../../../../support/library/fake-cluster.js'
+import { FakeCpg } from '../../../../support/library/fake-cpg.js'
+import { ListedNodesMap } from '../../../../support/library/listed-nodes.js'
+
+function clusterWith(map?: ListedNodesMap): Cluster {
+  const { cluster } = fakeCluster(new FakeCpg(), 1)
+  map?.serve(cluster)
+  return cluster
+}
+
+const turn = () => new Promise(resolve => setImmediate(resolve))
+
+describe('the nodes of the configuration', () => {
+  it('keep what programs share unless the file says no', async () => {
+    const nodes = await ConfiguredNodes.of(
+      clusterWith(new ListedNodesMap({ 1: undefined, 2: 'yes', 3: 'no', 10: 'no' })),
+    )
+    assert.deepEqual(nodes.lists, { nodes: [1, 2, 3, 10], voters: [1, 2] })
+  })
+
+  it('are read again after a change, and are the same lists without one', async () => {
+    const map = new ListedNodesMap({ 1: undefined, 2: undefined })
+    const cluster = clusterWith(map)
+    const nodes = await ConfiguredNodes.of(cluster)
+    assert.equal(await ConfiguredNodes.of(cluster), nodes)
+    const before = nodes.lists
+    map.reload({ 1: undefined, 2: undefined })
+    for (let i = 0; i < 50; i++) await turn()
+    assert.equal(nodes.lists, before)
+    map.reload({ 1: undefined, 2: 'no', 3: undefined })
+    while (nodes.lists === before) await turn()
+    assert.deepEqual(nodes.lists, { nodes: [1, 2, 3], voters: [1, 3] })
+  })
+
+  it('are never half of one file and half of another', async () => {
+    const map = new ListedNodesMap({ 1: undefined, 2: undefined, 3: undefined, 4: undefined })
+    let keys = 0
+    map.beforeKey = () => {
+      if (++keys === 4) map.reload({ 4: undefined, 5: undefined, 6: undefined, 7: undefined })
+    }
+    const nodes = await ConfiguredNodes.of(clusterWith(map))
+    assert.deepEqual(nodes.lists?.nodes, [4, 5, 6, 7])
+  })
+
+  it('say when this node begins to vote', async () => {
+    const map = new ListedNodesMap({ 1: 'no', 2: undefined })
+    const nodes = await ConfiguredNodes.of(clusterWith(map))
+    const acts: string[] = []
+    for (const purpose of ['a', 'a', 'b']) nodes.whenVoting(purpose, () => acts.push(purpose))
+    assert.equal(acts.length, 0)
+    map.reload({ 1: undefined, 2: undefined })
+    while (acts.length === 0) await turn()
+    nodes.whenVoting('c', () => acts.push('c'))
+    assert.deepEqual(acts, ['a', 'b', 'c'])
+  })
+
+  it('may be described by a program', () => {
+    const nodes = [
+      { nodeId: 1, address: '10.0.0.1' },
+      { nodeId: 2, address: '10.0.0.2', sharedState: false },
+    ]
+    const [, first = '', second = ''] = configurationText({ nodeId: 1, nodes }).split('node {')
+    assert.deepEqual([first.includes('shared_state'), second.includes('shared_state: no\n')], [false, true])
+  })
+
+  it('are not known while a node has no id, or when the map cannot be read', async () => {
+    const map = new ListedNodesMap({ 1: undefined })
+    const nodes = await ConfiguredNodes.of(clusterWith(map))
+    const before = nodes.lists
+    map.set([['nodelist.node.0.ring0_addr', { type: 'str', value: '10.0.0.1' }]])
+    for (let i = 0; i < 50; i++) await turn()
+    assert.equal(nodes.lists, before)
+    assert.equal((await ConfiguredNodes.of(clusterWith())).lists, undefined)
+  })
+})

@@ -1,0 +1,162 @@
+// Unknown options, and values that JSON would change: one warning, or a TypeError in strict mode.
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { connect, replicate, supervise, witness } from '../../../../../src/index.js'
+import { INPUT_WARNINGS_MAX, LENIENT } from '../../../../../src/library/core/validation/ignored-input.js'
+import { nearestOption } from '../../../../../src/library/core/validation/nearest-option.js'
+import { checkOptions } from '../../../../../src/library/core/validation/options.js'
+import { valueFormatOf } from '../../../../../src/library/core/validation/values.js'
+import { createTestCluster } from '../../../../../src/testing.js'
+
+const STRICT = { isStrict: true }
+
+function warningsOf(t: TestContext) {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {})
+  return () => mock.calls.map(call => String(call.arguments[0]))
+}
+
+describe('the nearest option', () => {
+  it('is found for typing errors, missing units and the names of other libraries', () => {
+    const valid = ['waitMs', 'signal', 'shared', 'ttlMs', 'stateDir']
+    const meant = {
+      ttl: 'ttlMs',
+      TTL_MS: 'ttlMs',
+      ttlSeconds: 'ttlMs',
+      expiresIn: 'ttlMs',
+      timeout: 'waitMs',
+      timeoutMs: 'waitMs',
+      singal: 'signal',
+      isShared: 'shared',
+      dataDir: 'stateDir',
+    }
+    for (const [given, name] of Object.entries(meant)) {
+      assert.deepEqual(nearestOption(given, valid), { name, isLikely: true }, given)
+    }
+    assert.equal(nearestOption('priority', valid)?.isLikely, false)
+  })
+})
+
+describe('an unknown option', () => {
+  const checks = { waitMs: () => {}, ttlMs: () => {} }
+
+  it('causes one warning for each call and name, without its value', t => {
+    const warnings = warningsOf(t)
+    for (const call of ['first', 'first', 'second'])
+      checkOptions<object>({ ttl: 'secret', waitMs: 1 }, checks, call, LENIENT)
+    checkOptions<object>({ unset: undefined }, checks, 'first', LENIENT)
+    checkOptions(Object.create({ 'color\n': 1 }), checks, 'first', LENIENT)
+    assert.deepEqual(warnings().slice(0, 2), [
+      "Unknown option 'ttl' of first is ignored. Did you mean 'ttlMs'?",
+      "Unknown option 'ttl' of second is ignored. Did you mean 'ttlMs'?",
+    ])
+    assert.match(warnings().slice(2).join(), /^Unknown option 'color\\x0a' .* nearest valid option is '\w+'; [^\n]*$/)
+  })
+
+  it('is noticed in a Map or a promise, which have no fields', () => {
+    for (const options of [new Map([['ttlMs', 1]]), Promise.resolve({ ttlMs: 1 })]) {
+      assert.throws(() => checkOptions<object>(options, checks, 'lock', STRICT), /must be a plain object/)
+    }
+  })
+
+  it('is a TypeError in every call of a strict cluster', async t => {
+    const test = await createTestCluster({ nodes: 1 })
+    t.after(() => test.close())
+    const cluster = test.node(1)
+    const typo = { bogus: 1 } as never
+    const machine = { apply: () => {}, snapshot: () => new Uint8Array(), restore: () => {} }
+    const [map, queue] = [cluster.map('m'), cluster.queue('q')]
+    const [group, channel] = [await cluster.cpg.join('g'), await cluster.channel('c')]
+    const calls = [
+      () => cluster.ready(typo),
+      () => cluster.lock('l', typo),
+      () => cluster.elect('e', typo),
+      () => cluster.map('m', typo),
+      () => cluster.queue('q', typo),
+      () => cluster.channel('c', typo),
+      () => cluster.availability(typo),
+      () => cluster.cpg.join('h', typo),
+      () => cluster.cmap.track('totem.token', typo),
+      () => cluster.stats.track('stats.x', typo),
+      () => cluster.quorum.track(typo),
+      () => cluster.votequorum.track(typo),
+      () => cluster.evs.multicast('x', typo),
+      () => group.send('x', typo),
+      () => map.get('k', typo),
+      () => map.has('k', typo),
+      () => map.entries('', typo),
+      () => map.set('k', 1, typo),
+      () => map.compareAndSet('k', 1, 2, typo),
+      () => map.update('k', () => 1, typo),
+      () => queue.take(typo),
+      () => channel.publish(1, typo),
+      () => channel.subscribe(typo),
+      () => replicate(cluster, 'r', machine, typo),
+      () => witness(cluster, 'w', typo),
+      () => connect({ strict: true, bogus: 1 } as never),
+    ]
+    for (const call of calls) {
+      await assert.rejects(async () => call(), { name: 'TypeError', message: /^Unknown option 'bogus' of / }, `${call}`)
+    }
+    for (const call of [
+      () => map.set('k', Number.NaN),
+      () => queue.put(new Set()),
+      () => channel.publish([new Map()]),
+    ]) {
+      await assert.rejects(call, { name: 'TypeError', message: /^In \w+ '\w', value/ })
+    }
+    assert.equal(await map.has('k'), false)
+  })
+
+  it('causes a warning in the nested options of supervise', async t => {
+    const warnings = warningsOf(t)
+    const restartLimit = { restarts: 1, withinMs: 1, within: 1 }
+    await assert.rejects(supervise('/no/such/script.js', [], { restartLimit, interval: 1, cwd: '/' } as never))
+    assert.deepEqual(
+      warnings().map(text => /mean '(\w+)'/.exec(text)?.[1]),
+      ['withinMs', 'intervalMs'],
+    )
+  })
+})
+
+describe('a value that JSON would change', () => {
+  it('is named with its path', () => {
+    const { encode } = valueFormatOf('m', {}, 'map', STRICT)
+    const values = {
+      'value is NaN': Number.NaN,
+      'value.a[1].b is -Infinity': { a: [0, { b: Number.NEGATIVE_INFINITY }] },
+      'value.tags is a Set': { tags: new Set([1]) },
+      'value[0] is a Map': [new (class extends Map {})()],
+      'value[1] is undefined': [1, undefined],
+      'value.at is an invalid Date': { at: new Date('never') },
+      'value.data is binary data': { data: Buffer.from('x') },
+      'value.cause is an Error': { cause: new Error('x') },
+      'value.user is a promise': { user: Promise.resolve() },
+      'value.run is a function': { run: () => {} },
+      'value.sum is Infinity': { toJSON: () => ({ sum: 1 / 0 }) },
+    }
+    for (const [text, value] of Object.entries(values)) {
+      assert.throws(
+        () => encode(value),
+        error => error instanceof TypeError && error.message.startsWith(`In map 'm', ${text}: `),
+        text,
+      )
+    }
+  })
+
+  it('does not include a Date, a missing field, or an object that converts itself', () => {
+    const { encode, decode } = valueFormatOf('m', {}, 'map', STRICT)
+    const set = Object.assign(new Set([1]), { toJSON: () => [1] })
+    const value = { at: new Date(0), none: undefined, empty: null, set }
+    assert.deepEqual(decode(encode(value)), { at: '1970-01-01T00:00:00.000Z', empty: null, set: [1] })
+  })
+
+  it('is stored as before, with one warning, and a bounded number of warnings in all', t => {
+    const warnings = warningsOf(t)
+    const { encode, decode } = valueFormatOf('m', {}, 'map', LENIENT)
+    assert.deepEqual([decode(encode([Number.NaN])), decode(encode([1, Number.NaN]))], [[null], [1, null]])
+    assert.deepEqual(warnings(), ["In map 'm', value[0] is NaN: JSON stores it as null."])
+    for (let i = 0; i < 2 * INPUT_WARNINGS_MAX; i++) encode({ [String.fromCharCode(0x100 + i)]: Number.NaN })
+    assert.equal(warnings().length, INPUT_WARNINGS_MAX)
+    assert.match(warnings().at(-1)!, /Further warnings of this kind are suppressed/)
+  })
+})

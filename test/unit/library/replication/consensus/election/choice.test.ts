@@ -1,0 +1,217 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import {
+  chooseLog,
+  nextTerm,
+  type ReplicaStatus,
+} from '../../../../../../src/library/replication/consensus/election/choice.js'
+import { GroupMessage } from '../../../../../../src/library/replication/consensus/messages.js'
+import {
+  addressKey,
+  FIRST_WITNESS,
+  NO_REPLICA,
+} from '../../../../../../src/library/replication/consensus/replica-id.js'
+import { NO_TERM } from '../../../../../../src/library/replication/consensus/term.js'
+
+const STATE = [7, 7] as const
+
+interface Row {
+  /** Ring of the last term, and length of the log. */
+  readonly log?: readonly [number, number]
+  readonly remembers?: boolean
+  readonly sawBeginning?: boolean
+  readonly sure?: boolean
+  readonly stateId?: readonly [number, number]
+  readonly voters?: readonly number[]
+  readonly votersMayChange?: boolean
+  readonly isWitness?: boolean
+}
+
+function status(nodeId: number, row: Row): ReplicaStatus {
+  const [seq, length] = row.log ?? [0, 0]
+  const term = { ...NO_TERM, seq, nodeId: 1 }
+  const stateId = row.stateId ?? STATE
+  return {
+    replica: { nodeId, pid: 1, incarnation: 100 + nodeId + (row.isWitness ? FIRST_WITNESS : 0) },
+    report: {
+      type: GroupMessage.STATUS,
+      incarnation: 100 + nodeId,
+      term: NO_TERM,
+      remembers: row.remembers ?? row.log !== undefined,
+      sawBeginning: row.sawBeginning ?? false,
+      sure: row.sure ?? false,
+      asks: false,
+      forcesRecovery: false,
+      inTerm: false,
+      answered: 0,
+      stateId,
+      point: { term, length, fingerprint: [seq, length + 100 * stateId[0]] },
+      seen: term,
+      voters: row.voters ?? [1, 2, 3],
+      votersMayChange: row.votersMayChange ?? false,
+      supportedLevel: 1,
+      isUnused: false,
+      hasRestarted: false,
+      isTakeover: false,
+      isBecomingDurable: false,
+      isRecovering: false,
+      isDamaged: false,
+      isInSync: false,
+      isDurable: false,
+      directoryIds: [],
+      directoryId: NO_REPLICA,
+      promised: NO_TERM,
+    },
+  }
+}
+
+/** The outcome as text: the node with the best log and its holders, or what is missing. */
+function choose(
+  rows: Readonly<Record<number, Row>>,
+  {
+    silent = [] as number[],
+    without = [] as number[],
+    isOverdue = false,
+    isRecoveryForced = false,
+    voters = [1, 2, 3],
+  } = {},
+): string {
+  const statuses = Object.entries(rows).map(([node, row]) => status(Number(node), row))
+  const nodes = [...Object.keys(rows).map(Number), ...silent]
+  const choice = chooseLog({
+    members: nodes.map(nodeId => ({ nodeId, pid: 1 })),
+    statuses: new Map(statuses.map(each => [addressKey(each.replica), each])),
+    nodes: [...nodes, ...without],
+    configured: [1, 2, 3],
+    voters,
+    isOverdue,
+    isRecoveryForced,
+    term: NO_TERM,
+  })
+  if (choice.kind === 'new') return 'a new state'
+  if (choice.kind === 'none') return `waits for ${choice.blockingReason.kind} ${choice.blockingReason.nodes.join(' ')}`
+  return `log of ${choice.best.replica.nodeId}, held by ${choice.holders.map(({ nodeId }) => nodeId).join(' ')}`
+}
+
+describe('the choice of a log', () => {
+  it('is the latest term, then the longest log, then the lowest node', () => {
+    assert.equal(choose({ 1: { log: [4, 90] }, 2: { log: [8, 5] }, 3: { log: [8, 6] } }), 'log of 3, held by 3')
+    assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [8, 6] }, 3: { log: [8, 6] } }), 'log of 2, held by 2 3')
+  })
+
+  it('needs a majority of the voters', () => {
+    assert.equal(choose({ 2: { log: [4, 9], sure: true } }), 'waits for voters 1 3')
+  })
+
+  it('needs the memory of a majority, or a replica that was never without one', () => {
+    assert.equal(choose({ 1: { log: [4, 9] }, 2: {} }), 'waits for memory 2 3')
+    assert.equal(choose({ 1: { log: [4, 9], sure: true }, 2: {} }), 'log of 1, held by 1')
+  })
+
+  it('waits a while for a slow member before locks continue from the disks', () => {
+    const directoryIds = [1, 2, 3].map(nodeId => ({ nodeId, pid: 1, incarnation: nodeId }))
+    const statuses = [1, 3].map(node => {
+      const { replica, report } = status(node, { log: [4, 9] })
+      return {
+        replica,
+        report: { ...report, isDurable: true, hasRestarted: true, directoryIds, directoryId: directoryIds[node - 1]! },
+      }
+    })
+    const nodes = [1, 2, 3]
+    const chooseWith = (waitsForVoters: boolean) =>
+      chooseLog({
+        members: nodes.map(nodeId => ({ nodeId, pid: 1 })),
+        statuses: new Map(statuses.map(each => [addressKey(each.replica), each])),
+        ...{ nodes, configured: nodes, voters: nodes, term: NO_TERM },
+        ...{ isOverdue: true, isRecoveryForced: false, commitsInMemory: true, waitsForVoters },
+      })
+    assert.deepEqual(chooseWith(true), { kind: 'none', blockingReason: { kind: 'answers', nodes: [2], silent: [2] } })
+    assert.equal(chooseWith(false).kind, 'log')
+  })
+
+  it('needs half of an even number of voters, if their list is certain', () => {
+    const row = { log: [4, 9], voters: [1, 2, 3, 4] } as const
+    assert.equal(choose({ 2: row, 3: row, 4: {} }), 'log of 2, held by 2 3')
+    assert.equal(choose({ 2: row, 3: {}, 4: {} }), 'waits for memory 1 3 4')
+    const changing = { ...row, votersMayChange: true }
+    assert.equal(choose({ 2: changing, 3: changing, 4: {} }), 'waits for memory 1 4')
+  })
+
+  it('counts a replica that saw the state begin and never had it', () => {
+    assert.equal(choose({ 1: { log: [4, 1] }, 2: { sawBeginning: true } }), 'log of 1, held by 1')
+    assert.equal(choose({ 1: { log: [4, 1] }, 2: { sawBeginning: true, stateId: [1, 1] } }), 'waits for memory 2 3')
+  })
+
+  it('does without a term that only a witness knows, if too few took part in it', () => {
+    const witness = { log: [8, 10], isWitness: true } as const
+    assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [4, 8] }, 3: witness }), 'log of 1, held by 1')
+    // 1 and 3 may have committed something.
+    assert.equal(choose({ 2: { log: [4, 8] }, 3: witness }), 'waits for witness 1')
+    assert.equal(choose({ 1: {}, 2: { log: [4, 8] }, 3: witness }), 'waits for witness 1')
+    const changing = { ...witness, votersMayChange: true }
+    assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [4, 8] }, 3: changing }), 'waits for witness ')
+  })
+
+  it('looks for each term that only witnesses know, one after the other', () => {
+    const voters = [1, 2, 3, 4, 5]
+    const row = (seq: number, isWitness = false) => ({ log: [seq, seq] as const, voters, isWitness })
+    // 4 has nothing of the last term, but may have committed something with 1 and 5 in the one before.
+    assert.equal(choose({ 2: row(4), 3: row(4), 4: row(12, true), 5: row(8, true) }), 'waits for witness 1')
+    assert.equal(
+      choose({ 1: row(4), 2: row(4), 3: row(4), 4: row(12, true), 5: row(8, true) }),
+      'log of 1, held by 1 2 3',
+    )
+  })
+
+  it('waits for members that have not answered, but not for ever', () => {
+    const rows = { 1: { log: [4, 9] }, 2: { log: [4, 9] } } as const
+    assert.equal(choose(rows, { silent: [3] }), 'waits for answers 3')
+    assert.equal(choose(rows, { silent: [3], isOverdue: true }), 'log of 1, held by 1 2')
+  })
+
+  it('waits for answers as long as these may be all that is missing', () => {
+    assert.equal(choose({}, { silent: [1, 2] }), 'waits for answers 1 2')
+    const first = { 1: { log: [4, 9] } } as const
+    assert.equal(choose(first, { silent: [2], isOverdue: true }), 'waits for answers 2')
+    assert.equal(choose({ ...first, 2: {} }, { silent: [3], isOverdue: true }), 'waits for answers 3')
+    assert.equal(choose({ ...first, 2: {}, 3: {} }, { isOverdue: true }), 'waits for memory 2 3')
+  })
+
+  it('is a new state only with a majority of those that vote on it', () => {
+    const options = { without: [1], isOverdue: true }
+    assert.equal(choose({ 2: {}, 3: {} }, options), 'a new state')
+    assert.equal(choose({ 2: {}, 3: {} }, { ...options, voters: [1, 2] }), 'waits for voters 1')
+  })
+
+  it('is a new state only when all nodes are there and have answered', () => {
+    assert.equal(choose({ 1: {}, 2: {} }), 'waits for nodes 3')
+    assert.equal(choose({ 1: {}, 2: {} }, { silent: [3], isOverdue: true }), 'waits for answers 3')
+    assert.equal(choose({ 1: {}, 2: {}, 3: {} }), 'a new state')
+  })
+
+  it('is nobody’s when two states began independently', () => {
+    const rows = { 1: { log: [4, 9] }, 2: { log: [4, 9], stateId: [1, 1] }, 3: {} } as const
+    assert.equal(choose(rows), 'waits for states 2')
+    assert.equal(choose(rows, { isRecoveryForced: true }), 'log of 1, held by 1')
+  })
+
+  it('is what there is, by order', () => {
+    assert.equal(choose({ 2: { log: [4, 9] }, 3: {} }, { isRecoveryForced: true }), 'log of 2, held by 2')
+    assert.equal(choose({ 2: {} }, { isRecoveryForced: true }), 'a new state')
+  })
+})
+
+describe('the term that opens', () => {
+  const ring = { ...NO_TERM, seq: 8, nodeId: 1 }
+  const seen = (era: number, seq: number) => ({ seen: { era, seq, nodeId: 1, round: 0 } })
+
+  it('is that of the ring', () => {
+    assert.deepEqual(nextTerm(ring, [seen(0, 4), seen(0, 0)]), ring)
+  })
+
+  it('is of a later era when the numbers of rings count from the beginning again', () => {
+    assert.deepEqual(nextTerm(ring, [seen(0, 4), seen(0, 400)]), { ...ring, era: 1 })
+    assert.deepEqual(nextTerm(ring, [seen(1, 4), seen(0, 400)]), { ...ring, era: 1 })
+    assert.deepEqual(nextTerm(ring, [seen(1, 12)]), { ...ring, era: 2 })
+  })
+})
