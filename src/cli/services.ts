@@ -64,6 +64,7 @@ options of lock, elect and take:
   -k, --kill-after SECONDS      the time from SIGTERM to SIGKILL, within the lease (1)
   --lease SECONDS               on a node that listens: how long a killed holder keeps its lock or job (20)
   -s, --shared                  lock: acquire the lock in shared mode
+  --stop-detached               lock, take: also stop the daemons of a command that exits by itself
   The command gets COROSYNC_FENCING_TOKEN, or COROSYNC_JOB_ID and COROSYNC_JOB_ATTEMPTS.
 
 options of get, set, delete, watch, put and take:

@@ -114,6 +114,19 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     await wrapper.ended
   })
 
+  it('release the lock of a command whose daemon continues, over TLS and on the socket', async t => {
+    const script = `setsid -f sh -c 'echo $$; exec sleep 300 >&-' 2>&- | cat`
+    for (const target of ['', `--server ${join(site.home, 'd1/corosync-ts.sock')}`]) {
+      const wrapper = site.spawn(`services ${target} lock --lease 120 deploy -- sh -c`, script)
+      await wrapper.until(/^\d+\n/)
+      const pid = Number(wrapper.stdout)
+      t.after(() => isAlive(pid) && process.kill(pid))
+      assert.equal((await wrapper.ended).code, 0)
+      await tool('lock -n deploy -- true')
+      assert(isAlive(pid))
+    }
+  })
+
   // Only leases that must expire are short, and an earlier expiry has the same result.
   it('stop a command before the next holder starts, if its wrapper is killed or frozen', async () => {
     const [killed, frozen] = await Promise.all([hold('lock --lease 8 a'), hold('elect --lease 8 b')])

@@ -15,8 +15,7 @@ interface ReaperFunctions {
   prctl(option: number, argument: number): number
   waitid(type: number, id: number, info: Int32Array, options: number): number
   waitpid(pid: number, status: null, options: number): number
-  getrlimit(resource: number, limits: BigUint64Array): number
-  setrlimit(resource: number, limits: BigUint64Array): number
+  prlimit(pid: number, resource: number, limits: BigUint64Array | null, previous: BigUint64Array | null): number
 }
 
 let functions: ReaperFunctions | undefined
@@ -26,8 +25,7 @@ function libc(): ReaperFunctions {
     prctl: ['int', ['int', 'long']],
     waitid: ['int', ['int', 'int', 'void *', 'int']],
     waitpid: ['int', ['int', 'void *', 'int']],
-    getrlimit: ['int', ['int', 'void *']],
-    setrlimit: ['int', ['int', 'void *']],
+    prlimit: ['int', ['int', 'int', 'void *', 'void *']],
   })
   return functions
 }
@@ -46,10 +44,20 @@ export function reapOrphan(pid: number): void {
   libc().waitpid(pid, null, WNOHANG)
 }
 
+/** Gives another process this one's limit on file locks. Does nothing if it has exited, or without permission. */
+export function copyFileLockLimit(pid: number): void {
+  libc().prlimit(pid, RLIMIT_LOCKS, ownFileLockLimits(), null)
+}
+
+function ownFileLockLimits(): BigUint64Array {
+  const limits = new BigUint64Array(2)
+  checkResult(libc().prlimit(0, RLIMIT_LOCKS, null, limits), 'prlimit')
+  return limits
+}
+
 /** Sets the soft limit on file locks, which Linux does not enforce. Returns the previous one. */
 export function swapFileLockLimit(limit: bigint): bigint {
-  const limits = new BigUint64Array(2)
-  checkResult(libc().getrlimit(RLIMIT_LOCKS, limits), 'getrlimit')
-  checkResult(libc().setrlimit(RLIMIT_LOCKS, BigUint64Array.of(limit, limits[1]!)), 'setrlimit')
+  const limits = ownFileLockLimits()
+  checkResult(libc().prlimit(0, RLIMIT_LOCKS, BigUint64Array.of(limit, limits[1]!), null), 'prlimit')
   return limits[0]!
 }

@@ -41,5 +41,5 @@ await new Promise<unknown>(resolve => {
 })
 if (family !== undefined) await new ProcessFamily(family).kill()
 if (!path) process.exit()
-// Closing is not enough: a stopped wrapper has the descriptor too.
+// Closing is not enough: a stopped wrapper, or a daemon that the command started, may have the descriptor too.
 new Socket({ fd: CONNECTION_FD, readable: false }).on('error', () => process.exit()).end(() => process.exit())

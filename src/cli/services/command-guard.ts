@@ -8,7 +8,8 @@ import type { FamilyIdentity } from '../../library/availability/agent/processes/
 import type { ShellBackend } from './shell-backend.js'
 
 export interface CommandWatch {
-  readonly family: FamilyIdentity
+  /** Undefined once the remaining processes may outlive the lock. */
+  readonly family: FamilyIdentity | undefined
   /** A time of `hostClock`. */
   readonly leaseEnd: number
 }
@@ -19,6 +20,7 @@ export class CommandGuard {
   /** Resolves with the reason if the guard fails. After a normal exit, the connection or the lease ends. */
   readonly failed: Promise<string>
   readonly child: ChildProcess
+  #leavesProcesses = false
 
   constructor({ lifeline }: ShellBackend) {
     const program = fileURLToPath(new URL('./command-guard-program.js', import.meta.url))
@@ -40,11 +42,14 @@ export class CommandGuard {
   }
 
   watch(watch: CommandWatch): void {
+    this.#leavesProcesses = watch.family === undefined
     this.child.stdin?.write(`${JSON.stringify(watch)}\n`)
   }
 
-  /** Call this only when no process of the command is left. */
+  /** Call this only when no watched process is left. */
   stop(): void {
-    this.child.kill('SIGKILL')
+    // Remaining processes keep the connection open. The guard can shut it down even if this process has closed it.
+    if (this.#leavesProcesses) this.child.stdin?.end()
+    else this.child.kill('SIGKILL')
   }
 }

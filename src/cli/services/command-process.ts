@@ -34,8 +34,10 @@ export type CommandExit = number | NodeJS.Signals
 
 export interface CommandProcess {
   readonly family: ProcessFamily
-  readonly exited: Promise<CommandExit>
+  readonly exited: Promise<ReapedChild>
   start(): void
+  /** Discards unwritten input, for which this process would wait as long as a daemon keeps the pipe open. */
+  closeInput(): void
 }
 
 /** Dash drops variables whose names are not identifiers, such as `log.level`; bash passes them on. */
@@ -44,14 +46,14 @@ function gateShell(): readonly [string, ...string[]] {
   return needsBash && existsSync('/bin/bash') ? ['/bin/bash', '--norc', '-p'] : ['/bin/sh']
 }
 
-/** Returns the reading end of a pipe with these bytes. */
-function inputPipe(input: Uint8Array): number {
+/** Returns a pipe with these bytes. */
+function inputPipe(input: Uint8Array): { readonly readFd: number; readonly writer: Socket } {
   const { readFd, writeFd } = openPipe()
   const writer = new Socket({ fd: writeFd, readable: false })
   // The command need not read its input.
   writer.on('error', () => {}).write(input, () => writer.destroy())
   writer.unref()
-  return readFd
+  return { readFd, writer }
 }
 
 /** With `connectionFd`, the command keeps the lock until it exits, even if the wrapper and its guard are killed. */
@@ -61,8 +63,8 @@ export async function prepareCommand(
   supervisor: ProcessSupervisor,
 ): Promise<CommandProcess> {
   const [shell, ...flags] = gateShell()
-  const stdin = command.input === undefined ? 0 : inputPipe(command.input)
-  const stdio: (number | 'pipe' | 'ignore')[] = [stdin, 1, 2, 'pipe']
+  const input = command.input && inputPipe(command.input)
+  const stdio: (number | 'pipe' | 'ignore')[] = [input?.readFd ?? 0, 1, 2, 'pipe']
   while (stdio.length < CONNECTION_FD) stdio.push('ignore')
   const { child, family } = supervisor.spawn(marks =>
     spawn(shell, [...flags, '-c', GATE, SERVICES_PROGRAM, ...command.words], {
@@ -71,7 +73,7 @@ export async function prepareCommand(
       detached: true,
     }),
   )
-  if (stdin !== 0) closeSync(stdin)
+  if (input !== undefined) closeSync(input.readFd)
   if (family === undefined) {
     const [error] = await once(child, 'error')
     throw servicesFailure(`cannot start the command: ${error.message}`)
@@ -80,21 +82,25 @@ export async function prepareCommand(
   const gate = (child.stdio[3] as Socket).on('error', () => {})
   return {
     family,
-    exited: reapChild(child).then(commandExitOf),
+    exited: reapChild(child),
     start: () => gate.end('\n'),
+    closeInput: () => input?.writer.destroy(),
   }
 }
 
 /** Real-time signals have no names, so they become the status that a shell would report. */
-function commandExitOf(child: ReapedChild): CommandExit {
+export function commandExitOf(child: ReapedChild): CommandExit {
   if ('status' in child) return child.status
   const names = Object.keys(constants.signals) as NodeJS.Signals[]
   return names.find(name => constants.signals[name] === child.signal) ?? SIGNAL_STATUS + child.signal
 }
 
 /** Passes this process's signals to the command. Returns a function that restores their default actions. */
-export function forwardSignals(family: ProcessFamily): () => void {
-  const forward = (signal: NodeJS.Signals): void => family.signal(signal, FOR_ALL.includes(signal) ? 'all' : 'session')
+export function forwardSignals(family: ProcessFamily, onForward: (signal: NodeJS.Signals) => void): () => void {
+  const forward = (signal: NodeJS.Signals): void => {
+    onForward(signal)
+    family.signal(signal, FOR_ALL.includes(signal) ? 'all' : 'session')
+  }
   const suspend = (): void => {
     // The kernel discards SIGTSTP for a group whose parent is in another session.
     forward('SIGSTOP')

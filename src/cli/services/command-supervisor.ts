@@ -1,11 +1,19 @@
 // Runs a command for as long as a lock, a leadership or a job is held. In: its lease, and the command.
-// Out: how the command exited, once all its processes are gone. Must not know what is held.
+// Out: how the command exited, once its processes are gone or may continue (detached-processes.ts).
 
+import type { ReapedChild } from '../../base/sys/child-exit.js'
 import { hostClock } from '../../library/availability/agent/processes/host-clock.js'
-import type { ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
+import type { FamilyReach, ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
 import { ProcessSupervisor } from '../../library/availability/agent/processes/process-supervisor.js'
 import type { CommandGuard } from './command-guard.js'
-import { type CommandExit, forwardSignals, prepareCommand, type WrappedCommand } from './command-process.js'
+import {
+  type CommandExit,
+  commandExitOf,
+  forwardSignals,
+  prepareCommand,
+  type WrappedCommand,
+} from './command-process.js'
+import { type CommandOutcome, reasonToStopDetached } from './detached-processes.js'
 import { ShellOutcome } from './options.js'
 import type { Holding, ShellBackend } from './shell-backend.js'
 
@@ -15,14 +23,15 @@ const TICK_MS = 100
 const RENEW_MS = 1000
 /** SIGTERM is sent this long before the lease ends. The rest of the lease still outlasts a membership change. */
 const NOTICE_MS = 1000
-/** Time for helpers to exit after the command, such as a `tee` that writes its last output. */
+/** Time after the command for a `tee` to write its last output, or for a daemon that has forked to call setsid. */
 const LINGER_MS = 1000
+const STOPPING_LEFTOVERS = 'the command has exited; stopping its background processes'
 const LEASE_EXPIRED =
   'the lease was not renewed: this node is partitioned, or the daemon, the coordination server or this process stalled'
 /** Processes that survive SIGKILL for this long are named. */
 const KILL_REPORT_MS = 3000
 
-export interface SupervisorOptions {
+export interface SupervisorOptions extends Pick<CommandOutcome, 'kind' | 'stopsDetached'> {
   readonly backend: ShellBackend
   readonly guard: CommandGuard
   readonly held: Holding
@@ -41,6 +50,7 @@ export class CommandSupervisor {
   #noticeMs = NOTICE_MS
   #killAt = Number.POSITIVE_INFINITY
   #stopReason: string | undefined
+  readonly #forwarded = new Set<NodeJS.Signals>()
 
   constructor(options: SupervisorOptions) {
     this.#options = options
@@ -56,19 +66,21 @@ export class CommandSupervisor {
     await backend.unlessFrozen(this.#renew())
     const { lifeline } = backend
     if (lifeline === undefined) this.#fitToLease()
-    const { family, exited, start } = await prepareCommand(command, lifeline?.fd, processes)
+    const { family, exited, start, closeInput } = await prepareCommand(command, lifeline?.fd, processes)
     this.#family = family
     guard.watch({ family: family.identity, leaseEnd: this.#leaseEnd })
     this.#watchOwnership(lifeline)
-    const stopForwarding = forwardSignals(family)
+    const stopForwarding = forwardSignals(family, signal => this.#forwarded.add(signal))
     const timer = setInterval(() => this.#tick(), TICK_MS)
     this.#tick()
     if (this.#stopReason === undefined) start()
-    const exit = await exited
-    if (exit === 'SIGKILL') await this.#checkGuardKill()
+    const reaped = await exited
+    const exit = commandExitOf(reaped)
+    if (exit === 'SIGKILL') await this.#confirmOwnership()
     const reason = this.#stopReason
-    await this.#stopLeftovers(family)
+    await this.#cleanUp(family, reaped)
     this.#family = undefined
+    closeInput()
     clearInterval(timer)
     stopForwarding()
     if (reason !== undefined) throw new ShellOutcome(`stopped the command: ${reason}`, STOPPED_STATUS)
@@ -129,23 +141,46 @@ export class CommandSupervisor {
   }
 
   /** The guard may have noticed a loss, and killed the command, before this process did. */
-  async #checkGuardKill(): Promise<void> {
+  async #confirmOwnership(): Promise<void> {
     this.#tick()
     if (this.#stopReason !== undefined) return
     const { backend, held } = this.#options
     await backend.unlessFrozen(held.leaseEnd()).catch(error => this.#stop(error.message, 0))
   }
 
-  async #stopLeftovers(family: ProcessFamily): Promise<void> {
-    const { killAfterMs, warn } = this.#options
-    if (this.#stopReason === undefined && !(await family.exits(LINGER_MS))) {
-      family.signal('SIGTERM')
-      warn('the command has exited; stopping its background processes')
+  async #cleanUp(family: ProcessFamily, exit: ReapedChild): Promise<void> {
+    const { kind, stopsDetached, guard, warn } = this.#options
+    // Evaluated again after each wait, during which a signal or a loss may arrive.
+    const reasonToStop = (): string | undefined =>
+      reasonToStopDetached({ kind, stopsDetached, exit, forwarded: this.#forwarded, loss: this.#stopReason })
+    if (reasonToStop() === undefined) {
+      await this.#stopLeftovers(family, 'session')
+      if (family.isAlive) await this.#confirmOwnership()
+      if (this.#stopReason !== undefined) warn(`${STOPPING_LEFTOVERS}${detachedNote(this.#stopReason)}`)
     }
-    if (!(await family.exits(killAfterMs))) warn('sending SIGKILL to the remaining processes; see --kill-after')
-    if (await family.kill(KILL_REPORT_MS)) return
+    const reason = reasonToStop()
+    if (reason !== undefined) await this.#stopLeftovers(family, 'all', detachedNote(reason))
+    else if (family.isAlive) {
+      family.disown()
+      this.#family = undefined
+      guard.watch({ family: undefined, leaseEnd: this.#leaseEnd })
+    }
+  }
+
+  async #stopLeftovers(family: ProcessFamily, reach: FamilyReach, note = ''): Promise<void> {
+    const { killAfterMs, warn } = this.#options
+    if (this.#stopReason === undefined && !(await family.exits(LINGER_MS, reach))) {
+      family.signal('SIGTERM', reach)
+      warn(`${STOPPING_LEFTOVERS}${note}`)
+    }
+    if (!(await family.exits(killAfterMs, reach))) warn('sending SIGKILL to the remaining processes; see --kill-after')
+    if (await family.kill(KILL_REPORT_MS, reach)) return
     const pids = family.identity.roots?.map(({ pid }) => pid).join(', ')
     warn(`cannot kill process ${pids}, which may belong to another user; nothing is released until it exits`)
-    await family.kill()
+    await family.kill(Number.POSITIVE_INFINITY, reach)
   }
+}
+
+function detachedNote(reason: string): string {
+  return `, including detached ones: ${reason}`
 }

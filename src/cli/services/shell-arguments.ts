@@ -18,6 +18,7 @@ const LONG_NAMES: Readonly<Record<string, string>> = {
   E: 'conflict-exit-code',
   k: 'kill-after',
 }
+const COMMAND_OPTIONS = ['kill-after', 'stop-detached']
 const CONTRADICTIONS = [
   ['json', 'bytes'],
   ['nonblock', 'timeout'],
@@ -58,7 +59,8 @@ export function parseShellArguments(
       .filter(([, long]) => flags.includes(long) || withArgument.includes(long))
       .map(([letter, long]) => (flags.includes(long) ? letter : `${letter}:`))
       .join(''),
-    long: Object.fromEntries(flags.map(flag => [flag, flag])),
+    // Scripts from before `--stop-detached` may abbreviate `--shared` to `--s`.
+    long: { ...Object.fromEntries(flags.map(flag => [flag, flag])), ...(flags.includes('shared') && { s: 'shared' }) },
     longWithArgument: withArgument,
   })
   const operands = commandLine.operands.slice(name.split(' ').length)
@@ -80,7 +82,8 @@ export function parseShellArguments(
   if (operands[0] === '') throw misuse(`${syntax.operands[0]} is empty`)
   if (!words[0] && (runs === 'always' || end < args.length)) throw misuse('COMMAND is missing')
   if (words[0]?.startsWith('-')) throw misuse(`'${words[0]}' is not a command; put options before --`)
-  if (words.length === 0 && options.has('kill-after')) throw misuse('--kill-after needs a command')
+  for (const option of COMMAND_OPTIONS)
+    if (words.length === 0 && options.has(option)) throw misuse(`--${option} needs a command`)
   for (const [a, b] of CONTRADICTIONS) if (options.has(a) && options.has(b)) throw misuse(`--${a} contradicts --${b}`)
   // Node.js has replaced the invalid bytes, which would silently change a key or a file name.
   if (args.some(arg => arg.includes('\ufffd')) && !isUtf8(readFileSync('/proc/self/cmdline')))

@@ -20,7 +20,13 @@ interface ShellCommand extends ShellSyntax {
 }
 
 const COMMANDS = {
-  lock: { run: shellLock, operands: ['NAME'], flags: ['nonblock', 'shared'], withArgument: WAITING, runs: 'always' },
+  lock: {
+    run: shellLock,
+    operands: ['NAME'],
+    flags: ['nonblock', 'shared', 'stop-detached'],
+    withArgument: WAITING,
+    runs: 'always',
+  },
   elect: { run: shellElect, operands: ['NAME'], flags: ['nonblock'], withArgument: WAITING, runs: 'always' },
   get: { run: shellGet, operands: ['MAP', 'KEY'], flags: [...FORMATS, 'local'] },
   set: { run: shellSet, operands: ['MAP', 'KEY', '[VALUE]'], flags: FORMATS, withArgument: ['ttl'] },
@@ -40,7 +46,7 @@ const COMMANDS = {
   take: {
     run: shellTake,
     operands: ['QUEUE'],
-    flags: [...FORMATS, 'nonblock'],
+    flags: [...FORMATS, 'nonblock', 'stop-detached'],
     withArgument: WAITING,
     runs: 'optionally',
   },

@@ -148,6 +148,7 @@ function checkSupervision(): void {
 async function own(parsed: ShellArguments, terminal: Terminal, ownership: Ownership): Promise<number> {
   const acquire = acquirer(parsed, ownership)
   const killAfterMs = durationOption(parsed.options, 'kill-after') ?? KILL_AFTER_MS
+  const stopsDetached = parsed.options.has('stop-detached')
   const warn = (message: string): void => terminal.err(`${SERVICES_PROGRAM}: ${message}`)
   const changed = Object.keys(process.env).filter(name => process.env[name]?.includes('\ufffd'))
   if (changed.length > 0) warn(`bytes that are not UTF-8 were replaced in the environment: ${changed.join(', ')}`)
@@ -158,7 +159,15 @@ async function own(parsed: ShellArguments, terminal: Terminal, ownership: Owners
       // The guard starts first, so that its start does not add to the time for which the lock is held.
       const held = await Promise.race([guard.ready.then(() => acquire(backend)), guard.failed])
       if (typeof held === 'string') throw servicesFailure(held)
-      const supervisor = new CommandSupervisor({ backend, guard, held, killAfterMs, warn })
+      const supervisor = new CommandSupervisor({
+        backend,
+        guard,
+        held,
+        kind: ownership.kind,
+        stopsDetached,
+        killAfterMs,
+        warn,
+      })
       const exit = await supervisor.run({ words: parsed.words, ...ownership.contextOf(held) })
       await ownership.release(held, exit)
       return exit

@@ -6,7 +6,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { cgroupProcesses } from './process-cgroups.js'
-import { matchesMarks, type ProcessMarks, readMarks } from './process-marks.js'
+import { matchesMarks, type ProcessMarks, passOwnMarks, readMarks } from './process-marks.js'
 import { GroupLife, type ListedProcess, listProcessIds, readProcess, signalGroup } from './process-table.js'
 
 /** The start time distinguishes a process from a later one with the same id. */
@@ -26,6 +26,9 @@ export interface FamilyIdentity extends ProcessIdentity {
   /** True once the first session is empty, so that its id proves nothing. */
   readonly hasLeftSession?: boolean
 }
+
+/** All members, or only those in the first session. */
+export type FamilyReach = 'all' | 'session'
 
 export type ProcessScan = ReadonlyMap<number, ListedProcess & { readonly marks?: ProcessMarks }>
 
@@ -159,7 +162,7 @@ export class ProcessFamily {
   }
 
   /** Signals every member once, or only those in the first session. */
-  signal(signal: NodeJS.Signals, reach: 'all' | 'session' = 'all'): void {
+  signal(signal: NodeJS.Signals, reach: FamilyReach = 'all'): void {
     if (this.#isGone) return
     this.#rescan()
     const members = [...this.#members.values()].filter(({ session }) => reach === 'all' || session === this.pid)
@@ -167,6 +170,13 @@ export class ProcessFamily {
     const groups = new Set(members.map(({ group = 0 }) => group))
     if (!this.#hasLeftSession) groups.add(this.pid)
     for (const group of groups) signalGroup(group, signal)
+  }
+
+  /** Stops tracking the members. If this process is supervised itself, they then belong to its family. */
+  disown(): void {
+    this.#rescan()
+    for (const pid of this.#members.keys()) passOwnMarks(pid)
+    this.#end()
   }
 
   /** Sends SIGTERM, and SIGCONT so that a stopped process can handle it. */
@@ -177,9 +187,9 @@ export class ProcessFamily {
   }
 
   /** Resolves with false if a member still runs after this time. */
-  async exits(withinMs: number): Promise<boolean> {
+  async exits(withinMs: number, reach: FamilyReach = 'all'): Promise<boolean> {
     const end = performance.now() + withinMs
-    while (this.isAlive) {
+    while (this.isAlive && (reach === 'all' || !this.#hasLeftSession)) {
       if (performance.now() >= end) return false
       await pause(POLL_MS)
     }
@@ -187,10 +197,10 @@ export class ProcessFamily {
   }
 
   /** Sends SIGKILL until no member is left. Resolves with false if one still runs after this time. */
-  async kill(withinMs: number = Number.POSITIVE_INFINITY): Promise<boolean> {
+  async kill(withinMs: number = Number.POSITIVE_INFINITY, reach: FamilyReach = 'all'): Promise<boolean> {
     for (let leftMs = withinMs, ms = REPEAT_MS; leftMs > 0; leftMs -= ms, ms = Math.min(2 * ms, REPEAT_MAX_MS)) {
-      this.signal('SIGKILL')
-      if (await this.exits(Math.min(ms, leftMs))) return true
+      this.signal('SIGKILL', reach)
+      if (await this.exits(Math.min(ms, leftMs), reach)) return true
     }
     return false
   }

@@ -3,7 +3,7 @@
 
 import { randomInt } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
-import { swapFileLockLimit } from '../../../../base/sys/subreaper.js'
+import { copyFileLockLimit, swapFileLockLimit } from '../../../../base/sys/subreaper.js'
 import { readProcessFile } from './process-table.js'
 
 export interface ProcessMarks {
@@ -44,6 +44,12 @@ export function withNewMarks<Result>(
   }
 }
 
+/** Replaces the marks of a process with those of this one, where permitted. Needs native code. */
+export function passOwnMarks(pid: number): void {
+  copyFileLockLimit(pid)
+  setSlack(readProcessFile(process.pid, 'timerslack_ns'), pid)
+}
+
 function swapLimit(limit: bigint): bigint | undefined {
   try {
     return process.platform === 'linux' ? swapFileLockLimit(limit) : undefined
@@ -52,9 +58,9 @@ function swapLimit(limit: bigint): bigint | undefined {
   }
 }
 
-function setSlack(ns: string): void {
+function setSlack(ns: string, pid: number | 'self' = 'self'): void {
   try {
-    writeFileSync('/proc/self/timerslack_ns', ns)
+    writeFileSync(`/proc/${pid}/timerslack_ns`, ns)
   } catch {
     // The id remains.
   }

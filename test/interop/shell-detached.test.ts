@@ -1,0 +1,106 @@
+// Daemons that a command of `corosync-services lock`, `take` or `elect` starts: when they continue, and what they keep.
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { eventually } from '../support/processes/eventually.js'
+import { finished, printed, ShellSite } from '../support/testbed/shell-site.js'
+import { interopSkip } from '../support/testbed/testbed.js'
+
+/** Starts a daemon whose child locks the file `name` for as long as it runs. Both inherit the input and descriptor 19. */
+const daemon = (name: string) =>
+  `setsid -f sh -c "(flock 9; touch ${name}.up; exec sleep 1000) 9>${name} & wait" >/dev/null 2>&1
+   until [ -e ${name}.up ]; do sleep 0.05; done`
+
+describe('a daemon that a wrapped command has started', { skip: interopSkip() }, () => {
+  let site: ShellSite
+  before(async () => {
+    site = await ShellSite.form(1)
+  })
+  after(() => site?.cluster.down())
+
+  const isRunning = async (name: string) => (await site.output(`flock -n ${name} true || echo runs`)) === 'runs\n'
+
+  it('continues without the lock or a connection to the server', async () => {
+    const result = await site.run(`$cs lock a -- sh -c '${daemon('a')}'`)
+    assert.deepEqual(result, { code: 0, stdout: '', stderr: '' })
+    await site.output('$cs lock -n a -- true')
+    await eventually('no connection', async () => !(await site.output('ss -Hx')).includes('corosync-services.sock'))
+    assert.ok(await isRunning('a'))
+  })
+
+  it('continues after a failure, while the processes in the session are stopped', async () => {
+    const script = `${daemon('b')}; exec 9>attached; flock 9; trap "" TERM; set -m; sleep 1000 & exit 143`
+    await site.fails(`$cs lock -k 0.1 b -- bash --norc -c '${script}'`, 143, /background processes\n.*SIGKILL/)
+    assert.deepEqual([await isRunning('b'), await isRunning('attached')], [true, false])
+  })
+
+  it('continues if it leaves the session only after the command has exited', async () => {
+    const late = 'while kill -0 $$; do sleep 0.05; done; exec setsid sleep 1000'
+    await site.output(`$cs lock -k 60 c -- sh -c 'exec 9>c; flock 9; trap "" TERM; (${late}) >/dev/null 2>&1 &'`)
+    assert.ok(await isRunning('c'))
+  })
+
+  it('outlives its job, which it does not read, and a later job with --stop-detached', async () => {
+    await site.output(`head -c 200000 /dev/zero | $cs put --bytes q; $cs put q second
+      $cs take q -- sh -c '${daemon('first')}'
+      $cs take --stop-detached q -- sh -ec 'grep second; ${daemon('second')}'`)
+    assert.deepEqual([await isRunning('first'), await isRunning('second')], [true, false])
+  })
+
+  it('outlives the terminal, and its resizing', async () => {
+    const resize = 'trap "exit 0" WINCH; stty cols 33; while :; do sleep 0.05; done'
+    await site.output(
+      `export start='${daemon('tty')}; ${resize}'
+      SHELL=/bin/bash script -qec '$cs lock tty -- sh -c "$start"' /dev/null`,
+    )
+    assert.ok(await isRunning('tty'))
+  })
+
+  for (const [name, wrapper, end, status, reason] of [
+    ['leader', 'elect', 'true', 0, 'the leadership ends'],
+    ['option', 'lock --stop-detached', 'true', 0, '--stop-detached is set'],
+    ['killed', 'lock', 'kill -34 $$', 162, 'signal 34 killed the command'],
+    ['handled', 'lock', 'trap "exit 0" HUP; kill -HUP $PPID; while :; do sleep 0.05; done', 0, 'SIGHUP was forwarded'],
+  ] as const) {
+    it(`is stopped if ${reason}`, async () => {
+      await site.fails(`$cs ${wrapper} ${name} -- sh -c '${daemon(name)}; ${end}'`, status, new RegExp(reason))
+      assert.equal(await isRunning(name), false)
+    })
+  }
+
+  for (const [name, fault, reason] of [
+    ['late-signal', 'kill -HUP $PPID', 'SIGHUP was forwarded'],
+    ['late-loss', 'kill -KILL $(pgrep -o -P $PPID)', 'the guard process exited'],
+  ] as const) {
+    it(`is stopped if ${reason} during the cleanup of the session`, async () => {
+      // The first SIGTERM starts the cleanup. The process then stays until the wrapper reacts to the fault.
+      const leftover = `trap "isLate=1" TERM; touch ${name}.trap; until [ "$isLate" ]; do sleep 0.05; done
+        trap - TERM; ${fault}; exec sleep 1000`
+      const script = `${daemon(name)}; (${leftover}) & until [ -e ${name}.trap ]; do sleep 0.05; done`
+      await site.fails(`$cs lock -k 60 ${name} -- sh -c '${script}'`, 0, new RegExp(`detached ones: ${reason}`))
+      assert.equal(await isRunning(name), false)
+    })
+  }
+
+  it('outlives two nested locks', async () => {
+    await site.output(`$cs lock outer -- $cs lock inner -- sh -c '${daemon('nested')}'`)
+    assert.ok(await isRunning('nested'))
+  })
+
+  it('outlives an inner lock, and dies with a killed outer wrapper', async () => {
+    const program = site.start(`export start='${daemon('inner')}'
+      $cs elect outer -- sh -ec '$cs lock -n inner -- sh -c "$start"; echo $PPID; exec sleep 1000'; exit`)
+    const [, wrapper] = await printed(program, /(\d+)\n/)
+    assert.ok(await isRunning('inner'))
+    await site.output(`kill -KILL ${wrapper}`)
+    assert.equal(await finished(program), 137)
+    assert.equal(await isRunning('inner'), false)
+  })
+
+  it('is stopped if the command exits with 0 after the lock was lost', async () => {
+    const script = `trap "" TERM; ${daemon('lost')}; trap "exit 0" TERM; kill -KILL $(pgrep -o -P $PPID)
+      while :; do sleep 0.05; done`
+    await site.fails(`$cs lock lost -- sh -c '${script}'`, 124, /stopped the command: the guard/)
+    assert.equal(await isRunning('lost'), false)
+  })
+})
