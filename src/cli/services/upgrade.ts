@@ -3,6 +3,7 @@
 
 import { linesByText } from '../../library/coordination/replica/service-status.js'
 import type { UpgradeStatus } from '../../library/coordination/server-connection/server-requests.js'
+import { isUpgrade } from '../../library/replication/consensus/feature-rules.js'
 import type { Terminal } from '../tool.js'
 import type { ClusterAdministration } from './administration.js'
 import { servicesFailure } from './options.js'
@@ -22,7 +23,7 @@ export async function showVersions(cluster: ClusterAdministration, terminal: Ter
 
 /** Empty if all services have the level of this release. */
 export function pendingUpgradeLines(services: readonly UpgradeStatus[]): readonly string[] {
-  return services.some(each => each.featureLevel < each.supportedLevel) ? upgradeLines(services) : []
+  return services.some(each => isUpgrade(each.featureLevel, each.supportedLevel)) ? upgradeLines(services) : []
 }
 
 function upgradeLines(services: readonly UpgradeStatus[]): readonly string[] {
@@ -38,6 +39,6 @@ function upgradeLines(services: readonly UpgradeStatus[]): readonly string[] {
 }
 
 function levelText({ featureLevel, supportedLevel, blockedReason }: UpgradeStatus): string {
-  if (featureLevel === supportedLevel) return `${featureLevel}`
+  if (!isUpgrade(featureLevel, supportedLevel)) return `${featureLevel}`
   return `${featureLevel} of ${supportedLevel}: ${blockedReason ?? 'the switch is in progress'}`
 }

@@ -14,7 +14,6 @@ import type { Strictness } from '../core/validation/ignored-input.js'
 import { checkOptions, unchecked } from '../core/validation/options.js'
 import { checkName } from '../core/validation/values.js'
 import { unlessAborted } from '../core/validation/wait-options.js'
-import { isBaseLevel, V0_2_LEVEL } from '../replication/consensus/features.js'
 import { AmfAgent } from './agent/agent.js'
 import { guardProblem } from './agent/guard/process-guard.js'
 import { managerChanges } from './agent/manager-changes.js'
@@ -34,6 +33,7 @@ import { AmfNames } from './manager/model/names.js'
 import { asReplicated } from './manager/plain-text.js'
 import { isAmfSettled } from './manager/progress.js'
 import type { AmfState } from './manager/state.js'
+import { hasRule } from '../replication/consensus/feature-rules.js'
 
 export interface AvailabilityOptions {
   /** Makes this process the agent of that node of the model: it starts and stops the node's components. */
@@ -234,7 +234,7 @@ export class Availability {
     checkText('name', name)
     const dn = findName((await this.#managed()).catalog, name, 'swap')
     const { replica } = this.#service
-    if (replica.level < V0_2_LEVEL) throw replica.unsupported('swap with a target')
+    replica.checkSupport('swapTargets', 'swap with a target')
     return resultOf(await this.#service.submit({ do: 'swap', name: dn, to }), `swap ${name}`)
   }
 
@@ -261,7 +261,7 @@ export class Availability {
     const { catalog } = await this.#managed()
     const name = typed === undefined ? catalog.clusterDn : findName(catalog, typed, 'maintenance')
     const { replica } = this.#service
-    if (replica.level < V0_2_LEVEL) throw replica.unsupported('maintenance mode')
+    replica.checkSupport('maintenanceMode', 'maintenance mode')
     if (isOn && replica.identity?.isDurable !== true) throw new ClusterError(CsError.BAD_OPERATION, MEMORY_ONLY)
     return resultOf(await this.#service.submit({ do: 'maintenance', name, isOn }), `maintenance ${isOn ? 'on' : 'off'}`)
   }
@@ -274,7 +274,7 @@ export class Availability {
     checkText('name', typed)
     const node = nameInDn(findName((await this.#managed()).catalog, typed, 'confirm-down'))
     const { replica } = this.#service
-    if (isBaseLevel(replica.level)) throw replica.unsupported('confirm-down')
+    replica.checkSupport('nodeFencing', 'confirm-down')
     return resultOf(await this.#service.submit({ do: 'confirm-down', node }), `confirm-down ${typed}`)
   }
 
@@ -293,7 +293,11 @@ export class Availability {
     const next = asReplicated(loadAmfModel(model, this.#warn))
     await this.#service.checkLevel(next)
     const { state, catalog } = await this.#managed()
-    return previewModel(new ManagerContext(catalog, state), next, this.#service.replica.level >= V0_2_LEVEL)
+    return previewModel(
+      new ManagerContext(catalog, state),
+      next,
+      hasRule(this.#service.replica.level, 'inPlaceModelChanges'),
+    )
   }
 
   /** Closes this handle, and stops the components that this process has started. */

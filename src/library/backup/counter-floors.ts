@@ -4,7 +4,7 @@
 
 import type { ConnectedMachine } from '../coordination/state/connections.js'
 import { RESTORE_LEAD_MICROS } from '../coordination/state/grant-gate.js'
-import { V0_2_LEVEL } from '../replication/consensus/features.js'
+import { hasRule } from '../replication/consensus/feature-rules.js'
 
 /** The ceiling of a restored cluster may exceed its last stamp by this much more than the usual lead. */
 const TOLERANCE_MICROS = 60_000_000
@@ -29,5 +29,5 @@ export function counterFloor(
   if (lead > RESTORE_LEAD_MICROS + TOLERANCE_MICROS) return restoredAt + lead + RESTORE_LEAD_MICROS
   // From level 5 on, the cluster raises the tokens when it starts, and does not depend on the clock of this node.
   // rule: restored-tokens-lead
-  return featureLevel >= V0_2_LEVEL ? 0 : restoredAt + RESTORE_LEAD_MICROS
+  return hasRule(featureLevel, 'clockedTokenCeiling') ? 0 : restoredAt + RESTORE_LEAD_MICROS
 }

@@ -11,13 +11,14 @@ import type { SnapshotView } from '../codecs/snapshot-view.js'
 import { clock, dateOf } from '../coordination/common/clock.js'
 import { serviceFolderName } from '../coordination/replica/disk/service-directories.js'
 import { HOLD_KEY, HOLD_VARIABLE } from '../coordination/replica/level-hold.js'
-import { FEATURE_LEVEL, V0_1_LEVEL } from '../replication/consensus/features.js'
+import { FEATURE_LEVEL, V0_1_LEVEL } from '../replication/consensus/feature-rules.js'
 import { restoredImage } from '../replication/majority/restored.js'
 import { IDENTITY_FILE } from '../replication/storage/file-names.js'
 import { writeRestoredDirectory } from '../replication/storage/open.js'
 import { type BackupContent, newerBackup, readBackupFile } from './file.js'
 import { BackupError, withFileErrors } from './file-system.js'
 import { RESTORED_SERVICES, restoredState } from './machines.js'
+import { supportsLevel } from '../replication/consensus/feature-rules.js'
 
 export interface RestoreInfo {
   /** When the backup was taken. */
@@ -72,7 +73,8 @@ async function restoreContent(
 function checkServices(path: string, { snapshots }: BackupContent): void {
   for (const { service, featureLevel } of snapshots) {
     if (!RESTORED_SERVICES.includes(service)) throw newerBackup(path, `it has the unknown service '${service}'`)
-    if (featureLevel > FEATURE_LEVEL) throw newerBackup(path, `'${service}' has feature level ${featureLevel}`)
+    if (!supportsLevel(FEATURE_LEVEL, featureLevel))
+      throw newerBackup(path, `'${service}' has feature level ${featureLevel}`)
   }
 }
 
@@ -93,7 +95,7 @@ function stateOf(
 /** A restore does not end a hold: the state keeps its level until the first election, which may raise it. */
 function restoredLevel(path: string, { snapshots }: BackupContent, allowedLevel: number): number {
   const level = Math.max(V0_1_LEVEL, ...snapshots.map(each => each.featureLevel))
-  if (level <= allowedLevel) return level
+  if (supportsLevel(allowedLevel, level)) return level
   const reason = `it has feature level ${level}, and this node holds level ${allowedLevel}`
   throw new BackupError(CsError.VERSION, `cannot restore ${path}: ${reason}; remove ${HOLD_KEY} and ${HOLD_VARIABLE}`)
 }

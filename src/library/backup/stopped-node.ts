@@ -11,7 +11,7 @@ import { serviceFolderName } from '../coordination/replica/disk/service-director
 import type { ConnectedMachine } from '../coordination/state/connections.js'
 import { checkText } from '../core/validation/arguments.js'
 import { checkOptions } from '../core/validation/options.js'
-import { FEATURE_LEVEL } from '../replication/consensus/features.js'
+import { FEATURE_LEVEL } from '../replication/consensus/feature-rules.js'
 import type { Replayed, StoredState } from '../replication/consensus/journal.js'
 import type { ReplicaLog } from '../replication/consensus/log.js'
 import { NO_REPLICA } from '../replication/consensus/replica-id.js'
@@ -26,6 +26,7 @@ import { decodeIdentity } from '../replication/storage/records.js'
 import { type BackupInfo, newerBackup, writeBackupFile } from './file.js'
 import { BackupError, checkBackupPath, withFileErrors } from './file-system.js'
 import { emptyMachine, RESTORED_SERVICES } from './machines.js'
+import { supportsLevel } from '../replication/consensus/feature-rules.js'
 
 export interface StoppedNodeOptions {
   /** The node's state directory or, if several nodes share that, its folder `services-CLUSTER-NODEID`. */
@@ -120,7 +121,8 @@ async function load(directory: string, machine: ConnectedMachine<unknown>): Prom
   if (image === undefined || deferred === undefined) throw new Error('it has not received the state yet')
   const log = decodeHistory(image.history)
   const { features } = log
-  if (features.level > FEATURE_LEVEL) throw newerBackup(directory, `it has feature level ${features.level}`)
+  if (!supportsLevel(FEATURE_LEVEL, features.level))
+    throw newerBackup(directory, `it has feature level ${features.level}`)
   const { state } = deferred
   async function* read(): AsyncGenerator<Uint8Array | readonly Replayed[], void> {
     yield* state.read()

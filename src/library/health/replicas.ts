@@ -15,7 +15,7 @@ import { STATE_BYTES_MAX } from '../coordination/state/size-limit.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { nodesInWords } from '../core/members.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
-import { FEATURE_LEVEL } from '../replication/consensus/features.js'
+import { FEATURE_LEVEL } from '../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../replication/driver.js'
 import { applicationReplicas } from '../replication/replicate.js'
 

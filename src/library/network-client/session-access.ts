@@ -29,8 +29,6 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
   readonly restarter = undefined
   /** Only the end of the lease or the session ends ownership. */
   readonly keepsOwnership = true
-  /** A server refuses a session below the feature level that has them. */
-  readonly isUpgraded = true
   listener: Omit<StateListener, 'replaced'> | undefined
   readonly #options: SessionAccessOptions<Store>
   /** Set by `connected`, which precedes all calls. */
@@ -130,7 +128,12 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
     return this.session.lease.serviceTime()
   }
 
-  checkUpgraded(): void {}
+  /** A server refuses a session below the feature level that has them. */
+  supports(): boolean {
+    return true
+  }
+
+  checkSupport(): void {}
 
   createLease(holder: LeaseHolder): HeldLease {
     this.session.lease.holder = holder

@@ -8,7 +8,7 @@ import { AMF_OPERATIONS } from '../../../src/library/availability/manager/admini
 import { checkAmf } from '../../../src/library/availability/manager/explanations/problems.js'
 import { AmfManager, type AmfOrder } from '../../../src/library/availability/manager/manager.js'
 import { Catalog } from '../../../src/library/availability/manager/model/catalog.js'
-import { V0_1_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { randomEdit } from './amf-random-edit.js'
 import { reportFitness, withStandbyChecks } from './amf-random-fitness.js'

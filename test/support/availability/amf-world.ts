@@ -14,7 +14,7 @@ import {
   amfCommand,
 } from '../../../src/library/availability/manager/manager.js'
 import type { AmfOwner } from '../../../src/library/availability/manager/state.js'
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { AmfWork } from './amf-work.js'
 
 /** The outcome of an order: undefined for success, `hangs` for a timeout. */

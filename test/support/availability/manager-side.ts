@@ -11,7 +11,7 @@ import {
 } from '../../../src/library/availability/manager/manager.js'
 import type { JoinRequest } from '../../../src/library/availability/manager/node-agents.js'
 import type { AmfOwner } from '../../../src/library/availability/manager/state.js'
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from './amf-models.js'
 
 function ownerOf(node: number): AmfOwner {

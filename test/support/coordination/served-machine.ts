@@ -11,7 +11,7 @@ import {
   stampedCommand,
 } from '../../../src/library/coordination/state/connections.js'
 import type { GateCommand } from '../../../src/library/coordination/state/grant-gate.js'
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 
 /** An output that ignores every call. */
 export const IGNORED: never = new Proxy({}, { get: () => () => {} }) as never

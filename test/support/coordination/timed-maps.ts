@@ -11,7 +11,8 @@ import { type MapAnswer, MapTable, type SharedEntry } from '../../../src/library
 import { type MapTracking, MapWatchers } from '../../../src/library/coordination/maps/watchers.js'
 import type { Owner } from '../../../src/library/coordination/state/tickets.js'
 import { JSON_VALUES } from '../../../src/library/core/validation/values.js'
-import { isBaseLevel, V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { hasRule } from '../../../src/library/replication/consensus/feature-rules.js'
 
 export const MAPS_START = 1_800_000_000_000_000
 
@@ -51,7 +52,7 @@ export class TimedMaps {
   }
 
   apply(command: Uint8Array, node = 1): MapAnswer {
-    if (!isBaseLevel(this.#level)) this.table.advance(this.time)
+    if (hasRule(this.#level, 'serviceTime')) this.table.advance(this.time)
     return this.table.apply(command, ownerOn(node))
   }
 

@@ -4,7 +4,7 @@ import { type BackupOrigin, counterFloor } from '../../../src/library/backup/cou
 import * as file from '../../../src/library/backup/file.js'
 import { emptyMachine } from '../../../src/library/backup/machines.js'
 import type { SnapshotOrigin } from '../../../src/library/coordination/lifecycle/backup-snapshots.js'
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 
 export type ServiceSnapshot = SnapshotOrigin & { readonly state: Uint8Array }
 

@@ -315,7 +315,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('coordination/state/connections', {
     'fill up to the size limit exactly': [['there is no size limit', skip('size-limit')]],
     'have no limit at feature level 1': [
-      ['the limit applies before all replicas have it', force('rules-begin-at-switch', false)],
+      ['the limit applies before all replicas have it', force('rules-begin-at-switch', true)],
       ['a state above the limit cannot shrink', set('full-state-may-shrink', '$2')],
     ],
     'lose only ephemeral entries': [

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync } from 'node:fs'
 import type { Cluster, NodeDescription, StartOptions } from '../../../src/index.js'
-import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/features.js'
+import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { DAMAGED_PREFIX } from '../../../src/library/replication/storage/file-names.js'
 import { eventually } from '../processes/eventually.js'
 import { freePort } from '../processes/free-port.js'

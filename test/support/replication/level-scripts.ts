@@ -1,7 +1,7 @@
 // Operator scripts about the switch from the previous feature level: holds, rollbacks, and voters without a replica.
 // The cluster itself fails a script in which a replica is refused unexpectedly, or a write is lost.
 
-import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
+import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import type { Operator, Turns } from '../../../src/sim/replicas/operator/operator.js'

@@ -1,7 +1,7 @@
 // Scripted operator histories that each depend on one rule of the built-in services. A script fixes the steps, and a
 // seed the timing. The checker checks every step; a script adds only the checks that the checker cannot make.
 
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { EntryKind } from '../../../src/library/replication/consensus/log.js'
 import { decodeGroupMessage, GroupMessage } from '../../../src/library/replication/consensus/messages.js'
 import { restoredImage } from '../../../src/library/replication/majority/restored.js'

@@ -9,7 +9,6 @@ import { spaceOf } from '../../coordination/replica/disk/service-space.js'
 import type { OpenService } from '../../coordination/server/server.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { seconds } from '../manager/explanations/words.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { addressesOfUnit } from '../manager/fitness.js'
@@ -41,6 +40,7 @@ import { resultWithin } from './processes/long-timer.js'
 import { CoordinationSocket } from './registration/coordination-socket.js'
 import { EventLog } from './reporting/event-log.js'
 import { startMonitoring } from './reporting/monitoring.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const AGAIN_MS = 1000
 const LOOK_MS = 20
@@ -166,7 +166,7 @@ export class AmfAgent {
   }
 
   get copies(): PossibleCopies | undefined {
-    return this.#service.replica.level >= V0_2_LEVEL && !this.#isClosed ? this.#copies : undefined
+    return hasRule(this.#service.replica.level, 'possibleCopies') && !this.#isClosed ? this.#copies : undefined
   }
 
   /** Hands this node's work over to other nodes, stops its components, and releases the node for another agent. */
@@ -410,7 +410,7 @@ export class AmfAgent {
   }
 
   #warnOfLevel({ nodes }: AmfModel): void {
-    if (this.#hasWarnedOfLevel || !isBaseLevel(this.#service.replica.level)) return
+    if (this.#hasWarnedOfLevel || hasRule(this.#service.replica.level, 'nodeFencing')) return
     this.#hasWarnedOfLevel = nodes.some(({ fence }) => fence !== undefined)
     if (this.#hasWarnedOfLevel) this.warn('no node is fenced until every voter runs this release with amf.mode enabled')
   }
@@ -430,7 +430,7 @@ export class AmfAgent {
   /** True if the join can report all failed cleanups. Otherwise the agent does not join until they have succeeded. */
   get #mayJoin(): boolean {
     const own = this.#units.flatMap(({ components }) => components.map(({ dn }) => dn))
-    const isKnown = !isBaseLevel(this.#service.replica.level)
+    const isKnown = hasRule(this.#service.replica.level, 'cleanupRetries')
     const { nodes, timers } = this.manager.state ?? {}
     const { hasWatchdog, bootId } = nodes?.get(nodeDnOf(this.#node)) ?? {}
     // Other nodes are waiting for an earlier guard's watchdog to reset this host. Joining without a watchdog would

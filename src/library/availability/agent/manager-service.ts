@@ -9,7 +9,6 @@ import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
 import { nodeDnOf } from '../manager/model/catalog.js'
 import type { CopyKind } from '../manager/model/model-copies.js'
@@ -17,6 +16,7 @@ import { newerKeysOf } from '../manager/model/model-level.js'
 import { asReplicated } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
 import { LeaseExpiries } from './leases/lease-expiries.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const AMF_SERVICE = new FeatureKey<AmfService>()
 
@@ -87,7 +87,7 @@ export class AmfService {
   reportStrays(node: string, components: readonly string[]): void {
     this.#strays = components
     const isReported = this.manager.state?.nodes.get(nodeDnOf(node))?.strays !== undefined
-    if (this.replica.level < V0_2_LEVEL || (components.length === 0 && !isReported)) return
+    if (!hasRule(this.replica.level, 'possibleCopies') || (components.length === 0 && !isReported)) return
     this.submit({ do: 'strays', node, components }).catch(() => {})
   }
 
@@ -108,7 +108,7 @@ export class AmfService {
     if (keys.length === 0) return
     // The level of a new cluster is known only after its first election.
     await this.sync()
-    if (this.replica.level < V0_2_LEVEL) throw this.replica.unsupported(`a configuration with ${keys.join(' and ')}`)
+    this.replica.checkSupport('extendedModel', `a configuration with ${keys.join(' and ')}`)
   }
 
   /** Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. */
@@ -127,7 +127,7 @@ export class AmfService {
   async replace(model: AmfModel): Promise<boolean> {
     await this.checkLevel(model)
     const { state } = await this.sync()
-    if (state === undefined || this.replica.level < V0_2_LEVEL) {
+    if (state === undefined || !hasRule(this.replica.level, 'inPlaceModelChanges')) {
       if (await this.load(model)) return false
     }
     // Even an unchanged model is submitted, because it supersedes earlier edits of the nodes' files.

@@ -5,9 +5,9 @@ import { readFile } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
 import { readAmfModel } from '../../../engine/config/amf/read-model.js'
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { copyOf, digestOf } from '../manager/model/model-copies.js'
 import type { AmfService } from './manager-service.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const POLL_MS = 1000
 /** The digest of a file that is missing, or has errors. */
@@ -33,7 +33,7 @@ export async function reportModelFile(service: AmfService, path: string, warn: (
       lastText = text
     }
     const { manager, self, isActive, replica } = service
-    if (isActive && manager.state !== undefined && replica.level >= V0_2_LEVEL) {
+    if (isActive && manager.state !== undefined && hasRule(replica.level, 'modelCopies')) {
       const known = copyOf(manager.state, self.nodeId, 'file')
       // The next round repeats a report that was not committed.
       if (known?.digest !== digest || known.pid === undefined)

@@ -141,7 +141,7 @@ export class Administration {
         const state = this.#context.component(component)
         if (state.presence === 'instantiation_failed') state.presence = 'uninstantiated'
         else if (state.presence === 'termination_failed') {
-          if (this.#context.hasFailoverRules) state.attempts = 0
+          if (this.#context.has('cleanupRetries')) state.attempts = 0
           this.#context.stopTimer(`cleanup ${component.dn}`)
           this.#context.stop(component, 'terminating')
         }

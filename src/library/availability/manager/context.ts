@@ -1,6 +1,7 @@
 // Queries on the manager's state, and the primitive changes that all decisions use: orders and timers. Must not know:
 // why an order is issued.
 
+import { FEATURE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import { dependentParts, isServing } from './dependencies.js'
 import { Catalog, type CatalogComponent, type CatalogUnit } from './model/catalog.js'
 import { changeBlocker } from './model/model-change.js'
@@ -17,6 +18,7 @@ import {
   type PartState,
   type UnitState,
 } from './state.js'
+import { hasRule, type FeatureRule } from '../../replication/consensus/feature-rules.js'
 
 type Owned = Partial<Pick<PartState, 'unit' | 'component' | 'instance'>>
 
@@ -30,18 +32,21 @@ export class ManagerContext {
   readonly #diff: ModelDiff | undefined
   /** True if an order or decision was made since this flag was last cleared. */
   isChanged = false
-  /** True if the feature level is 4 or higher. */
-  hasFailoverRules: boolean
+  featureLevel: number
   /** The parts of each unit, component and instance, keyed by distinguished name. */
   readonly #owned = new Map<string, PartState[]>()
 
-  constructor(catalog: Catalog, state: AmfState, hasFailoverRules = true) {
-    this.hasFailoverRules = hasFailoverRules
+  constructor(catalog: Catalog, state: AmfState, featureLevel = FEATURE_LEVEL) {
+    this.featureLevel = featureLevel
     this.catalog = catalog
     this.state = state
     this.#diff = state.next && state.isNextInPlace && diffModels(catalog, new Catalog(state.next))
     this.ending = state.next === undefined || state.isNextInPlace ? new Set() : endingGroups(state.model, state.next)
     for (const part of state.parts.values()) this.#own(part)
+  }
+
+  has(rule: FeatureRule): boolean {
+    return hasRule(this.featureLevel, rule)
   }
 
   /** The units and components that stop for a change in place. Undefined while that change is blocked. */
@@ -202,7 +207,7 @@ export class ManagerContext {
     this.component(component).presence = presence
     for (const part of this.partsOf({ component: component.dn })) part.order = undefined
     this.orderComponent(component, kind)
-    if (!this.hasFailoverRules) return
+    if (!this.has('stopOrder')) return
     for (const part of this.partsOf({ component: component.dn }).flatMap(each => dependentParts(this, each))) {
       const dependent = this.catalog.components.get(part.component)!
       const { presence: current, order } = this.component(dependent)

@@ -9,7 +9,7 @@ import type { PartState } from './state.js'
 export function isServing(context: ManagerContext, { state, order, component }: PartState): boolean {
   if (state !== 'active' || order !== undefined) return false
   const running = context.state.components.get(component)!
-  return !context.hasFailoverRules || (running.presence === 'instantiated' && running.order === undefined)
+  return !context.has('stopOrder') || (running.presence === 'instantiated' && running.order === undefined)
 }
 
 /** True if all parts that this one depends on, in the same unit and instance, are being served. */
@@ -28,7 +28,7 @@ export function dependentParts(context: ManagerContext, { unit, instance, part }
 
 /** An order that stops this component, or its work, waits until the components that depend on it have stopped. */
 export function waitsForDependents(context: ManagerContext, dn: string): boolean {
-  if (!context.hasFailoverRules) return false
+  if (!context.has('stopOrder')) return false
   // Levels and dependencies may contradict each other. Components in such a cycle do not wait for each other.
   const waitsFor = (other: string): boolean => isBusy(context, other, dn) && !allDependents(context, other).has(dn)
   return [...allDependents(context, dn)].some(waitsFor)

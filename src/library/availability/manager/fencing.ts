@@ -89,7 +89,7 @@ function isLostWithStrays({ state }: ManagerContext, nodeDn: string): boolean {
 
 /** True if the expiry of its lease does not prove that a lost node has stopped its components. */
 export function needsConfirmation(context: ManagerContext, nodeDn: string): boolean {
-  if (!context.hasFailoverRules) return false
+  if (!context.has('nodeFencing')) return false
   // rule: split-needs-confirmation
   if (mayBeSplit(context) && hasUnits(context, nodeDn)) return true
   if (context.state.nodes.get(nodeDn)!.hasWatchdog) return false
@@ -100,7 +100,7 @@ export function needsConfirmation(context: ManagerContext, nodeDn: string): bool
 
 /** Returns a unit of the group that may be active without the replicated state recording it, if there is one. */
 export function doubtfulUnit(context: ManagerContext, { units }: CatalogGroup): CatalogUnit | undefined {
-  if (!context.hasFailoverRules) return undefined
+  if (!context.has('nodeFencing')) return undefined
   // If quorum does not require a majority of the voters, a lost node may have committed decisions unknown to this side.
   const mayHaveDecided = quorumRuleOf(context) !== 'majority'
   return units.find(
@@ -121,7 +121,7 @@ export function fenceCause(context: ManagerContext, nodeDn: string): string {
 }
 
 export function needsFence(context: ManagerContext, nodeDn: string): boolean {
-  const isPossible = context.hasFailoverRules && context.catalog.nodes.get(nodeDn)!.fence !== undefined
+  const isPossible = context.has('nodeFencing') && context.catalog.nodes.get(nodeDn)!.fence !== undefined
   if (!isPossible || !context.state.isStarted) return false
   if (missesProbe(context, nodeDn)) return true
   // Where both sides can be quorate, even an idle node would be fenced.

@@ -45,7 +45,7 @@ export class Handover {
    * partition relies on it.
    */
   #notePrecedence(group: CatalogGroup): void {
-    if (!this.#context.hasFailoverRules || doubtfulUnit(this.#context, group) !== undefined) return
+    if (!this.#context.has('nodeFencing') || doubtfulUnit(this.#context, group) !== undefined) return
     for (const { dn } of group.instances) {
       const state = this.#context.state.instances.get(dn)!
       const started = this.#context.partsOf({ instance: dn }).filter(({ mayBeActive }) => mayBeActive)
@@ -214,7 +214,7 @@ export class Handover {
   #isCancelled(part: PartState, want: HaState): boolean {
     const { presence, order } = this.#context.state.components.get(part.component)!
     const hasStopped = order === undefined && (presence === 'uninstantiated' || presence === 'restarting')
-    return this.#context.hasFailoverRules && hasStopped && (want !== 'active' || !hasDependencies(this.#context, part))
+    return this.#context.has('stopOrder') && hasStopped && (want !== 'active' || !hasDependencies(this.#context, part))
   }
 
   #drop(part: PartState): void {

@@ -44,7 +44,7 @@ export function adminKey(dn: string): string {
 
 /** The events to record if the command succeeds. Call this before applying the command. */
 export function causesOf(context: ManagerContext, command: AmfCommand, { nodeId }: AmfOwner): readonly AmfCause[] {
-  if (command.do === 'join' && context.hasFailoverRules) {
+  if (command.do === 'join' && context.has('cleanupRetries')) {
     const known = (command.failed ?? []).filter(({ component }) => context.catalog.components.has(component))
     return known.map(({ component, reason }) => ({ what: 'refused', name: component, reason }))
   }

@@ -41,7 +41,7 @@ export class Lifecycle {
   #stepComponent(component: CatalogComponent, unit: CatalogUnit, isUnitWanted: boolean): void {
     const state = this.#context.component(component)
     if (state.order !== undefined || state.isDelayed) return
-    if (state.presence === 'termination_failed' && this.#context.hasFailoverRules) {
+    if (state.presence === 'termination_failed' && this.#context.has('cleanupRetries')) {
       this.#context.startTimer(`cleanup ${component.dn}`, backoffMs(state.attempts))
     }
     const isWanted =
@@ -84,7 +84,7 @@ export class Lifecycle {
     const state = this.#context.unit(unit)
     const { retryAfterMs } = this.#context.catalog.groups.get(unit.groupDn)!.group
     const hasEnded = this.#context.hasEnded(unit)
-    if (retryAfterMs !== undefined && this.#context.hasFailoverRules) {
+    if (retryAfterMs !== undefined && this.#context.has('unitRetries')) {
       if (state.isEnabled || !hasEnded) this.#context.stopTimer(`retry ${unit.dn}`)
       else this.#context.startTimer(`retry ${unit.dn}`, retryAfterMs)
     }
@@ -139,7 +139,7 @@ export class Lifecycle {
     const unit = this.#context.catalog.units.get(component.unitDn)!
     const isRetry = state.presence === 'termination_failed'
     if (!isDone) {
-      if (this.#context.hasFailoverRules) state.attempts = isRetry ? state.attempts + 1 : 0
+      if (this.#context.has('cleanupRetries')) state.attempts = isRetry ? state.attempts + 1 : 0
       // The component may still be doing its work, so no other unit takes over.
       state.presence = 'termination_failed'
       if (!isRetry) this.#disable(unit, 'rebootsOnTerminationFailure')

@@ -6,8 +6,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel, Component, ComponentServiceInstance, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import type { Stake } from '../../coordination/state/tickets.js'
-import { isBaseLevel, V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { AmfOperation, AmfRefusal } from './administration.js'
+import { restrictToLevel } from './command-rules.js'
 import { ManagerContext } from './context.js'
 import { decide, STARTUP } from './decide.js'
 import { waitsForDependents } from './dependencies.js'
@@ -21,7 +22,7 @@ import { type CopyKind, noteDepartures, noteLoad, noteStart } from './model/mode
 import { underNextModel } from './model/replace-model.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
 import { needsSubstitute, olderSnapshot } from './older-clients.js'
-import { amfRefused, DONE, perform, unknownAmfCommand } from './perform.js'
+import { amfRefused, DONE, perform } from './perform.js'
 import { readPlainText, writePlainText } from './plain-text.js'
 import {
   type AmfOwner,
@@ -35,6 +36,7 @@ import {
   type TimerState,
   writeAmfState,
 } from './state.js'
+import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 export type AmfCommand =
   /** Loads the initial model. The first model wins. */
@@ -126,14 +128,6 @@ export interface AmfWork {
   readonly part: string
 }
 
-const V0_2_FACTS: readonly (keyof AgentFacts)[] = [
-  'leaseMs',
-  'renewsInMemory',
-  'takeover',
-  'recordPath',
-  'host',
-  'isDiskFull',
-]
 const RETRY = { isRetry: true } as const
 /** A timer whose only purpose is to trigger a command with a timestamp for the history. */
 const CLOCK = 'clock'
@@ -150,29 +144,17 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'fence-tested',
   'fitness',
 ]
-const FAILOVER_COMMANDS: readonly AmfCommand['do'][] = ['fence', 'fenced', 'confirm-down']
-const V0_2_COMMANDS: readonly AmfCommand['do'][] = [
-  'absent',
-  'fitness',
-  'fence-tested',
-  'maintenance',
-  'maintained',
-  'copies',
-  'strays',
-]
 
 export class AmfManager {
   readonly legacy = {
-    level: V0_1_LEVEL,
+    level: RULE_LEVELS.nodeFencing as number,
     snapshot: (): Uint8Array => olderSnapshot(this.state),
     effect: (): 'snapshot after' => 'snapshot after',
     substitute: (): Uint8Array | undefined =>
       needsSubstitute(this.#lastCommand) ? amfCommand({ do: 'alive' }) : undefined,
   }
   #context: ManagerContext | undefined
-  #changesInPlace = false
-  #hasFailoverRules = false
-  #keepsAbsentAgents = false
+  #level = BASE_LEVEL
   #lastCommand: AmfCommand['do'] | undefined
   readonly #decided: () => void
 
@@ -199,12 +181,7 @@ export class AmfManager {
   apply(bytes: Uint8Array, owner: AmfOwner): AmfAnswer {
     const command = parseCommand(bytes)
     this.#lastCommand = command.do
-    // Reject these commands as a replica of an older release would.
-    if (!this.#hasFailoverRules && FAILOVER_COMMANDS.includes(command.do)) throw unknownAmfCommand(command)
-    if (!this.#keepsAbsentAgents && V0_2_COMMANDS.includes(command.do)) throw unknownAmfCommand(command)
-    if (!this.#keepsAbsentAgents) for (const fact of V0_2_FACTS) Reflect.deleteProperty(command, fact)
-    if (!this.#changesInPlace && (command.do === 'file' || command.do === 'swap')) throw unknownAmfCommand(command)
-    if (!this.#keepsAbsentAgents) for (const key of ['held', 'copies', 'probed']) Reflect.deleteProperty(command, key)
+    restrictToLevel(command, this.#level)
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
     // Heartbeats are frequent and change no decision, so skip the decision step.
@@ -224,12 +201,10 @@ export class AmfManager {
   }
 
   featureLevelChanged(level: number): void {
-    this.#changesInPlace = level >= V0_2_LEVEL
+    this.#level = level
     // Clients of version 0.1.0 cannot compute what follows from the commands of this level.
-    if (level >= V0_2_LEVEL) this.legacy.level = V0_2_LEVEL
-    this.#hasFailoverRules = !isBaseLevel(level)
-    this.#keepsAbsentAgents = level >= V0_2_LEVEL
-    if (this.#context !== undefined) this.#context.hasFailoverRules = this.#hasFailoverRules
+    if (hasRule(level, 'absentAgents')) this.legacy.level = RULE_LEVELS.absentAgents
+    if (this.#context !== undefined) this.#context.featureLevel = level
   }
 
   /** @internal */
@@ -291,15 +266,15 @@ export class AmfManager {
     const [problem] = checkAmfModel(model)
     if (problem !== undefined) return amfRefused(problem.message)
     const catalog = new Catalog(model)
-    this.#context = new ManagerContext(catalog, createAmfState(model, catalog), this.#hasFailoverRules)
+    this.#context = new ManagerContext(catalog, createAmfState(model, catalog), this.#level)
     this.#context.startTimer(STARTUP, model.startupTimeoutMs)
-    if (this.#changesInPlace) noteStart(this.#context.state, owner, kind, model)
+    if (this.#context.has('modelCopies')) noteStart(this.#context.state, owner, kind, model)
     return DONE
   }
 
   #reload(context: ManagerContext, model: AmfModel, kind: CopyKind | undefined, owner: AmfOwner): AmfAnswer {
     const { state } = context
-    const applies = this.#changesInPlace ? noteStart(state, owner, kind, model) : state.awaitsModel
+    const applies = context.has('modelCopies') ? noteStart(state, owner, kind, model) : state.awaitsModel
     delete state.awaitsModel
     if (!applies) return amfRefused('there is a model')
     return isDeepStrictEqual(state.next ?? state.model, model) ? DONE : this.#replace(context, model)
@@ -310,12 +285,10 @@ export class AmfManager {
     if (problem !== undefined) return amfRefused(problem.message)
     const refusal = new Maintenance(this.#context!).modelRefusal(model)
     if (refusal !== undefined) return amfRefused(refusal)
-    if (this.#changesInPlace) {
-      noteLoad(state)
-      state.isNextInPlace = true
-    }
+    if (hasRule(this.#level, 'modelCopies')) noteLoad(state)
+    if (hasRule(this.#level, 'inPlaceModelChanges')) state.isNextInPlace = true
     state.next = model
-    this.#context = new ManagerContext(catalog, state, this.#hasFailoverRules)
+    this.#context = new ManagerContext(catalog, state, this.#level)
     return DONE
   }
 
@@ -328,7 +301,7 @@ export class AmfManager {
     if (!units.every(unit => context.hasEnded(unit) && context.partsOf({ unit: unit.dn }).length === 0)) return false
     const state = context.state.isNextInPlace ? underChangedModel(context, next) : underNextModel(context.state, next)
     if (state === undefined) return false
-    this.#context = new ManagerContext(new Catalog(next), state, this.#hasFailoverRules)
+    this.#context = new ManagerContext(new Catalog(next), state, this.#level)
     new NodeAgents(this.#context).modelChanged()
     return true
   }
@@ -404,8 +377,7 @@ export class AmfManager {
   /** Replaces the whole state with the snapshot. */
   restore(snapshot: Uint8Array): void {
     const state = snapshot.length === 0 ? undefined : readAmfState(new TextDecoder().decode(snapshot))
-    this.#context =
-      state === undefined ? undefined : new ManagerContext(new Catalog(state.model), state, this.#hasFailoverRules)
+    this.#context = state === undefined ? undefined : new ManagerContext(new Catalog(state.model), state, this.#level)
   }
 }
 

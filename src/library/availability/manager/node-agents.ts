@@ -117,7 +117,7 @@ export class NodeAgents {
     if (refusal !== undefined) return refusal
     const unleased = request.held?.find(dn => !context.isComponentHeld(dn))
     if (unleased !== undefined) return `${unleased} is no longer in maintenance mode, and must stop first`
-    const failed = context.hasFailoverRules ? (request.failed ?? []).map(({ component }) => component) : []
+    const failed = context.has('cleanupRetries') ? (request.failed ?? []).map(({ component }) => component) : []
     // An unchanged boot id means that the node was not fenced, so no other node can have taken over its work.
     const keepsPrecedence =
       mayBeSplit(context) && isSure && request.bootId !== undefined && request.bootId === node.bootId
@@ -157,7 +157,7 @@ export class NodeAgents {
     const { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover, recordPath, host } = facts
     delete node.isAbsent
     node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
-    if (!this.#context.hasFailoverRules) return
+    if (!this.#context.has('nodeFencing')) return
     const optional = {
       quorum,
       hasWatchdog,

@@ -27,7 +27,7 @@ import {
   QueueFullError,
   ResultUnknownError,
 } from '../../core/errors.js'
-import { V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { RELEASE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import { OWNER } from '../state/tickets.js'
 
 export const SERVER_VERSION = 1
@@ -41,7 +41,7 @@ export const FINALIZE_QUERY = '?finalize'
  * A client appends `?` and its feature level to the name of a service. An older server replies that it has no such
  * service, and the client asks again with the next of these levels, and finally without one.
  */
-export const CLIENT_LEVELS: readonly number[] = [V0_2_LEVEL, V0_1_LEVEL]
+export const CLIENT_LEVELS: readonly number[] = RELEASE_LEVELS
 /** A snapshot may be as large as 1 GiB. */
 export const SERVER_FRAME_BYTES_MAX = 2 ** 30 + 2 ** 20
 export const CLIENT_FRAME_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024

@@ -6,6 +6,10 @@ import type { Restarter } from '../../core/reconnect/restarter.js'
 import type { Timers } from '../../core/timers.js'
 import type { HeldLease, LeaseHolder } from './lease.js'
 import type { CommandSource } from './service-backend.js'
+import { type FeatureRule } from '../../replication/consensus/feature-rules.js'
+
+/** The rules that code above a store may ask for. All predate sessions, whose clients do not know the level. */
+type StoreRule = Extract<FeatureRule, 'serviceTime' | 'mapRevisions' | 'jobOptions'>
 
 export interface StateListener {
   /** A later state has replaced the current one, without a notification of each change. */
@@ -37,10 +41,10 @@ export interface ServiceView {
   readonly blockingReason: string | undefined
   /** Why the replica in this process cannot write to its disk. */
   readonly diskError?: Error | undefined
-  /** False while the state is at feature level 1. */
-  readonly isUpgraded: boolean
-  /** Throws CS_ERR_NOT_SUPPORTED, naming the operation, unless `isUpgraded`. */
-  checkUpgraded(operation: string): void
+  /** True if the feature level of the state has this rule. */
+  supports(rule: StoreRule): boolean
+  /** Throws CS_ERR_NOT_SUPPORTED, naming the operation, unless the state has this rule. */
+  checkSupport(rule: StoreRule, operation: string): void
   /** The service time in microseconds. Undefined at level 1, and until a command has had a time. */
   now(): number | undefined
   /** Resolves when the state has every write that was acknowledged on any node before the call. */

@@ -6,13 +6,13 @@ import type { Socket } from 'node:net'
 import { ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer, Timers } from '../../core/timers.js'
-import { isBaseLevel, V0_1_LEVEL } from '../../replication/consensus/features.js'
 import { LeaseLength } from '../common/lease.js'
 import { encodeFrame, type ServerFrame } from '../common/server-frames.js'
 import type { StateIdentity } from '../common/service-backend.js'
 import type { StateFollower } from '../replica/served-clients.js'
 import type { LegacyView } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
+import { RULE_LEVELS, hasRule, supportsLevel } from '../../replication/consensus/feature-rules.js'
 
 /** Unsent bytes for a client that does not read, in addition to its last snapshot. */
 const UNREAD_BYTES_MAX = 64 << 20
@@ -70,13 +70,13 @@ export class ClientFeed implements StateFollower {
   get #legacy(): LegacyView | undefined {
     const { level, replica } = this.#options
     const view: LegacyView | undefined = replica.machine.legacy
-    const changedAt = view?.level ?? V0_1_LEVEL
-    return level < changedAt && replica.level >= changedAt ? view : undefined
+    const changedAt = view?.level ?? RULE_LEVELS.serviceTime
+    return supportsLevel(replica.level, changedAt) && !supportsLevel(level, changedAt) ? view : undefined
   }
 
   /** True if the client supports neither feature levels nor the service time. */
   get #isLegacy(): boolean {
-    return isBaseLevel(this.#options.level)
+    return !hasRule(this.#options.level, 'reportedLevel')
   }
 
   applied(owner: Owner, number: number, command: Uint8Array): void {

@@ -7,7 +7,7 @@ import { FrameReader } from '../../call-protocol/frame-reader.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
-import { BASE_LEVEL, isBaseLevel } from '../../replication/consensus/features.js'
+import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { LeaseLength } from '../common/lease.js'
 import {
@@ -25,6 +25,7 @@ import type { ServiceConnectionOptions } from '../server-connection/connection.j
 import { ServerWatchdog } from '../server-connection/server-watchdog.js'
 import type { OwnedMachine } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 export interface ServerConnectionOptions<Result> extends ServiceConnectionOptions {
   readonly machine: OwnedMachine<Result>
@@ -127,7 +128,8 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   }
 
   heartbeat(): Promise<void> {
-    return isBaseLevel(this.#level) ? this.sync() : this.#ask(this.#syncs, number => ({ kind: 'heartbeat', number }))
+    if (!hasRule(this.#level, 'absentOwners')) return this.sync()
+    return this.#ask(this.#syncs, number => ({ kind: 'heartbeat', number }))
   }
 
   #ask<Value>(waiting: Map<number, Waiting<Value>>, frameOf: (number: number) => ClientFrame): Promise<Value> {
@@ -185,7 +187,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
         break
       case 'time':
         this.#stateMicros = frame.stateMicros
-        if (!isBaseLevel(this.#level)) machine.advance?.(frame.stateMicros)
+        if (hasRule(this.#level, 'serviceTime')) machine.advance?.(frame.stateMicros)
         if (frame.nowMicros > 0) this.#clock.observe(frame.nowMicros)
         else this.#clock.reset()
         this.#clock.isKnown = frame.nowMicros > 0
@@ -222,7 +224,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   #restore(snapshot: Uint8Array): void {
     const { machine, replaced } = this.#options
     machine.restore(snapshot)
-    if (!isBaseLevel(this.#level)) machine.advance?.(this.#stateMicros)
+    if (hasRule(this.#level, 'serviceTime')) machine.advance?.(this.#stateMicros)
     replaced()
   }
 

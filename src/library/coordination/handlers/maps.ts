@@ -90,7 +90,7 @@ async function watch(args: WatchArguments, { session, signal }: RunningCall): Pr
   )
   signal.throwIfAborted()
   if (replica.driver === undefined || table !== replica.machine) throw new ClosedError('the service of maps')
-  if (afterRevision !== undefined) replica.checkUpgraded('watch with afterRevision')
+  if (afterRevision !== undefined) replica.checkSupport('mapRevisions', 'watch with afterRevision')
   const passed = progress ? (revision: number): void => stream.progress(revision) : undefined
   const request = { map, prefix, afterRevision, requireQuorum, format: CALL_VALUES, passed }
   const { revision, changes } = watchStartOf(table, request)

@@ -59,8 +59,11 @@ export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTick
       this.#waiters.delete(wake)
     }
     if (!claim.signal.aborted) return { reason: 'the handle was closed', validMs: 0 }
-    const { driver, isUpgraded, machine, self } = this.#replica
-    const isReserved = driver?.isClosed === false && isUpgraded && machine.find(self, claim.number) !== undefined
+    const { driver, machine, self } = this.#replica
+    const isReserved =
+      driver?.isClosed === false &&
+      this.#replica.supports('absentOwners') &&
+      machine.find(self, claim.number) !== undefined
     return { reason: claim.signal.reason.message, validMs: isReserved ? this.#promisedMs : 0 }
   }
 

@@ -125,7 +125,7 @@ export const QUEUE_CALLS: CallTable = {
       // A call that is refused leaves the handle open.
       const failure = failureOf(error, options, STRICT)
       if (session.get(handle, ServedJob).claim.state === 'held')
-        queuesOf(session.cluster).replica.checkUpgraded('job.fail')
+        queuesOf(session.cluster).replica.checkSupport('jobOptions', 'job.fail')
       return endJob(session, handle, (jobs, claim) => jobs.end(claim, failure))
     },
   }),

@@ -13,7 +13,6 @@ import {
   WriteSkippedError,
   withFate,
 } from '../../core/errors.js'
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { CommandSource } from '../common/service-backend.js'
 import { GRANTS_PAUSED, isInterruption, type SessionEvent } from '../common/session-protocol.js'
 import type { CommandSink } from '../common/store-access.js'
@@ -25,6 +24,7 @@ import type { SessionCommand, SessionConnection } from '../state/session-command
 import type { Owner } from '../state/tickets.js'
 import { type SessionMember, SessionService } from './session-service.js'
 import { TicketFeed } from './ticket-feed.js'
+import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 const ID_LIMIT = 2 ** 48
 
@@ -132,7 +132,10 @@ export class ServedSession implements SessionMember {
     } catch (cause) {
       if (cause instanceof GrantsPausedError) {
         const seconds = Math.ceil(grantPauseMs(cause.gate) / 1000)
-        if (seconds > 0 && isNonBlockingRequest(typeof command === 'function' ? command(V0_2_LEVEL) : command))
+        if (
+          seconds > 0 &&
+          isNonBlockingRequest(typeof command === 'function' ? command(RULE_LEVELS.sessions) : command)
+        )
           throw withFate(new WaitTimeoutError(`${GRANTS_PAUSED}, in about ${seconds} s`), 'no')
         await grantsResumed(cause, this.replica.timers)
         throw new WriteSkippedError(GRANTS_PAUSED)
@@ -159,8 +162,8 @@ export class ServedSession implements SessionMember {
   async #connect(command: SessionCommand<'open' | 'resume'>, epoch: number): Promise<SessionService> {
     const { replica } = this
     const service = await this.#join()
-    if (replica.level < V0_2_LEVEL) await service.backend.sync()
-    if (replica.level < V0_2_LEVEL) throw replica.unsupported('a session')
+    if (!hasRule(replica.level, 'sessions')) await service.backend.sync()
+    replica.checkSupport('sessions', 'a session')
     const owner = (await service.backend.submitForSessions(command)) as Owner
     if (this.#isClosed) throw new ClosedError('the connection')
     const connection = { id: command.id, epoch }

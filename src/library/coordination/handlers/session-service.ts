@@ -3,7 +3,6 @@
 
 import { ConnectionLostError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { batchDelayMs, isPreferredBatch } from '../common/session-protocol.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
@@ -12,6 +11,7 @@ import type { StateFollower } from '../replica/served-clients.js'
 import { announcedLeaseMs } from '../replica/session-terms.js'
 import { GrantsPausedError } from '../state/grant-gate.js'
 import type { SessionCommand } from '../state/session-commands.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** Clients are not notified of a shorter interruption, such as an ordinary membership change. */
 const BLOCKED_MS = 500
@@ -99,7 +99,7 @@ export class SessionService implements StateFollower {
     const { gate, sessions } = backend
     if (gate === undefined || sessions.maxLeaseMs > 0) return
     await backend.sync()
-    while (gate.state.isPaused && gate.level >= V0_2_LEVEL && sessions.maxLeaseMs === 0) {
+    while (gate.state.isPaused && hasRule(gate.level, 'sessions') && sessions.maxLeaseMs === 0) {
       if ((await announcedLeaseMs(this.#replica.cluster)) > 0) return
       // A state without any command stays paused.
       await backend.submitForSessions({ kind: 'renew', sessions: [] })

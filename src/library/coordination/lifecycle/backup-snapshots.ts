@@ -19,10 +19,10 @@ import {
   WaitTimeoutError,
 } from '../../core/errors.js'
 import { relayCommand } from '../../replication/commands.js'
-import { isBaseLevel } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { BACKUP_PAUSE_MAX_MS, backupMarker } from '../replica/backup-pause.js'
 import type { AnyServiceReplica } from './service-replica.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const FIRST_PAUSE_MS = 25
 /** The number of backup attempts. The pause doubles each time, so the last five use the longest one. */
@@ -108,7 +108,7 @@ function pausingDriver(service: string, { driver }: AnyServiceReplica): ReplicaD
     throw new ClusterError(CsError.TRY_AGAIN, `the service '${service}' restarted during the backup; try again`)
   }
   // rule: backup-needs-pausing-replicas
-  if (!isBaseLevel(driver.status.featureLevel)) return driver
+  if (hasRule(driver.status.featureLevel, 'backupPause')) return driver
   const reason = `the service '${service}' is not upgraded yet: a voter is absent, or a replica runs an older release`
   throw new ClusterError(CsError.NOT_SUPPORTED, `no consistent backup can be taken, because ${reason}`)
 }

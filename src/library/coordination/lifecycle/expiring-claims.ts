@@ -16,7 +16,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
   protected abstract override restartTtl(claim: Claim<Request, Held>): Promise<void>
 
   protected override ttlLeftMs({ request }: Claim<Request, Held>, ticket: Held | undefined): number | undefined {
-    if (!this.access.isUpgraded) return request.ttlMs
+    if (!this.access.supports('serviceTime')) return request.ttlMs
     const now = ticket?.expiresAt ? this.access.now() : undefined
     return now === undefined ? undefined : (ticket!.expiresAt! - now) / 1000
   }

@@ -4,7 +4,7 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { ClosedError, ClusterError, ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { FEATURE_LEVEL } from '../../replication/consensus/features.js'
+import { FEATURE_LEVEL, isUpgrade } from '../../replication/consensus/feature-rules.js'
 import type { MajorityControl } from '../../replication/machine/types.js'
 import { UNREPORTED_VERSION } from '../../replication/majority/upgrade-status.js'
 import { FINALIZE_QUERY, SERVER_VERSION } from '../common/server-frames.js'
@@ -88,7 +88,7 @@ function controlOf(replica: AnyServiceReplica): MajorityControl | undefined {
 }
 
 function hasSwitched(replica: AnyServiceReplica): boolean {
-  return replica.driver?.status.featureLevel === FEATURE_LEVEL
+  return replica.driver !== undefined && !isUpgrade(replica.driver.status.featureLevel, FEATURE_LEVEL)
 }
 
 function whyNotFinalize(replica: AnyServiceReplica): string | undefined {

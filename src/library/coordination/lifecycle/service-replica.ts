@@ -11,7 +11,7 @@ import { ClosedError, ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Restarter } from '../../core/reconnect/restarter.js'
 import type { Timers } from '../../core/timers.js'
-import { BASE_LEVEL, isBaseLevel } from '../../replication/consensus/features.js'
+import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { isOtherClusterError } from '../../replication/majority/halt-errors.js'
@@ -34,6 +34,7 @@ import type { ServerChoiceOptions } from './server-choice.js'
 import { connectToServer } from './server-choice.js'
 import { StateCopy } from './state-copy.js'
 import { StateLossReporter } from './state-loss.js'
+import { hasRule, type FeatureRule } from '../../replication/consensus/feature-rules.js'
 
 const SERVICE_REPLICAS = new FeatureKey<Map<string, AnyServiceReplica>>()
 const HALT_LISTENER = new FeatureKey<{ onOtherCluster?: (error: Error) => void }>()
@@ -162,12 +163,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.#level
   }
 
-  get isUpgraded(): boolean {
-    return !isBaseLevel(this.level)
+  supports(rule: FeatureRule): boolean {
+    return hasRule(this.level, rule)
   }
 
-  checkUpgraded(operation: string): void {
-    if (!this.isUpgraded) throw this.unsupported(operation)
+  checkSupport(rule: FeatureRule, operation: string): void {
+    if (!this.supports(rule)) throw this.unsupported(operation)
   }
 
   now(): number | undefined {
@@ -278,7 +279,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** True if the replica in this process may have a new state, and has not applied the entry that sets its level. */
   get #mayLackLevel(): boolean {
     // rule: open-waits-for-level
-    return isBaseLevel(this.#level) && this.driver?.algorithm.index === 0
+    return !hasRule(this.#level, 'reportedLevel') && this.driver?.algorithm.index === 0
   }
 
   /** Forced recovery: continues without the missing nodes. Returns false if that was not needed. */

@@ -21,7 +21,7 @@ import {
 import { FieldReader } from '../../codecs/fields.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
-import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { LegacyView } from '../state/connections.js'
 import type { GatedLocks } from '../state/grant-gate.js'
 import { HeapViews, ViewedMap, ViewedSet } from '../state/heap-views.js'
@@ -40,6 +40,7 @@ import {
 } from '../state/tickets.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 export interface LockRequest {
   readonly number: number
@@ -209,9 +210,10 @@ export class LockTable {
   /** The copies of older clients have no values. */
   readonly legacy: LegacyView = {
     snapshot: () => bytesOf(this.#openSnapshot(false)),
-    snapshotAt: level => bytesOf(this.#openSnapshot(!isBaseLevel(this.#level), level >= V0_2_LEVEL)),
+    snapshotAt: level =>
+      bytesOf(this.#openSnapshot(hasRule(this.#level, 'serviceTime'), hasRule(level, 'leaderValues'))),
     effect: () => (this.#hadValue ? 'snapshot' : 'same'),
-    isUnknownAt: level => level < V0_2_LEVEL && this.#hadValue,
+    isUnknownAt: level => !hasRule(level, 'leaderValues') && this.#hadValue,
   }
   readonly #output: LockOutput
   #views = new HeapViews()
@@ -325,7 +327,7 @@ export class LockTable {
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): LockAnswer {
     this.#hadValue = false
-    const command = this.#level < V0_2_LEVEL ? decodeWith(FIRST_COMMAND, bytes) : decodeWith(COMMAND, bytes)
+    const command = hasRule(this.#level, 'leaderValues') ? decodeWith(COMMAND, bytes) : decodeWith(FIRST_COMMAND, bytes)
     this.#hadValue = 'value' in command
     switch (command.kind) {
       case 'acquire':
@@ -473,7 +475,7 @@ export class LockTable {
   }
 
   openSnapshot(): SnapshotView {
-    return this.#openSnapshot(!isBaseLevel(this.#level))
+    return this.#openSnapshot(hasRule(this.#level, 'serviceTime'))
   }
 
   #openSnapshot(isTimed: boolean, keepsValues = isTimed): SnapshotView {

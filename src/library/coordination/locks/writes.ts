@@ -1,7 +1,6 @@
 // The writes of locks and elections. In: the checked arguments of a call, from this process or from a client of the
 // coordination server. Out: a command for the state machine, and its result. Each owner numbers its own requests.
 
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
 import { submitUpgraded } from '../lifecycle/upgraded-command.js'
@@ -26,11 +25,11 @@ export const LOCK_WRITES = {
 
   'lock.campaign'(sink: Sink, args: Published & Omit<LockRequest, 'clock' | 'kind' | 'isShared'>): Promise<LockAnswer> {
     const request = { ...args, kind: LockKind.ELECTION, isShared: false, clock: clock(sink.service.timers) }
-    return submitUpgraded(sink, 'elect with a value', acquireCommand(request, args.value), V0_2_LEVEL)
+    return submitUpgraded(sink, 'leaderValues', 'elect with a value', acquireCommand(request, args.value))
   },
 
   'lock.publish'(sink: Sink, { number, value }: Published): Promise<LockAnswer> {
-    return submitUpgraded(sink, 'lead.publish', publishCommand(number, value), V0_2_LEVEL)
+    return submitUpgraded(sink, 'leaderValues', 'lead.publish', publishCommand(number, value))
   },
 
   'lock.renew'(sink: Sink, { number }: { readonly number: number }): Promise<LockAnswer> {

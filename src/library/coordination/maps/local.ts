@@ -188,7 +188,7 @@ export class LocalMapStore extends MapReader implements MapStore {
     const table = await this.settled((table, now) => table.store.overdue(request.map, request.prefix, now))
     request.signal?.throwIfAborted()
     if (table !== this.replica.machine) throw new ClosedError('the service of maps')
-    if (request.afterRevision !== undefined) this.replica.checkUpgraded('watch with afterRevision')
+    if (request.afterRevision !== undefined) this.replica.checkSupport('mapRevisions', 'watch with afterRevision')
     const { watch, loaded } = this.#watchers.open(table, request)
     // An outage may have started since the table was read.
     if (this.replica.restarter?.isRestarting) this.#watchers.suspend(table, this.replica.blockingReason ?? '')

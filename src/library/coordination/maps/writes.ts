@@ -3,7 +3,6 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../core/errors.js'
-import { isBaseLevel } from '../../replication/consensus/features.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
 import { submitUpgraded } from '../lifecycle/upgraded-command.js'
@@ -11,6 +10,7 @@ import type { Expected, MapWriteRequest, VersionCondition } from './commands.js'
 import { changeCommand, clearCommand, incrementCommand, transactCommand } from './commands.js'
 import type { CheckedTransaction, CheckedWrite } from './options.js'
 import type { MapAnswer } from './state.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 type Sink = CommandSink<MapAnswer>
 
@@ -33,7 +33,8 @@ export interface SwapArguments extends AtKey {
 export const MAP_WRITES = {
   async 'map.set'(sink: Sink, args: { readonly map: string } & CheckedWrite): Promise<void> {
     const write = requestOf(args)
-    if (write.ttlMs === 'keep') await submitUpgraded(sink, "ttlMs: 'keep'", transactCommand(args.map, [], [write]))
+    if (write.ttlMs === 'keep')
+      await submitUpgraded(sink, 'mapTransactions', "ttlMs: 'keep'", transactCommand(args.map, [], [write]))
     else await sink.submit(replaceCommand(sink, args.map, write, 'any'))
   },
 
@@ -49,7 +50,12 @@ export const MAP_WRITES = {
     sink: Sink,
     { map, key, by = 1, ttlMs = 0 }: AtKey & { readonly by?: number; readonly ttlMs?: number | undefined },
   ): Promise<{ readonly count: number }> {
-    const { isDone, count } = await submitUpgraded(sink, 'increment', incrementCommand(map, key, by, ttlMs))
+    const { isDone, count } = await submitUpgraded(
+      sink,
+      'mapTransactions',
+      'increment',
+      incrementCommand(map, key, by, ttlMs),
+    )
     if (isDone) return { count: count! }
     const reason = count === undefined ? 'its value is not a safe integer' : `${count} + ${by} is not a safe integer`
     const error = new ClusterError(
@@ -65,7 +71,7 @@ export const MAP_WRITES = {
     { map, conditions, writes }: { readonly map: string } & CheckedTransaction,
   ): Promise<{ readonly succeeded: boolean; readonly versions: readonly VersionCondition[] }> {
     const command = transactCommand(map, conditions, writes.map(requestOf))
-    const { isDone, versions } = await submitUpgraded(sink, 'transaction', command)
+    const { isDone, versions } = await submitUpgraded(sink, 'mapTransactions', 'transaction', command)
     return { succeeded: isDone, versions: Array.from(versions!, ([key, version]) => ({ key, version })) }
   },
 
@@ -75,7 +81,7 @@ export const MAP_WRITES = {
   ): Promise<{ readonly succeeded: boolean }> {
     const write: MapWriteRequest = { key, value, isEphemeral: ephemeral ?? 'keep', ttlMs: ttlMs ?? 'keep' }
     const { isDone } = await sink.submit(level => {
-      if (!isBaseLevel(level)) return transactCommand(map, [{ key, version }], [write])
+      if (hasRule(level, 'mapTransactions')) return transactCommand(map, [{ key, version }], [write])
       if (ttlMs === 'keep') throw sink.service.unsupported("ttlMs: 'keep'")
       return replaceCommand(sink, map, write, version)
     })

@@ -80,7 +80,7 @@ export class LocalQueueStore implements QueueStore {
     turn?: ScanTurn,
   ): Promise<readonly StoredDeadLetter[]> {
     const table = await this.#copy.sync()
-    this.#replica.checkUpgraded('deadLetters')
+    this.#replica.checkSupport('jobOptions', 'deadLetters')
     const time = readClock(this.#replica)
     const { timers } = this.#replica
     const dead = await scanInTurn(turn, () => runInSteps(timers, table.listings.deadLetters(queue, after, limit)))

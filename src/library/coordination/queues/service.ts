@@ -79,7 +79,7 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
   }
 
   async #skip(claim: JobClaim, error: Error): Promise<void> {
-    const hasDeadLetters = this.access.isUpgraded
+    const hasDeadLetters = this.access.supports('jobOptions')
     this.#warn(claim, error, hasDeadLetters)
     // rule: undecodable-job-leaves-queue
     if (hasDeadLetters) return this.end(claim, deliveryEnd('rejected', jobErrorText(error.message)))
@@ -115,7 +115,7 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
   async end(claim: JobClaim, end: DeliveryEnd): Promise<void> {
     if (claim.state !== 'held') return
     const needsSwitch = end.outcome === 'failed' || end.outcome === 'rejected'
-    if (needsSwitch) this.access.checkUpgraded('job.fail')
+    if (needsSwitch) this.access.checkSupport('jobOptions', 'job.fail')
     this.#deliveries.set(claim.number, { claim, end })
     await this.release(claim)
   }

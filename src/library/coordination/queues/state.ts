@@ -6,7 +6,6 @@
 import { decodeWith } from '../../codecs/codecs.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
-import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { LegacyView } from '../state/connections.js'
 import { STATE_BYTES_MAX, stateSizeOf, utf8Length, type WriteKind } from '../state/size-limit.js'
 import { AT_ONCE, type Background } from '../state/steps.js'
@@ -38,6 +37,7 @@ import {
   timeAfter,
 } from './records.js'
 import { decodeQueues, encodeQueues, openQueuesSnapshot, type QueuesHead } from './snapshot.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 export type QueueAnswer =
   | { readonly state: 'added' | 'duplicate'; readonly id: number }
@@ -74,7 +74,8 @@ export class QueueTable {
   readonly legacy: LegacyView = {
     snapshot: () => encodeQueues(this.#set, this.#head(false)),
     effect: () => this.#oldEffect(),
-    isUnknownAt: level => level < V0_2_LEVEL && ['forget', 'cancel'].includes(this.#last?.command.kind ?? ''),
+    isUnknownAt: level =>
+      !hasRule(level, 'queueRemovals') && ['forget', 'cancel'].includes(this.#last?.command.kind ?? ''),
   }
   readonly #output: QueueOutput
   readonly #background: Background
@@ -83,7 +84,7 @@ export class QueueTable {
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
   #isTimed = false
-  #hasAllCommands = false
+  #hasRemovals = false
   /** True if the state was restored from a version 2 snapshot. It then keeps that format at any feature level. */
   #wasTimed = false
   /** True if the state may contain what version 1 cannot express. */
@@ -105,8 +106,8 @@ export class QueueTable {
   }
 
   featureLevelChanged(level: number): void {
-    this.#isTimed = !isBaseLevel(level)
-    this.#hasAllCommands = level >= V0_2_LEVEL
+    this.#isTimed = hasRule(level, 'jobOptions')
+    this.#hasRemovals = hasRule(level, 'queueRemovals')
     this.#mayHaveOptions ||= this.#isTimed
   }
 
@@ -222,7 +223,7 @@ export class QueueTable {
   }
 
   #decode(bytes: Uint8Array): JobCommand {
-    if (this.#hasAllCommands) return decodeWith(QUEUE_COMMAND, bytes)
+    if (this.#hasRemovals) return decodeWith(QUEUE_COMMAND, bytes)
     // rule: job-options-begin-at-switch
     if (this.#isTimed) return decodeWith(TIMED_QUEUE_COMMAND, bytes)
     return decodeWith(UNTIMED_QUEUE_COMMAND, bytes)

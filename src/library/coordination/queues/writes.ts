@@ -3,7 +3,6 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../core/errors.js'
-import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
 import { submitUpgraded } from '../lifecycle/upgraded-command.js'
@@ -25,6 +24,7 @@ import type { CheckedPutOptions } from './options.js'
 import { jobSettingsOf } from './options.js'
 import type { DeliveryEnd } from './records.js'
 import type { QueueAnswer } from './state.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 type Sink = CommandSink<QueueAnswer>
 
@@ -49,7 +49,8 @@ export const QUEUE_WRITES = {
     const { delayMs, retry, deduplication } = jobSettingsOf(args)
     const answer = await sink.submit(level => {
       const now = clock(sink.service.timers)
-      if (!isBaseLevel(level)) return addJobCommand({ clock: now, queue, value, delayMs, retry, deduplication })
+      if (hasRule(level, 'jobOptions'))
+        return addJobCommand({ clock: now, queue, value, delayMs, retry, deduplication })
       if (delayMs > 0 || retry || deduplication) throw sink.service.unsupported('put with options')
       return putCommand(queue, value, now)
     })
@@ -61,7 +62,7 @@ export const QUEUE_WRITES = {
     sink: Sink,
     { queue, id }: InQueue & { readonly id: number },
   ): Promise<{ readonly cancelled: boolean }> {
-    const answer = await submitUpgraded(sink, 'queue.cancel', cancelJobCommand(queue, id), V0_2_LEVEL)
+    const answer = await submitUpgraded(sink, 'queueRemovals', 'queue.cancel', cancelJobCommand(queue, id))
     if (answer.state !== 'changed') throw noAnswer(queue)
     return { cancelled: answer.count > 0 }
   },
@@ -71,7 +72,7 @@ export const QUEUE_WRITES = {
   },
 
   async 'queue.forgetDeduplicationIds'(sink: Sink, { queue }: InQueue): Promise<{ readonly count: number }> {
-    const answer = await submitUpgraded(sink, 'forgetDeduplicationIds', forgetIdsCommand(queue), V0_2_LEVEL)
+    const answer = await submitUpgraded(sink, 'queueRemovals', 'forgetDeduplicationIds', forgetIdsCommand(queue))
     if (answer.state !== 'changed') throw noAnswer(queue)
     return { count: answer.count }
   },
@@ -103,7 +104,9 @@ export const QUEUE_WRITES = {
     const now = clock(sink.service.timers)
     // Older replicas would requeue a job twice if its number were repeated.
     const numbers = [...new Set(ends.map(({ number }) => number))]
-    return sink.submit(level => (isBaseLevel(level) ? returnCommand(numbers, now) : endDeliveriesCommand(ends, now)))
+    return sink.submit(level =>
+      hasRule(level, 'jobOptions') ? endDeliveriesCommand(ends, now) : returnCommand(numbers, now),
+    )
   },
 }
 
@@ -114,7 +117,7 @@ async function changeDead(
   { queue, ids }: SelectedLetters,
 ): Promise<{ readonly count: number }> {
   const request = { clock: clock(sink.service.timers), queue, ids: ids === 'all' ? undefined : ids }
-  const answer = await submitUpgraded(sink, `${kind}Letters`, deadLettersCommand(kind, request))
+  const answer = await submitUpgraded(sink, 'jobOptions', `${kind}Letters`, deadLettersCommand(kind, request))
   if (answer.state !== 'changed') throw noAnswer(queue)
   return { count: answer.count }
 }

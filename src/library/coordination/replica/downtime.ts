@@ -1,9 +1,9 @@
 // Measures the time since the last stamp when no replica has a running clock. Each node measures it on its own wall
 // clock, and no single node decides unless it is the only voter. In: the state, wall clocks. Out: microseconds.
 
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { lowerMedian } from '../state/clock-offsets.js'
 import type { ConnectedMachine } from '../state/connections.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 type TimedState = Pick<ConnectedMachine<unknown>, 'time' | 'offsets' | 'level'>
 
@@ -13,7 +13,7 @@ export function clockOffsetOf({ time, offsets, level }: TimedState, nodeId: numb
   const offset = offsets.of(nodeId) ?? offsets.median
   if (offset !== undefined) return offset
   // rule: single-report-is-no-reference
-  if (level >= V0_2_LEVEL && offsets.reports.length === 1) return undefined
+  if (hasRule(level, 'clockOffsets') && offsets.reports.length === 1) return undefined
   // Backups and older snapshots have no reports. The last stamp has the median clock, but that of an older release has
   // its sender's. The service time itself started from another reading of a wall clock, so take the later of the two.
   // rule: last-writer-is-no-reference

@@ -7,7 +7,8 @@ import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { isMapUnsupported } from '../../core/nodelist/node-keys.js'
-import { FEATURE_LEVEL, V0_1_LEVEL } from '../../replication/consensus/features.js'
+import { FEATURE_LEVEL, V0_1_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { supportsLevel } from '../../replication/consensus/feature-rules.js'
 
 const LEVEL_HOLD = new FeatureKey<LevelHold>()
 
@@ -24,7 +25,7 @@ export function allowedLevel(configured: unknown, environment: NodeJS.ProcessEnv
 function parseHold(name: string, value: unknown): number {
   if (value === undefined) return FEATURE_LEVEL
   const text = String(value).trim()
-  if (/^\d+$/.test(text) && Number(text) >= V0_1_LEVEL) return Number(text)
+  if (/^\d+$/.test(text) && supportsLevel(Number(text), V0_1_LEVEL)) return Number(text)
   const message = `${name} must be a feature level of at least ${V0_1_LEVEL}, not '${escapeControls(text)}'`
   throw new ClusterError(CsError.INVALID_PARAM, message)
 }

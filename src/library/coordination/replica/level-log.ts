@@ -3,6 +3,7 @@
 
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { isUpgrade } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 
 const LEVEL_LOG = new FeatureKey<Map<string, string>>()
@@ -26,7 +27,7 @@ export function logBlockedLevel({ context }: ClusterHandle, driver: ReplicaDrive
           'warning',
           `Coordination services stay at feature level ${featureLevel} of ${supportedLevel}: ${blockedReason}.`,
         )
-      } else if (featureLevel === supportedLevel && logged.has(driver.name)) {
+      } else if (!isUpgrade(featureLevel, supportedLevel) && logged.has(driver.name)) {
         logOnce('notice', `Coordination services have switched to feature level ${featureLevel}.`)
       }
     }

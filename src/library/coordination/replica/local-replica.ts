@@ -18,7 +18,7 @@ import {
   syncReplica,
 } from '../../replication/commands.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
-import { isBaseLevel, V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { V0_1_LEVEL } from '../../replication/consensus/feature-rules.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import type { ReplicaDirectory } from '../../replication/storage/directory.js'
@@ -44,6 +44,7 @@ import { RingPauses } from './ring-pauses.js'
 import { followQuorum, type ServiceVoters, serviceVoters } from './service-voters.js'
 import { SessionExpiry } from './session-expiry.js'
 import { TimeKeeper } from './time-keeper.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const COMMAND_LIMIT = new FeatureKey<{ max: number }>()
 
@@ -127,7 +128,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const lease = LeaseLength.of(cluster)
     const keepsAbsentOwners = (): boolean =>
       machine.keepsAbsentOwners &&
-      (!machine.hasOwnLeases || (lease.coversRemovals && machine.level >= V0_2_LEVEL && !voters.canSplit))
+      (!machine.hasOwnLeases || (lease.coversRemovals && hasRule(machine.level, 'absentAgents') && !voters.canSplit))
     const stallSeconds = (): number => lease.callSeconds
     let replica: LocalReplica<Result> | undefined
     const running = (): readonly Member[] | undefined => replica?.driver.presence.members
@@ -249,7 +250,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     if (!LEASED_SERVICES.includes(service)) return
     // The level of the log may be uncommitted, and that of the state machine may belong to a replaced state.
     const level = (): number => Math.min(machine.level, driver.status.featureLevel)
-    const marker = new LeaseMarker(cluster, service, () => !driver.isClosed && !isBaseLevel(level()))
+    const marker = new LeaseMarker(cluster, service, () => !driver.isClosed && hasRule(level(), 'absentOwners'))
     machine.observers.add({ levelChanged: () => marker.review() })
     this.#marker = marker
   }
@@ -266,7 +267,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** True if this process keeps its locks and jobs although its replica is not active, until its lease expires. */
   get keepsOwnership(): boolean {
     const { control, state } = this.driver.algorithm
-    if (this.#evictor === undefined || isBaseLevel(this.#machine.level) || state === 'closed') return false
+    if (this.#evictor === undefined || !hasRule(this.#machine.level, 'absentOwners') || state === 'closed') return false
     // rule: removal-keeps-ownership
     if (this.#lease.coversRemovals) return true
     // rule: partition-ends-ownership
@@ -359,7 +360,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   }
 
   get #canBatch(): boolean {
-    return !isBaseLevel(this.#machine.level) && this.#time?.clock.isKnown === true
+    return hasRule(this.#machine.level, 'commandBatches') && this.#time?.clock.isKnown === true
   }
 
   /** Stamps a command that the caller submits at once. */
@@ -402,7 +403,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
 
   heartbeat(): Promise<void> {
     if (this.memoryLeases !== undefined) return this.memoryLeases.renew()
-    if (this.#heartbeats === undefined || isBaseLevel(this.#machine.level)) return syncReplica(this.driver)
+    if (this.#heartbeats === undefined || !hasRule(this.#machine.level, 'absentOwners')) return syncReplica(this.driver)
     return this.#heartbeats.send()
   }
 

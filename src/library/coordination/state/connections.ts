@@ -16,7 +16,7 @@ import { decodeWith, encodeWith, listOf, recordOf, U32, VIEW } from '../../codec
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
-import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
 import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
@@ -29,6 +29,7 @@ import { SESSION_COMMAND } from './session-commands.js'
 import { NO_SESSIONS, SESSIONS_STATE, SessionTable } from './sessions.js'
 import { checkStateSize, QUOTA, type Quota, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
 import { type Owner, ownerKey, type Stake } from './tickets.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 /**
  * The first connection number. Connection numbers replace process ids in owner ids, and real process ids are far lower.
@@ -126,7 +127,7 @@ export interface LegacyView {
   isUnknownAt?(level: number): boolean
   /** The snapshot for a client of this level that the view does not serve, if later levels extend the format. */
   snapshotAt?(level: number): Uint8Array
-  /** The view serves clients that predate this feature level. Defaults to 4. */
+  /** The view serves clients that predate this feature level. Defaults to that of the service time. */
   readonly level?: number
   snapshot(): Uint8Array
   /**
@@ -301,7 +302,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   featureLevelChanged(level: number): void {
     // Earlier snapshots have no reports, so the replicas may know different ones.
-    if (level >= V0_2_LEVEL && this.#level < V0_2_LEVEL) this.offsets.reports = []
+    if (hasRule(level, 'clockOffsets') && !hasRule(this.#level, 'clockOffsets')) this.offsets.reports = []
     this.#level = level
     if (this.gate !== undefined) this.gate.level = level
     this.#machine.featureLevelChanged?.(level)
@@ -355,8 +356,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   apply(bytes: Uint8Array, replica: Owner): Result | undefined {
     const fields = new FieldReader(bytes)
     let connection = fields.u32()
-    if (!isBaseLevel(this.#level)) {
-      const hasEpoch = connection === EPOCH_STAMP_CONNECTION && this.#level >= V0_2_LEVEL
+    if (hasRule(this.#level, 'serviceTime')) {
+      const hasEpoch = connection === EPOCH_STAMP_CONNECTION && hasRule(this.#level, 'timeEpochs')
       const stamp =
         hasEpoch || connection === STAMP_CONNECTION
           ? { reading: fields.u53(), timeOfDay: fields.u53(), epoch: hasEpoch ? fields.u32() : 0 }
@@ -367,11 +368,12 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
         return undefined
       }
       if (stamp !== undefined) this.#stamp(stamp, replica, undefined)
-      this.#quota = connection === QUOTA_CONNECTION && this.#level >= V0_2_LEVEL ? QUOTA.read(fields) : undefined
+      this.#quota =
+        connection === QUOTA_CONNECTION && hasRule(this.#level, 'replicatedQuota') ? QUOTA.read(fields) : undefined
       if (this.#quota !== undefined) connection = fields.u32()
       // Only the sender of a batch looks at its result.
       if (connection === BATCH_CONNECTION) return this.#applyBatch(fields, replica, false) as Result
-      if (connection === SESSION_CONNECTION && this.#level >= V0_2_LEVEL)
+      if (connection === SESSION_CONNECTION && hasRule(this.#level, 'sessions'))
         return this.#applyBatch(fields, replica, true) as Result
     }
     if (connection === GATE_CONNECTION) {
@@ -413,7 +415,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   #applyCommand(command: Uint8Array, owner: Owner, number: number): Result {
     // rule: rules-begin-at-switch
-    const admitted = isBaseLevel(this.#level) ? command : this.#admit(command, owner)
+    const admitted = hasRule(this.#level, 'admission') ? this.#admit(command, owner) : command
     try {
       return this.#machine.apply(admitted, owner)
     } finally {
@@ -444,7 +446,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   #startEpoch({ micros, timeOfDay }: TimeState, nodeId: number): void {
     // rule: new-epoch-drops-offsets
     this.offsets.reports = []
-    if (this.#level < V0_2_LEVEL) return
+    if (!hasRule(this.#level, 'timeEpochs')) return
     if (this.#time.micros > 0) this.#timeEpoch++
     else this.offsets.add({ nodeId, reading: micros, timeOfDay })
   }
@@ -460,7 +462,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   #advance(micros: number): void {
-    if (isBaseLevel(this.#level) || this.#machine.advance === undefined) return
+    if (!hasRule(this.#level, 'serviceTime') || this.#machine.advance === undefined) return
     this.#machine.advance(micros)
     this.#follower.advanced?.(micros)
   }
@@ -489,21 +491,21 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   #admit(command: Uint8Array, owner: Owner): Uint8Array {
     const { stored } = this.#machine
     // rule: size-limit
-    if (stored !== undefined) checkStateSize(stored, command, this.#limitBytes, this.#quota, this.#level >= V0_2_LEVEL)
+    if (stored !== undefined)
+      checkStateSize(stored, command, this.#limitBytes, this.#quota, hasRule(this.#level, 'replicatedQuota'))
     return this.gate?.admit(command, owner) ?? command
   }
 
   /** Applies a membership change. The clients of a replica leave with it. `ids` adds the replicas' incarnations. */
   membersChanged({ members, left, joined }: ReplicasChange, ids?: ChangedReplicas): void {
-    const isBase = isBaseLevel(this.#level)
     // No replica has stayed: the state is new, or all nodes have stopped.
-    const isRestart = !isBase && joined.length > 0 && joined.length === members.length
+    const isRestart = hasRule(this.#level, 'restartRecovery') && joined.length > 0 && joined.length === members.length
     // Pause grants first, so that the departures below grant no lock.
     // rule: restart-pauses-grants
     if (isRestart) this.recovered()
     if (isRestart) this.#stopTime()
     this.offsets.membersChanged(members)
-    const keeps = !isBase && this.keepsAbsentOwners && ids !== undefined
+    const keeps = hasRule(this.#level, 'absentOwners') && this.keepsAbsentOwners && ids !== undefined
     if (keeps) for (const replica of ids.left) this.#applyAbsence(replica)
     // A membership change has no stamp, and the last one may be old.
     // rule: departure-has-no-time
@@ -583,14 +585,16 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   openSnapshot(): SnapshotView {
     const fields = new FieldWriter()
     const parts: (Uint8Array | SnapshotView)[] = []
-    if (!isBaseLevel(this.#level)) {
+    if (hasRule(this.#level, 'serviceTime')) {
       const head = new FieldWriter()
-      head.u32(this.sessions.wasUsed ? SESSIONS_EXTENDED : this.#level >= V0_2_LEVEL ? CLOCKS_EXTENDED : EXTENDED)
+      head.u32(
+        this.sessions.wasUsed ? SESSIONS_EXTENDED : hasRule(this.#level, 'clockOffsets') ? CLOCKS_EXTENDED : EXTENDED,
+      )
       GATE_STATE.write(head, this.gate?.state ?? OPEN_GATE)
       parts.push(head.finish(), (this.#machine.starts ?? new RetentionStarts()).openSnapshot())
       EXTENSION.write(fields, { time: this.#time, absences: this.absences.state })
     }
-    if (this.#level >= V0_2_LEVEL)
+    if (hasRule(this.#level, 'clockOffsets'))
       CLOCKS_EXTENSION.write(fields, { epoch: this.#timeEpoch, reports: this.offsets.reports })
     // A restore writes at level 4 to drop the clocks, but the layout with sessions always has them.
     else if (this.sessions.wasUsed) CLOCKS_EXTENSION.write(fields, { epoch: 0, reports: [] })

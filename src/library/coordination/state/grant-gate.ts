@@ -14,8 +14,9 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { type Decoded, decodeWith, encodeWith, FLAG, recordOf, U53, variantOf } from '../../codecs/codecs.js'
 import { ClusterError, CommandOutdatedError, keepErrorNames } from '../../core/errors.js'
-import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { Owner } from './tickets.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const MINUTE_MICROS = 60_000_000
 /** A ceiling is reserved this far ahead of the clock, and renewed halfway. Tokens jump to it after a power cut. */
@@ -116,7 +117,7 @@ export class GrantGate {
   /** True until the first ceiling of a new, restored or recovered state is in force. */
   get canRaise(): boolean {
     const { isPaused, ceiling } = this.#state
-    return this.level >= V0_2_LEVEL && isPaused && ceiling === 0 && this.#locks.tokens !== undefined
+    return hasRule(this.level, 'clockedTokenCeiling') && isPaused && ceiling === 0 && this.#locks.tokens !== undefined
   }
 
   /** True if a new state has reserved a ceiling. A recovery would have moved the tokens up to it. */
@@ -128,13 +129,13 @@ export class GrantGate {
   get #lowestCeiling(): number {
     const { tokens } = this.#locks
     // rule: restart-adds-no-margin
-    const margin = this.level >= V0_2_LEVEL ? (tokens?.pending() ?? 0) + 1 : MARGIN
+    const margin = hasRule(this.level, 'clockedTokenCeiling') ? (tokens?.pending() ?? 0) + 1 : MARGIN
     return (tokens?.highest() ?? 0) + margin
   }
 
   /** The lowest ceiling that allows another request. It leaves tokens for the requests that are already waiting. */
   get #neededCeiling(): number {
-    return this.#lowestCeiling - (this.level >= V0_2_LEVEL ? 0 : MARGIN / 2)
+    return this.#lowestCeiling - (hasRule(this.level, 'clockedTokenCeiling') ? 0 : MARGIN / 2)
   }
 
   /** The ceiling to reserve at this time of day. Undefined if the present one is far enough ahead of it. */

@@ -23,7 +23,7 @@ import {
 } from './election/new-directories.js'
 import { isBackup, isOfLaterEra, outlasts, winsMerge } from './election/precedence.js'
 import { reportedLevels, reportedLog, statusReports } from './election/status.js'
-import { BASE_LEVEL, isBaseLevel } from './features.js'
+import { BASE_LEVEL } from './feature-rules.js'
 import { ReplicaGroup } from './group.js'
 import { Journal, type SavedReplica } from './journal.js'
 import { EntryKind, ReplicaLog } from './log.js'
@@ -61,6 +61,7 @@ import {
   type Term,
 } from './term.js'
 import { isOneStep } from './voters.js'
+import { hasRule, supportsLevel } from './feature-rules.js'
 
 /**
  * The result of a request to change the voters.
@@ -121,7 +122,7 @@ export class ConsensusCore implements ReplicaContext {
     const log = image === undefined ? new ReplicaLog() : decodeHistory(image.history)
     const { output } = options
     if (image !== undefined) {
-      if (log.features.level > (options.service?.level ?? BASE_LEVEL)) {
+      if (!supportsLevel(options.service?.level ?? BASE_LEVEL, log.features.level)) {
         this.halt('outdated')
         return
       }
@@ -230,14 +231,14 @@ export class ConsensusCore implements ReplicaContext {
 
   /** Older replicas commit without the cluster's quorum, so it applies only above the base level. */
   get followsQuorum(): boolean {
-    return this.options.service?.followsQuorum === true && !isBaseLevel(this.memory.log.features.level)
+    return this.options.service?.followsQuorum === true && hasRule(this.memory.log.features.level, 'clusterQuorum')
   }
 
   get departures(): number {
     const { log } = this.memory
     const { service, self } = this.options
     // rule: absent-owner-keeps-its-commands
-    return service?.keepsAbsentOwners?.() && !isBaseLevel(log.features.level) ? 0 : log.departuresOf(self)
+    return service?.keepsAbsentOwners?.() && hasRule(log.features.level, 'absentOwners') ? 0 : log.departuresOf(self)
   }
 
   get mayCommit(): boolean {
@@ -447,7 +448,7 @@ export class ConsensusCore implements ReplicaContext {
     // Use the feature level of the current log, because a command may be resent after a new state has started.
     const { service } = this.options
     const { features, isDurable } = this.memory.log
-    const isBase = isBaseLevel(features.level)
+    const isBase = !hasRule(features.level, 'durableState')
     const bytes = service !== undefined && isBase ? atBaseLevel(data) : data
     const isRecord = !isBase && isDurable && !service?.commitsInMemory
     return { type: GroupMessage.COMMAND, incarnation, term, number, isRecord, data: bytes }
@@ -557,7 +558,7 @@ export class ConsensusCore implements ReplicaContext {
       message.counter >= MarkerFlag.REFUSAL
     ) {
       const level = message.counter - MarkerFlag.REFUSAL
-      if (level > (this.options.service?.level ?? BASE_LEVEL)) this.halt('outdated')
+      if (!supportsLevel(this.options.service?.level ?? BASE_LEVEL, level)) this.halt('outdated')
       return
     }
     if (message.type === GroupMessage.READY) this.#hearHolder(sender)
@@ -611,7 +612,8 @@ export class ConsensusCore implements ReplicaContext {
     const next = report.forcesRecovery && report.inTerm ? round + 1 : round
     this.group.reported({ replica: sender, report })
     this.#reportRelease()
-    if (report.remembers && !report.isUnused && report.supportedLevel > 0) this.memory.usedState = report.stateId
+    if (report.remembers && !report.isUnused && supportsLevel(report.supportedLevel, BASE_LEVEL))
+      this.memory.usedState = report.stateId
     // rule: new-directories-restart-election
     const bringsDirectory = this.group.cameLate(sender) && needsElectionForDirectories(this)
     if (this.follows && this.isCertain && (bringsDirectory || this.#outranksLog(sender, report))) {

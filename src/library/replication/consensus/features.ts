@@ -2,27 +2,9 @@
 // level or make the state durable. Out: the level at a position. docs/internals/replication.md has the rules.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { BASE_LEVEL, isUpgrade } from './feature-rules.js'
 import { type Fingerprint, NO_FINGERPRINT } from './term.js'
-
-/** The level of every log that does not name one. Replicas that predate feature levels can follow it. */
-export const BASE_LEVEL = 1
-/**
- * The highest level that this release supports. A release that changes the effect of any command must raise this
- * number. No release has had level 2 or 3.
- */
-export const FEATURE_LEVEL = 5
-/** The highest level of version 0.1.0. */
-export const V0_1_LEVEL = 4
-/** The level of all changes in version 0.2.0. Below it, nothing is stored or sent that version 0.1.0 cannot read. */
-export const V0_2_LEVEL = 5
-
-/**
- * True for the rules from before version 0.1.0. They lack durable services, the service time, absent owners, the newer
- * operations of maps and queues, and fencing in the availability manager.
- */
-export function isBaseLevel(level: number): boolean {
-  return level <= BASE_LEVEL
-}
+import { hasRule } from './feature-rules.js'
 
 interface LevelStart {
   readonly level: number
@@ -51,11 +33,11 @@ export class LogFeatures {
 
   /** True if the entry at this index is the first of its level. */
   risesAt(index: number): boolean {
-    return index <= this.levelAt && this.levelOf(index) > this.levelOf(index - 1)
+    return index <= this.levelAt && isUpgrade(this.levelOf(index - 1), this.levelOf(index))
   }
 
   raise(level: number, index: number): void {
-    if (level <= this.level) return
+    if (!isUpgrade(this.level, level)) return
     this.#earlier = [...this.#earlier, { level: this.level, at: this.levelAt }]
     this.level = level
     this.levelAt = index
@@ -82,7 +64,7 @@ export class LogFeatures {
    * joins a group. For a higher level alone, its calls would hang without an error.
    */
   writeEarlier(fields: FieldWriter): void {
-    if (this.level < V0_2_LEVEL) return
+    if (!hasRule(this.level, 'levelHistory')) return
     fields.list(this.#earlier, ({ level, at }) => {
       fields.u32(level)
       fields.u53(at)
@@ -90,7 +72,7 @@ export class LogFeatures {
   }
 
   readEarlier(fields: FieldReader): void {
-    if (this.level < V0_2_LEVEL) return
+    if (!hasRule(this.level, 'levelHistory')) return
     this.#earlier = fields.list(LEVEL_START_BYTES, () => ({ level: fields.u32(), at: fields.u53() }))
   }
 }

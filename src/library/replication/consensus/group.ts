@@ -3,7 +3,7 @@
 // contents.
 
 import type { ReplicaStatus } from './election/choice.js'
-import { BASE_LEVEL } from './features.js'
+import { BASE_LEVEL } from './feature-rules.js'
 import type { ReleaseMessage } from './messages.js'
 import {
   addressKey,
@@ -15,6 +15,7 @@ import {
 } from './replica-id.js'
 import { SickDisks } from './sick-disks.js'
 import { countVoters, majorityOf } from './voters.js'
+import { supportsLevel } from './feature-rules.js'
 
 /** How much of the log a holder has stored on disk. */
 export interface StoredLog {
@@ -147,7 +148,7 @@ export class ReplicaGroup {
   /** True if the member is known not to support that feature level. */
   isOutdated(member: ReplicaAddress, level: number): boolean {
     const status = this.statusOf(member)
-    return status !== undefined && (status.report.supportedLevel || BASE_LEVEL) < level
+    return status !== undefined && !supportsLevel(status.report.supportedLevel || BASE_LEVEL, level)
   }
 
   departs(member: ReplicaAddress): void {

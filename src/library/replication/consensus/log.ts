@@ -5,7 +5,8 @@
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { isBookkeeping } from './command-parts.js'
-import { BASE_LEVEL, isBaseLevel, LogFeatures, V0_2_LEVEL } from './features.js'
+import { BASE_LEVEL, isUpgrade } from './feature-rules.js'
+import { LogFeatures } from './features.js'
 import { LoggedMembers, type LoggedMembersChange } from './logged-members.js'
 import {
   REPLICA_ID_BYTES,
@@ -32,6 +33,7 @@ import {
 } from './term.js'
 import { TermIndex } from './term-index.js'
 import { isOneStep } from './voters.js'
+import { hasRule } from './feature-rules.js'
 
 /** Deduplication remembers at most this many submitters, the most recent ones. */
 export const SESSIONS_MAX = 4096
@@ -165,7 +167,8 @@ export class ReplicaLog {
 
   /** True from level 5 on, if the only uncommitted change of voters is one node's takeover of a memory-only state. */
   get isTakingOverInMemory(): boolean {
-    if (this.#isDurable || this.features.level < V0_2_LEVEL || this.#announced !== undefined) return false
+    if (this.#isDurable || !hasRule(this.features.level, 'interruptedTakeovers') || this.#announced !== undefined)
+      return false
     const first = this.#tail[this.#votersAt - this.#committed - 1]
     return first?.kind === EntryKind.OPEN && first.number === 0 && this.#votersAt > 1 && this.#voters.length === 1
   }
@@ -329,7 +332,7 @@ export class ReplicaLog {
     const length = this.#point.length + 1
     const words = [kind, term.era, term.seq, term.nodeId, term.round, from.nodeId, from.pid, from.incarnation, number]
     // At the base feature level, omit the payload: witnesses and older replicas must get the same checksum without it.
-    if (!isBaseLevel(this.features.level)) words.push(checksumOfBytes(entry.data))
+    if (hasRule(this.features.level, 'payloadChecksums')) words.push(checksumOfBytes(entry.data))
     this.#point = { term, length, fingerprint: addToFingerprint(this.#point.fingerprint, words) }
     this.#tail.push(entry)
     return true
@@ -378,7 +381,7 @@ export class ReplicaLog {
 
   #upgrade(level: number, directoryIds: readonly ReplicaId[]): boolean {
     const index = this.#point.length + 1
-    const isRaised = level > this.features.level
+    const isRaised = isUpgrade(this.features.level, level)
     this.features.raise(level, index)
     if (this.#isDurable || !this.#voters.every(voter => directoryIds.some(({ nodeId }) => nodeId === voter)))
       return isRaised

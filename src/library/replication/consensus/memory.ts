@@ -3,7 +3,7 @@
 
 import { ContinuousPeers } from './continuous-peers.js'
 import { Copies } from './copies.js'
-import { V0_1_LEVEL } from './features.js'
+import { isUpgrade, V0_1_LEVEL } from './feature-rules.js'
 import type { Journal, LogBound, SavedReplica } from './journal.js'
 import { type CommittedEntry, type LogBeginning, type LogEntry, ReplicaLog } from './log.js'
 import { compareTerms, type Fingerprint, type LogPoint, NO_TERM, type Term } from './term.js'
@@ -182,7 +182,7 @@ export class ReplicaMemory {
     for (const entry of entries) {
       if (!this.#appendToLog(entry)) continue
       // rule: new-level-needs-image
-      if (log.features.level > readableLevel) needsImage = true
+      if (isUpgrade(readableLevel, log.features.level)) needsImage = true
       else this.#journal.append({ entry, index: log.point.length, committed: log.committed })
     }
     if (needsImage) this.#journal.replace(log)

@@ -32,7 +32,6 @@
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { isBaseLevel } from './features.js'
 import type { LogBound } from './journal.js'
 import { EntryKind, type EntryKindCode } from './log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
@@ -48,6 +47,7 @@ import {
   writePoint,
   writeTerm,
 } from './term.js'
+import { hasRule } from './feature-rules.js'
 
 /** The magic number and version that start every message. The type follows in the highest byte. */
 export const MESSAGE_PREFIX = 0x4d52 | (2 << 16)
@@ -330,7 +330,7 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       for (const list of [message.directoryIds, message.holders, message.members]) {
         fields.list(list, replica => writeReplicaId(fields, replica))
       }
-      if (message.level === undefined || isBaseLevel(message.level)) break
+      if (message.level === undefined || !hasRule(message.level, 'reportedLevel')) break
       fields.u32(message.level)
       fields.u32(message.mayHaveLost ? 1 : 0)
       break

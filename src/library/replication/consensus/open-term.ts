@@ -6,7 +6,7 @@ import type { ReplicaStatus } from './election/choice.js'
 import { followsInterruptedTakeover } from './election/interrupted-takeover.js'
 import { hasDurableWrites } from './election/status.js'
 import { winsOverUnrelated } from './election/unrelated.js'
-import { BASE_LEVEL, V0_2_LEVEL } from './features.js'
+import { BASE_LEVEL, isUpgrade } from './feature-rules.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import {
   type CatchUpMarker,
@@ -38,6 +38,7 @@ import { type ReceivingTerm, TransferReceiver } from './transfer/receiver.js'
 import { TransferPace } from './transfer/transfer-pace.js'
 import { allowedLevelOf, blocksFinalize, commonLevel, durableDirectoryIds, levelLimits } from './upgrade.js'
 import { blockingOf } from './voters.js'
+import { hasRule } from './feature-rules.js'
 
 /** Defaults for the fields that most entries do not use. */
 const NOTHING = { number: 0, data: new Uint8Array(), voters: [], members: [] } as const
@@ -155,7 +156,7 @@ export class OpenTerm {
     this.#hasLostElection = isFull && !winsOverSender(self, sender, statuses)
     // If the state gets a new id, only the named holders start with it, unless it is known to be complete.
     // rule: late-member-follows-takeover
-    const isComplete = !isNew && !message.mayHaveLost && (message.level ?? BASE_LEVEL) >= V0_2_LEVEL
+    const isComplete = !isNew && !message.mayHaveLost && hasRule(message.level ?? BASE_LEVEL, 'lateMembers')
     if (voters.length === 0 || isComplete) this.#continued = message.point
     for (const status of statuses) {
       const { replica, report } = status
@@ -339,8 +340,8 @@ export class OpenTerm {
     const { features, voters, isDurable } = memory.log
     if (options.service === undefined || !this.follows) return
     // This runs for every receipt, and the allowed level depends on the free space, which is slow to compute.
-    if (isDurable && features.level >= options.service.level) return
-    if (isDurable && features.level >= allowedLevelOf(options.service)) return
+    if (isDurable && !isUpgrade(features.level, options.service.level)) return
+    if (isDurable && !isUpgrade(features.level, allowedLevelOf(options.service))) return
     const statuses = group.statusesOfAll
     if (statuses === undefined) return
     const level = commonLevel(this.#context, voters, statuses)
@@ -358,7 +359,7 @@ export class OpenTerm {
   #proposeUpgrade(level: number, directoryIds: readonly ReplicaId[]): void {
     const { memory, securedLength } = this.#context
     const { features, membersAt, openedAt, votersMayChange } = memory.log
-    if (level <= features.level && directoryIds.length === 0) return
+    if (!isUpgrade(features.level, level) && directoryIds.length === 0) return
     if (votersMayChange || securedLength < Math.max(openedAt, features.levelAt)) return
     const proposal = `${membersAt} ${level} ${directoryIds.length}`
     if (this.#upgraded === proposal) return
@@ -513,7 +514,7 @@ export class OpenTerm {
   readonly #reviewAgain = (): void => this.review()
 
   receive(chunk: TransferChunk): void {
-    this.pace.chunkDelivered(chunk, this.#context.memory.log.features.level < V0_2_LEVEL)
+    this.pace.chunkDelivered(chunk, !hasRule(this.#context.memory.log.features.level, 'transferProgress'))
     this.#giving.chunkDelivered(chunk)
     this.#receiver?.receive(chunk)
   }

@@ -1,8 +1,9 @@
 // The history in a stored image: a log without its committed entries. Bytes to objects and back.
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { FEATURE_LEVEL, isBaseLevel, V0_1_LEVEL } from './features.js'
+import { FEATURE_LEVEL, isUnreleasedLevel } from './feature-rules.js'
 import { ReplicaLog } from './log.js'
+import { supportsLevel } from './feature-rules.js'
 
 export function encodeHistory(log: ReplicaLog): Uint8Array {
   const fields = new FieldWriter()
@@ -16,10 +17,10 @@ export function decodeHistory(history: Uint8Array): ReplicaLog {
   const fields = new FieldReader(history)
   const log = ReplicaLog.read(fields)
   log.readExtension(fields)
-  // A later release may add fields. `resume` refuses its log because of the level.
-  if (!fields.isWhole && log.features.level <= FEATURE_LEVEL) throw new RangeError('the stored log is malformed')
   const { level } = log.features
-  if (!isBaseLevel(level) && level < V0_1_LEVEL) {
+  // A later release may add fields. `resume` refuses its log because of the level.
+  if (!fields.isWhole && supportsLevel(FEATURE_LEVEL, level)) throw new RangeError('the stored log is malformed')
+  if (isUnreleasedLevel(level)) {
     throw new RangeError(`the stored log has feature level ${level} of a development build: run version 0.1.0 first`)
   }
   return log

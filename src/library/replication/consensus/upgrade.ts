@@ -3,8 +3,9 @@
 
 import type { ReplicaContext, ServiceOptions } from './context.js'
 import type { ReplicaStatus } from './election/choice.js'
-import { BASE_LEVEL, isBaseLevel, V0_1_LEVEL } from './features.js'
+import { BASE_LEVEL, isUpgrade, V0_1_LEVEL } from './feature-rules.js'
 import { NO_REPLICA, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import { hasRule } from './feature-rules.js'
 
 /**
  * A node that keeps the log from rising above `level`.
@@ -59,7 +60,7 @@ export function levelLimits(context: ReplicaContext): readonly LevelLimit[] {
     { nodeId: options.self.nodeId, level: allowedLevelOf(options.service), cause: 'held' },
     ...absentVoters(context, memory.log.voters),
   ]
-  return limits.filter(({ level }) => level < supported)
+  return limits.filter(({ level }) => isUpgrade(level, supported))
 }
 
 /** A finalize overrides holds and hosts that only vote, but never shuts out a replica that may be older. */
@@ -81,7 +82,7 @@ function absentVoters(context: ReplicaContext, voters: readonly number[]): reado
   const { service } = options
   // A takeover removes a voter only until it returns, perhaps with its old release.
   // rule: takeover-keeps-level
-  const mayReturn = service?.followsQuorum === true && !isBaseLevel(memory.log.features.level)
+  const mayReturn = service?.followsQuorum === true && hasRule(memory.log.features.level, 'clusterQuorum')
   return withoutMember(context, mayReturn ? [...voters, ...options.voters] : voters).map((nodeId): LevelLimit => {
     if (options.excluded?.().includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'behind' }
     if (!nodes.includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'down' }
@@ -120,5 +121,5 @@ export function durableDirectoryIds(
   statuses: readonly ReplicaStatus[],
 ): readonly ReplicaId[] {
   const directoryIds = directoryIdsOf(statuses)
-  return !isBaseLevel(level) && nodesWithoutDirectory(voters, directoryIds).length === 0 ? directoryIds : []
+  return hasRule(level, 'durableState') && nodesWithoutDirectory(voters, directoryIds).length === 0 ? directoryIds : []
 }

@@ -7,10 +7,10 @@
 // only paused meanwhile, it sees nothing but quorate rings, so each ring is also checked for a pause before it is used.
 
 import type { ConsensusCore } from '../consensus/core.js'
-import { V0_2_LEVEL } from '../consensus/features.js'
 import type { Term } from '../consensus/term.js'
 import { countVoters, majorityOf } from '../consensus/voters.js'
 import type { QuorateRing } from '../machine/types.js'
+import { hasRule } from '../consensus/feature-rules.js'
 
 /** The ring number of a decision that holds for all rings, as in a cluster without a quorum provider. */
 export const ANY_RING = 0
@@ -211,7 +211,8 @@ export class QuorumFollower {
     const { voters, directoryIds, isDurable, features, openedAt } = memory.log
     const { sickDisks } = group
     const { nodeId } = options.self
-    if (!voters.some(voter => sickDisks.has(voter)) || !isDurable || features.level < V0_2_LEVEL) return false
+    if (!voters.some(voter => sickDisks.has(voter)) || !isDurable || !hasRule(features.level, 'sickDiskTakeover'))
+      return false
     if (options.directoryId === undefined || sickDisks.isLocalSick || sickDisks.has(nodeId)) return false
     const healthy = group.members.map(member => member.nodeId).filter(node => !sickDisks.has(node))
     if (countVoters(voters, new Set(healthy)) >= majorityOf(voters)) return false

@@ -2,7 +2,7 @@
 // log without voters, which continues with the configured ones when all of them are present.
 
 import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
-import { FEATURE_LEVEL } from '../consensus/features.js'
+import { FEATURE_LEVEL } from '../consensus/feature-rules.js'
 import type { ImageSource } from '../consensus/journal.js'
 import { ReplicaLog } from '../consensus/log.js'
 import { encodeHistory } from '../consensus/stored-history.js'

@@ -3,9 +3,9 @@
 import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
 import { hasDurableWrites } from '../consensus/election/status.js'
-import { V0_1_LEVEL } from '../consensus/features.js'
 import { directoryIdsOf, nodesWithoutDirectory } from '../consensus/upgrade.js'
 import type { ReplicaHealth } from '../machine/types.js'
+import { RULE_LEVELS } from '../consensus/feature-rules.js'
 
 export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHealth {
   const { group, memory, options } = core
@@ -37,7 +37,7 @@ function memoryOnlyReason({ group, memory, options, follows }: ConsensusCore): s
     return `node ${options.self.nodeId} has no directory`
   }
   if (!follows) return 'this node does not have the state yet'
-  const older = group.members.find(member => group.isOutdated(member, V0_1_LEVEL))
+  const older = group.members.find(member => group.isOutdated(member, RULE_LEVELS.durableState))
   if (older !== undefined) return `process ${older.pid} on node ${older.nodeId} runs an older release`
   const { voters } = memory.log
   const absent = group.withoutHolder(voters)

@@ -2,10 +2,11 @@
 // keeps the state below the level of this release. ../consensus/upgrade.ts has the rules.
 
 import type { ConsensusCore } from '../consensus/core.js'
-import { BASE_LEVEL, V0_2_LEVEL } from '../consensus/features.js'
+import { BASE_LEVEL, isUpgrade } from '../consensus/feature-rules.js'
 import type { ReplicaAddress } from '../consensus/replica-id.js'
 import { blocksFinalize, type LevelLimit, levelLimits } from '../consensus/upgrade.js'
 import type { NodeVersion, UpgradeState } from '../machine/types.js'
+import { hasRule } from '../consensus/feature-rules.js'
 
 /** All releases that do not report their version have this one. */
 export const UNREPORTED_VERSION = '0.1.0'
@@ -17,7 +18,7 @@ export function upgradeState(core: ConsensusCore): UpgradeState | undefined {
   const { log } = core.memory
   const supportedLevel = core.options.service?.level ?? BASE_LEVEL
   const state = { featureLevel: log.features.levelOf(log.committed), supportedLevel, nodes: nodeVersions(core) }
-  const limits = log.features.level < supportedLevel ? levelLimits(core) : []
+  const limits = isUpgrade(log.features.level, supportedLevel) ? levelLimits(core) : []
   if (limits.length === 0) return state
   const describe = (list: readonly LevelLimit[]): string =>
     [...new Set(list.map(limit => limitText(core, limit)))].join('; ')
@@ -28,7 +29,7 @@ export function upgradeState(core: ConsensusCore): UpgradeState | undefined {
 
 export function versionOfMember({ group, memory }: ConsensusCore, member: ReplicaAddress): string {
   const level = group.statusOf(member)?.report.supportedLevel ?? memory.log.features.level
-  return group.releaseOf(member)?.version ?? (level < V0_2_LEVEL ? UNREPORTED_VERSION : UNKNOWN)
+  return group.releaseOf(member)?.version ?? (hasRule(level, 'reportedVersion') ? UNKNOWN : UNREPORTED_VERSION)
 }
 
 /** The versions of the members, and of the daemons on voters without one. */

@@ -8,7 +8,6 @@ import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FIRST_CONNECTION } from '../../coordination/state/connections.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import type { SaClient } from '../common/client.js'
 import { reportExit, submitAs } from '../common/client-replica.js'
@@ -18,6 +17,7 @@ import type { GuardedChange } from '../fencing/guard.js'
 import type { CheckpointDeadline } from './content.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
 import { type CheckpointAnswer, CheckpointTable } from './state.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const CHECKPOINT_STATE = new FeatureKey<CheckpointState>()
 
@@ -100,7 +100,7 @@ export class CheckpointState {
   async #readEpoch(): Promise<number | undefined> {
     await this.#resumed()
     const table = await this.known()
-    if (this.replica.level < V0_2_LEVEL) return undefined
+    if (!hasRule(this.replica.level, 'checkpointFencing')) return undefined
     if (table.epoch === 0) await this.change({ kind: 'revoke' })
     if (table.epoch === 0) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
     return table.epoch

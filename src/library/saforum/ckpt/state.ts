@@ -10,7 +10,7 @@ import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, stateSizeOf } from '../../coordination/state/size-limit.js'
 import { AT_ONCE, type Background, eachOf } from '../../coordination/state/steps.js'
 import type { Owner, Stake } from '../../coordination/state/tickets.js'
-import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import { CheckpointFlag, isBeyondLimits, isSameCheckpoint } from './attributes.js'
 import {
   CheckpointContent,
@@ -31,6 +31,7 @@ import {
   withoutGuard,
 } from './layout.js'
 import { GENERATED_ID_BYTES, type SectionFault, type StoredSection } from './sections.js'
+import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** The largest time value, which means "never". */
 export const NEVER_EXPIRES = 2n ** 63n - 1n
@@ -83,7 +84,7 @@ export class CheckpointTable {
   /** The start times of the deadlines, keyed by deadline number. */
   readonly starts = new RetentionStarts()
   readonly legacy: LegacyView = {
-    level: V0_2_LEVEL,
+    level: RULE_LEVELS.checkpointFencing,
     snapshot: () => bytesOf(this.#content.openSnapshot(0)),
     effect: () => this.#legacyEffect,
   }
@@ -126,7 +127,7 @@ export class CheckpointTable {
   apply(bytes: Uint8Array, owner: Owner): CheckpointAnswer {
     this.#legacyEffect = 'same'
     const command = decodeCheckpointCommand(bytes)
-    if (this.#level < V0_2_LEVEL || (command.kind !== 'guarded' && command.kind !== 'revoke'))
+    if (!hasRule(this.#level, 'checkpointFencing') || (command.kind !== 'guarded' && command.kind !== 'revoke'))
       return this.#apply(command, owner)
     this.#legacyEffect = []
     if (command.kind === 'revoke') {
@@ -149,7 +150,9 @@ export class CheckpointTable {
     switch (command.kind) {
       case 'guarded':
       case 'revoke':
-        throw new RangeError(`the command '${command.kind}' needs feature level ${V0_2_LEVEL}, and cannot be nested`)
+        throw new RangeError(
+          `the command '${command.kind}' needs feature level ${RULE_LEVELS.checkpointFencing}, and cannot be nested`,
+        )
       case 'open':
         return this.#open(command, owner)
       case 'close':

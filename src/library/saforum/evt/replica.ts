@@ -8,7 +8,6 @@ import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
@@ -29,6 +28,7 @@ import {
   unlinkChannelCommand,
 } from './messages.js'
 import { ChannelTable, type EvtAnswer } from './state.js'
+import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 const SA_EVENTS = new FeatureKey<EvtState>()
 
@@ -136,8 +136,10 @@ export class EvtState {
 
   /** Resolves with the first of `count` ids for `publishBatch`, or with undefined if they cannot be reserved. */
   async reserve(count: number): Promise<bigint | undefined> {
-    if (this.replica.level < V0_2_LEVEL) {
-      warn(`${PIPELINING_KEY} needs feature level ${V0_2_LEVEL}. Until then, each publication waits for its commit.`)
+    if (!hasRule(this.replica.level, 'pipelinedEvents')) {
+      warn(
+        `${PIPELINING_KEY} needs feature level ${RULE_LEVELS.pipelinedEvents}. Until then, each publication waits for its commit.`,
+      )
       return undefined
     }
     const { isDone, event } = await this.#submit(reserveIdsCommand(count))

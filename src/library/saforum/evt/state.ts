@@ -11,7 +11,7 @@ import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
 import { AT_ONCE, type Background, eachOf, encodedView, type Work } from '../../coordination/state/steps.js'
 import { type Owner, type Stake, TICKET_FIELDS, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
-import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import { EventGap } from './gap.js'
 import {
   decodeEvtCommand,
@@ -27,6 +27,7 @@ import {
   RETAINED_EVENT,
   type ServiceEvent,
 } from './messages.js'
+import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** `channel` and `event` are the ids that the command opened or published; 0 if the channel does not exist. */
 export interface EvtAnswer {
@@ -95,7 +96,7 @@ export class ChannelTable {
   /** The start of each event's retention time, keyed by `retentionIdOf`. */
   readonly starts = new RetentionStarts()
   readonly legacy: LegacyView = {
-    level: V0_2_LEVEL,
+    level: RULE_LEVELS.pipelinedEvents,
     snapshot: () => this.snapshot(),
     effect: () => this.#legacyEffect?.() ?? 'same',
   }
@@ -285,8 +286,8 @@ export class ChannelTable {
   }
 
   #pipeline(command: CommandOf<'reserve' | 'batch'>, owner: Owner): EvtAnswer {
-    if (this.#level < V0_2_LEVEL)
-      throw new RangeError(`the command '${command.kind}' needs feature level ${V0_2_LEVEL}`)
+    if (!hasRule(this.#level, 'pipelinedEvents'))
+      throw new RangeError(`the command '${command.kind}' needs feature level ${RULE_LEVELS.pipelinedEvents}`)
     this.#legacyEffect = () => []
     if (command.kind === 'batch' && command.events.some(({ channel }) => !this.#channels.has(channel))) return NOT_FOUND
     const answer = command.kind === 'batch' ? this.#publishBatch(command, owner) : this.#reserve(command, owner)

@@ -1,7 +1,6 @@
 // The lock service of the SA Forum, B.03.01, under the names of its C header saLck.h (spec: ais 7). In: calls. Out:
 // results, and callbacks that the client dispatches. Must not know: how the nodes agree (see replica.ts).
 
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import {
   SA_AIS_ERR_INVALID_PARAM,
   SA_AIS_ERR_TIMEOUT,
@@ -39,6 +38,7 @@ import type { LckLock } from './locks.js'
 import { type LckState, type LckUser, lckStateOf, type OpenedLck, type WantedLck, wantedLck } from './replica.js'
 import { ORPHAN_KEY, readOrphansOnClose } from './settings.js'
 import { type LckAnswer, MAX_LCK_LOCKS } from './state.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 export type SaLckHandleT = bigint
 export type SaLckResourceHandleT = bigint
@@ -345,7 +345,7 @@ function want(
 ): WantedLck {
   const { session, opened } = resources.get(handle)
   const { replica } = session.state
-  if ((flags & SA_LCK_LOCK_ORPHAN) !== 0 && session.user.orphansOnClose && replica.level < V0_2_LEVEL) {
+  if ((flags & SA_LCK_LOCK_ORPHAN) !== 0 && session.user.orphansOnClose && !hasRule(replica.level, 'orphansOnClose')) {
     if (!replica.isActive) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
     const error = replica.unsupported(`SA_LCK_LOCK_ORPHAN with ${ORPHAN_KEY}`)
     warn(error.message)

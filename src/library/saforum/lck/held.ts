@@ -3,7 +3,6 @@
 // of a writer, or clear that mark.
 
 import { LEASE_MARGIN_MS } from '../../coordination/common/lease.js'
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { SA_AIS_ERR_NOT_EXIST, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError, type SaSession } from '../common/session.js'
 import { warn } from '../common/warnings.js'
@@ -12,6 +11,7 @@ import type { LockChange } from '../fencing/ledger.js'
 import type { SaProcess } from '../fencing/process.js'
 import { clearLckCommands, markLckCommand } from './commands.js'
 import type { LckState, WantedLck } from './replica.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** A client waits this long beyond the lease: a running server reports the loss sooner, and a successor comes later. */
 const CLIENT_MARGIN_MS = 0.75 * LEASE_MARGIN_MS
@@ -92,7 +92,7 @@ export class HeldLocks implements GuardedLocks {
     const unconfirmed = this.#unconfirmed
     const locks = [...unconfirmed]
     if (locks.length === 0) return
-    if (epoch === undefined || replica.level < V0_2_LEVEL) {
+    if (epoch === undefined || !hasRule(replica.level, 'checkpointFencing')) {
       await replica.sync()
       return
     }

@@ -12,7 +12,7 @@ import { utf8Length } from '../../coordination/state/size-limit.js'
 import { eachOf, encodedView, stepsOf } from '../../coordination/state/steps.js'
 import { OWNER, type Owner, type Stake, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
-import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import {
   isLockLckCommand,
   isNewLckCommand,
@@ -31,6 +31,7 @@ import {
   type LckVerdict,
 } from './locks.js'
 import { LCK_WRITER, type LckWriter, LckWriters } from './writers.js'
+import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** The maximum number of locks in the cluster, counting held, waiting and orphaned ones. */
 export const MAX_LCK_LOCKS = 65_536
@@ -68,7 +69,7 @@ const SNAPSHOT = variantOf(
 export class LckTable {
   readonly gated: GatedLocks = { isRequest: isLockLckCommand, recover: () => this.#dropWaiting() }
   readonly legacy: LegacyView = {
-    level: V0_2_LEVEL,
+    level: RULE_LEVELS.checkpointFencing,
     snapshot: () => bytesOf(this.#openSnapshot([])),
     effect: () => this.#legacyEffect,
   }
@@ -150,8 +151,8 @@ export class LckTable {
     const isNew = isNewLckCommand(bytes)
     this.#legacyEffect = isNew ? [] : 'same'
     const command = readLckCommand(bytes)
-    if (isNew && this.#level < V0_2_LEVEL)
-      throw new RangeError(`the command '${command.kind}' needs feature level ${V0_2_LEVEL}`)
+    if (isNew && !hasRule(this.#level, 'checkpointFencing'))
+      throw new RangeError(`the command '${command.kind}' needs feature level ${RULE_LEVELS.checkpointFencing}`)
     switch (command.kind) {
       case 'mark':
         return this.#mark(owner, command.numbers)

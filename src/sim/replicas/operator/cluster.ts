@@ -4,7 +4,7 @@
 import { PACKAGE_VERSION } from '../../../base/version.js'
 import type { HostReport } from '../../../base/wire/host-report.js'
 import type { ChangingList, NodeLists } from '../../../library/core/nodelist/configured-nodes.js'
-import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.js'
+import { FEATURE_LEVEL } from '../../../library/replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import { LOAD_FAILURE } from '../../../library/replication/machine/state-loader.js'
 import type { Prng } from '../../prng.js'

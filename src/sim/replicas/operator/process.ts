@@ -6,7 +6,7 @@ import type { Member, MemberChange } from '../../../library/core/events.js'
 import { includesMember } from '../../../library/core/members.js'
 import type { ChangingList, NodeLists } from '../../../library/core/nodelist/configured-nodes.js'
 import type { ServiceOptions } from '../../../library/replication/consensus/context.js'
-import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.js'
+import { FEATURE_LEVEL } from '../../../library/replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import { type HandoverOptions, type HandoverSteps, handOver } from '../../../library/replication/handover.js'
 import type {

@@ -10,7 +10,7 @@ import { SHARED_GROUP_PREFIX } from '../../../../src/engine/services/cpg/shared-
 import { type Cluster, restoreBackup, type StartOptions, startNode } from '../../../../src/index.js'
 import { allowedLevel, HOLD_VARIABLE } from '../../../../src/library/coordination/replica/level-hold.js'
 import { SERVICE_NAMES } from '../../../../src/library/operations/services.js'
-import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/features.js'
+import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { restoredImage } from '../../../../src/library/replication/majority/restored.js'
 import { writeRestoredDirectory } from '../../../../src/library/replication/storage/open.js'
 import { createTestCluster } from '../../../../src/testing.js'

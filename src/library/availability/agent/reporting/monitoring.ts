@@ -2,13 +2,13 @@
 // local replica of the manager. Out: side commands, test results, and a log line when a service stays down.
 
 import type { LogLevel } from '../../../../base/log-types.js'
-import { V0_2_LEVEL } from '../../../replication/consensus/features.js'
 import { AmfManager } from '../../manager/manager.js'
 import { FenceTester } from '../fencing/fence-tester.js'
 import type { AmfService } from '../manager-service.js'
 import { runSideCommand } from '../processes/side-command.js'
 import { Notices } from './notices.js'
 import { Notifier } from './notifier.js'
+import { hasRule } from '../../../replication/consensus/feature-rules.js'
 
 const POLL_MS = 1000
 
@@ -34,7 +34,7 @@ export function startMonitoring(
     }
     if (isActive && manager.hasJoined(service.self)) {
       tester.poll(context, now)
-      if (service.replica.level >= V0_2_LEVEL) tester.publish(context)
+      if (hasRule(service.replica.level, 'fenceTests')) tester.publish(context)
     } else tester.cancel()
   }
   // The first state that this node sees separates old events from new ones.

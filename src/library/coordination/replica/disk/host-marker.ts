@@ -7,7 +7,7 @@ import { hostDisk } from '../../../../base/sys/disk.js'
 import { replaceDurably } from '../../../../base/sys/durable-files.js'
 import { PACKAGE_VERSION } from '../../../../base/version.js'
 import { hostReportText } from '../../../../base/wire/host-report.js'
-import { FEATURE_LEVEL } from '../../../replication/consensus/features.js'
+import { FEATURE_LEVEL } from '../../../replication/consensus/feature-rules.js'
 import { DAMAGED_PREFIX, fileNumber } from '../../../replication/storage/file-names.js'
 
 export interface HostMarker {

@@ -6,7 +6,6 @@ import { type ClusterContext, FeatureKey } from '../../../core/context.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import type { Timer } from '../../../core/timers.js'
 import { readReplica } from '../../../replication/commands.js'
-import { V0_2_LEVEL } from '../../../replication/consensus/features.js'
 import { majorityOf } from '../../../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../../../replication/driver.js'
 import type { ReplicaDirectory } from '../../../replication/storage/directory.js'
@@ -27,6 +26,7 @@ import {
 import { SpaceLog } from './space-log.js'
 import { SpaceReports } from './space-reports.js'
 import { type AdmissionRules, WriteAdmission } from './write-admission.js'
+import { hasRule } from '../../../replication/consensus/feature-rules.js'
 
 const UNLIMITED = Number.POSITIVE_INFINITY
 /** Data can exceed the room by this factor and still be compacted. Beyond it, overwrites are refused too. */
@@ -145,7 +145,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const isBounded = directory !== undefined || isDurable || this.quota !== undefined
     this.#windowBytes = isBounded ? Math.max(share, WINDOW_BYTES_MIN) : UNLIMITED
     // A new state has its level only once its first entry is committed.
-    const isExact = machine.level >= V0_2_LEVEL
+    const isExact = hasRule(machine.level, 'replicatedQuota')
     if (service === 'maps' && (isExact || isReady)) log.quotaIs(this.quota?.bytes, reports, voters, isExact)
     this.#timer?.cancel()
     if (reports.length > 0 || log.isPending) this.#timer = this.#context.timers.after(REVIEW_MS, this.review).unref()
@@ -227,7 +227,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
 
   /** Adds the quota to a command of ../../state/connections.ts, so that it also holds against writes of other nodes. */
   withQuota(command: Uint8Array): Uint8Array {
-    if (this.quota === undefined || this.#options.machine.level < V0_2_LEVEL) return command
+    if (this.quota === undefined || !hasRule(this.#options.machine.level, 'replicatedQuota')) return command
     return quotaCommand({ ...this.quota, otherBytes: this.#otherBytes }, command)
   }
 

@@ -3,7 +3,7 @@
 // order wins.
 
 import type { RingHosts } from '../context.js'
-import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from '../features.js'
+import { BASE_LEVEL } from '../feature-rules.js'
 import type { StatusReport } from '../messages.js'
 import {
   addressKey,
@@ -19,6 +19,7 @@ import { blockingOf, majorityOf } from '../voters.js'
 import { unreadStorage, withoutReadDirectory } from './founding.js'
 import { isBackup, isVoter, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
 import { mayHaveWrites } from './unrelated.js'
+import { hasRule } from '../feature-rules.js'
 
 export interface ReplicaStatus {
   readonly replica: ReplicaId
@@ -146,7 +147,7 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
   if (silent.length > 0 && !isOverdue) return none('answers', silent)
   const known = best ?? latest
   const { isDurable, voters, details } = known.report
-  if (input.followsQuorum && !isBaseLevel(details?.level ?? BASE_LEVEL)) {
+  if (input.followsQuorum && hasRule(details?.level ?? BASE_LEVEL, 'clusterQuorum')) {
     if (!input.isQuorate) return none('quorum', [])
     // Any absent voter may have taken over, unless a replica here is in sync.
     const absent = votersWithout(voters, answers)
@@ -297,7 +298,9 @@ function mayReplaceDirectories(
   if (!report.isDurable || report.votersMayChange) return false
   const isSure = ({ report: { sure, stateId, supportedLevel } }: ReplicaStatus): boolean =>
     // Older releases report that they are sure even if another voter may have taken over.
-    sure && sameFingerprint(stateId, report.stateId) && (!input.followsQuorum || supportedLevel >= V0_2_LEVEL)
+    sure &&
+    sameFingerprint(stateId, report.stateId) &&
+    (!input.followsQuorum || hasRule(supportedLevel, 'takeoverDoubt'))
   const needsSure = !input.isService || input.followsQuorum
   if (needsSure && !(/* rule: sure-half-suffices */ answers.some(isSure))) return false
   const onDisk = answers.filter(status => hasDirectory(status.report))

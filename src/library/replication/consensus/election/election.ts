@@ -2,12 +2,13 @@
 // replica is the chosen one. The rules are in choice.ts.
 
 import type { ReplicaContext } from '../context.js'
-import { BASE_LEVEL, V0_2_LEVEL } from '../features.js'
+import { BASE_LEVEL } from '../feature-rules.js'
 import { GroupMessage, type StatusReport } from '../messages.js'
 import { addressKey, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
 import { addToFingerprint, NO_FINGERPRINT, type Term } from '../term.js'
 import { commonLevel, directoryIdsOf, durableDirectoryIds, nodesWithoutDirectory } from '../upgrade.js'
 import { type BlockingReason, type Choice, chooseLog, nextTerm, type ReplicaStatus } from './choice.js'
+import { hasRule } from '../feature-rules.js'
 
 /**
  * A service with a directory waits this many timeouts, about 3 s, for the replicas of all voters before it starts a
@@ -233,7 +234,7 @@ export class Election {
     const { group, memory } = this.#context
     const { voters, features, isDurable } = memory.log
     const healthy = voters.filter(node => !group.sickDisks.has(node))
-    if (healthy.length === voters.length || !isDurable || features.level < V0_2_LEVEL) return []
+    if (healthy.length === voters.length || !isDurable || !hasRule(features.level, 'sickDiskTakeover')) return []
     const inSync = directoryIdsOf(this.statuses.filter(({ report }) => report.isInSync))
     // rule: takeover-omits-sick-disks
     return healthy.filter(node => inSync.some(({ nodeId }) => nodeId === node))

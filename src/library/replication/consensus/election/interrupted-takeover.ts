@@ -5,18 +5,19 @@
 // two logs would then record that their node continues alone.
 
 import type { ReplicaContext } from '../context.js'
-import { V0_2_LEVEL } from '../features.js'
 import type { OpenMessage } from '../messages.js'
 import { compareAddresses, type ReplicaAddress } from '../replica-id.js'
 import type { ReplicaStatus } from './choice.js'
 import { isVoter } from './precedence.js'
+import { hasRule } from '../feature-rules.js'
 
 export function followsInterruptedTakeover(
   { group, memory: { log }, options, survivors }: ReplicaContext,
   { isNew, mayHaveLost, voters, holders }: OpenMessage,
   statuses: readonly ReplicaStatus[],
 ): boolean {
-  if (!options.service?.followsQuorum || log.features.level < V0_2_LEVEL || isNew || mayHaveLost) return false
+  if (!options.service?.followsQuorum || !hasRule(log.features.level, 'interruptedTakeovers') || isNew || mayHaveLost)
+    return false
   const voter = holders.find(({ nodeId }) => voters.includes(nodeId))?.nodeId
   // A takeover with one holder is simply repeated.
   if (voter === undefined || voters.length > 1 || holders.length === 1) return false

@@ -1,11 +1,12 @@
 // Decides which of two states with different ids continues, in the cases where their terms must not decide. In: the
 // replicas' status reports. Out: the same reports, with `remembers` cleared for replicas of the losing state.
 
-import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from '../features.js'
+import { BASE_LEVEL } from '../feature-rules.js'
 import type { StatusReport } from '../messages.js'
 import { compareTerms, sameFingerprint } from '../term.js'
 import type { ReplicaStatus } from './choice.js'
 import { winsOverUnrelated } from './unrelated.js'
+import { hasRule } from '../feature-rules.js'
 
 export interface PrecedenceRules {
   /**
@@ -32,7 +33,7 @@ export function isVoter({ replica, report }: ReplicaStatus): boolean {
  * a state before the servers are up. It wins only if it comes from a forced recovery, which starts a later era.
  */
 export function outlasts(a: Reported, b: Reported): boolean {
-  const isDurableService = a.isDurable && !isBaseLevel(a.details?.level ?? BASE_LEVEL)
+  const isDurableService = a.isDurable && hasRule(a.details?.level ?? BASE_LEVEL, 'durableState')
   // rule: durable-state-outlasts-memory
   return (
     isDurableService && !b.isDurable && !sameFingerprint(a.stateId, b.stateId) && a.point.term.era >= b.point.term.era
@@ -67,7 +68,9 @@ function outlivesTakeover(a: StatusReport, b: ReplicaStatus): boolean {
   const { report } = b
   if (isVoter(b) || !report.votersMayChange || !report.isDurable || winsMerge(report, a)) return false
   // rule: forgotten-takeover-loses
-  return (report.details?.level ?? BASE_LEVEL) >= V0_2_LEVEL && a.point.term.seq > report.point.term.seq
+  return (
+    hasRule(report.details?.level ?? BASE_LEVEL, 'interruptedTakeovers') && a.point.term.seq > report.point.term.seq
+  )
 }
 
 /** The replica has a restored backup that has not started yet. */

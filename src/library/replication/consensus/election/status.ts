@@ -1,7 +1,7 @@
 // Builds the status report of a replica from its memory. choice.ts reads the reports.
 
 import type { ReplicaContext } from '../context.js'
-import { BASE_LEVEL, isBaseLevel } from '../features.js'
+import { BASE_LEVEL } from '../feature-rules.js'
 import type { LogBound } from '../journal.js'
 import type { ReplicaLog } from '../log.js'
 import { GroupMessage, type ReleaseMessage, type StatusReport } from '../messages.js'
@@ -9,6 +9,7 @@ import { NO_REPLICA } from '../replica-id.js'
 import { compareTerms, NO_TERM, type Term } from '../term.js'
 import { allowedLevelOf } from '../upgrade.js'
 import { mayHaveWrites } from './unrelated.js'
+import { hasRule } from '../feature-rules.js'
 
 type ReportedLog = Pick<
   StatusReport,
@@ -39,7 +40,8 @@ export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog
     written,
   } = log
   const { level, restoredAt, root } = log.features
-  const details = !isBaseLevel(level) || unreadable ? { level, restoredAt, root, written, unreadable } : undefined
+  const details =
+    hasRule(level, 'reportedLevel') || unreadable ? { level, restoredAt, root, written, unreadable } : undefined
   return {
     stateId,
     point,
@@ -104,7 +106,7 @@ export function statusReports(
     isTakeover: false,
     ...extra,
   }
-  if (report.details?.level !== BASE_LEVEL) return [report]
+  if (report.details === undefined || hasRule(report.details.level, 'reportedLevel')) return [report]
   // The report without details names no directory, so that it does not count toward a majority.
   return [{ ...report, directoryId: NO_REPLICA, details: undefined, root: report.details.root }, report]
 }

@@ -5,7 +5,7 @@ import { FieldWriter } from '../../../codecs/fields.js'
 import { STEP_BYTES } from '../../../codecs/snapshot-view.js'
 import type { ReplicaContext } from '../context.js'
 import type { ReplicaStatus } from '../election/choice.js'
-import { isBaseLevel, V0_2_LEVEL } from '../features.js'
+import { BASE_LEVEL } from '../feature-rules.js'
 import { ReplicaLog } from '../log.js'
 import { type CatchUpMarker, type DecodedMessage, GroupMessage, MarkerFlag, type TransferChunk } from '../messages.js'
 import { type ReplicaId, sameReplica } from '../replica-id.js'
@@ -13,6 +13,7 @@ import { compareTerms, sameFingerprint, type Term } from '../term.js'
 import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
 import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
 import type { TransferPace } from './transfer-pace.js'
+import { hasRule, supportsLevel } from '../feature-rules.js'
 
 const NO_BYTES = new Uint8Array()
 /** The steps of a transfer that may be sent and not yet delivered. Commands queue behind them. */
@@ -188,8 +189,8 @@ export class Donor {
   sendSnapshot(counter: number, isForWitnesses: boolean, receivers: readonly ReplicaStatus[]): void {
     const { group, memory, options, send } = this.#context
     const level = Math.min(...receivers.map(({ report }) => report.supportedLevel))
-    const isForOlder = isBaseLevel(memory.log.features.level) && level === 0
-    this.#progress = level >= V0_2_LEVEL ? { counter, offset: 0, silentTicks: 0 } : undefined
+    const isForOlder = !hasRule(memory.log.features.level, 'reportedLevel') && !supportsLevel(level, BASE_LEVEL)
+    this.#progress = hasRule(level, 'transferProgress') ? { counter, offset: 0, silentTicks: 0 } : undefined
     memory.give()
     const history = encodeTransferHistory(memory.log, group, isForOlder)
     if (isForWitnesses) {

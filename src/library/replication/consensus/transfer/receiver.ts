@@ -7,7 +7,7 @@ import type { HaltReason, ReplicaContext } from '../context.js'
 import { isOfLaterEra, outlasts } from '../election/precedence.js'
 import { hasDurableWrites, reportedLog } from '../election/status.js'
 import { areUnrelated } from '../election/unrelated.js'
-import { BASE_LEVEL } from '../features.js'
+import { BASE_LEVEL } from '../feature-rules.js'
 import type { CommittedEntry, ReplicaLog } from '../log.js'
 import { GroupMessage, type TransferChunk } from '../messages.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
@@ -16,6 +16,7 @@ import { IncomingTransfer, type ReceivedSnapshot } from './incoming-transfer.js'
 import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES } from './transfer.js'
 import { decodeTransferHistory, type Holders, type MissedEntries } from './transfer-history.js'
 import { backlogLimitOf } from './transfer-pace.js'
+import { supportsLevel } from '../feature-rules.js'
 
 /** The operations of open-term.ts that a receiver needs. */
 export interface ReceivingTerm {
@@ -221,7 +222,7 @@ export class TransferReceiver {
   #haltReason(log: ReplicaLog): HaltReason | undefined {
     const { memory, options } = this.#context
     const own = memory.log
-    if (log.features.level > (options.service?.level ?? BASE_LEVEL)) return 'outdated'
+    if (!supportsLevel(options.service?.level ?? BASE_LEVEL, log.features.level)) return 'outdated'
     const byRestore = own.features.restoredAt - log.features.restoredAt
     // rule: keep-restored-directory
     if (byRestore > 0) return 'restored'

@@ -5,7 +5,7 @@ import { FitnessReporter } from '../../../../../src/library/availability/agent/f
 import { guardUntil } from '../../../../../src/library/availability/agent/guard/process-guard.js'
 import { hostClock } from '../../../../../src/library/availability/agent/processes/host-clock.js'
 import type { AmfCommand } from '../../../../../src/library/availability/manager/manager.js'
-import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../support/processes/eventually.js'
 

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fenceDelayMs, needsFence } from '../../../../../src/library/availability/manager/fencing.js'
 import { AmfManager, amfCommand } from '../../../../../src/library/availability/manager/manager.js'
-import { BASE_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { BASE_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
 

@@ -10,7 +10,7 @@ import { explainAmf } from '../../../../../src/library/availability/manager/expl
 import type { FitnessReport } from '../../../../../src/library/availability/manager/fitness.js'
 import { describeModel } from '../../../../../src/library/availability/manager/model/describe-model.js'
 import { describeServices } from '../../../../../src/library/availability/manager/model/describe-services.js'
-import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
 import { AmfStage } from '../../../../support/availability/amf-stage.js'
 import { AmfWorld } from '../../../../support/availability/amf-world.js'

@@ -9,7 +9,7 @@ import { mayRestoreAddress } from '../../../../../src/library/availability/manag
 import { type AmfAnswer, AmfManager } from '../../../../../src/library/availability/manager/manager.js'
 import { awaitsAbsentNode } from '../../../../../src/library/availability/manager/progress.js'
 import type { QuorumRule } from '../../../../../src/library/availability/manager/state.js'
-import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
 import { AmfWorld } from '../../../../support/availability/amf-world.js'
 

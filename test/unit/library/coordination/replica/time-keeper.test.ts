@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { TimeKeeper } from '../../../../../src/library/coordination/replica/time-keeper.js'
 import { ClockOffsets } from '../../../../../src/library/coordination/state/clock-offsets.js'
-import { V0_1_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 
 const SELF = { nodeId: 1, pid: 1 }
 const OTHER = { nodeId: 2, pid: 2 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RetentionStarts } from '../../../../../src/library/coordination/state/retention-starts.js'
-import { V0_1_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 
 function timed(micros: number): RetentionStarts {
   const starts = new RetentionStarts()

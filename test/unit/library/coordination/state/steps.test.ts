@@ -11,7 +11,7 @@ import {
   STEP_ITEMS,
   type Work,
 } from '../../../../../src/library/coordination/state/steps.js'
-import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { Prng } from '../../../../../src/sim/prng.js'
 import { SERVICE_HISTORIES } from '../../../../support/coordination/service-histories.js'
 

@@ -6,7 +6,7 @@ import { describe, it } from 'node:test'
 import { FieldReader } from '../../../../../src/library/codecs/fields.js'
 import type { RestoreSteps, SnapshotInput } from '../../../../../src/library/codecs/snapshot-input.js'
 import { bytesOf, chunksOf, type SnapshotView, viewOfChunks } from '../../../../../src/library/codecs/snapshot-view.js'
-import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { EntryKind, readEntry } from '../../../../../src/library/replication/consensus/log.js'
 import {
   RECEIVER_TIMEOUT_TICKS,

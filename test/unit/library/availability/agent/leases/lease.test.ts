@@ -10,7 +10,7 @@ import { LeaseExpiries } from '../../../../../../src/library/availability/agent/
 import { leaseTimesOf } from '../../../../../../src/library/availability/agent/leases/lease-times.js'
 import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
 import { type AmfCommand, AmfManager, amfCommand } from '../../../../../../src/library/availability/manager/manager.js'
-import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 
 /** A lease of 13.6 s, with a heartbeat every second. */

@@ -16,7 +16,7 @@ import type { ManagerContext } from '../../../../../../src/library/availability/
 import { checkAmf } from '../../../../../../src/library/availability/manager/explanations/problems.js'
 import { AmfManager } from '../../../../../../src/library/availability/manager/manager.js'
 import { newerKeysOf } from '../../../../../../src/library/availability/manager/model/model-level.js'
-import { V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/features.js'
+import { V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../../support/processes/eventually.js'

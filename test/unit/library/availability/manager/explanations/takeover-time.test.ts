@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { leaseTimesOf } from '../../../../../../src/library/availability/agent/leases/lease-times.js'
 import { explainAmf } from '../../../../../../src/library/availability/manager/explanations/explain.js'
 import type { AgentFacts } from '../../../../../../src/library/availability/manager/node-agents.js'
-import { V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/features.js'
+import { V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { AmfWorld } from '../../../../../support/availability/amf-world.js'
 

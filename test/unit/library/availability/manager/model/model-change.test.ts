@@ -9,7 +9,7 @@ import { digestOf } from '../../../../../../src/library/availability/manager/mod
 import { previewModel } from '../../../../../../src/library/availability/manager/model/model-preview.js'
 import { asReplicated } from '../../../../../../src/library/availability/manager/plain-text.js'
 import type { QuorumRule } from '../../../../../../src/library/availability/manager/state.js'
-import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/features.js'
+import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
 import { amfModel, readModel } from '../../../../../support/availability/amf-models.js'
 import { AmfWorld } from '../../../../../support/availability/amf-world.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'

@@ -1,0 +1,141 @@
+// The feature level from which each rule applies. All other code asks for a rule by its name, and compares no levels.
+// In: the level of a log, or the highest level that a replica or client supports. Out: whether it has a rule.
+// The level of a released rule never changes, because stored logs are replayed under it.
+
+/** The level of every log that does not name one. It has none of the rules below. No release has had level 2 or 3. */
+export const BASE_LEVEL = 1
+/** The highest level of each release. Below it, nothing is stored or sent that the previous release cannot read. */
+export const V0_1_LEVEL = 4
+export const V0_2_LEVEL = 5
+const V0_3_LEVEL = 6
+/** The highest level that this release supports. */
+export const FEATURE_LEVEL = V0_3_LEVEL
+/** The levels of all numbered releases, newest first. */
+export const RELEASE_LEVELS: readonly number[] = [V0_3_LEVEL, V0_2_LEVEL, V0_1_LEVEL]
+
+export const RULE_LEVELS = {
+  // Replication
+
+  /** Status reports, OPEN messages and the frames for clients name the level. */
+  reportedLevel: V0_1_LEVEL,
+  /** A service stores its state once all voters have a directory. */
+  durableState: V0_1_LEVEL,
+  /** A service may commit with the cluster's quorum instead of a majority of its voters. */
+  clusterQuorum: V0_1_LEVEL,
+  /** The fingerprint of a log covers the payload of its entries. */
+  payloadChecksums: V0_1_LEVEL,
+  /** A log records all its earlier levels. */
+  levelHistory: V0_2_LEVEL,
+  /** A replica reports the version of its release. */
+  reportedVersion: V0_2_LEVEL,
+  /** The receiver of a state transfer reports its progress, and writers are paced by it. */
+  transferProgress: V0_2_LEVEL,
+  /** A replica does not vouch for its log if another voter may have taken over. */
+  takeoverDoubt: V0_2_LEVEL,
+  /** An interrupted takeover is continued, or loses to a later term. */
+  interruptedTakeovers: V0_2_LEVEL,
+  /** A member that missed an election follows a complete takeover of its log. */
+  lateMembers: V0_2_LEVEL,
+  /** A takeover leaves out voters whose disk fails or hangs. */
+  sickDiskTakeover: V0_2_LEVEL,
+
+  // All coordination services
+
+  /** Commands carry time stamps, from which deadlines count. */
+  serviceTime: V0_1_LEVEL,
+  /** The owners of an absent replica keep their locks and jobs under a lease, which heartbeats renew. */
+  absentOwners: V0_1_LEVEL,
+  /** Replicas exchange clock readings, heartbeats and evictions through the log. */
+  controlCommands: V0_1_LEVEL,
+  /** Several commands may share a log entry. */
+  commandBatches: V0_1_LEVEL,
+  /** Each command passes the size limit and the grant gate. */
+  admission: V0_1_LEVEL,
+  /** A restart of all replicas pauses grants and stops the service time. */
+  restartRecovery: V0_1_LEVEL,
+  /** Replicas pause at a marker, so that a backup is consistent across services. */
+  backupPause: V0_1_LEVEL,
+  /** Replicas report their wall clocks, and snapshots have the offsets. */
+  clockOffsets: V0_2_LEVEL,
+  /** Each downtime starts a new epoch of the service time. */
+  timeEpochs: V0_2_LEVEL,
+  /** A command carries the quota, which all replicas apply to it. */
+  replicatedQuota: V0_2_LEVEL,
+  /** Clients have sessions, which move between servers. */
+  sessions: V0_2_LEVEL,
+
+  // Locks, maps and queues
+
+  /** Changes of maps have revisions, and a history from which watches resume. */
+  mapRevisions: V0_1_LEVEL,
+  /** Transactions, increments, and writes that keep a time to live. */
+  mapTransactions: V0_1_LEVEL,
+  /** Delays, retries, deduplication and dead letters. */
+  jobOptions: V0_1_LEVEL,
+  /** The ceiling of fencing tokens follows the median wall clock, without a fixed margin. */
+  clockedTokenCeiling: V0_2_LEVEL,
+  /** Leaders publish a value. */
+  leaderValues: V0_2_LEVEL,
+  /** Waiting jobs and deduplication ids can be removed. */
+  queueRemovals: V0_2_LEVEL,
+
+  // SA Forum services
+
+  /** A process that has lost a lock cannot change checkpoints. */
+  checkpointFencing: V0_2_LEVEL,
+  /** Closing a resource may leave orphan locks. */
+  orphansOnClose: V0_2_LEVEL,
+  /** Events are published in batches, under reserved ids. */
+  pipelinedEvents: V0_2_LEVEL,
+
+  // Availability manager
+
+  /** The work of a lost node moves only after a fence, a confirmation, or a lease that proves its stop. */
+  nodeFencing: V0_1_LEVEL,
+  /** An agent reports failed cleanups when it joins, and the manager retries them. */
+  cleanupRetries: V0_1_LEVEL,
+  /** A failed unit is enabled again after `retry_after`. */
+  unitRetries: V0_1_LEVEL,
+  /** A component stops before those on which it depends. */
+  stopOrder: V0_1_LEVEL,
+  /** An agent that has left the ring keeps its node until its lease expires. */
+  absentAgents: V0_2_LEVEL,
+  /** Agents report their host, their run records and the parts of their takeover time. */
+  hostFacts: V0_2_LEVEL,
+  /** Agents report whether their units are fit to be active. */
+  unitFitness: V0_2_LEVEL,
+  /** Agents report the results of their tests of fence devices. */
+  fenceTests: V0_2_LEVEL,
+  /** The manager decides nothing for a group in maintenance mode. */
+  maintenanceMode: V0_2_LEVEL,
+  /** Agents report components that may run without an order of the manager. */
+  possibleCopies: V0_2_LEVEL,
+  /** A new model stops only the components that differ. */
+  inPlaceModelChanges: V0_2_LEVEL,
+  /** The manager tracks the copy of the model on each node. */
+  modelCopies: V0_2_LEVEL,
+  /** A model may have the settings that version 0.1.0 would ignore. */
+  extendedModel: V0_2_LEVEL,
+  /** A swap may name its target. */
+  swapTargets: V0_2_LEVEL,
+} as const
+
+export type FeatureRule = keyof typeof RULE_LEVELS
+
+export function hasRule(level: number, rule: FeatureRule): boolean {
+  return level >= RULE_LEVELS[rule]
+}
+
+/** True if a replica that reports `supported` knows this level. One that predates feature levels reports 0. */
+export function supportsLevel(supported: number, level: number): boolean {
+  return level <= supported
+}
+
+export function isUpgrade(from: number, to: number): boolean {
+  return to > from
+}
+
+/** True for a level that only development builds before version 0.1.0 have had. */
+export function isUnreleasedLevel(level: number): boolean {
+  return level > BASE_LEVEL && level < V0_1_LEVEL
+}
