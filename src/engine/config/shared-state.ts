@@ -4,6 +4,7 @@
 
 import type { MapValue } from './map.js'
 import type { Configuration } from './types.js'
+import { type ServiceKind } from '../../base/service-traits.js'
 
 export const SHARED_STATE_KEY = 'quorum.shared_state'
 /**
@@ -25,18 +26,7 @@ export interface SharedStateSetup {
   readonly map: { get(key: string): MapValue | undefined }
 }
 
-/**
- * The kinds of replicated service. `coordination` covers locks, elections, maps, queues and channels; `sa data` covers
- * checkpoints, events and messages.
- */
-export type ServiceKind = 'coordination' | 'sa data' | 'sa locks' | 'availability'
 export type CommitRule = 'majority' | 'quorum'
-
-export function serviceKindOf(service: string): ServiceKind {
-  if (service === 'amf') return 'availability'
-  if (service === 'sa locks') return service
-  return service.startsWith('sa ') ? 'sa data' : 'coordination'
-}
 
 function setting({ map }: SharedStateSetup, key: string): MapValue['value'] | undefined {
   return map.get(key)?.value

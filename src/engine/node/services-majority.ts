@@ -2,15 +2,11 @@
 // their replicas, and the configuration map. Out: a prediction for a set of nodes.
 
 import { textBytes } from '../../base/wire/text.js'
-import { commitRule, type SharedStateSetup, serviceKindOf, splitCause } from '../config/shared-state.js'
+import { commitRule, type SharedStateSetup, splitCause } from '../config/shared-state.js'
 import type { LiveMap } from '../services/cmap/live-map.js'
 import type { CpgService } from '../services/cpg/service.js'
-import {
-  LEASED_SERVICES,
-  leaseGroupOf,
-  REPLICATED_SERVICES,
-  SHARED_GROUP_PREFIX,
-} from '../services/cpg/shared-groups.js'
+import { leaseGroupOf, SHARED_GROUP_PREFIX } from '../services/cpg/shared-groups.js'
+import { traitsOf, REPLICATED_SERVICES } from '../../base/service-traits.js'
 
 const NODE_LIST = 'nodelist.node.'
 
@@ -18,9 +14,9 @@ export class ServicesMajority {
   readonly #cpg: Pick<CpgService, 'members'>
   readonly #map: LiveMap
   readonly #services = REPLICATED_SERVICES.map(name => ({
-    kind: serviceKindOf(name),
+    kind: traitsOf(name).kind,
     group: textBytes(`replicas of ${SHARED_GROUP_PREFIX}${name}`),
-    leaseGroup: LEASED_SERVICES.includes(name) ? textBytes(leaseGroupOf(name)) : undefined,
+    leaseGroup: traitsOf(name).leaseRenewal === 'none' ? undefined : textBytes(leaseGroupOf(name)),
     /** The voters that had a replica when they left the ring. */
     departed: new Set<number>(),
   }))

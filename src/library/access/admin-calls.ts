@@ -15,6 +15,7 @@ import type { ExplainOptions, ExplainTopic } from '../health/explain/options.js'
 import type { ClusterMember } from '../membership/node-list.js'
 import { PRIVATE_CLUSTER_NAME } from '../membership/settings.js'
 import { forceQuorum } from '../operations/services.js'
+import { traitsOf, REPLICATED_SERVICES } from '../../base/service-traits.js'
 
 export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
   readonly upgrade: readonly UpgradeStatus[]
@@ -95,8 +96,8 @@ export const ADMIN_CALLS: CallTable = {
     isChange: true,
     async run(cluster, _, isRemote) {
       // A recovered availability manager starts programs and fences nodes, unless it has never had a command.
-      const isUnused = loadedReplicas(cluster).get('amf')?.identity?.isUsed === false
-      const omitted = isRemote && !isUnused ? ['amf'] : []
+      const isUnused = (name: string): boolean => loadedReplicas(cluster).get(name)?.identity?.isUsed === false
+      const omitted = REPLICATED_SERVICES.filter(name => isRemote && traitsOf(name).isPrivileged && !isUnused(name))
       return { services: await forceQuorum(cluster, omitted), omitted }
     },
   }),

@@ -6,10 +6,11 @@ import type { Credential } from '../call-protocol/session.js'
 import { INTERNAL_NAME_PREFIX, mayUseName } from '../coordination/common/name-access.js'
 import { describeValue } from '../core/validation/arguments.js'
 import { CREDENTIAL_ROLES } from './credentials.js'
+import { SESSION_SERVICES } from '../../base/service-traits.js'
 
 /**
  * `name`, `map`, `queue`, `channel`: that argument must be within the credential's prefix. `service`: that argument
- * must be one of SERVICES. `own`: the call uses the client's own handles and tickets, or its handler applies the
+ * must be a service with sessions. `own`: the call uses the client's own handles and tickets, or its handler applies the
  * prefix. `cluster`: it concerns all names, so the credential must have no prefix.
  */
 type Scope = 'name' | 'map' | 'queue' | 'channel' | 'service' | 'own' | 'cluster'
@@ -25,7 +26,6 @@ export type AccessRules = Readonly<Record<string, AccessRule>>
 
 /** Each request for a lock or a job stores its name, and no quota counts that. */
 export const NAME_BYTES_MAX = 1024
-const SERVICES: readonly unknown[] = ['locks', 'maps', 'queues', 'events']
 
 function allow(role: Credential['role'], scope: Scope, calls: string, more: Partial<AccessRule> = {}): AccessRules {
   return Object.fromEntries(calls.split(' ').map(call => [call, { role, scope, ...more }]))
@@ -69,7 +69,7 @@ export function reasonToDeny(
   if (scope === 'cluster') return credential.prefix === '' ? undefined : 'it needs a credential without a prefix'
   const name = args[scope]
   if (scope === 'service') {
-    if (name === undefined || name === null || SERVICES.includes(name)) return undefined
+    if (name === undefined || name === null || SESSION_SERVICES.includes(name as string)) return undefined
     return `the service ${describeValue(name)} is not available over the network`
   }
   if (typeof name !== 'string') return `its argument '${scope}' must be text, not ${describeValue(name)}`

@@ -14,6 +14,7 @@ import type { Strictness } from '../core/validation/ignored-input.js'
 import { checkOptions, unchecked } from '../core/validation/options.js'
 import { checkName } from '../core/validation/values.js'
 import { unlessAborted } from '../core/validation/wait-options.js'
+import { hasRule } from '../replication/consensus/feature-rules.js'
 import { AmfAgent } from './agent/agent.js'
 import { guardProblem } from './agent/guard/process-guard.js'
 import { managerChanges } from './agent/manager-changes.js'
@@ -33,7 +34,6 @@ import { AmfNames } from './manager/model/names.js'
 import { asReplicated } from './manager/plain-text.js'
 import { isAmfSettled } from './manager/progress.js'
 import type { AmfState } from './manager/state.js'
-import { hasRule } from '../replication/consensus/feature-rules.js'
 
 export interface AvailabilityOptions {
   /** Makes this process the agent of that node of the model: it starts and stops the node's components. */

@@ -5,6 +5,7 @@
 import type { ConnectedMachine } from '../coordination/state/connections.js'
 import { RESTORE_LEAD_MICROS } from '../coordination/state/grant-gate.js'
 import { hasRule } from '../replication/consensus/feature-rules.js'
+import { traitsOf } from '../../base/service-traits.js'
 
 /** The ceiling of a restored cluster may exceed its last stamp by this much more than the usual lead. */
 const TOLERANCE_MICROS = 60_000_000
@@ -21,9 +22,10 @@ export function counterFloor(
   restoredAt: number,
   { takenAt, featureLevel }: BackupOrigin,
 ): number {
+  const { counter } = traitsOf(service)
   // rule: restored-job-ids-lead
-  if (service === 'queues') return restoredAt + RESTORE_LEAD_MICROS
-  if (service !== 'locks') return restoredAt
+  if (counter === 'job ids') return restoredAt + RESTORE_LEAD_MICROS
+  if (counter !== 'fencing tokens') return restoredAt
   const lead = gate!.bound - Math.max(takenAt, time.timeOfDay)
   // rule: restore-keeps-greater-lead
   if (lead > RESTORE_LEAD_MICROS + TOLERANCE_MICROS) return restoredAt + lead + RESTORE_LEAD_MICROS

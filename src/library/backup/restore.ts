@@ -11,14 +11,13 @@ import type { SnapshotView } from '../codecs/snapshot-view.js'
 import { clock, dateOf } from '../coordination/common/clock.js'
 import { serviceFolderName } from '../coordination/replica/disk/service-directories.js'
 import { HOLD_KEY, HOLD_VARIABLE } from '../coordination/replica/level-hold.js'
-import { FEATURE_LEVEL, V0_1_LEVEL } from '../replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, supportsLevel, V0_1_LEVEL } from '../replication/consensus/feature-rules.js'
 import { restoredImage } from '../replication/majority/restored.js'
 import { IDENTITY_FILE } from '../replication/storage/file-names.js'
 import { writeRestoredDirectory } from '../replication/storage/open.js'
 import { type BackupContent, newerBackup, readBackupFile } from './file.js'
 import { BackupError, withFileErrors } from './file-system.js'
 import { RESTORED_SERVICES, restoredState } from './machines.js'
-import { supportsLevel } from '../replication/consensus/feature-rules.js'
 
 export interface RestoreInfo {
   /** When the backup was taken. */

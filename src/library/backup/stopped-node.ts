@@ -11,7 +11,7 @@ import { serviceFolderName } from '../coordination/replica/disk/service-director
 import type { ConnectedMachine } from '../coordination/state/connections.js'
 import { checkText } from '../core/validation/arguments.js'
 import { checkOptions } from '../core/validation/options.js'
-import { FEATURE_LEVEL } from '../replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, supportsLevel } from '../replication/consensus/feature-rules.js'
 import type { Replayed, StoredState } from '../replication/consensus/journal.js'
 import type { ReplicaLog } from '../replication/consensus/log.js'
 import { NO_REPLICA } from '../replication/consensus/replica-id.js'
@@ -26,7 +26,6 @@ import { decodeIdentity } from '../replication/storage/records.js'
 import { type BackupInfo, newerBackup, writeBackupFile } from './file.js'
 import { BackupError, checkBackupPath, withFileErrors } from './file-system.js'
 import { emptyMachine, RESTORED_SERVICES } from './machines.js'
-import { supportsLevel } from '../replication/consensus/feature-rules.js'
 
 export interface StoppedNodeOptions {
   /** The node's state directory or, if several nodes share that, its folder `services-CLUSTER-NODEID`. */

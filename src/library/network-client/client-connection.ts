@@ -13,6 +13,7 @@ import { ArgumentError } from '../core/validation/arguments.js'
 import { type ClientEnvironment, Connector } from './connector.js'
 import { SessionAccess, type SessionAccessOptions } from './session-access.js'
 import type { ClientSettings } from './settings.js'
+import { traitsOf } from '../../base/service-traits.js'
 
 /** Two thirds of it outlast a membership change with the default timeouts, and the move to another server. */
 const LEASE_MS = 20_000
@@ -100,7 +101,7 @@ export class ClientConnection {
       createStore,
       reasons: () => this.#connector.reasons,
       replaced: () => {
-        if (service !== 'locks')
+        if (!traitsOf(service).isTransient)
           this.#stateLost(
             service,
             `The state of the service '${service}' is not the one that this client knew: it was restored or lost.`,

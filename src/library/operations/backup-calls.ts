@@ -20,6 +20,7 @@ import {
 import { ClusterError } from '../core/errors.js'
 import type { Timer, Timers } from '../core/timers.js'
 import { configuredServices, replicasNamed } from './backup.js'
+import { traitsOf } from '../../base/service-traits.js'
 
 /** A backup that is not read for this long is dropped, because its views retain old data. */
 const UNREAD_MS = 60_000
@@ -101,8 +102,7 @@ export const BACKUP_CALLS: CallTable = {
       const { cluster, credential } = session
       if (credential === undefined) await session.authorize('amf')
       const all = await configuredServices(cluster)
-      // The availability manager holds the passwords of fence devices.
-      const names = all.filter(name => credential === undefined || name !== 'amf')
+      const names = all.filter(name => credential === undefined || !traitsOf(name).isPrivileged)
       const snapshots = await snapshotServices(await replicasNamed(cluster, names))
       try {
         ServedBackup.of(session).start(snapshots)

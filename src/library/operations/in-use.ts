@@ -9,6 +9,7 @@ import { longResult } from '../coordination/handlers/long-results.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { LISTED_SERVICES } from './service-listing.js'
 import { runningServices } from './services.js'
+import { traitsOf } from '../../base/service-traits.js'
 
 export interface ServicesInUse {
   readonly services: readonly { readonly service: string }[]
@@ -33,7 +34,7 @@ export const IN_USE_CALLS: CallTable = defineCall('service.inUse', {
     const { cluster, credential } = session
     const { services, channels } = await servicesInUse(cluster, await runningServices(cluster))
     return longResult<object>(session, {
-      services: services.filter(({ service }) => credential === undefined || !service.startsWith('sa ')),
+      services: services.filter(({ service }) => credential === undefined || traitsOf(service).hasSessions),
       channels: visibleItems(credential, channels),
     })
   },

@@ -11,8 +11,7 @@ import { type MapAnswer, MapTable, type SharedEntry } from '../../../src/library
 import { type MapTracking, MapWatchers } from '../../../src/library/coordination/maps/watchers.js'
 import type { Owner } from '../../../src/library/coordination/state/tickets.js'
 import { JSON_VALUES } from '../../../src/library/core/validation/values.js'
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
-import { hasRule } from '../../../src/library/replication/consensus/feature-rules.js'
+import { hasRule, V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 
 export const MAPS_START = 1_800_000_000_000_000
 

@@ -9,6 +9,7 @@ import { spaceOf } from '../../coordination/replica/disk/service-space.js'
 import type { OpenService } from '../../coordination/server/server.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { seconds } from '../manager/explanations/words.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { addressesOfUnit } from '../manager/fitness.js'
@@ -40,7 +41,6 @@ import { resultWithin } from './processes/long-timer.js'
 import { CoordinationSocket } from './registration/coordination-socket.js'
 import { EventLog } from './reporting/event-log.js'
 import { startMonitoring } from './reporting/monitoring.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const AGAIN_MS = 1000
 const LOOK_MS = 20

@@ -9,6 +9,7 @@ import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
 import { nodeDnOf } from '../manager/model/catalog.js'
 import type { CopyKind } from '../manager/model/model-copies.js'
@@ -16,7 +17,6 @@ import { newerKeysOf } from '../manager/model/model-level.js'
 import { asReplicated } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
 import { LeaseExpiries } from './leases/lease-expiries.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const AMF_SERVICE = new FeatureKey<AmfService>()
 

@@ -5,9 +5,9 @@ import { readFile } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
 import { readAmfModel } from '../../../engine/config/amf/read-model.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { copyOf, digestOf } from '../manager/model/model-copies.js'
 import type { AmfService } from './manager-service.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const POLL_MS = 1000
 /** The digest of a file that is missing, or has errors. */

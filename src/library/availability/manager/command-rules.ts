@@ -1,10 +1,10 @@
 // The rule that each newer command, or field of a command, needs. In: a command and the feature level. Out: the command
 // as a replica of an older release reads it.
 
+import { type FeatureRule, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { AmfCommand } from './manager.js'
 import type { JoinRequest } from './node-agents.js'
 import { unknownAmfCommand } from './perform.js'
-import { hasRule, type FeatureRule } from '../../replication/consensus/feature-rules.js'
 
 const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['fence', 'nodeFencing'],

@@ -1,7 +1,7 @@
 // Queries on the manager's state, and the primitive changes that all decisions use: orders and timers. Must not know:
 // why an order is issued.
 
-import { FEATURE_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, type FeatureRule, hasRule } from '../../replication/consensus/feature-rules.js'
 import { dependentParts, isServing } from './dependencies.js'
 import { Catalog, type CatalogComponent, type CatalogUnit } from './model/catalog.js'
 import { changeBlocker } from './model/model-change.js'
@@ -18,7 +18,6 @@ import {
   type PartState,
   type UnitState,
 } from './state.js'
-import { hasRule, type FeatureRule } from '../../replication/consensus/feature-rules.js'
 
 type Owned = Partial<Pick<PartState, 'unit' | 'component' | 'instance'>>
 

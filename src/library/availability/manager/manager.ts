@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel, Component, ComponentServiceInstance, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import type { Stake } from '../../coordination/state/tickets.js'
-import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL, hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import type { AmfOperation, AmfRefusal } from './administration.js'
 import { restrictToLevel } from './command-rules.js'
 import { ManagerContext } from './context.js'
@@ -36,7 +36,6 @@ import {
   type TimerState,
   writeAmfState,
 } from './state.js'
-import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 export type AmfCommand =
   /** Loads the initial model. The first model wins. */

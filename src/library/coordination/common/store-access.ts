@@ -4,9 +4,9 @@
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Restarter } from '../../core/reconnect/restarter.js'
 import type { Timers } from '../../core/timers.js'
+import type { FeatureRule } from '../../replication/consensus/feature-rules.js'
 import type { HeldLease, LeaseHolder } from './lease.js'
 import type { CommandSource } from './service-backend.js'
-import { type FeatureRule } from '../../replication/consensus/feature-rules.js'
 
 /** The rules that code above a store may ask for. All predate sessions, whose clients do not know the level. */
 type StoreRule = Extract<FeatureRule, 'serviceTime' | 'mapRevisions' | 'jobOptions'>

@@ -6,13 +6,13 @@ import type { Socket } from 'node:net'
 import { ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer, Timers } from '../../core/timers.js'
+import { hasRule, RULE_LEVELS, supportsLevel } from '../../replication/consensus/feature-rules.js'
 import { LeaseLength } from '../common/lease.js'
 import { encodeFrame, type ServerFrame } from '../common/server-frames.js'
 import type { StateIdentity } from '../common/service-backend.js'
 import type { StateFollower } from '../replica/served-clients.js'
 import type { LegacyView } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
-import { RULE_LEVELS, hasRule, supportsLevel } from '../../replication/consensus/feature-rules.js'
 
 /** Unsent bytes for a client that does not read, in addition to its last snapshot. */
 const UNREAD_BYTES_MAX = 64 << 20

@@ -7,7 +7,7 @@ import { FrameReader } from '../../call-protocol/frame-reader.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
-import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { LeaseLength } from '../common/lease.js'
 import {
@@ -25,7 +25,6 @@ import type { ServiceConnectionOptions } from '../server-connection/connection.j
 import { ServerWatchdog } from '../server-connection/server-watchdog.js'
 import type { OwnedMachine } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 export interface ServerConnectionOptions<Result> extends ServiceConnectionOptions {
   readonly machine: OwnedMachine<Result>

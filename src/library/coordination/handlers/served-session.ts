@@ -13,6 +13,7 @@ import {
   WriteSkippedError,
   withFate,
 } from '../../core/errors.js'
+import { hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import type { CommandSource } from '../common/service-backend.js'
 import { GRANTS_PAUSED, isInterruption, type SessionEvent } from '../common/session-protocol.js'
 import type { CommandSink } from '../common/store-access.js'
@@ -24,7 +25,6 @@ import type { SessionCommand, SessionConnection } from '../state/session-command
 import type { Owner } from '../state/tickets.js'
 import { type SessionMember, SessionService } from './session-service.js'
 import { TicketFeed } from './ticket-feed.js'
-import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 const ID_LIMIT = 2 ** 48
 

@@ -3,6 +3,7 @@
 
 import { ConnectionLostError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { batchDelayMs, isPreferredBatch } from '../common/session-protocol.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
@@ -11,7 +12,6 @@ import type { StateFollower } from '../replica/served-clients.js'
 import { announcedLeaseMs } from '../replica/session-terms.js'
 import { GrantsPausedError } from '../state/grant-gate.js'
 import type { SessionCommand } from '../state/session-commands.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** Clients are not notified of a shorter interruption, such as an ordinary membership change. */
 const BLOCKED_MS = 500

@@ -19,10 +19,10 @@ import {
   WaitTimeoutError,
 } from '../../core/errors.js'
 import { relayCommand } from '../../replication/commands.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { BACKUP_PAUSE_MAX_MS, backupMarker } from '../replica/backup-pause.js'
 import type { AnyServiceReplica } from './service-replica.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const FIRST_PAUSE_MS = 25
 /** The number of backup attempts. The pause doubles each time, so the last five use the longest one. */

@@ -8,9 +8,9 @@ import type { ClusterHandle } from '../../core/handle.js'
 import type { ServiceBackend } from '../common/service-backend.js'
 import { ServerConnection, type ServerConnectionOptions } from '../compat/server-connection.js'
 import { SubmittingConnection } from '../compat/submitting-connection.js'
-import { isLockService } from '../replica/local-replica.js'
 import { checkSocketAccess } from '../server-connection/server-refusal.js'
 import type { Owner } from '../state/tickets.js'
+import { traitsOf, SESSION_SERVICES } from '../../../base/service-traits.js'
 
 const THIN_SERVICES = new FeatureKey<Set<string>>()
 
@@ -28,7 +28,7 @@ export interface ServerChoiceOptions<Result> extends Omit<ServerConnectionOption
 
 /** The services that a client uses without a copy of their state. Tests and benchmarks clear it to get a copy. */
 export function thinServicesOf(cluster: ClusterHandle): Set<string> {
-  return cluster.context.feature(THIN_SERVICES, () => new Set(['locks', 'maps', 'queues', 'events']))
+  return cluster.context.feature(THIN_SERVICES, () => new Set(SESSION_SERVICES))
 }
 
 /** Resolves with undefined if this host has no coordination server. */
@@ -76,7 +76,7 @@ function openThin<Result>(
 
 /** True if the state is on disk but no server runs. A replica in this process would start with an empty state. */
 async function isOnDiskOnly<Result>({ cluster, service, wasDurable }: ServerChoiceOptions<Result>): Promise<boolean> {
-  if (!wasDurable || isLockService(service)) return false
+  if (!wasDurable || traitsOf(service).isTransient) return false
   const members = await cluster.cpg.members(`${SHARED_GROUP_PREFIX}${service}`).catch(() => [])
   return members.length === 0
 }

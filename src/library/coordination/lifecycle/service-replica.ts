@@ -11,7 +11,7 @@ import { ClosedError, ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Restarter } from '../../core/reconnect/restarter.js'
 import type { Timers } from '../../core/timers.js'
-import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL, type FeatureRule, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { isOtherClusterError } from '../../replication/majority/halt-errors.js'
@@ -20,7 +20,7 @@ import type { CommandSource, ServiceBackend, StateIdentity } from '../common/ser
 import type { ServiceView, StateListener } from '../common/store-access.js'
 import { storageOf } from '../replica/disk/service-storage.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
-import { isLockService, LocalReplica } from '../replica/local-replica.js'
+import { LocalReplica } from '../replica/local-replica.js'
 import { ServedClients } from '../replica/served-clients.js'
 import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } from '../replica/service-status.js'
 import { ThinConnection } from '../server-connection/connection.js'
@@ -34,7 +34,7 @@ import type { ServerChoiceOptions } from './server-choice.js'
 import { connectToServer } from './server-choice.js'
 import { StateCopy } from './state-copy.js'
 import { StateLossReporter } from './state-loss.js'
-import { hasRule, type FeatureRule } from '../../replication/consensus/feature-rules.js'
+import { traitsOf } from '../../../base/service-traits.js'
 
 const SERVICE_REPLICAS = new FeatureKey<Map<string, AnyServiceReplica>>()
 const HALT_LISTENER = new FeatureKey<{ onOtherCluster?: (error: Error) => void }>()
@@ -322,7 +322,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   get isExclusive(): boolean {
-    return isLockService(this.#service) || this.#service === 'amf'
+    return traitsOf(this.#service).isExclusive
   }
 
   /** Rejects further calls, so that the application loses its locks before other nodes can acquire them. */

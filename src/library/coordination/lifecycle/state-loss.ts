@@ -4,8 +4,8 @@
 import { invokeCallback } from '../../core/callbacks.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { StateIdentity } from '../common/service-backend.js'
-import { isLockService } from '../replica/local-replica.js'
 import type { ServedClients } from '../replica/served-clients.js'
+import { traitsOf } from '../../../base/service-traits.js'
 
 export class StateLossReporter {
   readonly #cluster: ClusterHandle
@@ -34,7 +34,7 @@ export class StateLossReporter {
     const previous = this.#previous
     if (previous === undefined || current === undefined) return
     this.#previous = undefined
-    if (!previous.isUsed || current.stateId === previous.stateId || isLockService(this.#service)) return
+    if (!previous.isUsed || current.stateId === previous.stateId || traitsOf(this.#service).isTransient) return
     const cause = previous.isDurable ? 'it was replaced' : 'it was in memory only, and its replicas have restarted'
     this.report(`The state of the service '${this.#service}' is not the one that this process knew: ${cause}.`, false)
   }

@@ -1,7 +1,7 @@
 // Commands that a state at an older feature level does not know.
 
+import { type FeatureRule, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { CommandSink } from '../common/store-access.js'
-import { hasRule, type FeatureRule } from '../../replication/consensus/feature-rules.js'
 
 /** Submits the command, or rejects with an error that names the operation if the state lacks the rule. */
 export function submitUpgraded<Result>(

@@ -21,7 +21,7 @@ import {
 import { FieldReader } from '../../codecs/fields.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
-import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { LegacyView } from '../state/connections.js'
 import type { GatedLocks } from '../state/grant-gate.js'
 import { HeapViews, ViewedMap, ViewedSet } from '../state/heap-views.js'
@@ -40,7 +40,6 @@ import {
 } from '../state/tickets.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 export interface LockRequest {
   readonly number: number

@@ -9,6 +9,7 @@
 
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { STATE_BYTES_MAX } from '../state/size-limit.js'
 import { type Owner, ownerKey, type Stake } from '../state/tickets.js'
 import { CatchUpReport, type ChangeReport, copiedValue } from './catch-up.js'
@@ -27,7 +28,6 @@ import { ChangeHistory, HISTORY_BYTES_MAX, HISTORY_CHANGES_MAX, type StoredChang
 import { LegacyEffects } from './legacy.js'
 import { deleteOfMap, type MassDelete, OwnerDelete, recordMassDeletes } from './mass-delete.js'
 import { decodeMaps, openMapsSnapshot } from './snapshot.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 export { changeCommand, clearCommand, expireEntriesCommand, type MapChangeRequest } from './commands.js'
 export type { SharedEntry }

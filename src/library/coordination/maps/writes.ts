@@ -3,6 +3,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../core/errors.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
 import { submitUpgraded } from '../lifecycle/upgraded-command.js'
@@ -10,7 +11,6 @@ import type { Expected, MapWriteRequest, VersionCondition } from './commands.js'
 import { changeCommand, clearCommand, incrementCommand, transactCommand } from './commands.js'
 import type { CheckedTransaction, CheckedWrite } from './options.js'
 import type { MapAnswer } from './state.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 type Sink = CommandSink<MapAnswer>
 

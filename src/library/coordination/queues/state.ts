@@ -6,6 +6,7 @@
 import { decodeWith } from '../../codecs/codecs.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { LegacyView } from '../state/connections.js'
 import { STATE_BYTES_MAX, stateSizeOf, utf8Length, type WriteKind } from '../state/size-limit.js'
 import { AT_ONCE, type Background } from '../state/steps.js'
@@ -37,7 +38,6 @@ import {
   timeAfter,
 } from './records.js'
 import { decodeQueues, encodeQueues, openQueuesSnapshot, type QueuesHead } from './snapshot.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 export type QueueAnswer =
   | { readonly state: 'added' | 'duplicate'; readonly id: number }

@@ -3,6 +3,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../core/errors.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
 import { submitUpgraded } from '../lifecycle/upgraded-command.js'
@@ -24,7 +25,6 @@ import type { CheckedPutOptions } from './options.js'
 import { jobSettingsOf } from './options.js'
 import type { DeliveryEnd } from './records.js'
 import type { QueueAnswer } from './state.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 type Sink = CommandSink<QueueAnswer>
 

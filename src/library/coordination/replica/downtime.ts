@@ -1,9 +1,9 @@
 // Measures the time since the last stamp when no replica has a running clock. Each node measures it on its own wall
 // clock, and no single node decides unless it is the only voter. In: the state, wall clocks. Out: microseconds.
 
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { lowerMedian } from '../state/clock-offsets.js'
 import type { ConnectedMachine } from '../state/connections.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 type TimedState = Pick<ConnectedMachine<unknown>, 'time' | 'offsets' | 'level'>
 

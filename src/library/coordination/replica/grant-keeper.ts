@@ -8,6 +8,7 @@ import { includesMember, nodesInWords } from '../../core/members.js'
 import { ConfiguredNodes } from '../../core/nodelist/configured-nodes.js'
 import { SYSTEM_TIMERS, type Timers } from '../../core/timers.js'
 import { submitCommand } from '../../replication/commands.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { clock } from '../common/clock.js'
 import { LEASE_MARGIN_MS, LeaseLength } from '../common/lease.js'
@@ -24,7 +25,6 @@ import {
 import type { SessionTable } from '../state/sessions.js'
 import { announcedLeaseMs } from './session-terms.js'
 import { silentClocksError, type WallClocks } from './wall-clocks.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** How often an idle replica compares the ceiling with its clock. */
 const REVIEW_MS = 30_000

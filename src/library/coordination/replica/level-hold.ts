@@ -7,8 +7,7 @@ import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { isMapUnsupported } from '../../core/nodelist/node-keys.js'
-import { FEATURE_LEVEL, V0_1_LEVEL } from '../../replication/consensus/feature-rules.js'
-import { supportsLevel } from '../../replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, supportsLevel, V0_1_LEVEL } from '../../replication/consensus/feature-rules.js'
 
 const LEVEL_HOLD = new FeatureKey<LevelHold>()
 

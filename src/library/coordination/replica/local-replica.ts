@@ -1,7 +1,7 @@
 // The replica of a coordination service in this process: its voters, its directory and its driver. In: a state
 // machine, commands. Out: results, and the callbacks of the driver.
 
-import { LEASED_SERVICES, SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { encodeWith } from '../../codecs/codecs.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { FeatureKey } from '../../core/context.js'
@@ -18,7 +18,7 @@ import {
   syncReplica,
 } from '../../replication/commands.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
-import { V0_1_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { hasRule, V0_1_LEVEL } from '../../replication/consensus/feature-rules.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import type { ReplicaDirectory } from '../../replication/storage/directory.js'
@@ -44,7 +44,7 @@ import { RingPauses } from './ring-pauses.js'
 import { followQuorum, type ServiceVoters, serviceVoters } from './service-voters.js'
 import { SessionExpiry } from './session-expiry.js'
 import { TimeKeeper } from './time-keeper.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
+import { traitsOf } from '../../../base/service-traits.js'
 
 const COMMAND_LIMIT = new FeatureKey<{ max: number }>()
 
@@ -53,11 +53,6 @@ const RECOVERY_HINT = 'force a recovery (corosync-services --force-recovery, or 
 const LOCK_BATCH_MS = 50
 /** The minimum time that a read waits for other replicas to report the service time. */
 const SETTLE_SECONDS_MIN = 5
-
-/** True for services whose state belongs to running processes and is released when they exit. */
-export function isLockService(service: string): boolean {
-  return service === 'locks' || service === 'sa locks'
-}
 
 /** The limit of pending commands of this process. Each running call of a client raises it by one. */
 export function commandLimitOf(cluster: ClusterHandle): { max: number } {
@@ -113,7 +108,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     awaitsDaemon(true)
     const voters = await serviceVoters(cluster, service)
     const hold = await LevelHold.of(cluster)
-    const commitsInMemory = isLockService(service)
+    const { isTransient: commitsInMemory, hasSessions } = traitsOf(service)
     const storage = storageOf(cluster)
     await storage.findHost()
     awaitsDaemon(false)
@@ -197,7 +192,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         machine.gate,
         driver,
         replica.#time?.wallClocks,
-        service === 'locks' ? machine.sessions : undefined,
+        hasSessions ? machine.sessions : undefined,
       )
       logBlockedLevel(cluster, driver)
       return replica
@@ -220,7 +215,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.driver = driver
     this.#machine = machine
     this.#lease = LeaseLength.of(cluster)
-    this.#hasLeases = isLockService(service) || service === 'queues'
+    const { leaseRenewal } = traitsOf(service)
+    this.#hasLeases = leaseRenewal === 'replica'
     this.#limit = commandLimitOf(cluster)
     const settle = (): Promise<unknown> | undefined =>
       this.#time?.isReady === false ? this.#afterSettling(this.#time, async () => {}) : undefined
@@ -247,7 +243,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     if (machine.keepsAbsentOwners) this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command))
     this.#heartbeats = this.#evictor && new Heartbeats(driver, this.#evictor, this.#lease, voters.followsQuorum)
     if (machine.hasOwnLeases) this.memoryLeases = new MemoryLeases(cluster.nodeId, driver, voters)
-    if (!LEASED_SERVICES.includes(service)) return
+    if (leaseRenewal === 'none') return
     // The level of the log may be uncommitted, and that of the state machine may belong to a replaced state.
     const level = (): number => Math.min(machine.level, driver.status.featureLevel)
     const marker = new LeaseMarker(cluster, service, () => !driver.isClosed && hasRule(level(), 'absentOwners'))

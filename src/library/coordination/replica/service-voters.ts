@@ -4,15 +4,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import type { MapValue } from '../../../engine/config/map.js'
-import {
-  commitRule,
-  listsVoters,
-  lossText,
-  refusalText,
-  type SharedStateSetup,
-  serviceKindOf,
-  splitCause,
-} from '../../../engine/config/shared-state.js'
+import { commitRule, listsVoters, lossText, refusalText, type SharedStateSetup, splitCause } from '../../../engine/config/shared-state.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -21,6 +13,7 @@ import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { QuorumDecisions } from './quorum-decisions.js'
 import { RingPauses } from './ring-pauses.js'
+import { traitsOf } from '../../../base/service-traits.js'
 
 const SERVICE_VOTERS_LOG = new FeatureKey<Set<string>>()
 
@@ -39,7 +32,7 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
     checkNodelist(cluster, `the service '${service}' needs`)
     return { configured, followsQuorum: false }
   }
-  const kind = serviceKindOf(service)
+  const { kind } = traitsOf(service)
   const rule = commitRule(setup, kind)
   if (rule === undefined) {
     const message = `the service '${service}' cannot start: ${refusalText(setup)}`
@@ -58,7 +51,7 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
 /** False if the configuration does not provide for the service, such as maps with an old multicast file. */
 export async function isServiceConfigured(cluster: ClusterHandle, service: string): Promise<boolean> {
   const setup = await readSetup(cluster, await ConfiguredNodes.of(cluster))
-  return setup?.list !== 'none' || commitRule(setup, serviceKindOf(service)) !== undefined
+  return setup?.list !== 'none' || commitRule(setup, traitsOf(service).kind) !== undefined
 }
 
 /**

@@ -7,6 +7,7 @@ import { ResultUnknownError } from '../../core/errors.js'
 import { includesMember } from '../../core/members.js'
 import type { Timer, Timers } from '../../core/timers.js'
 import { relayCommand, submitCommand, syncReplica } from '../../replication/commands.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { clock } from '../common/clock.js'
 import { ServiceClock } from '../common/service-clock.js'
@@ -23,7 +24,6 @@ import {
   WallClocks,
   type WallClocksOptions,
 } from './wall-clocks.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** How often an idle replica checks whether its wall clock has moved against the service time. */
 const OFFSET_CHECK_MS = 1000

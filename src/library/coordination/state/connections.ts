@@ -16,7 +16,7 @@ import { decodeWith, encodeWith, listOf, recordOf, U32, VIEW } from '../../codec
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
-import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
 import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
@@ -29,7 +29,6 @@ import { SESSION_COMMAND } from './session-commands.js'
 import { NO_SESSIONS, SESSIONS_STATE, SessionTable } from './sessions.js'
 import { checkStateSize, QUOTA, type Quota, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
 import { type Owner, ownerKey, type Stake } from './tickets.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 /**
  * The first connection number. Connection numbers replace process ids in owner ids, and real process ids are far lower.

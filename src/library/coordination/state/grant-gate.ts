@@ -14,9 +14,8 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { type Decoded, decodeWith, encodeWith, FLAG, recordOf, U53, variantOf } from '../../codecs/codecs.js'
 import { ClusterError, CommandOutdatedError, keepErrorNames } from '../../core/errors.js'
-import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { Owner } from './tickets.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const MINUTE_MICROS = 60_000_000
 /** A ceiling is reserved this far ahead of the clock, and renewed halfway. Tokens jump to it after a power cut. */

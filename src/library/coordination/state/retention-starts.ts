@@ -5,9 +5,9 @@
 import { recordOf, U32, U53 } from '../../codecs/codecs.js'
 import type { SnapshotInput } from '../../codecs/snapshot-input.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { HeapViews, ViewedMap } from './heap-views.js'
 import { eachOf, encodedView, stepsOf } from './steps.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const MICROSECONDS_PER_MS = 1000
 const START = recordOf({ id: U53, since: U53 })

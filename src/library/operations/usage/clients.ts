@@ -6,8 +6,8 @@ import { sessionsOf } from '../../coordination/lifecycle/session-list.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { replicaWithState } from './counts.js'
 import { EXAMINED_MAX, examine, topRows } from './rows.js'
+import { SESSION_SERVICES } from '../../../base/service-traits.js'
 
-const SESSION_SERVICES: readonly string[] = ['locks', 'maps', 'queues', 'events']
 
 export function clientLists(cluster: ClusterHandle): Pick<Usage, 'clients' | 'sessions'> {
   const sessions: Record<string, number> = {}

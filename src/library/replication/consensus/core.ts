@@ -23,7 +23,7 @@ import {
 } from './election/new-directories.js'
 import { isBackup, isOfLaterEra, outlasts, winsMerge } from './election/precedence.js'
 import { reportedLevels, reportedLog, statusReports } from './election/status.js'
-import { BASE_LEVEL } from './feature-rules.js'
+import { BASE_LEVEL, hasRule, supportsLevel } from './feature-rules.js'
 import { ReplicaGroup } from './group.js'
 import { Journal, type SavedReplica } from './journal.js'
 import { EntryKind, ReplicaLog } from './log.js'
@@ -61,7 +61,6 @@ import {
   type Term,
 } from './term.js'
 import { isOneStep } from './voters.js'
-import { hasRule, supportsLevel } from './feature-rules.js'
 
 /**
  * The result of a request to change the voters.

@@ -2,9 +2,8 @@
 // level or make the state durable. Out: the level at a position. docs/internals/replication.md has the rules.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { BASE_LEVEL, isUpgrade } from './feature-rules.js'
+import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
 import { type Fingerprint, NO_FINGERPRINT } from './term.js'
-import { hasRule } from './feature-rules.js'
 
 interface LevelStart {
   readonly level: number

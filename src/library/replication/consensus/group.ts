@@ -3,7 +3,7 @@
 // contents.
 
 import type { ReplicaStatus } from './election/choice.js'
-import { BASE_LEVEL } from './feature-rules.js'
+import { BASE_LEVEL, supportsLevel } from './feature-rules.js'
 import type { ReleaseMessage } from './messages.js'
 import {
   addressKey,
@@ -15,7 +15,6 @@ import {
 } from './replica-id.js'
 import { SickDisks } from './sick-disks.js'
 import { countVoters, majorityOf } from './voters.js'
-import { supportsLevel } from './feature-rules.js'
 
 /** How much of the log a holder has stored on disk. */
 export interface StoredLog {

@@ -5,7 +5,7 @@
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { isBookkeeping } from './command-parts.js'
-import { BASE_LEVEL, isUpgrade } from './feature-rules.js'
+import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
 import { LogFeatures } from './features.js'
 import { LoggedMembers, type LoggedMembersChange } from './logged-members.js'
 import {
@@ -33,7 +33,6 @@ import {
 } from './term.js'
 import { TermIndex } from './term-index.js'
 import { isOneStep } from './voters.js'
-import { hasRule } from './feature-rules.js'
 
 /** Deduplication remembers at most this many submitters, the most recent ones. */
 export const SESSIONS_MAX = 4096

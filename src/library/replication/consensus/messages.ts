@@ -32,6 +32,7 @@
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { hasRule } from './feature-rules.js'
 import type { LogBound } from './journal.js'
 import { EntryKind, type EntryKindCode } from './log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
@@ -47,7 +48,6 @@ import {
   writePoint,
   writeTerm,
 } from './term.js'
-import { hasRule } from './feature-rules.js'
 
 /** The magic number and version that start every message. The type follows in the highest byte. */
 export const MESSAGE_PREFIX = 0x4d52 | (2 << 16)

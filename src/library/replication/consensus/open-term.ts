@@ -6,7 +6,7 @@ import type { ReplicaStatus } from './election/choice.js'
 import { followsInterruptedTakeover } from './election/interrupted-takeover.js'
 import { hasDurableWrites } from './election/status.js'
 import { winsOverUnrelated } from './election/unrelated.js'
-import { BASE_LEVEL, isUpgrade } from './feature-rules.js'
+import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import {
   type CatchUpMarker,
@@ -38,7 +38,6 @@ import { type ReceivingTerm, TransferReceiver } from './transfer/receiver.js'
 import { TransferPace } from './transfer/transfer-pace.js'
 import { allowedLevelOf, blocksFinalize, commonLevel, durableDirectoryIds, levelLimits } from './upgrade.js'
 import { blockingOf } from './voters.js'
-import { hasRule } from './feature-rules.js'
 
 /** Defaults for the fields that most entries do not use. */
 const NOTHING = { number: 0, data: new Uint8Array(), voters: [], members: [] } as const

@@ -1,9 +1,8 @@
 // The history in a stored image: a log without its committed entries. Bytes to objects and back.
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { FEATURE_LEVEL, isUnreleasedLevel } from './feature-rules.js'
+import { FEATURE_LEVEL, isUnreleasedLevel, supportsLevel } from './feature-rules.js'
 import { ReplicaLog } from './log.js'
-import { supportsLevel } from './feature-rules.js'
 
 export function encodeHistory(log: ReplicaLog): Uint8Array {
   const fields = new FieldWriter()

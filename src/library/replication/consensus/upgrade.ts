@@ -3,9 +3,8 @@
 
 import type { ReplicaContext, ServiceOptions } from './context.js'
 import type { ReplicaStatus } from './election/choice.js'
-import { BASE_LEVEL, isUpgrade, V0_1_LEVEL } from './feature-rules.js'
+import { BASE_LEVEL, hasRule, isUpgrade, V0_1_LEVEL } from './feature-rules.js'
 import { NO_REPLICA, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
-import { hasRule } from './feature-rules.js'
 
 /**
  * A node that keeps the log from rising above `level`.

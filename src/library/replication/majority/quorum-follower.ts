@@ -7,10 +7,10 @@
 // only paused meanwhile, it sees nothing but quorate rings, so each ring is also checked for a pause before it is used.
 
 import type { ConsensusCore } from '../consensus/core.js'
+import { hasRule } from '../consensus/feature-rules.js'
 import type { Term } from '../consensus/term.js'
 import { countVoters, majorityOf } from '../consensus/voters.js'
 import type { QuorateRing } from '../machine/types.js'
-import { hasRule } from '../consensus/feature-rules.js'
 
 /** The ring number of a decision that holds for all rings, as in a cluster without a quorum provider. */
 export const ANY_RING = 0

@@ -3,9 +3,9 @@
 import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
 import { hasDurableWrites } from '../consensus/election/status.js'
+import { RULE_LEVELS } from '../consensus/feature-rules.js'
 import { directoryIdsOf, nodesWithoutDirectory } from '../consensus/upgrade.js'
 import type { ReplicaHealth } from '../machine/types.js'
-import { RULE_LEVELS } from '../consensus/feature-rules.js'
 
 export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHealth {
   const { group, memory, options } = core

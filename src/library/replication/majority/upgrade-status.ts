@@ -2,11 +2,10 @@
 // keeps the state below the level of this release. ../consensus/upgrade.ts has the rules.
 
 import type { ConsensusCore } from '../consensus/core.js'
-import { BASE_LEVEL, isUpgrade } from '../consensus/feature-rules.js'
+import { BASE_LEVEL, hasRule, isUpgrade } from '../consensus/feature-rules.js'
 import type { ReplicaAddress } from '../consensus/replica-id.js'
 import { blocksFinalize, type LevelLimit, levelLimits } from '../consensus/upgrade.js'
 import type { NodeVersion, UpgradeState } from '../machine/types.js'
-import { hasRule } from '../consensus/feature-rules.js'
 
 /** All releases that do not report their version have this one. */
 export const UNREPORTED_VERSION = '0.1.0'

@@ -2,14 +2,13 @@
 // what the replica resumes from. Beyond a limit, entries are folded into the image's history as a compaction would do,
 // and the state stays on disk until the state machine reads the files a second time.
 
-import { FEATURE_LEVEL } from '../consensus/feature-rules.js'
+import { FEATURE_LEVEL, supportsLevel } from '../consensus/feature-rules.js'
 import type { Replayed, ReplicaImage, SavedReplica, StoredEntry } from '../consensus/journal.js'
 import type { ReplicaLog } from '../consensus/log.js'
 import { decodeHistory, encodeHistory } from '../consensus/stored-history.js'
 import { RecentEntries } from '../consensus/transfer/recent-entries.js'
 import { ENTRY_COST_BYTES } from '../consensus/transfer/transfer.js'
 import type { StateStart } from './state-file.js'
-import { supportsLevel } from '../consensus/feature-rules.js'
 
 /** Reads the verified files again. */
 export interface SavedFiles {

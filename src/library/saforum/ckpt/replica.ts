@@ -8,6 +8,7 @@ import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FIRST_CONNECTION } from '../../coordination/state/connections.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import type { SaClient } from '../common/client.js'
 import { reportExit, submitAs } from '../common/client-replica.js'
@@ -17,7 +18,6 @@ import type { GuardedChange } from '../fencing/guard.js'
 import type { CheckpointDeadline } from './content.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
 import { type CheckpointAnswer, CheckpointTable } from './state.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 const CHECKPOINT_STATE = new FeatureKey<CheckpointState>()
 

@@ -10,7 +10,7 @@ import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, stateSizeOf } from '../../coordination/state/size-limit.js'
 import { AT_ONCE, type Background, eachOf } from '../../coordination/state/steps.js'
 import type { Owner, Stake } from '../../coordination/state/tickets.js'
-import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL, hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import { CheckpointFlag, isBeyondLimits, isSameCheckpoint } from './attributes.js'
 import {
   CheckpointContent,
@@ -31,7 +31,6 @@ import {
   withoutGuard,
 } from './layout.js'
 import { GENERATED_ID_BYTES, type SectionFault, type StoredSection } from './sections.js'
-import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** The largest time value, which means "never". */
 export const NEVER_EXPIRES = 2n ** 63n - 1n

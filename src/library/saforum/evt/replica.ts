@@ -8,6 +8,7 @@ import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
@@ -28,7 +29,6 @@ import {
   unlinkChannelCommand,
 } from './messages.js'
 import { ChannelTable, type EvtAnswer } from './state.js'
-import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 const SA_EVENTS = new FeatureKey<EvtState>()
 

@@ -11,7 +11,7 @@ import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
 import { AT_ONCE, type Background, eachOf, encodedView, type Work } from '../../coordination/state/steps.js'
 import { type Owner, type Stake, TICKET_FIELDS, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
-import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL, hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import { EventGap } from './gap.js'
 import {
   decodeEvtCommand,
@@ -27,7 +27,6 @@ import {
   RETAINED_EVENT,
   type ServiceEvent,
 } from './messages.js'
-import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** `channel` and `event` are the ids that the command opened or published; 0 if the channel does not exist. */
 export interface EvtAnswer {

@@ -1,6 +1,7 @@
 // The lock service of the SA Forum, B.03.01, under the names of its C header saLck.h (spec: ais 7). In: calls. Out:
 // results, and callbacks that the client dispatches. Must not know: how the nodes agree (see replica.ts).
 
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import {
   SA_AIS_ERR_INVALID_PARAM,
   SA_AIS_ERR_TIMEOUT,
@@ -38,7 +39,6 @@ import type { LckLock } from './locks.js'
 import { type LckState, type LckUser, lckStateOf, type OpenedLck, type WantedLck, wantedLck } from './replica.js'
 import { ORPHAN_KEY, readOrphansOnClose } from './settings.js'
 import { type LckAnswer, MAX_LCK_LOCKS } from './state.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 export type SaLckHandleT = bigint
 export type SaLckResourceHandleT = bigint

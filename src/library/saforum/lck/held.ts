@@ -3,6 +3,7 @@
 // of a writer, or clear that mark.
 
 import { LEASE_MARGIN_MS } from '../../coordination/common/lease.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { SA_AIS_ERR_NOT_EXIST, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError, type SaSession } from '../common/session.js'
 import { warn } from '../common/warnings.js'
@@ -11,7 +12,6 @@ import type { LockChange } from '../fencing/ledger.js'
 import type { SaProcess } from '../fencing/process.js'
 import { clearLckCommands, markLckCommand } from './commands.js'
 import type { LckState, WantedLck } from './replica.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** A client waits this long beyond the lease: a running server reports the loss sooner, and a successor comes later. */
 const CLIENT_MARGIN_MS = 0.75 * LEASE_MARGIN_MS

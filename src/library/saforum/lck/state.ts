@@ -12,7 +12,7 @@ import { utf8Length } from '../../coordination/state/size-limit.js'
 import { eachOf, encodedView, stepsOf } from '../../coordination/state/steps.js'
 import { OWNER, type Owner, type Stake, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
-import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL, hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import {
   isLockLckCommand,
   isNewLckCommand,
@@ -31,7 +31,6 @@ import {
   type LckVerdict,
 } from './locks.js'
 import { LCK_WRITER, type LckWriter, LckWriters } from './writers.js'
-import { RULE_LEVELS, hasRule } from '../../replication/consensus/feature-rules.js'
 
 /** The maximum number of locks in the cluster, counting held, waiting and orphaned ones. */
 export const MAX_LCK_LOCKS = 65_536

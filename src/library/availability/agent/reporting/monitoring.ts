@@ -2,13 +2,13 @@
 // local replica of the manager. Out: side commands, test results, and a log line when a service stays down.
 
 import type { LogLevel } from '../../../../base/log-types.js'
+import { hasRule } from '../../../replication/consensus/feature-rules.js'
 import { AmfManager } from '../../manager/manager.js'
 import { FenceTester } from '../fencing/fence-tester.js'
 import type { AmfService } from '../manager-service.js'
 import { runSideCommand } from '../processes/side-command.js'
 import { Notices } from './notices.js'
 import { Notifier } from './notifier.js'
-import { hasRule } from '../../../replication/consensus/feature-rules.js'
 
 const POLL_MS = 1000
 

@@ -6,6 +6,7 @@ import { type ClusterContext, FeatureKey } from '../../../core/context.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import type { Timer } from '../../../core/timers.js'
 import { readReplica } from '../../../replication/commands.js'
+import { hasRule } from '../../../replication/consensus/feature-rules.js'
 import { majorityOf } from '../../../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../../../replication/driver.js'
 import type { ReplicaDirectory } from '../../../replication/storage/directory.js'
@@ -26,7 +27,7 @@ import {
 import { SpaceLog } from './space-log.js'
 import { SpaceReports } from './space-reports.js'
 import { type AdmissionRules, WriteAdmission } from './write-admission.js'
-import { hasRule } from '../../../replication/consensus/feature-rules.js'
+import { traitsOf } from '../../../../base/service-traits.js'
 
 const UNLIMITED = Number.POSITIVE_INFINITY
 /** Data can exceed the room by this factor and still be compacted. Beyond it, overwrites are refused too. */
@@ -146,7 +147,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     this.#windowBytes = isBounded ? Math.max(share, WINDOW_BYTES_MIN) : UNLIMITED
     // A new state has its level only once its first entry is committed.
     const isExact = hasRule(machine.level, 'replicatedQuota')
-    if (service === 'maps' && (isExact || isReady)) log.quotaIs(this.quota?.bytes, reports, voters, isExact)
+    if (traitsOf(service).managesSpace && (isExact || isReady)) log.quotaIs(this.quota?.bytes, reports, voters, isExact)
     this.#timer?.cancel()
     if (reports.length > 0 || log.isPending) this.#timer = this.#context.timers.after(REVIEW_MS, this.review).unref()
   }

@@ -18,14 +18,13 @@ import { isAbsence } from './host-marker.js'
 import { HostStorage } from './host-storage.js'
 import { serviceFolderName } from './service-directories.js'
 import { spaceOf } from './service-space.js'
+import { traitsOf } from '../../../../base/service-traits.js'
 
 export const SERVICE_STORAGE = new FeatureKey<ServiceStorage>()
 
 /** How long to wait for a locked directory, which another process on this host may hold during a handover. */
 const BUSY_MS = 15_000
 const BUSY_RETRY_MS = 50
-/** The service whose directory has the reserve of all. */
-const RESERVE_SERVICE = 'maps'
 
 export function storageOf(cluster: ClusterHandle): ServiceStorage {
   return cluster.context.feature(SERVICE_STORAGE, () => new ServiceStorage(cluster))
@@ -199,7 +198,7 @@ export class ServiceStorage {
             const cause = new ReplicaFilesError(CsError.TIMEOUT, `${path} cannot be used yet: ${message}`)
             this.#stalls.set(service, this.#unavailable(service, cause, this.#stalls.has(service)))
           },
-          onVolume: files => new VolumeFiles(files, spaceOf(cluster).volume, service === RESERVE_SERVICE),
+          onVolume: files => new VolumeFiles(files, spaceOf(cluster).volume, traitsOf(service).managesSpace),
         })
       } catch (error) {
         if (!isBusy(error) || performance.now() >= until || cluster.context.departure.isClosed) throw error

@@ -3,7 +3,7 @@
 // order wins.
 
 import type { RingHosts } from '../context.js'
-import { BASE_LEVEL } from '../feature-rules.js'
+import { BASE_LEVEL, hasRule } from '../feature-rules.js'
 import type { StatusReport } from '../messages.js'
 import {
   addressKey,
@@ -19,7 +19,6 @@ import { blockingOf, majorityOf } from '../voters.js'
 import { unreadStorage, withoutReadDirectory } from './founding.js'
 import { isBackup, isVoter, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
 import { mayHaveWrites } from './unrelated.js'
-import { hasRule } from '../feature-rules.js'
 
 export interface ReplicaStatus {
   readonly replica: ReplicaId

@@ -2,13 +2,12 @@
 // replica is the chosen one. The rules are in choice.ts.
 
 import type { ReplicaContext } from '../context.js'
-import { BASE_LEVEL } from '../feature-rules.js'
+import { BASE_LEVEL, hasRule } from '../feature-rules.js'
 import { GroupMessage, type StatusReport } from '../messages.js'
 import { addressKey, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
 import { addToFingerprint, NO_FINGERPRINT, type Term } from '../term.js'
 import { commonLevel, directoryIdsOf, durableDirectoryIds, nodesWithoutDirectory } from '../upgrade.js'
 import { type BlockingReason, type Choice, chooseLog, nextTerm, type ReplicaStatus } from './choice.js'
-import { hasRule } from '../feature-rules.js'
 
 /**
  * A service with a directory waits this many timeouts, about 3 s, for the replicas of all voters before it starts a

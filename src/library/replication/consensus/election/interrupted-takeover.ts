@@ -5,11 +5,11 @@
 // two logs would then record that their node continues alone.
 
 import type { ReplicaContext } from '../context.js'
+import { hasRule } from '../feature-rules.js'
 import type { OpenMessage } from '../messages.js'
 import { compareAddresses, type ReplicaAddress } from '../replica-id.js'
 import type { ReplicaStatus } from './choice.js'
 import { isVoter } from './precedence.js'
-import { hasRule } from '../feature-rules.js'
 
 export function followsInterruptedTakeover(
   { group, memory: { log }, options, survivors }: ReplicaContext,

@@ -1,12 +1,11 @@
 // Decides which of two states with different ids continues, in the cases where their terms must not decide. In: the
 // replicas' status reports. Out: the same reports, with `remembers` cleared for replicas of the losing state.
 
-import { BASE_LEVEL } from '../feature-rules.js'
+import { BASE_LEVEL, hasRule } from '../feature-rules.js'
 import type { StatusReport } from '../messages.js'
 import { compareTerms, sameFingerprint } from '../term.js'
 import type { ReplicaStatus } from './choice.js'
 import { winsOverUnrelated } from './unrelated.js'
-import { hasRule } from '../feature-rules.js'
 
 export interface PrecedenceRules {
   /**

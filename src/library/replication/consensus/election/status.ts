@@ -1,7 +1,7 @@
 // Builds the status report of a replica from its memory. choice.ts reads the reports.
 
 import type { ReplicaContext } from '../context.js'
-import { BASE_LEVEL } from '../feature-rules.js'
+import { BASE_LEVEL, hasRule } from '../feature-rules.js'
 import type { LogBound } from '../journal.js'
 import type { ReplicaLog } from '../log.js'
 import { GroupMessage, type ReleaseMessage, type StatusReport } from '../messages.js'
@@ -9,7 +9,6 @@ import { NO_REPLICA } from '../replica-id.js'
 import { compareTerms, NO_TERM, type Term } from '../term.js'
 import { allowedLevelOf } from '../upgrade.js'
 import { mayHaveWrites } from './unrelated.js'
-import { hasRule } from '../feature-rules.js'
 
 type ReportedLog = Pick<
   StatusReport,

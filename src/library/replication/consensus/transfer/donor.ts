@@ -5,7 +5,7 @@ import { FieldWriter } from '../../../codecs/fields.js'
 import { STEP_BYTES } from '../../../codecs/snapshot-view.js'
 import type { ReplicaContext } from '../context.js'
 import type { ReplicaStatus } from '../election/choice.js'
-import { BASE_LEVEL } from '../feature-rules.js'
+import { BASE_LEVEL, hasRule, supportsLevel } from '../feature-rules.js'
 import { ReplicaLog } from '../log.js'
 import { type CatchUpMarker, type DecodedMessage, GroupMessage, MarkerFlag, type TransferChunk } from '../messages.js'
 import { type ReplicaId, sameReplica } from '../replica-id.js'
@@ -13,7 +13,6 @@ import { compareTerms, sameFingerprint, type Term } from '../term.js'
 import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
 import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
 import type { TransferPace } from './transfer-pace.js'
-import { hasRule, supportsLevel } from '../feature-rules.js'
 
 const NO_BYTES = new Uint8Array()
 /** The steps of a transfer that may be sent and not yet delivered. Commands queue behind them. */

@@ -7,7 +7,7 @@ import type { HaltReason, ReplicaContext } from '../context.js'
 import { isOfLaterEra, outlasts } from '../election/precedence.js'
 import { hasDurableWrites, reportedLog } from '../election/status.js'
 import { areUnrelated } from '../election/unrelated.js'
-import { BASE_LEVEL } from '../feature-rules.js'
+import { BASE_LEVEL, supportsLevel } from '../feature-rules.js'
 import type { CommittedEntry, ReplicaLog } from '../log.js'
 import { GroupMessage, type TransferChunk } from '../messages.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
@@ -16,7 +16,6 @@ import { IncomingTransfer, type ReceivedSnapshot } from './incoming-transfer.js'
 import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES } from './transfer.js'
 import { decodeTransferHistory, type Holders, type MissedEntries } from './transfer-history.js'
 import { backlogLimitOf } from './transfer-pace.js'
-import { supportsLevel } from '../feature-rules.js'
 
 /** The operations of open-term.ts that a receiver needs. */
 export interface ReceivingTerm {
