@@ -2,9 +2,9 @@
 // describes what each setup can lose (docs/how-to/two-nodes.md). In: the file's node list and quorum section. Out:
 // commit rules and messages. The daemon, `corosync -t` and the library all use this module, so they always agree.
 
+import type { ServiceKind } from '../../base/service-traits.js'
 import type { MapValue } from './map.js'
 import type { Configuration } from './types.js'
-import { type ServiceKind } from '../../base/service-traits.js'
 
 export const SHARED_STATE_KEY = 'quorum.shared_state'
 /**

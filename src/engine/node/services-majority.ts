@@ -1,12 +1,12 @@
 // Tells the membership protocol whether the coordination services can do without some nodes. In: the process groups of
 // their replicas, and the configuration map. Out: a prediction for a set of nodes.
 
+import { REPLICATED_SERVICES, traitsOf } from '../../base/service-traits.js'
 import { textBytes } from '../../base/wire/text.js'
 import { commitRule, type SharedStateSetup, splitCause } from '../config/shared-state.js'
 import type { LiveMap } from '../services/cmap/live-map.js'
 import type { CpgService } from '../services/cpg/service.js'
 import { leaseGroupOf, SHARED_GROUP_PREFIX } from '../services/cpg/shared-groups.js'
-import { traitsOf, REPLICATED_SERVICES } from '../../base/service-traits.js'
 
 const NODE_LIST = 'nodelist.node.'
 

@@ -2,6 +2,7 @@
 // the server. rules.ts decides who may make them over the network.
 
 import { CsError } from '../../base/cs-errors.js'
+import { REPLICATED_SERVICES, traitsOf } from '../../base/service-traits.js'
 import type { CallTable } from '../call-protocol/session.js'
 import type { Cluster } from '../cluster/cluster.js'
 import { type CallDefinition, defineCall } from '../coordination/handlers/define.js'
@@ -15,7 +16,6 @@ import type { ExplainOptions, ExplainTopic } from '../health/explain/options.js'
 import type { ClusterMember } from '../membership/node-list.js'
 import { PRIVATE_CLUSTER_NAME } from '../membership/settings.js'
 import { forceQuorum } from '../operations/services.js'
-import { traitsOf, REPLICATED_SERVICES } from '../../base/service-traits.js'
 
 export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
   readonly upgrade: readonly UpgradeStatus[]

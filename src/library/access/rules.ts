@@ -1,16 +1,16 @@
 // The access table: what each call needs over the network. A call that is not listed is refused. In: a credential and
 // a request. Out: the reason to refuse it.
 
+import { SESSION_SERVICES } from '../../base/service-traits.js'
 import type { CallMessage } from '../call-protocol/messages.js'
 import type { Credential } from '../call-protocol/session.js'
 import { INTERNAL_NAME_PREFIX, mayUseName } from '../coordination/common/name-access.js'
 import { describeValue } from '../core/validation/arguments.js'
 import { CREDENTIAL_ROLES } from './credentials.js'
-import { SESSION_SERVICES } from '../../base/service-traits.js'
 
 /**
  * `name`, `map`, `queue`, `channel`: that argument must be within the credential's prefix. `service`: that argument
- * must be a service with sessions. `own`: the call uses the client's own handles and tickets, or its handler applies the
+ * must be in SESSION_SERVICES. `own`: the call uses the client's own handles and tickets, or its handler applies the
  * prefix. `cluster`: it concerns all names, so the credential must have no prefix.
  */
 type Scope = 'name' | 'map' | 'queue' | 'channel' | 'service' | 'own' | 'cluster'

@@ -2,10 +2,10 @@
 // issued after it, so they continue above a bound that grows with the time. In: a backup's state and times. Out: a
 // floor in microseconds. ../coordination/state/grant-gate.ts keeps tokens below that bound.
 
+import { traitsOf } from '../../base/service-traits.js'
 import type { ConnectedMachine } from '../coordination/state/connections.js'
 import { RESTORE_LEAD_MICROS } from '../coordination/state/grant-gate.js'
 import { hasRule } from '../replication/consensus/feature-rules.js'
-import { traitsOf } from '../../base/service-traits.js'
 
 /** The ceiling of a restored cluster may exceed its last stamp by this much more than the usual lead. */
 const TOLERANCE_MICROS = 60_000_000

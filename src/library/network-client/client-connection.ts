@@ -2,6 +2,7 @@
 // each server's connection and events for those services, and events for the application.
 
 import { CsError } from '../../base/cs-errors.js'
+import { traitsOf } from '../../base/service-traits.js'
 import type { CallClient } from '../call-protocol/client.js'
 import type { CallMessage } from '../call-protocol/messages.js'
 import { CLIENT_LEAVE_MS } from '../call-protocol/network.js'
@@ -13,7 +14,6 @@ import { ArgumentError } from '../core/validation/arguments.js'
 import { type ClientEnvironment, Connector } from './connector.js'
 import { SessionAccess, type SessionAccessOptions } from './session-access.js'
 import type { ClientSettings } from './settings.js'
-import { traitsOf } from '../../base/service-traits.js'
 
 /** Two thirds of it outlast a membership change with the default timeouts, and the move to another server. */
 const LEASE_MS = 20_000

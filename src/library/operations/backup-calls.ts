@@ -2,6 +2,7 @@
 // Out: a file at the client. Neither end holds more than one part of a snapshot in memory.
 
 import { CsError } from '../../base/cs-errors.js'
+import { traitsOf } from '../../base/service-traits.js'
 import { type BackupInfo, writeBackupFile } from '../backup/file.js'
 import { checkBackupPath } from '../backup/file-system.js'
 import type { CallClient } from '../call-protocol/client.js'
@@ -20,7 +21,6 @@ import {
 import { ClusterError } from '../core/errors.js'
 import type { Timer, Timers } from '../core/timers.js'
 import { configuredServices, replicasNamed } from './backup.js'
-import { traitsOf } from '../../base/service-traits.js'
 
 /** A backup that is not read for this long is dropped, because its views retain old data. */
 const UNREAD_MS = 60_000

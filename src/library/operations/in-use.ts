@@ -1,6 +1,7 @@
 // Finds the services and channels that have members, so that a listing starts no unused service. In: the process groups
 // of the ring. Out: their names, as far as a client may see them.
 
+import { traitsOf } from '../../base/service-traits.js'
 import { CHANNEL_GROUP_PREFIX, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { CallTable } from '../call-protocol/session.js'
 import { visibleItems } from '../coordination/common/name-access.js'
@@ -9,7 +10,6 @@ import { longResult } from '../coordination/handlers/long-results.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { LISTED_SERVICES } from './service-listing.js'
 import { runningServices } from './services.js'
-import { traitsOf } from '../../base/service-traits.js'
 
 export interface ServicesInUse {
   readonly services: readonly { readonly service: string }[]

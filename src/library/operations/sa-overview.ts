@@ -1,7 +1,7 @@
 // Summarises the objects of the SA Forum services for inspection. In: the state of these services. Out: lists.
 
 import { dateOf } from '../coordination/common/clock.js'
-import { FIRST_CONNECTION } from '../coordination/state/connections.js'
+import { FIRST_CONNECTION } from '../coordination/state/envelope.js'
 import { collect, type Work } from '../coordination/state/steps.js'
 import { type Owner, processOf } from '../coordination/state/tickets.js'
 import type { LckLock } from '../saforum/lck/locks.js'

@@ -3,6 +3,7 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
+import type { ReplicatedService } from '../../base/service-traits.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { channelsOf } from '../coordination/channels/replica.js'
 import { type AnyServiceReplica, loadedReplicas } from '../coordination/lifecycle/service-replica.js'
@@ -16,7 +17,6 @@ import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { settledWithin } from '../core/validation/wait-options.js'
-import { type ReplicatedService } from '../../base/service-traits.js'
 
 const SERVICES_LOADING = new FeatureKey<{ done: Promise<void>; failure?: Error }>()
 

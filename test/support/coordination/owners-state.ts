@@ -1,6 +1,7 @@
 // A replicated state at feature level 4 in which every owner holds a lock. It records the time and the releases.
 
-import { ConnectedMachine, type OwnedMachine } from '../../../src/library/coordination/state/connections.js'
+import { ConnectedMachine } from '../../../src/library/coordination/state/connections.js'
+import type { OwnedMachine } from '../../../src/library/coordination/state/owned-machine.js'
 import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../../src/library/replication/consensus/replica-id.js'
 

@@ -2,15 +2,15 @@
 // step asserts that the client's copy, which knows nothing of the gate or the size limit, has the same state.
 
 import assert from 'node:assert/strict'
+import { ConnectedMachine } from '../../../src/library/coordination/state/connections.js'
 import {
-  ConnectedMachine,
   controlCommand,
   directCommand,
   gateCommand,
-  type OwnedMachine,
   stampedCommand,
-} from '../../../src/library/coordination/state/connections.js'
+} from '../../../src/library/coordination/state/envelope.js'
 import type { GateCommand } from '../../../src/library/coordination/state/grant-gate.js'
+import type { OwnedMachine } from '../../../src/library/coordination/state/owned-machine.js'
 import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 
 /** An output that ignores every call. */

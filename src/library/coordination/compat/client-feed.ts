@@ -11,7 +11,7 @@ import { LeaseLength } from '../common/lease.js'
 import { encodeFrame, type ServerFrame } from '../common/server-frames.js'
 import type { StateIdentity } from '../common/service-backend.js'
 import type { StateFollower } from '../replica/served-clients.js'
-import type { LegacyView } from '../state/connections.js'
+import type { LegacyView } from '../state/owned-machine.js'
 import type { Owner } from '../state/tickets.js'
 
 /** Unsent bytes for a client that does not read, in addition to its last snapshot. */

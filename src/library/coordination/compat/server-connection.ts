@@ -23,7 +23,7 @@ import type { CommandSource, ServiceBackend, StateIdentity } from '../common/ser
 import { ServiceClock } from '../common/service-clock.js'
 import type { ServiceConnectionOptions } from '../server-connection/connection.js'
 import { ServerWatchdog } from '../server-connection/server-watchdog.js'
-import type { OwnedMachine } from '../state/connections.js'
+import type { OwnedMachine } from '../state/owned-machine.js'
 import type { Owner } from '../state/tickets.js'
 
 export interface ServerConnectionOptions<Result> extends ServiceConnectionOptions {

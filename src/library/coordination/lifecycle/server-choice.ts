@@ -1,6 +1,7 @@
 // Connects a service to the coordination server of this host, and decides whether to wait for one that is down. In: the
 // service and its callbacks. Out: a thin connection if the server and the service support it, or one that replicates.
 
+import { SESSION_SERVICES, traitsOf } from '../../../base/service-traits.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { FeatureKey } from '../../core/context.js'
 import { ConnectionLostError } from '../../core/errors.js'
@@ -10,7 +11,6 @@ import { ServerConnection, type ServerConnectionOptions } from '../compat/server
 import { SubmittingConnection } from '../compat/submitting-connection.js'
 import { checkSocketAccess } from '../server-connection/server-refusal.js'
 import type { Owner } from '../state/tickets.js'
-import { traitsOf, SESSION_SERVICES } from '../../../base/service-traits.js'
 
 const THIN_SERVICES = new FeatureKey<Set<string>>()
 

@@ -3,6 +3,7 @@
 // machine (NAME/state.ts), commands. Out: results, and changes of the status.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { traitsOf } from '../../../base/service-traits.js'
 import { leaseGroupOf, SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import { FeatureKey } from '../../core/context.js'
@@ -24,8 +25,9 @@ import { LocalReplica } from '../replica/local-replica.js'
 import { ServedClients } from '../replica/served-clients.js'
 import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } from '../replica/service-status.js'
 import { ThinConnection } from '../server-connection/connection.js'
-import { ConnectedMachine, type MachineFollower, type OwnedMachine } from '../state/connections.js'
+import { ConnectedMachine, type MachineFollower } from '../state/connections.js'
 import { GrantsPausedError } from '../state/grant-gate.js'
+import type { OwnedMachine } from '../state/owned-machine.js'
 import type { SessionTable } from '../state/sessions.js'
 import { type Owner, SESSION_NODE_ID, type Ticket } from '../state/tickets.js'
 import { BackendLifecycle, isRefusal } from './backend-lifecycle.js'
@@ -34,7 +36,6 @@ import type { ServerChoiceOptions } from './server-choice.js'
 import { connectToServer } from './server-choice.js'
 import { StateCopy } from './state-copy.js'
 import { StateLossReporter } from './state-loss.js'
-import { traitsOf } from '../../../base/service-traits.js'
 
 const SERVICE_REPLICAS = new FeatureKey<Map<string, AnyServiceReplica>>()
 const HALT_LISTENER = new FeatureKey<{ onOtherCluster?: (error: Error) => void }>()

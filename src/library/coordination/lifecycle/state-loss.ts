@@ -1,11 +1,11 @@
 // Reports that acknowledged writes of a service are lost. In: the identity of the state before and after a restart, and
 // losses that a backend has noticed. Out: a log line, the `stateLost` event, and a notification of the served clients.
 
+import { traitsOf } from '../../../base/service-traits.js'
 import { invokeCallback } from '../../core/callbacks.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { StateIdentity } from '../common/service-backend.js'
 import type { ServedClients } from '../replica/served-clients.js'
-import { traitsOf } from '../../../base/service-traits.js'
 
 export class StateLossReporter {
   readonly #cluster: ClusterHandle

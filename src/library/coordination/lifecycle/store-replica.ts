@@ -6,7 +6,7 @@ import type { CommandSource, ServiceBackend } from '../common/service-backend.js
 import type { StateListener, StoreAccess, WriteArguments, WriteTable } from '../common/store-access.js'
 import type { SubmittingConnection } from '../compat/submitting-connection.js'
 import type { ThinConnection } from '../server-connection/connection.js'
-import type { OwnedMachine } from '../state/connections.js'
+import type { OwnedMachine } from '../state/owned-machine.js'
 import type { ServerChoiceOptions } from './server-choice.js'
 import { ServiceReplica } from './service-replica.js'
 import type { StateCopy } from './state-copy.js'

@@ -2,14 +2,14 @@
 // every replica delay the commands behind it for some milliseconds. In: a state machine. Out: the same, with these
 // delays.
 //
-// A marker is the command for a closed connection (../state/connections.ts) that no client has, so it changes nothing.
+// A marker is the command for a closed connection (../state/envelope.ts) that no client has, so it changes nothing.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FieldReader } from '../../codecs/fields.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { LoggedMembersChange } from '../../replication/consensus/logged-members.js'
 import type { GivenSnapshot, ReplicasChange, ServiceMachine, StateMachine } from '../../replication/machine/types.js'
-import { connectionCommand } from '../state/connections.js'
+import { connectionCommand } from '../state/envelope.js'
 
 /** The longest backup pause. It is short compared with the quorum timeout and the availability manager's lease. */
 export const BACKUP_PAUSE_MAX_MS = 1000

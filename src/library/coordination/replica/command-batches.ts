@@ -1,7 +1,8 @@
 // Combines concurrent commands of this process into one log entry, from feature level 4 on. An entry costs several
 // times as much as a small command. In: commands. Out: batches in the same order, and the result of each command.
 
-import { BatchFailure, batchCommand } from '../state/connections.js'
+import { BatchFailure } from '../state/connections.js'
+import { batchCommand } from '../state/envelope.js'
 
 /** The limit on commands per batch. Several small batches in flight let threads and nodes work in parallel. */
 const BATCH_COMMANDS_MAX = 16
@@ -14,7 +15,7 @@ interface Call {
   readonly reject: (error: unknown) => void
 }
 
-/** Submits a command of ../state/connections.ts, and calls one of the callbacks. */
+/** Submits a command of ../state/envelope.ts, and calls one of the callbacks. */
 export type BatchSender = (
   batch: Uint8Array,
   resolve: (result: unknown) => void,

@@ -11,7 +11,8 @@ import { countVoters, majorityOf } from '../../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { LEASE_MARGIN_MS, LEASE_REST_MS, LeaseLength } from '../common/lease.js'
 import type { Absence } from '../state/absences.js'
-import { type ConnectedMachine, controlCommand, type MachineObserver } from '../state/connections.js'
+import type { ConnectedMachine, MachineObserver } from '../state/connections.js'
+import { controlCommand } from '../state/envelope.js'
 import { type Owner, ownerKey } from '../state/tickets.js'
 
 /** The delay before a failed command or message is retried. */

@@ -13,7 +13,7 @@ import type { ReplicaDriver } from '../../replication/driver.js'
 import { clock } from '../common/clock.js'
 import { LEASE_MARGIN_MS, LeaseLength } from '../common/lease.js'
 import { lowerMedian, upperMedian } from '../state/clock-offsets.js'
-import { gateCommand } from '../state/connections.js'
+import { gateCommand } from '../state/envelope.js'
 import {
   AHEAD_MICROS,
   type GateCommand,

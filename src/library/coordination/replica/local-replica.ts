@@ -1,6 +1,7 @@
 // The replica of a coordination service in this process: its voters, its directory and its driver. In: a state
 // machine, commands. Out: results, and the callbacks of the driver.
 
+import { traitsOf } from '../../../base/service-traits.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { encodeWith } from '../../codecs/codecs.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
@@ -24,7 +25,8 @@ import type { ReplicaState } from '../../replication/machine/types.js'
 import type { ReplicaDirectory } from '../../replication/storage/directory.js'
 import { LeaseLength } from '../common/lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
-import { type ConnectedMachine, connectionCommand, directCommand } from '../state/connections.js'
+import type { ConnectedMachine } from '../state/connections.js'
+import { connectionCommand, directCommand } from '../state/envelope.js'
 import type { GrantGate } from '../state/grant-gate.js'
 import { SESSION_COMMAND, type SessionCommand, type SessionWrite } from '../state/session-commands.js'
 import type { SessionTable } from '../state/sessions.js'
@@ -44,7 +46,6 @@ import { RingPauses } from './ring-pauses.js'
 import { followQuorum, type ServiceVoters, serviceVoters } from './service-voters.js'
 import { SessionExpiry } from './session-expiry.js'
 import { TimeKeeper } from './time-keeper.js'
-import { traitsOf } from '../../../base/service-traits.js'
 
 const COMMAND_LIMIT = new FeatureKey<{ max: number }>()
 
@@ -187,13 +188,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       unfollow = await followQuorum(cluster, driver, voters)
       await driver.join()
       replica.#space.review()
-      keepGrants(
-        cluster,
-        machine.gate,
-        driver,
-        replica.#time?.wallClocks,
-        hasSessions ? machine.sessions : undefined,
-      )
+      keepGrants(cluster, machine.gate, driver, replica.#time?.wallClocks, hasSessions ? machine.sessions : undefined)
       logBlockedLevel(cluster, driver)
       return replica
     } catch (error) {
@@ -349,7 +344,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     })
   }
 
-  /** Submits a command of ../state/connections.ts that does not count against the limit of this process. */
+  /** Submits a command of ../state/envelope.ts that does not count against the limit of this process. */
   relay(command: Uint8Array): Promise<unknown> {
     const send = (): Promise<unknown> => relayCommand(this.driver, this.#nextEntry(command))
     return this.#whenReady(() => this.#space.admission.submit(undefined, send))

@@ -4,7 +4,8 @@
 
 import { ClosedError } from '../../core/errors.js'
 import type { Timers } from '../../core/timers.js'
-import { connectionEndCommand, type MachineFollower } from '../state/connections.js'
+import type { MachineFollower } from '../state/connections.js'
+import { connectionEndCommand } from '../state/envelope.js'
 import type { Owner } from '../state/tickets.js'
 import { grantsResumed } from './grant-keeper.js'
 import type { LocalReplica } from './local-replica.js'

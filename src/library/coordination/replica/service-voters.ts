@@ -3,8 +3,16 @@
 // it.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { traitsOf } from '../../../base/service-traits.js'
 import type { MapValue } from '../../../engine/config/map.js'
-import { commitRule, listsVoters, lossText, refusalText, type SharedStateSetup, splitCause } from '../../../engine/config/shared-state.js'
+import {
+  commitRule,
+  listsVoters,
+  lossText,
+  refusalText,
+  type SharedStateSetup,
+  splitCause,
+} from '../../../engine/config/shared-state.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -13,7 +21,6 @@ import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { QuorumDecisions } from './quorum-decisions.js'
 import { RingPauses } from './ring-pauses.js'
-import { traitsOf } from '../../../base/service-traits.js'
 
 const SERVICE_VOTERS_LOG = new FeatureKey<Set<string>>()
 

@@ -8,7 +8,8 @@ import { relayCommand } from '../../replication/commands.js'
 import { majorityOf } from '../../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { clock } from '../common/clock.js'
-import { controlCommand, type MachineObserver } from '../state/connections.js'
+import type { MachineObserver } from '../state/connections.js'
+import { controlCommand } from '../state/envelope.js'
 import type { Owner } from '../state/tickets.js'
 
 /** The maximum age of a usable clock reading, and the difference up to which two clocks agree. */

@@ -1,53 +1,23 @@
-// Makes a service's state machine a replicated one, in which each client of a coordination server is an owner of its
-// own (tickets.ts). A client that disconnects loses only its own locks; all clients lose theirs when the server leaves.
-// In: committed commands, membership changes. Out: calls of the state machine, and the same for its followers.
-//
-// A command starts with the client's connection (u32) and the client's number for it (f64). Connection 0 is the replica
-// itself, and has no number. A header without a command means that the connection has closed.
-//
-// The rules of feature level 4 are applied here, before a command reaches the state machine and its followers. Clients
-// of an older release therefore compute the same results from the commands and snapshots that they receive.
-//
-// From level 4 on, a command may start with a time stamp (service-time.ts) or be a batch of commands, and the owners of
-// a replica that leaves may keep what they have (absences.ts).
-
-import { withHeader } from '../../../base/pooled-bytes.js'
-import { decodeWith, encodeWith, listOf, recordOf, U32, VIEW } from '../../codecs/codecs.js'
-import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { decodeWith, recordOf, U32 } from '../../codecs/codecs.js'
+import { FieldWriter } from '../../codecs/fields.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
-import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL, FEATURE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
 import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
 import { CLOCK_REPORTS, ClockOffsets } from './clock-offsets.js'
 import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
-import { encodeGateCommand, GATE_STATE, type GateCommand, type GatedLocks, GrantGate, OPEN_GATE } from './grant-gate.js'
+import { decodeEnvelope, type EpochStamp } from './envelope.js'
+import { GATE_STATE, GrantGate, OPEN_GATE } from './grant-gate.js'
+import type { OwnedMachine } from './owned-machine.js'
 import { RetentionStarts } from './retention-starts.js'
-import { NO_TIME, stampedTime, TIME_STAMP, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
+import { NO_TIME, stampedTime, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
 import { SESSION_COMMAND } from './session-commands.js'
 import { NO_SESSIONS, SESSIONS_STATE, SessionTable } from './sessions.js'
-import { checkStateSize, QUOTA, type Quota, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
+import { checkStateSize, type Quota, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
 import { type Owner, ownerKey, type Stake } from './tickets.js'
 
-/**
- * The first connection number. Connection numbers replace process ids in owner ids, and real process ids are far lower.
- */
-export const FIRST_CONNECTION = 2 ** 31
-/** A reserved connection number for commands of the grant gate, which followers do not receive. */
-const GATE_CONNECTION = 1
-/** Reserved connection numbers: for a time stamp followed by a command, and for a command of control-commands.ts. */
-const STAMP_CONNECTION = 2
-const CONTROL_CONNECTION = 3
-/** A reserved connection number for a batch of the replica's own commands. */
-const BATCH_CONNECTION = 4
-/** A reserved connection number for a time stamp followed by its epoch and a command, from feature level 5 on. */
-const EPOCH_STAMP_CONNECTION = 5
-/** A reserved connection number for a quota followed by a command or a batch, from feature level 5 on. */
-const QUOTA_CONNECTION = 6
-/** A reserved connection number for a batch of session commands, from feature level 5 on. */
-const SESSION_CONNECTION = 7
-const BATCH = listOf(VIEW)
 /** A snapshot that starts with this number has an extension. No list of replicas is that long. */
 const EXTENDED = 0xffff_fffe
 /** The replicated state of feature level 4, which followers do not get. The gate and the retentions precede it. */
@@ -61,86 +31,6 @@ const CLOCKS_EXTENDED = 0xffff_fffd
 const CLOCKS_EXTENSION = recordOf({ epoch: U32, reports: CLOCK_REPORTS })
 /** Replaces `CLOCKS_EXTENDED` once the service has had a session. The sessions follow the clocks. */
 const SESSIONS_EXTENDED = 0xffff_fffc
-
-export interface OwnedMachine<Result> {
-  apply(command: Uint8Array, owner: Owner): Result
-  /** Throws if the command would pass a limit of sessions. It is then neither applied nor sent to followers. */
-  checkSessionLimits?(command: Uint8Array, session: Owner): void
-  /** Releases everything that these owners held. */
-  left(owners: readonly Owner[]): void
-  snapshot(): Uint8Array
-  restore(snapshot: Uint8Array): void
-  /** Replicas use this instead of `snapshot`. */
-  openSnapshot?(): SnapshotView
-  /**
-   * Replicas use this instead of `restore`. The current state may apply commands during the steps, and
-   * `featureLevelChanged` may come as late as just before the new state is installed.
-   */
-  restoreInSteps?(input: SnapshotInput, starts?: RetentionStarts): RestoreSteps
-  /** Prepares the state of a backup for a new cluster: all owners leave, and counters continue above `floorMicros`. */
-  prepareRestore?(floorMicros: number): void
-  /**
-   * The state continues with these replicas after all earlier ones have stopped, and their owners have left. Returns
-   * true if the call has changed the state.
-   */
-  restarted?(replicas: readonly Owner[]): boolean
-  /**
-   * True for a command that stores no data, such as opening a handle. It does not make its side of a partition win a
-   * merge.
-   */
-  isBookkeeping?(command: Uint8Array): boolean
-  /** The size of the state. Present only if the size limit applies to the service. */
-  readonly stored?: StateSize
-  /** The interface to the grant gate, which pauses grants and bounds fencing tokens. Present only in lock services. */
-  readonly gated?: GatedLocks
-  /**
-   * The start of each retention period in microseconds, by the id of the retained item, for state machines whose
-   * snapshots lack it. It affects only local timers, so it may differ between replicas.
-   */
-  readonly starts?: RetentionStarts
-  /** The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
-  featureLevelChanged?(level: number): void
-  /**
-   * Sets the service time, in microseconds, for the calls that follow (feature level 4 on). It is 0 before the first
-   * stamped command, and for a departure at an unknown time. Only a state machine with this method gets a clock.
-   */
-  advance?(timeMicros: number): void
-  /**
-   * Returns what kind of resources an owner holds. If this method exists, an absent owner keeps them until it is
-   * evicted (feature level 4 on).
-   */
-  stakeOf?(owner: Owner): Stake
-  /**
-   * With `stakeOf`, for a service whose owners renew leases of their own by commands: the length of this owner's lease.
-   */
-  leaseMsOf?(owner: Owner): number | undefined
-  /** With `stakeOf`: a command that is applied in the owner's name when its replica leaves. It must not throw. */
-  commandAtAbsence?(owner: Owner): Uint8Array | undefined
-  /** The view of the state for older clients. Present if feature level 4 changes commands or snapshots. */
-  readonly legacy?: LegacyView
-}
-
-/** The state as older clients need it. They apply commands to their own, older state machine. */
-export interface LegacyView {
-  /** True if a client of this level reads the current snapshots, but cannot apply the last command. */
-  isUnknownAt?(level: number): boolean
-  /** The snapshot for a client of this level that the view does not serve, if later levels extend the format. */
-  snapshotAt?(level: number): Uint8Array
-  /** The view serves clients that predate this feature level. Defaults to that of the service time. */
-  readonly level?: number
-  snapshot(): Uint8Array
-  /**
-   * Returns how to reproduce the last `apply` or `left` on an older client's copy: by the `same` call, by other
-   * commands, or by a `snapshot`. The sender gets its result from the last of these commands, or from its own command
-   * after the snapshot; with `snapshot after`, from its own command before the snapshot.
-   */
-  effect(): 'same' | 'snapshot' | 'snapshot after' | readonly { readonly owner: Owner; readonly command: Uint8Array }[]
-  /** With `snapshot after`: a command that gives the sender its result from the new state, in place of its own. */
-  substitute?(): Uint8Array | undefined
-}
-
-/** A stamp, and the `timeEpoch` to which its reading belongs. */
-type EpochStamp = TimeStamp & { readonly epoch: number }
 
 /** Notifications for the parts of a replica that measure time or keep leases. */
 export interface MachineObserver {
@@ -168,19 +58,6 @@ export interface MachineFollower {
   advanced?(timeMicros: number): void
 }
 
-/** A command of the replica itself. */
-export function directCommand(command: Uint8Array): Uint8Array {
-  return withHeader(4, command)
-}
-
-/** Commands of the replica, or of sessions. The result is a list with the result or the `BatchFailure` of each. */
-export function batchCommand(commands: readonly Uint8Array[], isOfSessions = false): Uint8Array {
-  const fields = FieldWriter.singleUse(commands.reduce((sum, { length }) => sum + 4 + length, 8))
-  fields.u32(isOfSessions ? SESSION_CONNECTION : BATCH_CONNECTION)
-  BATCH.write(fields, commands)
-  return fields.finish()
-}
-
 /** The error of one command of a batch. */
 export class BatchFailure {
   readonly error: unknown
@@ -188,49 +65,6 @@ export class BatchFailure {
   constructor(error: unknown) {
     this.error = error
   }
-}
-
-export function connectionCommand(connection: number, number: number, command: Uint8Array): Uint8Array {
-  const fields = new FieldWriter(12)
-  fields.u32(connection)
-  fields.u53(number)
-  return fields.finishWith(command)
-}
-
-export function connectionEndCommand(connection: number): Uint8Array {
-  return connectionCommand(connection, 0, new Uint8Array())
-}
-
-export function gateCommand(command: GateCommand): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(GATE_CONNECTION)
-  fields.raw(encodeGateCommand(command))
-  return fields.finish()
-}
-
-export function controlCommand(command: ControlCommand): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(CONTROL_CONNECTION)
-  fields.raw(encodeWith(CONTROL_COMMAND, command))
-  return fields.finish()
-}
-
-/** Prefixes a command or a batch with the quota that all replicas apply to it. */
-export function quotaCommand(quota: Quota, command: Uint8Array): Uint8Array {
-  const fields = new FieldWriter(4 + QUOTA.minBytes)
-  fields.u32(QUOTA_CONNECTION)
-  QUOTA.write(fields, quota)
-  return fields.finishWith(command)
-}
-
-/** Prefixes any of the commands above with a time stamp. */
-export function stampedCommand({ reading, timeOfDay }: TimeStamp, command: Uint8Array, epoch = 0): Uint8Array {
-  const fields = new FieldWriter((epoch === 0 ? 4 : 8) + TIME_STAMP.minBytes)
-  fields.u32(epoch === 0 ? STAMP_CONNECTION : EPOCH_STAMP_CONNECTION)
-  fields.u53(reading)
-  fields.u53(timeOfDay)
-  if (epoch !== 0) fields.u32(epoch)
-  return fields.finishWith(command)
 }
 
 export class ConnectedMachine<Result> implements StateMachine<Result | undefined> {
@@ -330,77 +164,71 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   isBookkeeping(bytes: Uint8Array): boolean {
-    const fields = new FieldReader(bytes)
-    let connection = fields.u32()
-    if (connection === STAMP_CONNECTION || connection === EPOCH_STAMP_CONNECTION) {
-      TIME_STAMP.read(fields)
-      if (connection === EPOCH_STAMP_CONNECTION) fields.u32()
-      connection = fields.u32()
+    // The command is being submitted, so it may be ahead of the level that this replica has applied.
+    const { body } = decodeEnvelope(bytes, FEATURE_LEVEL)
+    const storesNoData = (command: Uint8Array): boolean => this.#machine.isBookkeeping?.(command) === true
+    switch (body.kind) {
+      case 'direct':
+      case 'client':
+        return body.command.length === 0 || storesNoData(body.command)
+      case 'batch':
+        return body.commands.every(command => command.length === 0 || storesNoData(command))
+      case 'sessions':
+        return body.commands
+          .map(command => decodeWith(SESSION_COMMAND, command))
+          .every(each => each.kind !== 'write' || storesNoData(each.command))
+      case 'gate':
+      case 'control':
+      case 'disconnect':
+      case 'malformed':
+        return true
     }
-    if (connection === QUOTA_CONNECTION) {
-      QUOTA.read(fields)
-      connection = fields.u32()
-    }
-    if (connection === GATE_CONNECTION || connection === CONTROL_CONNECTION) return true
-    if (connection === SESSION_CONNECTION) {
-      const commands = BATCH.read(fields).map(command => decodeWith(SESSION_COMMAND, command))
-      return commands.every(each => each.kind !== 'write' || this.#machine.isBookkeeping?.(each.command))
-    }
-    if (connection !== 0 && connection !== BATCH_CONNECTION) fields.u53()
-    const commands = connection === BATCH_CONNECTION ? BATCH.read(fields) : [fields.rest()]
-    return commands.every(command => command.length === 0 || this.#machine.isBookkeeping?.(command))
   }
 
-  /** Returns undefined for commands of the gate, and for the command that closes a connection. */
+  /** Returns undefined for commands that do not reach the state machine. */
   apply(bytes: Uint8Array, replica: Owner): Result | undefined {
-    const fields = new FieldReader(bytes)
-    let connection = fields.u32()
-    if (hasRule(this.#level, 'serviceTime')) {
-      const hasEpoch = connection === EPOCH_STAMP_CONNECTION && hasRule(this.#level, 'timeEpochs')
-      const stamp =
-        hasEpoch || connection === STAMP_CONNECTION
-          ? { reading: fields.u53(), timeOfDay: fields.u53(), epoch: hasEpoch ? fields.u32() : 0 }
-          : undefined
-      if (stamp !== undefined) connection = fields.u32()
-      if (connection === CONTROL_CONNECTION) {
-        this.#control(decodeWith(CONTROL_COMMAND, fields.rest()), stamp, replica)
+    const { stamp, quota, body } = decodeEnvelope(bytes, this.#level)
+    if (stamp !== undefined && body.kind !== 'control') this.#stamp(stamp, replica, undefined)
+    this.#quota = quota
+    const { nodeId, pid } = replica
+    switch (body.kind) {
+      case 'direct':
+        return this.#applyCommand(body.command, { nodeId, pid }, 0)
+      case 'batch':
+      case 'sessions':
+        // Only the sender of a batch looks at its result.
+        return this.#applyBatch(body.commands, replica, body.kind === 'sessions') as Result
+      case 'client':
+        this.#connectionsOf(replica).add(body.connection)
+        return this.#applyCommand(body.command, { nodeId, pid: body.connection }, body.number)
+      case 'disconnect':
+        this.#connectionsOf(replica).delete(body.connection)
+        this.#left([{ nodeId, pid: body.connection }])
         return undefined
-      }
-      if (stamp !== undefined) this.#stamp(stamp, replica, undefined)
-      this.#quota =
-        connection === QUOTA_CONNECTION && hasRule(this.#level, 'replicatedQuota') ? QUOTA.read(fields) : undefined
-      if (this.#quota !== undefined) connection = fields.u32()
-      // Only the sender of a batch looks at its result.
-      if (connection === BATCH_CONNECTION) return this.#applyBatch(fields, replica, false) as Result
-      if (connection === SESSION_CONNECTION && hasRule(this.#level, 'sessions'))
-        return this.#applyBatch(fields, replica, true) as Result
-    }
-    if (connection === GATE_CONNECTION) {
-      const wasPaused = this.gate?.state.isPaused
-      this.gate?.apply(fields.rest())
-      if (wasPaused && !this.gate?.state.isPaused) this.sessions.forgetEarlierLeases()
-      return undefined
-    }
-    const number = connection === 0 ? 0 : fields.u53()
-    const command = fields.rest()
-    const owner = { nodeId: replica.nodeId, pid: connection === 0 ? replica.pid : connection }
-    if (connection !== 0) {
-      if (!fields.isWhole) throw new RangeError('the command is malformed')
-      const connections = this.#connections.get(ownerKey(replica)) ?? new Set()
-      this.#connections.set(ownerKey(replica), connections)
-      if (command.length === 0) {
-        connections.delete(connection)
-        this.#left([owner])
+      case 'gate':
+        this.#applyToGate(body.command)
         return undefined
-      }
-      connections.add(connection)
+      case 'control':
+        this.#control(decodeWith(CONTROL_COMMAND, body.command), stamp, replica)
+        return undefined
+      case 'malformed':
+        throw new RangeError('the command is malformed')
     }
-    return this.#applyCommand(command, owner, number)
   }
 
-  #applyBatch(fields: FieldReader, { nodeId, pid }: Owner, isOfSessions: boolean): readonly unknown[] {
-    const commands = BATCH.read(fields)
-    checkRead(fields)
+  #connectionsOf(replica: Owner): Set<number> {
+    const connections = this.#connections.get(ownerKey(replica)) ?? new Set()
+    this.#connections.set(ownerKey(replica), connections)
+    return connections
+  }
+
+  #applyToGate(command: Uint8Array): void {
+    const wasPaused = this.gate?.state.isPaused
+    this.gate?.apply(command)
+    if (wasPaused && !this.gate?.state.isPaused) this.sessions.forgetEarlierLeases()
+  }
+
+  #applyBatch(commands: readonly Uint8Array[], { nodeId, pid }: Owner, isOfSessions: boolean): readonly unknown[] {
     const owner = { nodeId, pid }
     return commands.map(command => {
       try {

@@ -1,13 +1,12 @@
 // The clients for the status page and the metrics. In: the sessions in the replicas of this process. Out: the first
 // clients, and the number of sessions of each service.
 
+import { SESSION_SERVICES } from '../../../base/service-traits.js'
 import type { Usage } from '../../../runtime/observe/usage.js'
 import { sessionsOf } from '../../coordination/lifecycle/session-list.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { replicaWithState } from './counts.js'
 import { EXAMINED_MAX, examine, topRows } from './rows.js'
-import { SESSION_SERVICES } from '../../../base/service-traits.js'
-
 
 export function clientLists(cluster: ClusterHandle): Pick<Usage, 'clients' | 'sessions'> {
   const sessions: Record<string, number> = {}

@@ -5,7 +5,7 @@
 
 import { clock } from '../../coordination/common/clock.js'
 import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
-import { FIRST_CONNECTION } from '../../coordination/state/connections.js'
+import { FIRST_CONNECTION } from '../../coordination/state/envelope.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'

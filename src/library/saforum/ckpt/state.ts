@@ -5,7 +5,7 @@
 
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
-import type { LegacyView } from '../../coordination/state/connections.js'
+import type { LegacyView } from '../../coordination/state/owned-machine.js'
 import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, stateSizeOf } from '../../coordination/state/size-limit.js'
 import { AT_ONCE, type Background, eachOf } from '../../coordination/state/steps.js'

@@ -3,7 +3,7 @@
 
 import type { AnyServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import type { StateFollower } from '../../coordination/replica/served-clients.js'
-import { connectionCommand } from '../../coordination/state/connections.js'
+import { connectionCommand } from '../../coordination/state/envelope.js'
 import type { Owner, Ticket } from '../../coordination/state/tickets.js'
 import { ClosedError } from '../../core/errors.js'
 import type { SaClient } from './client.js'

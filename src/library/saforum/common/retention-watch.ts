@@ -4,8 +4,8 @@
 import { BackgroundQueue, runInSteps } from '../../coordination/common/background.js'
 import { type Expiring, ExpiryWatch } from '../../coordination/common/expiry.js'
 import type { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
-import type { OwnedMachine } from '../../coordination/state/connections.js'
 import { LargeMap } from '../../coordination/state/large-map.js'
+import type { OwnedMachine } from '../../coordination/state/owned-machine.js'
 import type { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { eachOf, STEP_ITEMS } from '../../coordination/state/steps.js'
 

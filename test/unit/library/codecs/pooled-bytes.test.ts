@@ -4,7 +4,7 @@ import { pooledBytes, withHeader } from '../../../../src/base/pooled-bytes.js'
 import { releaseBytes, separateCopy } from '../../../../src/base/spare-bytes.js'
 import { encodeWith, REST } from '../../../../src/library/codecs/codecs.js'
 import { FieldWriter } from '../../../../src/library/codecs/fields.js'
-import { batchCommand, directCommand, stampedCommand } from '../../../../src/library/coordination/state/connections.js'
+import { batchCommand, directCommand, stampedCommand } from '../../../../src/library/coordination/state/envelope.js'
 import { splitCommand } from '../../../../src/library/replication/consensus/command-parts.js'
 
 const VALUE = new Uint8Array(5000).fill(7)

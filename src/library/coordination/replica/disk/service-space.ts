@@ -2,6 +2,7 @@
 // commit needs. Both count the data of all services. In: reports of the replicas, and the local volume. Out: the rules
 // for write-admission.ts, and what the service's files must know about their replica.
 
+import { traitsOf } from '../../../../base/service-traits.js'
 import { type ClusterContext, FeatureKey } from '../../../core/context.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import type { Timer } from '../../../core/timers.js'
@@ -12,7 +13,8 @@ import type { ReplicaDriver } from '../../../replication/driver.js'
 import type { ReplicaDirectory } from '../../../replication/storage/directory.js'
 import { Volume } from '../../../replication/storage/volume.js'
 import { SPACE_REPORT_MS, type VolumeUser } from '../../../replication/storage/volume-files.js'
-import { type ConnectedMachine, quotaCommand } from '../../state/connections.js'
+import type { ConnectedMachine } from '../../state/connections.js'
+import { quotaCommand } from '../../state/envelope.js'
 import {
   AMPLIFICATION_BYTES_MAX,
   exhaustedError,
@@ -27,7 +29,6 @@ import {
 import { SpaceLog } from './space-log.js'
 import { SpaceReports } from './space-reports.js'
 import { type AdmissionRules, WriteAdmission } from './write-admission.js'
-import { traitsOf } from '../../../../base/service-traits.js'
 
 const UNLIMITED = Number.POSITIVE_INFINITY
 /** Data can exceed the room by this factor and still be compacted. Beyond it, overwrites are refused too. */
@@ -226,7 +227,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     return isCompacting ? Math.min(this.#windowBytes, COMPACTION_WINDOW_BYTES) : this.#windowBytes
   }
 
-  /** Adds the quota to a command of ../../state/connections.ts, so that it also holds against writes of other nodes. */
+  /** Adds the quota to a command of ../../state/envelope.ts, so that it also holds against writes of other nodes. */
   withQuota(command: Uint8Array): Uint8Array {
     if (this.quota === undefined || !hasRule(this.#options.machine.level, 'replicatedQuota')) return command
     return quotaCommand({ ...this.quota, otherBytes: this.#otherBytes }, command)

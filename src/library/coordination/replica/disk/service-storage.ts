@@ -4,6 +4,7 @@
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../../base/cs-errors.js'
+import { traitsOf } from '../../../../base/service-traits.js'
 import { hostDisk } from '../../../../base/sys/disk.js'
 import { FeatureKey } from '../../../core/context.js'
 import { ClusterError, ReplicaFilesError } from '../../../core/errors.js'
@@ -18,7 +19,6 @@ import { isAbsence } from './host-marker.js'
 import { HostStorage } from './host-storage.js'
 import { serviceFolderName } from './service-directories.js'
 import { spaceOf } from './service-space.js'
-import { traitsOf } from '../../../../base/service-traits.js'
 
 export const SERVICE_STORAGE = new FeatureKey<ServiceStorage>()
 

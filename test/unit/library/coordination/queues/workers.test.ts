@@ -7,11 +7,8 @@ import { putCommand, takeCommand } from '../../../../../src/library/coordination
 import { queuesOf } from '../../../../../src/library/coordination/queues/replica.js'
 import { Jobs } from '../../../../../src/library/coordination/queues/service.js'
 import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
-import {
-  ConnectedMachine,
-  connectionCommand,
-  directCommand,
-} from '../../../../../src/library/coordination/state/connections.js'
+import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
+import { connectionCommand, directCommand } from '../../../../../src/library/coordination/state/envelope.js'
 import { createTestCluster, type TestCluster } from '../../../../../src/testing.js'
 import { queueState } from '../../../../support/coordination/queue-state.js'
 import { IGNORED } from '../../../../support/coordination/served-machine.js'

@@ -7,11 +7,8 @@ import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
 import { clockOffsetOf } from '../../../../../src/library/coordination/replica/downtime.js'
 import { HOLD_VARIABLE } from '../../../../../src/library/coordination/replica/level-hold.js'
 import { ABSENT_REPORTS_MAX } from '../../../../../src/library/coordination/state/clock-offsets.js'
-import {
-  ConnectedMachine,
-  controlCommand,
-  stampedCommand,
-} from '../../../../../src/library/coordination/state/connections.js'
+import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
+import { controlCommand, stampedCommand } from '../../../../../src/library/coordination/state/envelope.js'
 import { backUp, restore } from '../../../../support/coordination/history/backups.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
+import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
 import {
-  ConnectedMachine,
   connectionCommand,
   connectionEndCommand,
   directCommand,
   FIRST_CONNECTION,
-} from '../../../../../src/library/coordination/state/connections.js'
+} from '../../../../../src/library/coordination/state/envelope.js'
 import { encodeCheckpointCommand } from '../../../../../src/library/saforum/ckpt/layout.js'
 import { CheckpointTable } from '../../../../../src/library/saforum/ckpt/state.js'
 import { encodeMsgCommand, isMsgBookkeeping } from '../../../../../src/library/saforum/msg/commands.js'

@@ -3,8 +3,8 @@ import { describe, it, type TestContext } from 'node:test'
 import { RecordTree, RecordView } from '../../../../../src/library/codecs/record-tree.js'
 import { SnapshotInput } from '../../../../../src/library/codecs/snapshot-input.js'
 import { bytesOf, chunksOf, type SnapshotView, STEP_BYTES } from '../../../../../src/library/codecs/snapshot-view.js'
-import type { OwnedMachine } from '../../../../../src/library/coordination/state/connections.js'
 import { HeapView, ViewedMap } from '../../../../../src/library/coordination/state/heap-views.js'
+import type { OwnedMachine } from '../../../../../src/library/coordination/state/owned-machine.js'
 import {
   type Background,
   runAtOnce,

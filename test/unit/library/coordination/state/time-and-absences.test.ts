@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { ControlCommand } from '../../../../../src/library/coordination/state/control-commands.js'
 import {
   controlCommand,
   directCommand,
   stampedCommand,
-} from '../../../../../src/library/coordination/state/connections.js'
-import type { ControlCommand } from '../../../../../src/library/coordination/state/control-commands.js'
+} from '../../../../../src/library/coordination/state/envelope.js'
 import { HOLDER, OBSERVER, OwnersState } from '../../../../support/coordination/owners-state.js'
 
 function stamp({ machine }: OwnersState, reading: number, timeOfDay: number, control?: ControlCommand): void {

@@ -1,0 +1,85 @@
+// The interface between a service's state machine and its replication (connections.ts).
+
+import type { RestoreSteps, SnapshotInput } from '../../codecs/snapshot-input.js'
+import type { SnapshotView } from '../../codecs/snapshot-view.js'
+import type { GatedLocks } from './grant-gate.js'
+import type { RetentionStarts } from './retention-starts.js'
+import type { StateSize } from './size-limit.js'
+import type { Owner, Stake } from './tickets.js'
+
+export interface OwnedMachine<Result> {
+  apply(command: Uint8Array, owner: Owner): Result
+  /** Throws if the command would pass a limit of sessions. It is then neither applied nor sent to followers. */
+  checkSessionLimits?(command: Uint8Array, session: Owner): void
+  /** Releases everything that these owners held. */
+  left(owners: readonly Owner[]): void
+  snapshot(): Uint8Array
+  restore(snapshot: Uint8Array): void
+  /** Replicas use this instead of `snapshot`. */
+  openSnapshot?(): SnapshotView
+  /**
+   * Replicas use this instead of `restore`. The current state may apply commands during the steps, and
+   * `featureLevelChanged` may come as late as just before the new state is installed.
+   */
+  restoreInSteps?(input: SnapshotInput, starts?: RetentionStarts): RestoreSteps
+  /** Prepares the state of a backup for a new cluster: all owners leave, and counters continue above `floorMicros`. */
+  prepareRestore?(floorMicros: number): void
+  /**
+   * The state continues with these replicas after all earlier ones have stopped, and their owners have left. Returns
+   * true if the call has changed the state.
+   */
+  restarted?(replicas: readonly Owner[]): boolean
+  /**
+   * True for a command that stores no data, such as opening a handle. It does not make its side of a partition win a
+   * merge.
+   */
+  isBookkeeping?(command: Uint8Array): boolean
+  /** The size of the state. Present only if the size limit applies to the service. */
+  readonly stored?: StateSize
+  /** The interface to the grant gate, which pauses grants and bounds fencing tokens. Present only in lock services. */
+  readonly gated?: GatedLocks
+  /**
+   * The start of each retention period in microseconds, by the id of the retained item, for state machines whose
+   * snapshots lack it. It affects only local timers, so it may differ between replicas.
+   */
+  readonly starts?: RetentionStarts
+  /** The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
+  featureLevelChanged?(level: number): void
+  /**
+   * Sets the service time, in microseconds, for the calls that follow (feature level 4 on). It is 0 before the first
+   * stamped command, and for a departure at an unknown time. Only a state machine with this method gets a clock.
+   */
+  advance?(timeMicros: number): void
+  /**
+   * Returns what kind of resources an owner holds. If this method exists, an absent owner keeps them until it is
+   * evicted (feature level 4 on).
+   */
+  stakeOf?(owner: Owner): Stake
+  /**
+   * With `stakeOf`, for a service whose owners renew leases of their own by commands: the length of this owner's lease.
+   */
+  leaseMsOf?(owner: Owner): number | undefined
+  /** With `stakeOf`: a command that is applied in the owner's name when its replica leaves. It must not throw. */
+  commandAtAbsence?(owner: Owner): Uint8Array | undefined
+  /** The view of the state for older clients. Present if feature level 4 changes commands or snapshots. */
+  readonly legacy?: LegacyView
+}
+
+/** The state as older clients need it. They apply commands to their own, older state machine. */
+export interface LegacyView {
+  /** True if a client of this level reads the current snapshots, but cannot apply the last command. */
+  isUnknownAt?(level: number): boolean
+  /** The snapshot for a client of this level that the view does not serve, if later levels extend the format. */
+  snapshotAt?(level: number): Uint8Array
+  /** The view serves clients that predate this feature level. Defaults to that of the service time. */
+  readonly level?: number
+  snapshot(): Uint8Array
+  /**
+   * Returns how to reproduce the last `apply` or `left` on an older client's copy: by the `same` call, by other
+   * commands, or by a `snapshot`. The sender gets its result from the last of these commands, or from its own command
+   * after the snapshot; with `snapshot after`, from its own command before the snapshot.
+   */
+  effect(): 'same' | 'snapshot' | 'snapshot after' | readonly { readonly owner: Owner; readonly command: Uint8Array }[]
+  /** With `snapshot after`: a command that gives the sender its result from the new state, in place of its own. */
+  substitute?(): Uint8Array | undefined
+}
