@@ -46,7 +46,7 @@ describe('the rules of feature levels', () => {
     const found = sources.flatMap(({ name, text }) =>
       text
         .split('\n')
-        .filter(line => /level/i.test(line) && COMPARISON.test(line))
+        .filter(line => /level/i.test(line) && !line.includes('levelRank(') && COMPARISON.test(line))
         .filter(line => !OTHER_LEVELS.test(name) || /featureLevel|_LEVEL/.test(line))
         .map(line => `${name}: ${line.trim()}`),
     )
