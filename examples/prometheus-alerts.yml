@@ -82,6 +82,14 @@ groups:
           summary: "{{ $labels.instance }} cannot write replicated state to disk."
           description: Its disk does not count toward a majority. /readyz on this node shows the error.
 
+      - alert: CorosyncInvariantViolated
+        expr: corosync_replica_invariant_violations_total > 0 or corosync_amf_invariant_violations_total > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has found a bug in a lock, a session or the availability manager."
+          description: A grant or a start may be refused. Search the log for "invariant", and report that line.
+
       - alert: CorosyncNodeNotReady
         expr: corosync_ready == 0 and corosync_ring_has_majority == 1
         for: 10m

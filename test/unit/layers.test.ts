@@ -108,7 +108,7 @@ const PURE = [
   /^library\/codecs\//,
   /^library\/core\/(validation\/arguments|errors|events|members)$/,
   /^library\/replication\/(consensus|machine|majority|optimistic|upgrade)\//,
-  /^library\/coordination\/(state\/|locks\/kind$|maps\/(catch-up|change-queue|commands|counter|entry-(copies|owners|record|store|view)|history|legacy|mass-delete|snapshot)$)/,
+  /^library\/coordination\/(state\/|locks\/(invariants|kind)$|maps\/(catch-up|change-queue|commands|counter|entry-(copies|owners|record|store|view)|history|legacy|mass-delete|snapshot)$)/,
   /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
   /^library\/saforum\/(ckpt\/(attributes|content|layout|sections)|evt\/(filters|gap|messages|queue)|lck\/(commands|locks|writers))$/,
   /^library\/coordination\/queues\/(commands|content|deduplication|job-records|layout|order|queue-set|records|snapshot)$/,

@@ -21,15 +21,16 @@ import type { SavedSnapshot } from './file.js'
 /** A no-op listener, because no client observes the state machines during a restore. */
 const ignore = (): void => {}
 
+/** A violated invariant must not keep a backup from being written or restored. Running replicas report it. */
 const MACHINES = new Map<string, () => OwnedMachine<unknown>>([
-  ['locks', () => new LockTable({ given: ignore, ended: ignore })],
+  ['locks', () => new LockTable({ given: ignore, ended: ignore }, ignore)],
   ['maps', () => new MapTable(ignore)],
   ['queues', () => new QueueTable({ given: ignore, ended: ignore })],
   ['events', () => new MapTable(ignore)],
-  ['amf', () => new AmfManager(ignore)],
+  ['amf', () => new AmfManager(ignore, ignore)],
   ['sa checkpoints', () => new CheckpointTable({ began: ignore, ended: ignore })],
   ['sa events', () => new ChannelTable({ published: ignore, forgotten: ignore, closed: ignore })],
-  ['sa locks', () => new LckTable({ changed: ignore, openChanged: ignore, blocked: ignore })],
+  ['sa locks', () => new LckTable({ changed: ignore, openChanged: ignore, blocked: ignore, violated: ignore })],
   [
     'sa messages',
     () =>
@@ -46,7 +47,7 @@ const MACHINES = new Map<string, () => OwnedMachine<unknown>>([
 export const RESTORED_SERVICES: readonly string[] = [...MACHINES.keys()]
 
 export function emptyMachine(service: string): ConnectedMachine<unknown> {
-  return new ConnectedMachine(MACHINES.get(service)!(), { applied: ignore, left: ignore }, ignore)
+  return new ConnectedMachine(MACHINES.get(service)!(), { applied: ignore, left: ignore, violated: ignore }, ignore)
 }
 
 /**

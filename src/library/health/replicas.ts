@@ -37,7 +37,7 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
   const { nodeId } = cluster
   const mustVote = await isConfiguredVoter(cluster)
   const storage = storageOf(cluster)
-  const readings = [...loadedReplicas(cluster)].flatMap(([name, { driver, status }]): ReplicaReading[] => {
+  const readings = [...loadedReplicas(cluster)].flatMap(([name, { driver, status, violations }]): ReplicaReading[] => {
     if (driver === undefined) {
       const diskError = storage.stallOf(name)?.message ?? storage.failureOf(name)
       return status === undefined ? [] : [{ ...readingOfStatus(status), diskError }]
@@ -49,6 +49,7 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
       {
         ...readingOf(name, driver, { nodeId, mustVote, mustStore, failure: storage.failureOf(name) }),
         level,
+        violations: violations.count,
         size: sizeOf(cluster, name),
       },
     ]

@@ -27,6 +27,8 @@ export type AvailabilityReading =
   | {
       readonly services: readonly ServiceReading[]
       readonly nodes: readonly NodeReading[]
+      /** Agents of older releases do not report it. */
+      readonly violations?: number
       readonly fenceTests: readonly { readonly node: string; readonly from: string; readonly isOk: boolean }[]
     }
 
@@ -47,6 +49,7 @@ export function availabilityFamilies(reading: AvailabilityReading, cluster_name:
   const tests = fenceTests.map(
     ({ node, from, isOk }): Sample => [{ cluster_name, node_name: node, from_node_name: from }, Number(isOk)],
   )
+  const violations: Sample[] = isKnown ? [[{}, reading.violations ?? 0]] : []
   // biome-ignore format: a table
   return [
     ['corosync_amf_up', 'gauge', '1 when this node knows the current state of the services.', [[{}, Number(isKnown)]]],
@@ -62,5 +65,6 @@ export function availabilityFamilies(reading: AvailabilityReading, cluster_name:
     ['corosync_amf_node_failed_cleanups', 'gauge', 'Components that could not be stopped.', ofNodes('failedCleanups')],
     ['corosync_amf_node_fences', 'counter', 'Times that the node was fenced.', ofNodes('fences')],
     ['corosync_amf_fence_device_up', 'gauge', '1 when the fence device of the node passes its test.', tests],
+    ['corosync_amf_invariant_violations', 'counter', 'Violated invariants, each of which is a bug.', violations],
   ]
 }

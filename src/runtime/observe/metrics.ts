@@ -29,6 +29,8 @@ export interface ReplicaReading {
   readonly level?: { readonly current: number; readonly supported: number } | undefined
   /** Set for a coordination service that counts its data. */
   readonly size?: SizeReading | undefined
+  /** Set for a coordination service: the number of violated invariants. */
+  readonly violations?: number | undefined
   readonly syncLatency?: Durations | undefined
   readonly commitLatency?: Durations | undefined
 }
@@ -245,6 +247,13 @@ function storageMetrics(out: Writer, replicas: readonly ReplicaReading[]): void 
   for (const [name, help, samples] of gauges) out.family(`corosync_${name}`, 'gauge', help, samples)
   const refused = each(({ size }) => size?.refusedWrites)
   out.family('corosync_replica_refused_writes', 'counter', 'Writes refused by the quota or a full volume.', refused)
+  const violations = each(one => one.violations)
+  out.family(
+    'corosync_replica_invariant_violations',
+    'counter',
+    'Violated invariants, each of which is a bug.',
+    violations,
+  )
   const [syncs, commits] = [each(one => one.syncLatency), each(one => one.commitLatency)]
   out.histogram('corosync_replica_sync_seconds', 'Duration of writes that wait for the disk.', syncs)
   out.histogram('corosync_replica_commit_seconds', 'Time from submitting a command to its result.', commits)

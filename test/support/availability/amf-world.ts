@@ -77,7 +77,10 @@ export class AmfWorld {
   /** Receives a line for every event. */
   tell: (line: string) => void = () => {}
   /** The second replica is restored from a snapshot. */
-  readonly #replicas: [AmfManager, AmfManager] = [new AmfManager(), new AmfManager()]
+  readonly #replicas: [AmfManager, AmfManager] = [
+    new AmfManager(undefined, assert.fail),
+    new AmfManager(undefined, assert.fail),
+  ]
   readonly #level: number
   readonly #work = new AmfWork()
   readonly #nodes: readonly WorldNode[]
@@ -184,7 +187,7 @@ export class AmfWorld {
 
   /** Replaces one replica with a copy restored from the other's snapshot. */
   handOver(): void {
-    const late = new AmfManager()
+    const late = new AmfManager(undefined, assert.fail)
     late.featureLevelChanged(this.#level)
     late.restore(this.#replicas[0].snapshot())
     this.#replicas[0] = this.#replicas[1]

@@ -6,7 +6,7 @@ import { force, set, skip } from '../mutants/edits.js'
 export const SESSION_RULES: readonly BrokenRule[] = [
   {
     words: 'a repeated write is applied again',
-    change: force('session-write-applies-once', true),
+    change: [...force('session-write-applies-once', true), ...force('session-keeps-invariants', true)],
     fault: /is applied twice/,
     focus: { services: ['maps'] },
   },

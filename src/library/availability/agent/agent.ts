@@ -389,6 +389,7 @@ export class AmfAgent {
     for (const number of this.#begun) if (orders.every(order => order.number !== number)) this.#begun.delete(number)
     for (const order of orders) {
       if (this.#begun.has(order.number) || (order.kind === 'instantiate' && !isCovered)) continue
+      if (!this.manager.mayExecute(order)) continue
       this.#begun.add(order.number)
       this.#obey(order)
     }

@@ -48,7 +48,8 @@ export class AmfService {
       this.#reviewExpiries()
       for (const listener of this.#listeners) listener.changed()
     }
-    this.replica = new ServiceReplica(cluster, SERVICE, () => new AmfManager(changed), {
+    const create = (): AmfManager => new AmfManager(changed, this.replica.violations.report)
+    this.replica = new ServiceReplica(cluster, SERVICE, create, {
       replaced: () => {
         // The timers of another state may have the same numbers.
         this.#expiries.clear()

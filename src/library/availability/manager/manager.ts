@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel, Component, ComponentServiceInstance, ErrorRecovery } from '../../../engine/config/amf/model.js'
+import { throwViolation, type ViolationListener } from '../../coordination/state/invariants.js'
 import type { Stake } from '../../coordination/state/tickets.js'
 import { BASE_LEVEL, hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import type { AmfOperation, AmfRefusal } from './administration.js'
@@ -15,6 +16,7 @@ import { waitsForDependents } from './dependencies.js'
 import { quorumRuleOf } from './fencing.js'
 import type { FitnessReport } from './fitness.js'
 import { causesOf, recordHistory } from './history.js'
+import { startViolations } from './invariants.js'
 import { Maintenance, type MaintenanceReport } from './maintenance.js'
 import { Catalog } from './model/catalog.js'
 import { underChangedModel } from './model/model-change.js'
@@ -155,11 +157,15 @@ export class AmfManager {
   #context: ManagerContext | undefined
   #level = BASE_LEVEL
   #lastCommand: AmfCommand['do'] | undefined
+  /** By component: the violated invariant that forbids its start. */
+  #violations: ReadonlyMap<string, string> = new Map()
   readonly #decided: () => void
+  readonly #onViolation: ViolationListener
 
   /** `decided`: called after each event. */
-  constructor(decided: () => void = () => {}) {
+  constructor(decided: () => void = () => {}, onViolation: ViolationListener = throwViolation) {
     this.#decided = decided
+    this.#onViolation = onViolation
   }
 
   get state(): AmfState | undefined {
@@ -310,6 +316,23 @@ export class AmfManager {
     if (this.#context === undefined) return
     do decide(this.#context)
     while (this.#switchModel())
+    this.#checkInvariants()
+  }
+
+  /** Reports each violation once. It changes no replicated state, so it needs no feature level. */
+  #checkInvariants(): void {
+    const known = new Set(this.#violations.values())
+    this.#violations = this.#context === undefined ? new Map() : startViolations(this.#context)
+    for (const violation of new Set(this.#violations.values())) if (!known.has(violation)) this.#onViolation(violation)
+  }
+
+  /**
+   * False for a start or an activation that must wait, because an invariant is violated.
+   * @internal
+   */
+  mayExecute(order: AmfOrder): boolean {
+    const isStart = order.kind === 'assign' ? order.to === 'active' : order.kind === 'instantiate'
+    return !isStart || !this.#violations.has(order.component)
   }
 
   /** The pending orders for all nodes of which `owner` is the agent. */
@@ -377,6 +400,7 @@ export class AmfManager {
   restore(snapshot: Uint8Array): void {
     const state = snapshot.length === 0 ? undefined : readAmfState(new TextDecoder().decode(snapshot))
     this.#context = state === undefined ? undefined : new ManagerContext(new Catalog(state.model), state, this.#level)
+    this.#checkInvariants()
   }
 }
 

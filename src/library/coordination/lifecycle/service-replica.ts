@@ -19,6 +19,7 @@ import { isOtherClusterError } from '../../replication/majority/halt-errors.js'
 import { Lease, type LeaseHolder } from '../common/lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
 import type { ServiceView, StateListener } from '../common/store-access.js'
+import { ViolationLog } from '../common/violation-log.js'
 import { storageOf } from '../replica/disk/service-storage.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
 import { LocalReplica } from '../replica/local-replica.js'
@@ -73,6 +74,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** The clients served from this replica, if this process is a coordination server. */
   readonly clients: ServedClients
   readonly cluster: ClusterHandle
+  readonly violations: ViolationLog
   readonly #service: string
   readonly #create: () => Machine
   readonly #listener: StateListener
@@ -93,6 +95,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.clients = new ServedClients(service, this)
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
     this.cluster = cluster
+    this.violations = new ViolationLog(cluster.context, service)
     this.#service = service
     this.#create = create
     this.#listener = listener
@@ -408,6 +411,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
         this.clients.levelChanged(level)
       },
       advanced: micros => this.clients.advanced(micros),
+      violated: this.violations.report,
     }
     const machine = new ConnectedMachine(state, follower, () => {
       this.#listener.replaced()

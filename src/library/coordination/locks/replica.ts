@@ -33,7 +33,7 @@ export class LockReplica extends TicketReplica<LockTicket> {
     this.#paused = pausedRequestsOf(cluster)
     this.replica = new StoreReplica(cluster, {
       service: 'locks',
-      createMachine: () => new LockTable(this),
+      createMachine: (): LockTable => new LockTable(this, this.replica.violations.report),
       writes: LOCK_WRITES,
       local: (copy): LocalLockStore => new LocalLockStore(copy, this.replica, this.#leaders),
       remote: (connection): LockStore =>

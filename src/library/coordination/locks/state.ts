@@ -24,6 +24,7 @@ import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { GatedLocks } from '../state/grant-gate.js'
 import { HeapViews, ViewedMap, ViewedSet } from '../state/heap-views.js'
+import { Invariants, type ViolationListener } from '../state/invariants.js'
 import type { LegacyView } from '../state/owned-machine.js'
 import { utf8Length } from '../state/size-limit.js'
 import { collect, eachOf, encodedView, type Work } from '../state/steps.js'
@@ -38,6 +39,7 @@ import {
   TicketBook,
   type TimedTicket,
 } from '../state/tickets.js'
+import { grantViolation, holderViolation } from './invariants.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
 
@@ -215,6 +217,7 @@ export class LockTable {
     isUnknownAt: level => !hasRule(level, 'leaderValues') && this.#hadValue,
   }
   readonly #output: LockOutput
+  readonly #invariants: Invariants
   #views = new HeapViews()
   #locks = new ViewedMap<string, Lock>(this.#views)
   /** The locks with waiters, and all elections, so that `survey` finds them among a million locks. */
@@ -236,7 +239,8 @@ export class LockTable {
   /** The service time; 0 while it is not known. */
   #time = 0
 
-  constructor(output: LockOutput) {
+  constructor(output: LockOutput, onViolation?: ViolationListener) {
+    this.#invariants = new Invariants(onViolation)
     this.#output = output
   }
 
@@ -307,6 +311,7 @@ export class LockTable {
 
   featureLevelChanged(level: number): void {
     this.#level = level
+    this.#invariants.level = level
     this.#time = 0
   }
 
@@ -386,7 +391,7 @@ export class LockTable {
       fence: 0,
       expiresAt: 0,
     }
-    const isFree = lock.waiting.size === 0 && canHold(lock, ticket)
+    const isFree = lock.waiting.size === 0 && this.#mayGrant(lock, ticket)
     if (!isFree && !mayWait) return { state: 'busy' }
     this.#locks.set(key, lock)
     this.#tickets.add(ticket)
@@ -418,12 +423,22 @@ export class LockTable {
     this.#valueBytes += change * (value?.length ?? 0)
   }
 
+  /** Tokens follow the wall clock, so they keep increasing even after all nodes have lost their state. */
+  get #nextToken(): number {
+    // rule: increasing-fencing-token
+    return Math.max(this.#fence + 1, this.#clock)
+  }
+
+  #mayGrant(lock: Lock, ticket: LockTicket): boolean {
+    if (!canHold(lock, ticket)) return false
+    // rule: grant-keeps-invariants
+    return this.#invariants.allows(grantViolation(ticket, lock.holders, this.#nextToken, this.#fence))
+  }
+
   #grant(lock: Lock, ticket: LockTicket): void {
     this.#counts[lock.kind].waiting--
     this.#counts[lock.kind].holders++
-    // Tokens follow the wall clock, so they keep increasing even after all nodes have lost their state.
-    // rule: increasing-fencing-token
-    this.#fence = Math.max(this.#fence + 1, this.#clock)
+    this.#fence = this.#nextToken
     this.#views.change(ticket).fence = this.#fence
     ticket.since = this.#clock
     this.#startTtl(ticket)
@@ -456,12 +471,12 @@ export class LockTable {
     }
     for (const lock of freed) {
       for (const ticket of lock.waiting) {
-        if (!canHold(lock, ticket)) break
+        if (!this.#mayGrant(lock, ticket)) break
         lock.waiting.delete(ticket)
         this.#grant(lock, ticket)
       }
       this.#index(lock)
-      if (lock.holders.size === 0) this.#locks.delete(keyOf(lock.kind, lock.name))
+      if (lock.holders.size + lock.waiting.size === 0) this.#locks.delete(keyOf(lock.kind, lock.name))
     }
   }
 
@@ -512,7 +527,8 @@ export class LockTable {
     if (version !== FIRST_VERSION && version !== TIMED_VERSION && version !== VALUES_VERSION)
       throw new RangeError(`the locks are of version ${version}, not ${FIRST_VERSION}`)
     const { fence, clock } = yield* input.one(HEAD.read)
-    const next = new LockTable(this.#output)
+    const next = new LockTable(this.#output, this.#invariants.report)
+    next.#fence = fence
     const tickets: LockTicket[] = []
     yield* input.list(TICKET.read, saved => tickets.push(next.#restoreTicket(Object.assign(saved, { expiresAt: 0 }))))
     let index = 0
@@ -543,6 +559,7 @@ export class LockTable {
     this.#count(ticket, 1)
     if (ticket.fence === 0) lock.waiting.add(ticket)
     else {
+      this.#invariants.note(holderViolation(ticket, lock.holders, this.#fence))
       lock.holders.add(ticket)
       lock.isShared = ticket.isShared
     }

@@ -10,11 +10,12 @@ import { CLOCK_REPORTS, ClockOffsets } from './clock-offsets.js'
 import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
 import { decodeEnvelope, type EpochStamp } from './envelope.js'
 import { GATE_STATE, GrantGate, OPEN_GATE } from './grant-gate.js'
+import { Invariants, type ViolationListener } from './invariants.js'
 import type { OwnedMachine } from './owned-machine.js'
 import { RetentionStarts } from './retention-starts.js'
 import { NO_TIME, stampedTime, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
 import { SESSION_COMMAND } from './session-commands.js'
-import { NO_SESSIONS, SESSIONS_STATE, SessionTable } from './sessions.js'
+import { NO_SESSIONS, SESSIONS_STATE, type SessionOutput, SessionTable } from './sessions.js'
 import { checkStateSize, type Quota, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
 import { type Owner, ownerKey, type Stake } from './tickets.js'
 
@@ -56,6 +57,7 @@ export interface MachineFollower {
   left(owners: readonly Owner[]): void
   levelChanged?(level: number): void
   advanced?(timeMicros: number): void
+  readonly violated?: ViolationListener
 }
 
 /** The error of one command of a batch. */
@@ -72,18 +74,13 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   readonly gate: GrantGate | undefined
   readonly absences = new AbsentReplicas()
   readonly offsets = new ClockOffsets()
-  readonly sessions = new SessionTable({
-    apply: (command, owner) => {
-      this.#machine.checkSessionLimits?.(command, owner)
-      return this.#applyCommand(command, owner, 0)
-    },
-    left: owners => this.#left(owners),
-  })
+  readonly sessions: SessionTable
   readonly observers = new Set<MachineObserver>()
   readonly #machine: OwnedMachine<Result>
   readonly #follower: MachineFollower
   readonly #onReplaced: () => void
   readonly #limitBytes: number
+  readonly #invariants: Invariants
   /** The open connections of each replica. */
   readonly #connections = new Map<string, Set<number>>()
   #level = BASE_LEVEL
@@ -104,6 +101,16 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     this.#follower = follower
     this.#onReplaced = onReplaced
     this.#limitBytes = limitBytes
+    this.#invariants = new Invariants(follower.violated)
+    const output: SessionOutput = {
+      apply: (command, owner) => {
+        machine.checkSessionLimits?.(command, owner)
+        return this.#applyCommand(command, owner, 0)
+      },
+      left: owners => this.#left(owners),
+      owns: owner => (machine.stakeOf?.(owner) ?? 'none') !== 'none',
+    }
+    this.sessions = new SessionTable(output, this.#invariants)
   }
 
   get level(): number {
@@ -137,6 +144,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     // Earlier snapshots have no reports, so the replicas may know different ones.
     if (hasRule(level, 'clockOffsets') && !hasRule(this.#level, 'clockOffsets')) this.offsets.reports = []
     this.#level = level
+    this.#invariants.level = level
     if (this.gate !== undefined) this.gate.level = level
     this.#machine.featureLevelChanged?.(level)
     this.#follower.levelChanged?.(level)

@@ -6,11 +6,13 @@ import { CsError } from '../../../base/cs-errors.js'
 import { type Decoded, listOf, recordOf, TEXT, U32, U53 } from '../../codecs/codecs.js'
 import {
   ClusterError,
+  type CommandFate,
   ConnectionLostError,
   SessionExpiredError,
   WriteSkippedError,
   withFate,
 } from '../../core/errors.js'
+import { Invariants } from './invariants.js'
 import { SESSION_SETTINGS, type SessionCommand, type SessionConnection, type SessionWrite } from './session-commands.js'
 import { type Owner, SESSION_NODE_ID } from './tickets.js'
 
@@ -53,6 +55,8 @@ export interface SessionOutput {
   /** The result must be an object of JSON values and maps. A command that throws must change nothing. */
   apply(command: Uint8Array, owner: Owner): unknown
   left(owners: readonly Owner[]): void
+  /** True if the owner has a lock, a job, a request or an ephemeral entry. */
+  owns?(owner: Owner): boolean
 }
 
 export class SessionTable {
@@ -61,13 +65,15 @@ export class SessionTable {
   /** Called after a session was added or renewed. */
   onLeaseStarted: (session: StoredSession) => void = () => {}
   readonly #output: SessionOutput
+  readonly #invariants: Invariants
   readonly #byId = new Map<number, Session>()
   readonly #byNumber = new Map<number, Session>()
   #lastNumber = 0
   #resultBytes = 0
 
-  constructor(output: SessionOutput) {
+  constructor(output: SessionOutput, invariants = new Invariants()) {
     this.#output = output
+    this.#invariants = invariants
   }
 
   get size(): number {
@@ -87,7 +93,10 @@ export class SessionTable {
     this.clear()
     this.#lastNumber = lastNumber
     this.maxLeaseMs = maxLeaseMs
-    for (const session of sessions) this.#add(session)
+    for (const session of sessions) {
+      this.#invariants.note(this.#violationOf(session))
+      this.#add(session)
+    }
   }
 
   values(): Iterable<StoredSession> {
@@ -129,9 +138,9 @@ export class SessionTable {
       case 'forget':
         return this.forgetEarlierLeases()
       case 'close':
-        return this.#output.left([this.#remove(this.#connected(command))])
+        return this.#release([this.#remove(this.#connected(command))])
       case 'expire':
-        return this.#output.left(
+        return this.#release(
           command.sessions.flatMap(({ id, renewals }) => {
             const session = this.#byId.get(id)
             // rule: renewal-voids-expiry
@@ -179,7 +188,34 @@ export class SessionTable {
     while (this.#byNumber.has(this.#lastNumber))
     this.maxLeaseMs = Math.max(this.maxLeaseMs, command.maxLeaseMs)
     const counters = { epoch: 0, renewals: 0, lastSequence: 0, forgotten: 0 }
-    return this.#add({ ...command, ...counters, number: this.#lastNumber, nodeId, results: [] })
+    const session = { ...command, ...counters, number: this.#lastNumber, nodeId, results: [] }
+    this.#require(
+      this.#violationOf(session) ?? this.#leftoverOf({ nodeId: SESSION_NODE_ID, pid: session.number }),
+      'no',
+    )
+    return this.#add(session)
+  }
+
+  #release(owners: readonly Owner[]): void {
+    this.#output.left(owners)
+    for (const owner of owners) this.#invariants.note(this.#leftoverOf(owner))
+  }
+
+  /** The invariants of a session that is being added. */
+  #violationOf({ id, number, leaseMs }: StoredSession): string | undefined {
+    if (this.#byId.has(id) || this.#byNumber.has(number)) return `session ${number} exists twice`
+    if (leaseMs <= this.maxLeaseMs) return undefined
+    return `session ${number} has a lease of ${leaseMs} ms, but grants pause for only ${this.maxLeaseMs} ms after a restart`
+  }
+
+  #leftoverOf(owner: Owner): string | undefined {
+    return this.#output.owns?.(owner) ? `session ${owner.pid} has ended, but still owns resources` : undefined
+  }
+
+  #require(violation: string | undefined, fate: CommandFate): void {
+    // rule: session-keeps-invariants
+    if (this.#invariants.allows(violation)) return
+    throw withFate(new ClusterError(CsError.LIBRARY, `an invariant is violated: ${violation}. This is a bug`), fate)
   }
 
   #resume(command: SessionCommand<'resume'>, nodeId: number): Owner {
@@ -200,6 +236,7 @@ export class SessionTable {
     if (stored !== undefined) return stored
     const { id, sequence, acknowledged, command } = write
     const session = this.#byId.get(id)!
+    this.#require(repetitionOf(session, sequence), 'unknown')
     this.#renew(session, acknowledged)
     const result = this.#output.apply(command, session.owner)
     if (sequence === 0) return result
@@ -246,6 +283,12 @@ export class SessionTable {
     this.#resultBytes -= resultBytes
     return owner
   }
+}
+
+/** The invariant of a write. It reads the results, and not `lastSequence`, from which repetitions are recognised. */
+function repetitionOf({ number, results, forgotten }: Session, sequence: number): string | undefined {
+  const last = results.at(-1)?.sequence ?? forgotten
+  return sequence === 0 || sequence > last ? undefined : `session ${number} applies write ${sequence} after ${last}`
 }
 
 function encodeResult(result: object): string {

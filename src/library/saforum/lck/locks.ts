@@ -137,3 +137,12 @@ function* blockersOf(request: LckLock): Generator<LckConnection> {
     yield earlier.open.connection
   }
 }
+
+/** The invariant of a grant. It reads the holders themselves, and not `exclusive`, from which grants are decided. */
+export function lckGrantViolation({ isExclusive, open: { resource } }: LckLock): string | undefined {
+  const { name, holders, exclusiveOrphans, sharedOrphans } = resource
+  const [holder] = holders
+  const isHeld = holders.size + exclusiveOrphans + sharedOrphans > 0
+  const isConflict = isHeld && (isExclusive || holder?.isExclusive || exclusiveOrphans > 0)
+  return isConflict ? `the resource '${name}' gets an exclusive lock together with another lock` : undefined
+}

@@ -441,6 +441,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
 
   #createTable(): LckTable {
     return new LckTable({
+      violated: this.replica.violations.report,
       changed: lock => this.#stateOf(lock)?.lookUp(lock.number),
       openChanged: (open, isOpen) => {
         const state = this.#stateOf(open)

@@ -7,6 +7,7 @@ import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../code
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import type { GatedLocks } from '../../coordination/state/grant-gate.js'
 import { HeapViews, ViewedMap, ViewedSet } from '../../coordination/state/heap-views.js'
+import { Invariants, type ViolationListener } from '../../coordination/state/invariants.js'
 import type { LegacyView } from '../../coordination/state/owned-machine.js'
 import { utf8Length } from '../../coordination/state/size-limit.js'
 import { eachOf, encodedView, stepsOf } from '../../coordination/state/steps.js'
@@ -29,6 +30,7 @@ import {
   type LckOpen,
   type LckResource,
   type LckVerdict,
+  lckGrantViolation,
 } from './locks.js'
 import { LCK_WRITER, type LckWriter, LckWriters } from './writers.js'
 
@@ -45,6 +47,7 @@ export interface LckOutput {
   openChanged(open: LckOpen, isOpen: boolean): void
   /** Called when `waiter` starts waiting for `holder`, if the holder's client has a waiter callback. */
   blocked(holder: LckLock, waiter: LckLock): void
+  readonly violated?: ViolationListener
 }
 
 const LOCK = recordOf({
@@ -77,6 +80,7 @@ export class LckTable {
   #writers = new LckWriters()
   readonly #output: LckOutput
   readonly #limit: number
+  readonly #invariants: Invariants
   #views = new HeapViews()
   #resources = new ViewedMap<string, LckResource>(this.#views)
   #connections = new Map<string, LckConnection>()
@@ -91,6 +95,7 @@ export class LckTable {
   #order = 0
 
   constructor(output: LckOutput, limit = MAX_LCK_LOCKS) {
+    this.#invariants = new Invariants(output.violated)
     this.#output = output
     this.#limit = limit
   }
@@ -129,6 +134,7 @@ export class LckTable {
 
   featureLevelChanged(level: number): void {
     this.#level = level
+    this.#invariants.level = level
   }
 
   opensOf(owner: Owner): readonly LckOpen[] {
@@ -249,6 +255,7 @@ export class LckTable {
     const verdict = evaluateLckRequest(lock, request.isQueued, request.mayWait, this.#contended)
     if (verdict !== 'granted' && verdict !== 'waiting') return verdict
     if (this.#count >= this.#limit) return 'full'
+    if (verdict === 'granted' && !this.#invariants.allows(lckGrantViolation(lock))) return 'busy'
     lock.isGranted = verdict === 'granted'
     this.#addLock(lock)
     if (lock.isGranted) this.#output.changed(lock)
@@ -291,7 +298,7 @@ export class LckTable {
 
   #grantWaiting({ waiting }: LckResource): void {
     for (const lock of waiting) {
-      if (!isCompatible(lock)) return
+      if (!isCompatible(lock) || !this.#invariants.allows(lckGrantViolation(lock))) return
       this.#deleteLock(lock)
       this.#views.change(lock).isGranted = true
       lock.order = ++this.#order
@@ -452,7 +459,12 @@ export class LckTable {
       yield* input.each(locks, LOCK.read, lock => restored.push(Object.assign(lock, { owner, open })))
     }
     restored.sort((a, b) => a.order - b.order)
-    yield* stepsOf(eachOf(restored, lock => this.#addLock(lock)))
+    yield* stepsOf(
+      eachOf(restored, lock => {
+        if (lock.isGranted) this.#invariants.note(lckGrantViolation(lock))
+        this.#addLock(lock)
+      }),
+    )
   }
 
   #adoptResources(other: LckTable): void {

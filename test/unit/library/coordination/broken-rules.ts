@@ -15,6 +15,9 @@ const PARTITIONS: Focus = { ...LOCKS, faults: ['partition'] }
 const MAPS: Focus = { ...SMALL, services: ['maps'] }
 const QUEUES: Focus = { ...SMALL, services: ['queues'] }
 
+/** The invariants would refuse the wrong grant before the checker of the history could find it. */
+const NO_INVARIANTS = set('grant-keeps-invariants', 'true')
+
 export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     words: 'a lock stays with a program that has gone',
@@ -25,26 +28,26 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'two holders have the same fence',
-    change: set('increasing-fencing-token', 'Math.max($1 - 1, $2)'),
+    change: [...set('increasing-fencing-token', 'Math.max($1 - 1, $2)'), ...NO_INVARIANTS],
     focus: LOCKS,
     fault: /two holders use|clients hold/,
   },
   {
     words: 'fences begin again after a stop of all nodes',
-    change: set('increasing-fencing-token', '$1'),
+    change: [...set('increasing-fencing-token', '$1'), ...NO_INVARIANTS],
     focus: LOCKS,
     // A reused fencing token can also be reported as a violation of mutual exclusion.
     fault: /is lower than an earlier one|two holders use|clients hold/,
   },
   {
     words: 'a lock is held by one alone and by others',
-    change: set('only-shared-holders-coexist', '$1 || $2'),
+    change: [...set('only-shared-holders-coexist', '$1 || $2'), ...NO_INVARIANTS],
     focus: LOCKS,
     fault: /clients hold|before the signal/,
   },
   {
     words: 'a lock has two holders',
-    change: force('only-shared-holders-coexist', true),
+    change: [...force('only-shared-holders-coexist', true), ...NO_INVARIANTS],
     focus: LOCKS,
     fault: /clients hold|before the signal/,
   },

@@ -10,7 +10,9 @@ import { AmfManager } from '../../manager/manager.js'
 import { unitDnOf } from '../../manager/model/catalog.js'
 import type { AmfService } from '../manager-service.js'
 
-type ObservedService = Pick<AmfService, 'manager' | 'isActive' | 'listen'>
+type ObservedService = Pick<AmfService, 'manager' | 'isActive' | 'listen'> & {
+  readonly replica: { readonly violations: { readonly count: number } }
+}
 
 /** Returns a function that reads the figures. Its result is undefined while there is no model. */
 export function followReadings(service: ObservedService): () => AvailabilityReading | undefined {
@@ -58,6 +60,7 @@ function readingOf(service: ObservedService, counts: ReadonlyMap<string, number>
         .filter(each => context.component(each).presence === 'termination_failed').length,
       fences: counts.get(dn) ?? 0,
     })),
+    violations: service.replica.violations.count,
     fenceTests: fenceTestsOf(context).map(({ node, from, problem }) => ({ node, from, isOk: problem === undefined })),
   }
 }

@@ -73,6 +73,7 @@ describe('the monitoring of services', { timeout: 240_000 }, () => {
       manager: side.manager,
       isActive: true,
       listen: (listener: { changed(): void }) => ({ changed } = listener),
+      replica: { violations: { count: 0 } },
     }
     const read = followReadings(service)
     side.crash('a', 1)
