@@ -1,6 +1,5 @@
 // Runs interoperation test files in one pool. Some mostly wait for timeouts and others flood a ring, so the pool limits
 // their total CPU use instead of their number.
-import { existsSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { basename } from 'node:path'
 
@@ -81,7 +80,6 @@ const COSTS = {
 const DEFAULT_COST = [7, 0.8]
 /** Even a file that mostly waits has bursts, such as the start of a cluster. This limits how many can coincide. */
 const FILES_PER_CORE = 2
-const TICKS_PER_SECOND = 100
 
 function costOf(test) {
   const [seconds, cores] = COSTS[basename(test)] ?? DEFAULT_COST
@@ -105,15 +103,4 @@ export async function runPooled(tests, run, capacity = availableParallelism()) {
     }
   }
   await Promise.all(running.values())
-}
-
-let reportedTicks = 0
-
-/** The figures for COSTS of the file that has just finished. Linux accounts a child's CPU time when it exits. */
-export function measuredCost(seconds) {
-  if (!existsSync('/proc/self/stat')) return `${Math.round(seconds)} s`
-  const [user, system] = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1).split(' ').slice(13, 15).map(Number)
-  const cores = (user + system - reportedTicks) / TICKS_PER_SECOND / seconds
-  reportedTicks = user + system
-  return `${Math.round(seconds)} s, ${cores.toFixed(2)} cores`
 }

@@ -1,12 +1,11 @@
-// `npm run campaign properties`: runs the randomised unit tests with fresh seeds, until one fails.
+// `npm run campaign properties`: runs the randomised tests with fresh seeds, until one fails.
 import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
-import { findTests } from './test-files.mjs'
-import { usesSeed } from './test-groups.mjs'
+import { findTests, usesSeed } from './test-files.mjs'
 
 const root = fileURLToPath(new URL('../', import.meta.url))
-const [rounds = '20', name = 'unit', extra] = process.argv.slice(2)
+const [rounds = '20', name, extra] = process.argv.slice(2)
 
 function refuse(reason) {
   console.error(`properties: ${reason}`)
@@ -15,7 +14,8 @@ function refuse(reason) {
 
 if (!/^[1-9]\d*$/.test(rounds)) refuse(`ROUNDS must be a positive integer, not '${rounds}'`)
 if (extra !== undefined) refuse(`unexpected argument '${extra}'`)
-const tests = findTests(root, name).filter(test => usesSeed(root, test))
+const names = name === undefined ? ['fast', 'slow'] : [name]
+const tests = names.flatMap(each => findTests(root, each)).filter(test => usesSeed(root, test))
 if (tests.length === 0) refuse(`no randomised test matches '${name}'`)
 
 for (let round = 1; round <= Number(rounds); round++) {

@@ -3,6 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 import { similarNames } from './similar-names.mjs'
+import { TIERS, tierOf } from './test-tiers.mjs'
 
 /** Names of all tests that are compiled. */
 function allTests(root) {
@@ -25,29 +26,40 @@ function within(folder) {
   return test => test === folder || test.startsWith(`${folder}/`)
 }
 
+/** The files that a compiled file imports by a relative path. */
+function importsOf(file) {
+  return [...readFileSync(file, 'utf8').matchAll(/\bfrom '(\.[^']+)'/g)].map(match => resolve(dirname(file), match[1]))
+}
+
+/** Whether TEST_SEED changes what the test does. */
+export function usesSeed(root, test) {
+  const reached = new Set([join(root, 'dist', `${test}.test.js`)])
+  for (const file of reached) {
+    if (file.startsWith(join(root, 'dist/test')) && existsSync(file))
+      for (const each of importsOf(file)) reached.add(each)
+  }
+  return reached.has(join(root, 'dist/test/support/seed.js'))
+}
+
 /** The tests of a file or folder of src/: those of the same name and those that import it, else those of its folder. */
 function testsOfSource(root, source, tests) {
-  const sameName = source.replace(/^src/, 'test/unit')
+  const mirrors = path => test => within(path)(test.replace(/^test\/[^/]+/, 'src'))
   const compiled = join(root, 'dist', `${source}.js`)
-  const imports = test => {
-    const file = join(root, 'dist', `${test}.test.js`)
-    return [...readFileSync(file, 'utf8').matchAll(/\bfrom '(\.[^']+)'/g)].some(
-      match => resolve(dirname(file), match[1]) === compiled,
-    )
-  }
-  const own = tests.filter(test => within(sameName)(test) || (existsSync(compiled) && imports(test)))
+  const imports = test => importsOf(join(root, 'dist', `${test}.test.js`)).includes(compiled)
+  const own = tests.filter(test => mirrors(source)(test) || (existsSync(compiled) && imports(test)))
   if (own.length > 0 || !existsSync(compiled)) return own
-  return tests.filter(within(dirname(sameName)))
+  return tests.filter(mirrors(dirname(source)))
 }
 
 /**
- * The tests that `name` means, by their names: a file or folder below test/ or of src/, else whole words of a path
- * (totem, engine/totem/membership/absent), else any part of it. Interoperation tests need root and minutes, so they are
- * found only by a name that no other test has.
+ * The tests that `name` means, by their names: a tier, a file or folder below test/ or of src/, else whole words of a
+ * path (totem, engine/totem/membership/absent), else any part of it. Interoperation tests need root and minutes, so
+ * they are found only by a name that no other test has.
  */
 export function findTests(root, name) {
   const tests = allTests(root)
-  const quick = tests.filter(test => !test.startsWith('test/interop/'))
+  if (Object.hasOwn(TIERS, name)) return tests.filter(test => tierOf(test) === name)
+  const quick = tests.filter(test => tierOf(test) !== 'interop')
   const path = withoutEnds(root, name)
   if (path === 'src' || path.startsWith('src/')) return testsOfSource(root, path, quick)
   const ways = [

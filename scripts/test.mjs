@@ -1,8 +1,8 @@
 // Runs tests with the test runner of Node.js, and ends with the reasons for skipped tests and the errors of failed
-// ones. Tests are selected by tier (unit, sim, mixed, mutations, interop), by a part of their path
-// (engine/totem/membership/absent), or by the source file that they check (src/engine/totem/membership/absent.ts).
-// Without names, the first three tiers run. Options go to the runner. With CI=true, a skipped interoperation test is a
-// failure, unless it needs a peer that no package provides.
+// ones. Tests are selected by tier (test-tiers.mjs), by a part of their path (engine/totem/membership/absent), or by
+// the source file that they check (src/engine/totem/membership/absent.ts). Without names, the fast tier runs, and with
+// --all also the slow one. Other options go to the runner. With CI=true, a skipped interoperation test is a failure,
+// unless it needs a peer that no package provides.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -10,12 +10,13 @@ import { SourceMap } from 'node:module'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
-import { fileURLToPath } from 'node:url'
-import { measuredCost, runPooled } from './interop-schedule.mjs'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { runPooled } from './interop-schedule.mjs'
+import { createCostMeter } from './test-cost.mjs'
 import { findTests, namesLike } from './test-files.mjs'
-import { groupModule } from './test-groups.mjs'
 import { failureSummary, skipSummary } from './test-outcomes.mjs'
 import { batchOf } from './test-schedule.mjs'
+import { TIERS, tierOf } from './test-tiers.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 /** At most this number of files are listed before they run. */
@@ -33,7 +34,7 @@ const options = []
 const withValue = ['--test-name-pattern', '--test-skip-pattern', '--test-timeout']
 for (const [index, arg] of process.argv.slice(2).entries()) {
   const isOption = arg.startsWith('-') || withValue.includes(process.argv[index + 1])
-  ;(isOption ? options : names).push(arg)
+  if (arg !== '--all') (isOption ? options : names).push(arg)
 }
 
 /** SourceMap by compiled file; undefined where there is none. */
@@ -61,7 +62,7 @@ function withSourcePlaces(line) {
   })
 }
 
-if (names.length === 0) names.push('unit', 'sim', 'mixed')
+if (names.length === 0) names.push(...(process.argv.includes('--all') ? ['fast', 'slow'] : ['fast']))
 const found = names.map(name => findTests(root, name))
 for (const [index, name] of names.entries()) {
   if (found[index].length === 0)
@@ -70,15 +71,24 @@ for (const [index, name] of names.entries()) {
 if (found.some(files => files.length === 0)) process.exit(1)
 const files = [...new Set(found.flat())]
 if (files.length <= LISTED) for (const file of files) console.log(`${file}.test.ts`)
-const interop = files.filter(file => file.startsWith('test/interop/'))
+const interop = files.filter(file => tierOf(file) === 'interop')
 const withInterop = interop.length > 0
+
+/** A module that runs the files one after the other. Each is a suite, which confines its top-level hooks. */
+function groupModule(tests) {
+  const suites = tests.map(test => {
+    const url = pathToFileURL(join(root, 'dist', `${test}.test.js`))
+    return `await describe(${JSON.stringify(`${test}.test.ts`)}, () => import(${JSON.stringify(url)}))\n`
+  })
+  return `import { describe } from 'node:test'\n${suites.join('')}`
+}
 
 /** The runner sorts its files by path, so numbered names set their order. A list of tests becomes one file. */
 function numberedFiles(tests, folder) {
   return tests.map((entry, index) => {
     const group = [entry].flat()
     const file = join(folder, `${String(index).padStart(3, '0')}-${basename(group[0])}.test.mjs`)
-    if (group.length > 1) writeFileSync(file, groupModule(root, group))
+    if (group.length > 1) writeFileSync(file, groupModule(group))
     else symlinkSync(join(root, 'dist', `${group[0]}.test.js`), file)
     return file
   })
@@ -91,15 +101,16 @@ async function runBatch({ tests, concurrency, isOrdered }, print) {
   const reporters = ['spec', 'stdout', './scripts/test-outcomes.mjs', outcomesFile].map(
     (value, i) => `--test-reporter${i % 2 === 0 ? '' : '-destination'}=${value}`,
   )
+  const isInterop = interop.includes(tests[0])
   const env = {
     ...(process.stdout.isTTY && { FORCE_COLOR: '1' }),
     // The hosts of interoperation tests have their own /run.
-    ...(!withInterop && { COROSYNC_AMF_RUN_DIR: join(folder, 'amf') }),
+    ...(!isInterop && { COROSYNC_AMF_RUN_DIR: join(folder, 'amf') }),
     // Coverage is imprecise for cached code.
-    ...(!withInterop && !process.env.NODE_V8_COVERAGE && { NODE_COMPILE_CACHE: join(folder, 'cache') }),
+    ...(!isInterop && !process.env.NODE_V8_COVERAGE && { NODE_COMPILE_CACHE: join(folder, 'cache') }),
     ...process.env,
     // Only interoperation tests use a registry, and loading certificates more than doubles the start time of Node.js.
-    ...(!withInterop && { NODE_EXTRA_CA_CERTS: undefined }),
+    ...(!isInterop && { NODE_EXTRA_CA_CERTS: undefined }),
   }
   const paths = isOrdered ? numberedFiles(tests, folder) : tests.map(test => `dist/${test}.test.js`)
   const args = ['--test', `--test-concurrency=${concurrency}`, ...reporters, ...options, ...paths]
@@ -124,26 +135,32 @@ const results = []
 const failedFiles = []
 
 /** Prints the file's output in one piece, because other files run beside it. */
-async function runInterop(test) {
+async function runInterop(test, costSince) {
   const began = performance.now()
   const output = []
   const print = interop.length === 1 ? console.log : line => output.push(line)
   if (interop.length > 1) console.log(`${test}: started`)
   const result = await runBatch({ tests: [test], concurrency: 1 }, print)
-  console.log([...output, `${test}: ${measuredCost((performance.now() - began) / 1000)}`].join('\n'))
+  console.log([...output, `${test}: ${costSince(began)}`].join('\n'))
   results.push(result)
   if (result.code !== 0) failedFiles.push(test)
 }
 
-await runPooled(interop, runInterop)
-const others = files.filter(file => !interop.includes(file))
 const hasNamePattern = options.some(option => option.startsWith('--test-name-pattern'))
-if (others.length > 0) results.push(await runBatch(batchOf(root, others, hasNamePattern), console.log))
+const costs = []
+for (const tier of Object.keys(TIERS)) {
+  const tests = files.filter(file => tierOf(file) === tier)
+  if (tests.length === 0) continue
+  const [began, tierCost, fileCost] = [performance.now(), createCostMeter(), createCostMeter()]
+  if (tier === 'interop') await runPooled(tests, test => runInterop(test, fileCost))
+  else results.push(await runBatch(batchOf(tests, hasNamePattern), console.log))
+  costs.push(`${tier} tier: ${tierCost(began)}`)
+}
 let status = results.find(({ code }) => code !== 0)?.code ?? 0
 const outcomes = results.flatMap(({ lines }) => lines.map(line => JSON.parse(line)))
 const skipped = outcomes.flatMap(outcome => outcome.skipped ?? [])
 // All on one stream, which keeps the order in a pipe.
-for (const line of skipSummary(skipped)) console.log(line)
+for (const line of [...costs, ...skipSummary(skipped)]) console.log(line)
 for (const text of failureSummary(outcomes)) console.log(`\n${withSourcePlaces(text)}`)
 if (failedFiles.length > 0) console.log(`failed: ${failedFiles.join(', ')}`)
 

@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, rewrite, set, skip } from './edits.js'
 
 export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('coordination/replica/first-call', {
+  ...caughtIn('integration/library/coordination/replica/first-call', {
     'waits for the feature level': [
       [
         'an active replica is taken to know its level',
@@ -14,7 +14,7 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
       ['a client gets a state before its level', force('open-waits-for-level', false)],
     ],
   }),
-  ...caughtIn('coordination/replica/downtime', {
+  ...caughtIn('integration/library/coordination/replica/downtime', {
     'is exact if the last writer': [['a node uses the clock of another', set('downtime-on-own-clock', '$2')]],
     'is exact if one clock of three jumps': [
       ['the longest downtime wins', set('downtime-is-the-median', 'Math.max(...measured)')],
@@ -46,13 +46,13 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
     'the only node that has reported': [['the founder is trusted', skip('single-report-is-no-reference')]],
     'the last writer of an older release': [['the last writer is trusted', set('last-writer-is-no-reference', '$1')]],
   }),
-  ...caughtIn('coordination/replica/time-keeper', {
+  ...caughtIn('unit/library/coordination/replica/time-keeper', {
     'does not set its clock': [['a stamp from a disk counts as a clock', skip('stored-stamps-are-no-clock')]],
   }),
-  ...caughtIn('coordination/state/time-and-absences', {
+  ...caughtIn('unit/library/coordination/state/time-and-absences', {
     'ignores the wall clock': [['the time of day moves a running clock', skip('running-time-ignores-wall-clock')]],
   }),
-  ...caughtIn('backup/counter-floors', {
+  ...caughtIn('integration/library/backup/counter-floors', {
     'gain no lead': [
       ['a restart adds a minute', set('restart-adds-no-margin', 'MARGIN')],
       ['a restart skips many tokens', set('room-grows-with-uptime', 'MARGIN')],

@@ -22,7 +22,7 @@ export interface TestedMutation {
 type Table = Readonly<Record<string, readonly (readonly [words: string, change: Change])[]>>
 
 export function caughtIn(path: string, table: Table): readonly TestedMutation[] {
-  const file = fileURLToPath(new URL(`../../unit/library/${path}.test.js`, import.meta.url))
+  const file = fileURLToPath(new URL(`../../${path}.test.js`, import.meta.url))
   return Object.entries(table).flatMap(([name, rows]) => {
     const test = { file, name }
     return rows.map(([words, change]) => ({ words, change, test }))
@@ -32,17 +32,17 @@ export function caughtIn(path: string, table: Table): readonly TestedMutation[] 
 const NO_PROMISE = JSON.stringify({ count: 0, value: NO_TERM })
 
 export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('coordination/replica/disk/service-storage', {
+  ...caughtIn('unit/library/coordination/replica/disk/service-storage', {
     'fails with the cause while a directory is unusable': [
       ['an unusable directory gives way to memory', skip('unusable-directory-is-an-error')],
     ],
   }),
-  ...caughtIn('coordination/replica/ring-pauses', {
+  ...caughtIn('unit/library/coordination/replica/ring-pauses', {
     'include a long delay': [['a paused daemon goes unnoticed', set('engine-reports-pause', '0')]],
     'include any stall': [['no record means no pause', set('gap-is-pause', '0')]],
     'include a suspend': [['a suspend goes unnoticed', set('suspend-is-pause', '0')]],
   }),
-  ...caughtIn('replication/majority/steps', {
+  ...caughtIn('sim/library/replication/majority/steps', {
     'closes its view and leaves the old state': [
       ['an aborted transfer keeps its view', skip('donor-closes-view')],
       ['a restart applies uncommitted entries', set('replay-only-committed', 'log.point.length')],
@@ -59,7 +59,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'releases its view when too many': [['a hung disk keeps a view open', skip('disk-error-closes-views')]],
     'stay intact for a transfer': [['a page is reused during a transfer', skip('shared-page-is-not-reused')]],
   }),
-  ...caughtIn('replication/storage/damage', {
+  ...caughtIn('integration/library/replication/storage/damage', {
     'is never the result of a torn write': [['a torn write counts as damage', skip('stale-trailer-is-no-damage')]],
     'never loses anything silently': [
       ['checksums are not compared', skip('block-checksum')],
@@ -120,11 +120,11 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a migration trusts a torn log of version 1', force('doubtful-migration-is-unreadable', false)],
     ],
   }),
-  ...caughtIn('replication/storage/lock', {
+  ...caughtIn('integration/library/replication/storage/lock', {
     'ends with a thread': [['the socket of a running holder is removed', skip('listener-keeps-lock')]],
     'of a holder without a socket': [['a holder without a socket is overlooked', skip('holder-without-socket')]],
   }),
-  ...caughtIn('replication/storage/storage', {
+  ...caughtIn('integration/library/replication/storage/storage', {
     'are reused on a full volume': [['a spare file replaces a log', skip('spare-replaces-no-file')]],
     'whenever the power fails': [
       ['batches are not synced', force('log-waits-for-disk', false)],
@@ -150,7 +150,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['files of a later release are read', skip('refuse-newer-block')],
     ],
   }),
-  ...caughtIn('coordination/state/grant-gate', {
+  ...caughtIn('unit/library/coordination/state/grant-gate', {
     'stay below it when the clock': [['a token follows the clock past the ceiling', set('clamp-to-ceiling', '$1')]],
     'are refused when the margin is used up': [['tokens count up past the ceiling', skip('refuse-near-ceiling')]],
     'ignore a ceiling that they passed': [
@@ -171,18 +171,18 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'applies to SA Forum locks': [['SA Forum locks outlast a restore', skip('restore-drops-sa-locks')]],
   }),
-  ...caughtIn('coordination/replica/grant-keeper', {
+  ...caughtIn('integration/library/coordination/replica/grant-keeper', {
     'confirms a ceiling only after a flush': [
       ['a ceiling counts before it is on disk', force('ceiling-on-disk-first', true)],
     ],
   }),
-  ...caughtIn('coordination/maps/state', {
+  ...caughtIn('unit/library/coordination/maps/state', {
     'changes an entry only if it is the one that was seen': [['a write ignores its version', skip('compare-version')]],
   }),
-  ...caughtIn('codecs/record-tree', {
+  ...caughtIn('sim/library/codecs/record-tree', {
     'its views like copies': [['a view sees later changes', skip('views-keep-old-records')]],
   }),
-  ...caughtIn('coordination/maps/large', {
+  ...caughtIn('sim/library/coordination/maps/large', {
     'equal single deletes': [
       ['ephemeral entries are visible until they are freed', skip('departure-hides-entries')],
       ['a snapshot includes a cleared map', set('clear-hides-entries', 'true')],
@@ -193,7 +193,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'reach a watch in steps': [['a write overtakes the deletes of a clear', set('changes-wait-for-backlog', 'false')]],
     'when its entry is overwritten': [['a read returns the bytes of a page', set('reads-copy-values', 'entry.value')]],
   }),
-  ...caughtIn('coordination/maps/revisions', {
+  ...caughtIn('unit/library/coordination/maps/revisions', {
     'with a revision of its own': [['a delete takes no revision', skip('deletes-have-revisions')]],
     'the same changes from a snapshot': [['a snapshot is always a resync', set('watch-replays-history', 'undefined')]],
     'resumes after each revision': [['a resumed watch skips the history', skip('resume-replays-history')]],
@@ -213,7 +213,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'gives way to data': [['the history passes the size limit', set('history-within-size-limit', 'Infinity')]],
   }),
-  ...caughtIn('coordination/maps/operations', {
+  ...caughtIn('unit/library/coordination/maps/operations', {
     'travels with a snapshot': [
       ['a snapshot has no deadlines', set('deadline-in-snapshot', '0')],
       ['a condition sees an expired entry', set('commands-see-no-expired-entry', 'false')],
@@ -228,7 +228,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'new commands are unknown': [['new map commands apply at any level', skip('map-commands-begin-at-switch')]],
     'an older client in step': [['older clients count versions themselves', set('legacy-versions', '0')]],
   }),
-  ...caughtIn('coordination/maps/cluster', {
+  ...caughtIn('unit/library/coordination/maps/cluster', {
     'concurrent writes in batches': [['a large command overtakes a batch', skip('batch-is-not-overtaken')]],
     'refuse new operations': [
       ['downtime does not count for map entries', set('maps-count-downtime', 'undefined')],
@@ -239,7 +239,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a read ignores the time of the state', set('reads-hide-expired-entries', '0')],
     ],
   }),
-  ...caughtIn('saforum/fencing', {
+  ...caughtIn('integration/library/saforum/fencing', {
     'is refused until it regains the lock': [
       ['a former holder repeats its revoked write', skip('lost-lock-ends-changes')],
       ['a checkpoint accepts a revoked write', skip('ended-epoch-refuses-changes')],
@@ -251,7 +251,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'sees a write that preceded the unlock': [['a release overtakes a write', skip('release-follows-changes')]],
   }),
-  ...caughtIn('saforum/durable-handles', {
+  ...caughtIn('integration/library/saforum/durable-handles', {
     'by a rolling restart': [
       ['a state transfer restarts retention times', set('retention-travels-with-state', 'undefined')],
       [
@@ -273,7 +273,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ],
     ],
   }),
-  ...caughtIn('coordination/state/steps', {
+  ...caughtIn('sim/library/coordination/state/steps', {
     'stays as it was in open views': [
       ['a view sees later fields', skip('view-saves-object')],
       ['a view sees later bytes', skip('view-saves-bytes')],
@@ -282,12 +282,12 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a late cleanup forgets the id of another job', force('cleanup-spares-reused-id', true)],
     ],
   }),
-  ...caughtIn('coordination/state/retention-starts', {
+  ...caughtIn('unit/library/coordination/state/retention-starts', {
     'before the switch': [['the switch restarts retention times', skip('retention-from-before-the-switch')]],
     'at an unknown time': [['an old time starts a retention', set('old-time-starts-no-retention', 'timeMicros > 0')]],
     'from a backup': [['open handles of a backup count the downtime', skip('restore-starts-retention-later')]],
   }),
-  ...caughtIn('coordination/full-volumes', {
+  ...caughtIn('sim/library/coordination/full-volumes', {
     'is the lowest setting': [['concurrent writers pass the quota', skip('quota-at-apply')]],
     'keeps room to compact': [
       ['data takes the room to compact', skip('keep-room-to-compact')],
@@ -303,16 +303,16 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'the last commit has counted': [['a needed copy is removed', set('remove-only-outdated-files', 'true')]],
     'on one node of three': [['the smallest volume decides', set('majority-has-room', '2')]],
   }),
-  ...caughtIn('backup/stopped-node', {
+  ...caughtIn('unit/library/backup/stopped-node', {
     'has the last write': [
       ['a running node is backed up', skip('backup-needs-stopped-node')],
       ['the last acknowledged write is missing', set('backup-has-whole-log', '0')],
     ],
   }),
-  ...caughtIn('coordination/stop-of-all', {
+  ...caughtIn('integration/library/coordination/stop-of-all', {
     'the first grant waits for a missing node': [['the first grant does not wait', skip('first-grant-waits')]],
   }),
-  ...caughtIn('coordination/state/connections', {
+  ...caughtIn('unit/library/coordination/state/connections', {
     'fill up to the size limit exactly': [['there is no size limit', skip('size-limit')]],
     'have no limit at feature level 1': [
       ['the limit applies before all replicas have it', force('rules-begin-at-switch', true)],
@@ -329,7 +329,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['restored job ids ignore the backup', set('restore-raises-job-ids', '$2')],
     ],
   }),
-  ...caughtIn('coordination/queues/retries', {
+  ...caughtIn('sim/library/coordination/queues/retries', {
     'is not delivered before its time': [
       ['a delayed job is due at once', set('delayed-job-waits', 'Number.MAX_SAFE_INTEGER')],
     ],
@@ -347,7 +347,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'refuse the new commands': [['job options apply before the switch', force('job-options-begin-at-switch', true)]],
     'the copy of an older client': [['older clients miss retries', skip('old-queue-copy-gets-snapshot')]],
   }),
-  ...caughtIn('coordination/stores', {
+  ...caughtIn('integration/library/coordination/stores', {
     'a cancelled take': [
       [
         'a cancelled take uses an attempt',
@@ -356,10 +356,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'undecodable jobs': [['an undecodable job stays in its queue', skip('undecodable-job-leaves-queue')]],
   }),
-  ...caughtIn('coordination/replica/backup-pause', {
+  ...caughtIn('unit/library/coordination/replica/backup-pause', {
     'delays the next command': [['commands do not pause behind a marker', skip('marker-pauses-commands')]],
   }),
-  ...caughtIn('coordination/lifecycle/backup-snapshots', {
+  ...caughtIn('isolated/library/coordination/lifecycle/backup-snapshots', {
     'if a marker was committed after the pause': [
       ['a late marker is accepted', force('late-marker-repeats-backup', false)],
     ],
@@ -370,15 +370,15 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['older replicas take part in a backup', force('backup-needs-pausing-replicas', true)],
     ],
   }),
-  ...caughtIn('../engine/services/safe-delivery', {
+  ...caughtIn('unit/engine/services/safe-delivery', {
     'gets a record at once': [['a command is committed before it is safe', set('receipt-waits-for-safe-records', '0')]],
   }),
-  ...caughtIn('backup/file', {
+  ...caughtIn('unit/library/backup/file', {
     'with any damaged byte': [['a damaged backup is restored', skip('backup-checksum')]],
     'is refused if a newer release wrote it': [['a newer backup is restored', skip('refuse-newer-backup')]],
     'accepts an empty folder, and no other': [['the folder is not checked first', skip('restore-needs-empty-folder')]],
   }),
-  ...caughtIn('coordination/replica/late-replies', {
+  ...caughtIn('integration/library/coordination/replica/late-replies', {
     'has its whole time to live': [['a late grant is not renewed', force('late-grant-is-renewed', false)]],
     'outlasts an outage of almost a lease': [
       ['a late renewal confirms a grant', skip('late-renewal-is-repeated')],
@@ -393,11 +393,11 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'does not vote for a state that lacks them': [['an overflow forgets nothing', skip('overflow-forgets')]],
     'is not taken for the time now': [['a late reading counts', force('late-reading-is-repeated', true)]],
   }),
-  ...caughtIn('coordination/replica/time-keeper', {
+  ...caughtIn('unit/library/coordination/replica/time-keeper', {
     'does not shorten the first deadlines': [['a first start is corrected', skip('first-start-is-not-corrected')]],
     'that another replica uses': [['a used time is corrected', skip('used-time-is-not-corrected')]],
   }),
-  ...caughtIn('availability/agent/guard/guard-cleanups', {
+  ...caughtIn('integration/library/availability/agent/guard/guard-cleanups', {
     'reverse the starts': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
     'excuse a failed stop command': [
       ['a stop command always succeeds', force('stop-may-find-nothing', true)],
@@ -416,46 +416,46 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'without a leader': [['any group with that id is killed', force('reused-group-is-spared', true)]],
     'that others can write': [['any folder has the records', skip('run-folder-is-private')]],
   }),
-  ...caughtIn('availability/agent/reporting/monitoring', {
+  ...caughtIn('unit/library/availability/agent/reporting/monitoring', {
     'never passes an action': [['a test powers off the node', set('fence-test-replaces-action', 'parameters')]],
     'may ignore the action': [['a test runs any script', set('unknown-fence-agent-is-not-tested', 'true')]],
   }),
-  ...caughtIn('availability/agent/components/scripts', {
+  ...caughtIn('integration/library/availability/agent/components/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
     'blocks its work': [['a retry excuses a failed stop', set('retry-is-no-repair', '$2')]],
     'gets a longer stop timeout': [['a stop may outlast the takeover wait', skip('takeover-wait-grows-first')]],
     'has started when its monitor': [['a start does not wait for the monitor', force('start-waits-for-monitor', true)]],
   }),
-  ...caughtIn('availability/agent/processes/process-supervisor', {
+  ...caughtIn('isolated/library/availability/agent/processes/process-supervisor', {
     'without its supervisor': [['marks are ignored', skip('marked-orphan-is-a-member')]],
     'has lost its marks': [['an unmarked orphan survives', set('unmarked-orphan-is-a-member', '[]')]],
     'the scope of the guard': [['any cgroup is used', skip('only-own-scope-is-changed')]],
     'ends at the deadline': [['a stop outlasts the lease', set('grace-ends-before-takeover', '() => end')]],
     'their timeouts': [['a program uses the time of stop commands', set('grace-leaves-time-for-commands', '0')]],
   }),
-  ...caughtIn('availability/agent/addresses/address-lifetime', {
+  ...caughtIn('isolated/library/availability/agent/addresses/address-lifetime', {
     'ends before the takeover': [
       ["the kernel's delay is ignored", set('address-expires-before-takeover', 'endsWithinMs')],
     ],
     'is not refreshed': [['a late refresh reaches the kernel', skip('late-refresh-is-killed')]],
   }),
-  ...caughtIn('availability/manager/fitness', {
+  ...caughtIn('unit/library/availability/manager/fitness', {
     'is awaited': [['an unchecked unit becomes active', skip('activation-awaits-fitness')]],
     'moves the service': [['an unfit unit is chosen', skip('unfit-unit-is-not-chosen')]],
   }),
-  ...caughtIn('availability/agent/guard/process-guard', {
+  ...caughtIn('integration/library/availability/agent/guard/process-guard', {
     'is replaced when': [['a frozen guard stays', skip('silent-guard-is-replaced')]],
   }),
-  ...caughtIn('availability/agent/guard/guard-watchdog', {
+  ...caughtIn('unit/library/availability/agent/guard/guard-watchdog', {
     'is neither fed': [
       ['the watchdog is always fed', force('unsafe-host-is-not-fed', true)],
       ['the watchdog can always be disarmed', skip('unsafe-host-keeps-countdown')],
     ],
   }),
-  ...caughtIn('availability/agent/fencing/fencer', {
+  ...caughtIn('unit/library/availability/agent/fencing/fencer', {
     'spares a node': [['a node is fenced while its agent restarts', force('restarting-agent-is-spared', true)]],
   }),
-  ...caughtIn('availability/manager/fencing', {
+  ...caughtIn('unit/library/availability/manager/fencing', {
     'as soon as a fence succeeds': [['a failed fence releases the work', force('only-success-releases', true)]],
     'only its lease has expired': [['the lease replaces the fence', force('fenced-node-needs-confirmation', false)]],
     'while it is being fenced': [['a node joins during its fence', skip('no-join-during-fence')]],
@@ -468,18 +468,18 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a lost standby runs nothing', skip('doubt-blocks-activation')],
     ],
   }),
-  ...caughtIn('availability/manager/dependencies', {
+  ...caughtIn('unit/library/availability/manager/dependencies', {
     'stop in reverse': [['all components stop at once', set('stops-reverse-the-starts', '$1')]],
     'stay below one': [['the stops go on after a failure', force('failed-stop-halts-the-stops', false)]],
     'restart with the one': [['dependents keep running', skip('dependents-stop-too')]],
   }),
-  ...caughtIn('availability/agent/components/component-commands', {
+  ...caughtIn('isolated/library/availability/agent/components/component-commands', {
     'if it has a monitor': [['the end of a helper is a failure', force('monitor-decides', false)]],
   }),
-  ...caughtIn('replication/consensus/election/choice', {
+  ...caughtIn('unit/library/replication/consensus/election/choice', {
     'for a slow member': [['locks are recovered beside a slow member', skip('recovery-waits-for-slow-member')]],
   }),
-  ...caughtIn('coordination/replica/evictor', {
+  ...caughtIn('unit/library/coordination/replica/evictor', {
     'waits for recent members': [['an eviction trusts old members', skip('evict-by-recent-members')]],
     'decides nothing in a minority': [['a partitioned replica evicts', skip('evict-only-from-majority')]],
     'counts a lease from its last snapshot': [['a lease counts from before it', skip('lease-counts-from-restore')]],
@@ -488,7 +488,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a lost node stays in the ring until the next one', skip('lost-node-leaves-with-its-members')],
     ],
   }),
-  ...caughtIn('coordination/state/time-and-absences', {
+  ...caughtIn('unit/library/coordination/state/time-and-absences', {
     'does not go back': [
       [
         'an old stamp sets the time back',
@@ -499,10 +499,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'is unknown at a departure': [['a departure has the time of the last command', skip('departure-has-no-time')]],
     'has returned is not evicted': [['an absence outlasts the return', set('return-ends-absence', 'undefined')]],
   }),
-  ...caughtIn('../engine/node/exited-nodes', {
+  ...caughtIn('unit/engine/node/exited-nodes', {
     'has exited only if it said so': [['a silent node counts as exited', force('exit-needs-proof', true)]],
   }),
-  ...caughtIn('backup/cluster', {
+  ...caughtIn('integration/library/backup/cluster', {
     'continues above a backup from a clock that is ahead': [
       ['the cluster id is the local time', set('restore-floor', 'clock()')],
     ],

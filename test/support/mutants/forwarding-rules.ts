@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip } from './edits.js'
 
 export const FORWARDING_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('../engine/totem/ordering/forwarding', {
+  ...caughtIn('sim/engine/totem/ordering/forwarding', {
     'sends a frame once to each other member': [
       ['a frame returns to its sender', set('forward-until-origin', '$1')],
       ['a duplicate is passed on', skip('forward-only-new-frames')],
@@ -36,7 +36,7 @@ export const FORWARDING_MUTATIONS: readonly TestedMutation[] = [
     'if delay limits': [['a trial starts on idle links', force('delay-prevents-forwarding', false)]],
     'neither offers nor vetoes': [['one offer is enough', set('all-members-offer-forwarding', '$1 > 0')]],
   }),
-  ...caughtIn('../engine/totem/ordering/forwarding-control', {
+  ...caughtIn('unit/engine/totem/ordering/forwarding-control', {
     'starts a trial with 20 KiB': [
       ['a trial starts with a full visit', set('trial-starts-small', '$1.maxMessages')],
       ['a trial has longer bursts than direct sends', set('trial-keeps-burst-size', 'Infinity')],

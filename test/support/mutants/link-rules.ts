@@ -4,7 +4,7 @@
 import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip } from './edits.js'
 
-export const LINK_MUTATIONS: readonly TestedMutation[] = caughtIn('../engine/knet/lossy-links', {
+export const LINK_MUTATIONS: readonly TestedMutation[] = caughtIn('sim/engine/knet/lossy-links', {
   'stays up and keeps its MTU': [
     ['a lost ping is not repeated', skip('repeat-lost-pings')],
     ['three lost probes lower the MTU', set('repeat-lost-probes', '$1 <= 1')],
@@ -46,7 +46,7 @@ export const LINK_MUTATIONS: readonly TestedMutation[] = caughtIn('../engine/kne
     ['a failed link is pinged more often than by libknet', skip('ping-at-pace-of-libknet')],
   ],
 }).concat(
-  caughtIn('../../sim/sick-reports', {
+  caughtIn('sim/sick-reports', {
     'does not count as lost': [['a copy on a spare link proves a loss', skip('spare-copy-is-unmarked')]],
   }),
 )

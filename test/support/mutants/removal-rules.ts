@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip } from './edits.js'
 
 export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('coordination/replica/short-removals', {
+  ...caughtIn('integration/library/coordination/replica/short-removals', {
     'keeps a lock until': [['a removal ends ownership', skip('removal-keeps-ownership')]],
     'keeps its place': [['a waiter is evicted at once', set('removed-owner-gets-a-lease', '0')]],
     'gives up at once': [['a pause extends the lease in a minority', force('minority-ends-grace', true)]],
@@ -17,10 +17,10 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
       ['an old heartbeat counts', skip('follower-counts-from-absence')],
     ],
   }),
-  ...caughtIn('availability/agent/short-removals', {
+  ...caughtIn('unit/library/availability/agent/short-removals', {
     'keeps its component': [['a removal stops the components', force('removed-agent-keeps-running', false)]],
   }),
-  ...caughtIn('coordination/replica/memory-leases', {
+  ...caughtIn('unit/library/coordination/replica/memory-leases', {
     'never expires': [
       ['a restart forgets renewals', skip('restart-counts-as-renewal')],
       ['a minority renews', force('renewal-needs-majority', true)],
@@ -33,7 +33,7 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
     ],
     'counts from': [['a merge expires a lease', skip('blocked-follower-assumes-renewals')]],
   }),
-  ...caughtIn('availability/agent/leases/lease', {
+  ...caughtIn('isolated/library/availability/agent/leases/lease', {
     'stays expired': [['a late renewal counts', skip('expired-lease-stays-expired')]],
     'committed time': [['an uncommitted lease counts', set('renewal-keeps-committed-time', 'this.#owner.times()')]],
     'only after a poll': [
@@ -41,13 +41,13 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
       ['any answer ends a lease', force('renewed-lease-is-not-reported', false)],
     ],
   }),
-  ...caughtIn('availability/agent/guard/watchdog-feeder', {
+  ...caughtIn('isolated/library/availability/agent/guard/watchdog-feeder', {
     'is fed after': [['a clean stop resets the host', force('nowayout-stays-fed', false)]],
   }),
-  ...caughtIn('coordination/replica/lease-marker', {
+  ...caughtIn('unit/library/coordination/replica/lease-marker', {
     'feature level 1': [['a lock at level 1 is granted again at once', force('slow-removal-needs-leases', true)]],
   }),
-  ...caughtIn('../engine/node/services-majority', {
+  ...caughtIn('unit/engine/node/services-majority', {
     'counts only voters': [['every node counts', set('majority-counts-running-voters', 'nodeIds')]],
     'could take over': [['a pause splits the services', force('removed-follower-cannot-take-over', true)]],
   }),

@@ -4,7 +4,7 @@
 import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip } from './edits.js'
 
-export const REPEAT_MUTATIONS: readonly TestedMutation[] = caughtIn('../engine/totem/ordering/early-repeats', {
+export const REPEAT_MUTATIONS: readonly TestedMutation[] = caughtIn('sim/engine/totem/ordering/early-repeats', {
   'receives large frames in parts': [['frames are retransmitted whole', force('retransmit-in-parts', true)]],
   'gets whole frames': [['parts need no agreement', set('all-members-read-parts', 'true')]],
   'is reported once': [['a repeat stays marked', skip('repeat-mark-lasts-one-rotation')]],

@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { set, skip } from './edits.js'
 
 export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('../../sim/slow-nodes', {
+  ...caughtIn('sim/slow-nodes', {
     'short for its network': [['the limit is fixed', set('slow-limit-follows-network', '0')]],
     'if all nodes are slow': [['a slow node removes others', set('slow-node-tolerates-pauses', '$1')]],
     'its short pauses add up': [['each pause counts alone', skip('short-stalls-add-up')]],
@@ -18,7 +18,7 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
     'delays all packets': [['delayed reports count', skip('isolated-node-abstains')]],
     'sends bulk data over a slow link': [['a busy sender counts as slow', skip('keep-backlogged-node')]],
   }),
-  ...caughtIn('../../sim/readmission', {
+  ...caughtIn('sim/readmission', {
     'waits longer after each failure': [['the wait is constant', set('probation-grows', '1')]],
     'gives up its quorum on time': [['it waits for lost joins', set('yielding-node-gives-up-quorum', 'false')]],
     'costs no more than a dead one': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],

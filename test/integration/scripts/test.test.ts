@@ -1,0 +1,226 @@
+// Which tests scripts/test.mjs finds by a name, and which it lets be skipped, in small projects of their own.
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+
+const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
+const TESTS = [
+  'unit/totem/absent',
+  'unit/totem/rules',
+  'unit/sim/clock',
+  'unit/client/start',
+  'isolated/log/file',
+  'integration/log/rotation',
+  'interop/client',
+  'sim/seeds',
+]
+
+interface Scripts {
+  findTests(root: string, name: string): string[]
+  namesLike(root: string, name: string): string[]
+}
+const scripts: Scripts = await import(`${ROOT}scripts/test-files.mjs`)
+
+describe('the names of tests', () => {
+  let folder: string
+
+  function write(file: string, text: string): void {
+    mkdirSync(dirname(join(folder, file)), { recursive: true })
+    writeFileSync(join(folder, file), text)
+  }
+
+  function found(name: string): string[] {
+    return scripts.findTests(folder, name).map(test => test.replace(/^test\//, ''))
+  }
+
+  before(() => {
+    folder = mkdtempSync(join(tmpdir(), 'corosync-names-'))
+    for (const test of TESTS) write(`dist/test/${test}.test.js`, '')
+    for (const source of ['totem/absent', 'totem/timers', 'sim/prng', 'log/format']) write(`dist/src/${source}.js`, '')
+    write('dist/test/unit/totem/rules.test.js', "import { x } from '../../../src/totem/absent.js'")
+  })
+  after(() => rmSync(folder, { recursive: true }))
+
+  it('may be paths of sources or compiled files', () => {
+    assert.deepEqual(found('test/unit/totem/absent.test.ts'), ['unit/totem/absent'])
+    assert.deepEqual(found('dist/test/sim/seeds.test.js'), ['sim/seeds'])
+  })
+
+  it('may be parts of paths, of which a folder of test/ comes first', () => {
+    assert.deepEqual(found('totem'), ['unit/totem/absent', 'unit/totem/rules'])
+    assert.deepEqual(found('abs'), ['unit/totem/absent'])
+    assert.deepEqual(found('sim'), ['sim/seeds'])
+  })
+
+  it('find tests in every tier', () => {
+    for (const name of ['log', 'src/log/format.ts'])
+      assert.deepEqual(found(name), ['integration/log/rotation', 'isolated/log/file'])
+  })
+
+  it('may be tiers, which have every test once', () => {
+    assert.deepEqual(found('slow'), ['integration/log/rotation', 'sim/seeds'])
+    assert.deepEqual(['fast', 'slow', 'interop'].flatMap(found).sort(), TESTS.toSorted())
+  })
+
+  it('are refused while a test is in no tier', t => {
+    write('dist/test/other/lost.test.js', '')
+    t.after(() => rmSync(join(folder, 'dist/test/other'), { recursive: true }))
+    assert.throws(() => found('fast'), /test\/other\/lost.test.ts is in no tier/)
+  })
+
+  it('find interoperation tests only where nothing else has the name', () => {
+    assert.deepEqual(found('client'), ['unit/client/start'])
+    assert.deepEqual(found('interop/client'), ['interop/client'])
+  })
+
+  it('may be sources: tests of that name and tests that import them, else those of the folder', () => {
+    assert.deepEqual(found('src/totem/absent.ts'), ['unit/totem/absent', 'unit/totem/rules'])
+    assert.deepEqual(found('src/sim/prng.ts'), ['unit/sim/clock'])
+  })
+
+  it('are answered by similar ones when there is no such test', () => {
+    assert.deepEqual(found('totem/abzent'), [])
+    assert.equal(scripts.namesLike(folder, 'totem/abzent')[0], 'test/unit/totem/absent')
+  })
+})
+
+describe('a pattern that no test has in its name', () => {
+  it('is an error', () => {
+    // The runner refuses to run within itself, which it knows by this variable.
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env
+    const args = [`${ROOT}scripts/test.mjs`, 'engine/totem/membership/absent', '--test-name-pattern', 'no such name']
+    const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
+    assert.equal(status, 1)
+    assert.equal(stderr, 'no test ran: the pattern matches no name\n')
+  })
+})
+
+describe('the runner', () => {
+  let folder: string
+
+  before(() => {
+    folder = mkdtempSync(join(tmpdir(), 'corosync-groups-'))
+    cpSync(`${ROOT}scripts`, join(folder, 'scripts'), { recursive: true })
+    writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
+    const starts = {
+      'unit/area/a': "beforeEach(() => { throw new Error('in a hook') })",
+      'unit/area/b': "throw new Error('while loading')",
+      'unit/area/c': '',
+      'isolated/area/d': '',
+      'isolated/area/e': '',
+      'integration/area/f': '',
+      'interop/g': '',
+    }
+    for (const [path, start] of Object.entries(starts)) {
+      const file = join(folder, `dist/test/${path}.test.js`)
+      mkdirSync(dirname(file), { recursive: true })
+      const test = `it('${path.at(-1)} in ' + process.pid, () => {})`
+      writeFileSync(file, `import { beforeEach, it } from 'node:test'\n${start}\n${test}`)
+    }
+  })
+  after(() => rmSync(folder, { recursive: true }))
+
+  function run(...args: string[]) {
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env
+    return spawnSync(process.execPath, [join(folder, 'scripts/test.mjs'), ...args], { encoding: 'utf8', env })
+  }
+
+  it('runs the fast tier, in which the unit tests of an area share a process but no hooks or failures', () => {
+    const { status, stdout } = run()
+    assert.match(stdout, /✖ a in (\d+) .*✖ test\/unit\/area\/b.*✔ c in \1 .*✔ d in (?!\1 )(\d+) .*✔ e in (?!\2 )/s)
+    assert.match(stdout, /✖ test\/unit\/area\/a.test.ts > a in .*in a hook.*while loading/s)
+    assert.doesNotMatch(stdout, /✔ [fg] in/)
+    assert.equal(status, 1)
+  })
+
+  it('adds the slow tier with --all, and prints the cost of each', () => {
+    const { status, stdout } = run('--all')
+    assert.deepEqual(stdout.match(/(?<=✔ )\w(?= in)/g), [...'cdef'])
+    const cost = process.platform === 'linux' ? /^\w+(?= tier: \d+ s, \d+ CPU s)/gm : /^\w+(?= tier: \d+ s$)/gm
+    assert.deepEqual(stdout.match(cost), ['fast', 'slow'])
+    assert.equal(status, 1)
+  })
+})
+
+describe('a skipped interoperation test where CI=true', () => {
+  let folder: string
+
+  before(() => {
+    folder = mkdtempSync(join(tmpdir(), 'corosync-skips-'))
+    cpSync(`${ROOT}scripts`, join(folder, 'scripts'), { recursive: true })
+    mkdirSync(join(folder, 'dist/test/interop'), { recursive: true })
+  })
+  after(() => rmSync(folder, { recursive: true }))
+
+  /** The runner's exit status and last words for two tests that are skipped for this reason. */
+  function run(reason: string, variables: NodeJS.ProcessEnv = {}) {
+    const test = `for (const name of 'ab') require('node:test').it(name, { skip: ${JSON.stringify(reason)} }, () => {})`
+    writeFileSync(join(folder, 'dist/test/interop/peer.test.js'), test)
+    const { NODE_TEST_CONTEXT: _, COROSYNC_LEGACY_14: _14, COROSYNC_LEGACY_24: _24, ...env } = process.env
+    const { status, stdout, stderr } = spawnSync(process.execPath, [join(folder, 'scripts/test.mjs'), 'interop'], {
+      encoding: 'utf8',
+      env: { ...env, CI: 'true', ...variables },
+    })
+    return { status, last: stdout.trimEnd().split('\n').at(-1), stderr }
+  }
+
+  it('is a failure', () => {
+    const { status, stderr } = run('no root')
+    assert.equal(status, 1)
+    assert.equal(stderr, 'CI=true: a skipped interoperation test is a failure\n')
+  })
+
+  it('is counted and accepted when it lacks a peer that no package has', () => {
+    const reason = 'COROSYNC_LEGACY_14 is not set'
+    assert.deepEqual(run(reason), { status: 0, last: `skipped: 2 # ${reason}`, stderr: '' })
+  })
+
+  it('is a failure when that peer is there, or when a variable names something else', () => {
+    assert.equal(run('COROSYNC_LEGACY_14 is not set', { COROSYNC_LEGACY_14: '/opt/corosync' }).status, 1)
+    assert.equal(run('COROSYNC_PACKAGED is not set').status, 1)
+  })
+})
+
+describe('interoperation tests', () => {
+  it('run in parallel as far as their CPU use fits the cores', async () => {
+    const { runPooled } = await import(`${ROOT}scripts/interop-schedule.mjs`)
+    const mostAtOnce = async (cores: number) => {
+      let [running, most] = [0, 0]
+      const run = async () => {
+        most = Math.max(most, ++running)
+        await new Promise(setImmediate)
+        running--
+      }
+      await runPooled([...'abcdefg'], run, cores)
+      assert.equal(running, 0)
+      return most
+    }
+    assert.deepEqual(await Promise.all([0.5, 2, 3].map(mostAtOnce)), [1, 2, 3])
+  })
+
+  it('start long files first, all run, and repeat their errors at the end', t => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-batches-'))
+    t.after(() => rmSync(folder, { recursive: true }))
+    cpSync(`${ROOT}scripts`, join(folder, 'scripts'), { recursive: true })
+    mkdirSync(join(folder, 'dist/test/interop'), { recursive: true })
+    for (const [name, body] of Object.entries({
+      access: '',
+      notifyd: "throw Error('first' + ' x'.repeat(9000) + 'last')",
+      pacemaker: '',
+    })) {
+      const test = `require('node:test').it('${name}', () => { ${body} })`
+      writeFileSync(join(folder, `dist/test/interop/${name}.test.js`), test)
+    }
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env
+    const args = [join(folder, 'scripts/test.mjs'), 'interop']
+    const { status, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
+    assert.deepEqual(stdout.match(/\w+(?=: started)/g), ['pacemaker', 'notifyd', 'access'])
+    for (const result of [/✔ pacemaker/, /✖ notifyd/, /✔ access/]) assert.match(stdout, result)
+    assert.match(stdout.slice(-6100), /✖ notifyd .*first.*\[\.{3}\].*last.*\nfailed: test\/interop\/notifyd\n$/s)
+    assert.equal(status, 1)
+  })
+})
