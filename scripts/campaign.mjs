@@ -77,8 +77,9 @@ await runNamed(
     },
     {
       name: 'service-rules',
-      what: 'the rules of leases, the service time, watches and retries, each broken to see that a history fails',
-      file: 'dist/test/support/coordination/rule-campaign.js',
+      what: 'the part of `mutations` that random histories catch: leases, the service time, watches and retries',
+      file: 'dist/test/support/mutants/campaign.js',
+      args: ['--histories'],
       usage: '[RULE...]',
     },
     {
@@ -119,13 +120,13 @@ await runNamed(
     },
     {
       name: 'mutations',
-      what: 'the rules of storage, fencing tokens, size limits, backups and forwarding, each broken to see that a test fails',
-      file: 'dist/test/support/mutants/test-campaign.js',
-      usage: '[RULE...]',
+      what: 'the rules of storage, leases, backups, failover and the ring, each broken to see that a test fails',
+      file: 'dist/test/support/mutants/campaign.js',
+      usage: '[--share K/N] [RULE...]',
     },
     {
       name: 'properties',
-      what: 'the randomised unit tests, with a fresh seed in each round',
+      what: 'the randomised tests, with a fresh seed in each round',
       file: 'scripts/property-campaign.mjs',
       usage: '[ROUNDS [NAME]]',
     },
@@ -171,6 +172,12 @@ await runNamed(
       name: 'deploys',
       what: 'real processes under load: rolling deploys, kills of all nodes, an upgrade',
       file: 'dist/test/support/deploys/campaign.js',
+    },
+    {
+      name: 'upgrade',
+      what: 'real nodes under load: the upgrade from 0.1.0, its rollback, and the switch of the feature level; needs root',
+      file: 'dist/test/support/releases/campaign.js',
+      usage: '[VERSION]',
     },
     {
       name: 'statefulset',

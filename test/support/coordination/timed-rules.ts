@@ -1,5 +1,5 @@
 // The rules of leases, absent owners, the service time, watches and retries, each broken, with the fault that random
-// histories then find. `npm run campaign service-rules` runs them (rule-campaign.ts).
+// histories then find. `npm run campaign mutations` runs them.
 
 import type { BrokenRule } from '../mutants/broken-rules.js'
 import { type Change, force, set, skip } from '../mutants/edits.js'

@@ -1,5 +1,5 @@
 // The rules of downtime, fencing tokens and first calls, each broken, and the unit test that then fails.
-// `npm run campaign mutations` runs them (test-campaign.ts).
+// `npm run campaign mutations` runs them.
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, rewrite, set, skip } from './edits.js'

@@ -1,5 +1,5 @@
 // The rules of storage, backups and the coordination services, each broken, and the unit test that then fails.
-// `npm run campaign mutations` runs them (test-campaign.ts).
+// `npm run campaign mutations` runs them.
 
 import { fileURLToPath } from 'node:url'
 import { NO_TERM } from '../../../src/library/replication/consensus/term.js'

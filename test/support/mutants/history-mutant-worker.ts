@@ -21,7 +21,8 @@ const HISTORIES: Readonly<Record<'amf' | 'maintenance' | 'sessions' | 'sharing',
 
 export interface HistoryMutantTask {
   readonly histories: keyof typeof HISTORIES
-  readonly mutation: MutatedModule
+  /** Absent for a run of the unchanged code. */
+  readonly mutation?: MutatedModule
   readonly seeds: number
   readonly firstSeed?: number | undefined
   readonly focus?: Focus | undefined
@@ -40,7 +41,7 @@ async function run({
   firstSeed = 1,
   focus,
 }: HistoryMutantTask): Promise<HistoryMutantAnswer> {
-  installMutation(mutation)
+  if (mutation !== undefined) installMutation(mutation)
   const History = await HISTORIES[histories]()
   for (const seed of new Set([firstSeed, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
     try {

@@ -1,5 +1,5 @@
 // The rules for repeating lost packets, each broken, and the unit test that then fails.
-// `npm run campaign mutations` runs them (test-campaign.ts).
+// `npm run campaign mutations` runs them.
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip } from './edits.js'

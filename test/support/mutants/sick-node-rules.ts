@@ -1,5 +1,5 @@
 // The rules of slow nodes and readmission, each broken, and the test that then fails.
-// `npm run campaign mutations` runs them (test-campaign.ts).
+// `npm run campaign mutations` runs them.
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { set, skip } from './edits.js'

@@ -13,16 +13,10 @@ import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
 import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
 import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
 import { TIMED_RULES } from '../../support/coordination/timed-rules.js'
-import { CLOCK_MUTATIONS } from '../../support/mutants/clock-rules.js'
-import { DURABILITY_MUTATIONS } from '../../support/mutants/durability-rules.js'
 import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
-import { FORWARDING_MUTATIONS } from '../../support/mutants/forwarding-rules.js'
-import { LINK_MUTATIONS } from '../../support/mutants/link-rules.js'
 import { MAINTENANCE_RULES } from '../../support/mutants/maintenance-rules.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
-import { REMOVAL_MUTATIONS } from '../../support/mutants/removal-rules.js'
-import { REPEAT_MUTATIONS } from '../../support/mutants/repeat-rules.js'
-import { SICK_NODE_MUTATIONS } from '../../support/mutants/sick-node-rules.js'
+import { selectMutations, TESTED_MUTATIONS } from '../../support/mutants/selection.js'
 import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
 import { SESSION_RULES } from '../../support/sessions/rules.js'
 import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
@@ -41,20 +35,9 @@ describe('the switch points in src/', () => {
   const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, BROKEN_OPERATOR_RULES, MANAGER_RULES, COORDINATION_RULES]
   const changes = [
     RESET_ON_JOIN,
-    ...[
-      ...tables,
-      BROKEN_MEMBERSHIP_RULES,
-      TIMED_RULES,
-      SESSION_RULES,
-      MAINTENANCE_RULES,
-      DURABILITY_MUTATIONS,
-      FORWARDING_MUTATIONS,
-      REPEAT_MUTATIONS,
-      LINK_MUTATIONS,
-      CLOCK_MUTATIONS,
-      SICK_NODE_MUTATIONS,
-      REMOVAL_MUTATIONS,
-    ].flatMap(table => table.map(({ change }) => change)),
+    ...[...tables, BROKEN_MEMBERSHIP_RULES, TIMED_RULES, SESSION_RULES, MAINTENANCE_RULES, TESTED_MUTATIONS].flatMap(
+      table => table.map(({ change }) => change),
+    ),
   ]
 
   it('are those that the mutations use, once each', () => {
@@ -71,16 +54,22 @@ describe('the switch points in src/', () => {
   })
 
   it('name tests that exist', () => {
-    for (const { test } of [
-      ...DURABILITY_MUTATIONS,
-      ...FORWARDING_MUTATIONS,
-      ...REPEAT_MUTATIONS,
-      ...LINK_MUTATIONS,
-      ...CLOCK_MUTATIONS,
-      ...SICK_NODE_MUTATIONS,
-      ...REMOVAL_MUTATIONS,
-    ])
-      assert.ok(textOfSuite(test.file).includes(test.name), test.name)
+    for (const { test } of TESTED_MUTATIONS) assert.ok(textOfSuite(test.file).includes(test.name), test.name)
+  })
+})
+
+describe('the mutation campaign', () => {
+  it('has each mutation in exactly one share', () => {
+    const all = [...TIMED_RULES, ...TESTED_MUTATIONS]
+    const shares = [1, 2, 3, 4, 5].flatMap(share => selectMutations(['--share', `${share}/5`]))
+    assert.deepEqual(selectMutations([]), all)
+    assert.deepEqual(shares.map(each => all.indexOf(each)).sort(), [...all.keys()].sort())
+  })
+
+  it('refuses arguments that would select nothing', () => {
+    for (const share of ['0/5', '6/5', '9999/9999', '3', ''])
+      assert.throws(() => selectMutations(['--share', share]), /--share must be K\/N/)
+    assert.throws(() => selectMutations(['no-such-rule']), /no mutation starts with the rule 'no-such-rule'/)
   })
 })
 

@@ -1,0 +1,41 @@
+// The mutations of `npm run campaign mutations`, and those that its arguments select.
+
+import { parseArgs } from 'node:util'
+import { TIMED_RULES } from '../coordination/timed-rules.js'
+import type { BrokenRule } from './broken-rules.js'
+import { CLOCK_MUTATIONS } from './clock-rules.js'
+import { DURABILITY_MUTATIONS, type TestedMutation } from './durability-rules.js'
+import { FORWARDING_MUTATIONS } from './forwarding-rules.js'
+import { LINK_MUTATIONS } from './link-rules.js'
+import { REMOVAL_MUTATIONS } from './removal-rules.js'
+import { REPEAT_MUTATIONS } from './repeat-rules.js'
+import { SICK_NODE_MUTATIONS } from './sick-node-rules.js'
+
+export type CampaignMutation = TestedMutation | BrokenRule
+
+export const TESTED_MUTATIONS: readonly TestedMutation[] = [
+  ...DURABILITY_MUTATIONS,
+  ...FORWARDING_MUTATIONS,
+  ...REPEAT_MUTATIONS,
+  ...LINK_MUTATIONS,
+  ...CLOCK_MUTATIONS,
+  ...SICK_NODE_MUTATIONS,
+  ...REMOVAL_MUTATIONS,
+]
+
+/**
+ * `--histories` selects those that random histories catch, and `--share K/N` every Nth from the Kth. Other arguments
+ * name switch points. Throws if an argument is invalid or selects nothing.
+ */
+export function selectMutations(args: readonly string[]): readonly CampaignMutation[] {
+  const options = { histories: { type: 'boolean' }, share: { type: 'string', default: '1/1' } } as const
+  const { values, positionals: rules } = parseArgs({ args: [...args], options, allowPositionals: true })
+  const all: readonly CampaignMutation[] = values.histories ? TIMED_RULES : [...TIMED_RULES, ...TESTED_MUTATIONS]
+  const unknown = rules.find(rule => !all.some(({ change }) => change[0]!.rule === rule))
+  if (unknown !== undefined) throw new Error(`no mutation starts with the rule '${unknown}'`)
+  const named = all.filter(({ change }) => rules.length === 0 || rules.includes(change[0]!.rule))
+  const [, share = 0, shares = 0] = /^(\d+)\/(\d+)$/.exec(values.share)?.map(Number) ?? []
+  if (share < 1 || share > shares || shares > named.length)
+    throw new Error(`--share must be K/N with 1 <= K <= N <= ${named.length}, not '${values.share}'`)
+  return named.filter((_, index) => index % shares === share - 1)
+}
