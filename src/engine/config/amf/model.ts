@@ -139,6 +139,12 @@ export interface Component {
   readonly address?: FloatingAddress
   readonly commands: Readonly<Partial<Record<CommandName, ComponentCommand>>>
   readonly monitor?: PeriodicMonitor
+  /** The exit codes with which a plain monitor proves that the component has stopped on this host. */
+  readonly monitorStoppedCodes?: readonly number[]
+  /** The number of consecutive monitor failures that counts as a failure of the component. Defaults to 1. */
+  readonly monitorFailures?: number
+  /** False if the monitor says nothing about this host. `isProbed` has the default. */
+  readonly probe?: boolean
   /** The time between SIGTERM and SIGKILL for a program without a stop command. Defaults to the start timeout. */
   readonly stopTimeoutMs?: number
   /** The name or id of the user that runs all its commands. Defaults to the agent's user. */
