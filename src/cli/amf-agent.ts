@@ -104,7 +104,7 @@ async function open(cluster: Cluster, say: Say): Promise<Availability> {
     const nodes = service.manager.state?.model.nodes ?? []
     const node = nodes.find(({ clusterNode }) => names.includes(clusterNode))
     if (node !== undefined) {
-      await service.whileStopping(node.name, () => leftovers.components, cleaning)
+      await service.whileStopping(() => ({ node: node.name, components: leftovers.components }), cleaning)
       return cluster.availability({ node: node.name, socket: usualAgentSocket() })
     }
     const others = nodes.map(({ clusterNode }) => clusterNode).join(', ')

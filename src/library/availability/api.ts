@@ -27,6 +27,7 @@ import { ManagerContext } from './manager/context.js'
 import { explainAmf } from './manager/explanations/explain.js'
 import { type AmfOverview, nameInDn, overviewOfAmf } from './manager/explanations/overview.js'
 import { type AvailabilityCheck, checkAmf } from './manager/explanations/problems.js'
+import { runStateLines } from './manager/explanations/run-state-lines.js'
 import type { AmfAnswer } from './manager/manager.js'
 import type { Catalog } from './manager/model/catalog.js'
 import { type ModelPreview, previewModel } from './manager/model/model-preview.js'
@@ -148,7 +149,8 @@ export class Availability {
     checkText('name', typed)
     checkOptions(options, { local: checkBoolean }, 'availability.explain', this.#strictness)
     const { state, catalog } = await this.#managed(options)
-    return explainAmf(state, findName(catalog, typed, 'explain')) ?? []
+    const dn = findName(catalog, typed, 'explain')
+    return [...(explainAmf(state, dn) ?? []), ...runStateLines(new ManagerContext(catalog, state), dn)]
   }
 
   /** Lists the problems of all services, or of one, with the commands that help. Rejects without quorum. */

@@ -89,7 +89,7 @@ type Method =
   | 'snapshot'
 
 export interface DeprecatedManager extends Pick<AmfManager, Method> {
-  readonly legacy: Pick<AmfManager['legacy'], 'level' | 'snapshot' | 'effect' | 'substitute'>
+  readonly legacy: Pick<AmfManager['legacy'], 'level' | 'effect' | 'substitute'> & { snapshot: () => Uint8Array }
   readonly state: ReleasedState | undefined
   readonly catalog: ReleasedCatalog | undefined
   readonly timers: readonly Timer[]

@@ -10,22 +10,23 @@ import type { OpenService } from '../../coordination/server/server.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
+import { probeIdOf } from '../manager/copies/probe-rounds.js'
+import type { EarlyReport } from '../manager/copies/records.js'
 import { seconds } from '../manager/explanations/words.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { addressesOfUnit } from '../manager/fitness.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import { type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
-import { probeIdOf } from '../manager/model/model-probes.js'
 import type { AgentFacts } from '../manager/node-agents.js'
 import { isSameOwner } from '../manager/state.js'
 import { AGENT_CLOSE_MS, cleanupTimeOf, stopTimeOf } from '../manager/times.js'
 import { addressGoneWithinMs, addressLeaseOf } from './addresses/address-lifetime.js'
 import type { CleanupFailure } from './components/component-cleanups.js'
 import { NodeComponents } from './components/node-components.js'
-import { PossibleCopies } from './components/possible-copies.js'
 import { Fencer } from './fencing/fencer.js'
 import { NodeWatchdog } from './fencing/node-watchdog.js'
 import { FitnessReporter } from './fitness-reporter.js'
+import type { StopVerdict } from './guard/guard-messages.js'
 import { runScopeOf } from './guard/leftovers.js'
 import { GUARD_NAME, guardReady, isGuarded } from './guard/process-guard.js'
 import { BOOT_ID, HOST } from './guard/run-records.js'
@@ -84,7 +85,6 @@ export class AmfAgent {
   readonly #events: EventLog
   readonly #stopMonitoring: () => void
   readonly #fitness: FitnessReporter
-  readonly #copies: PossibleCopies
   readonly #adopting: Promise<boolean>
   #ending: Promise<boolean> | undefined
   /** The failed cleanups that have already been logged. */
@@ -115,12 +115,12 @@ export class AmfAgent {
     this.#ringChange = new RingChangeTime(cluster)
     const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(cluster, openService)
     this.#components = new NodeComponents(node, this, path, sharing)
-    this.#fitness = new FitnessReporter(node, this, this.#components.addresses, () => this.#isJoined && !this.#isClosed)
-    this.#copies = new PossibleCopies(node, this, () => this.#isJoined && !this.#isClosed)
+    this.#fitness = new FitnessReporter(node, this, this.#components.addresses, () => this.mayReport)
     this.#events = new EventLog(node, (level, message) => cluster.context.log(level, message))
     this.#fencer = new Fencer(node, this, { members: () => cluster.members, isJoined: () => this.#isJoined })
     this.#maintenance = new NodeMaintenance(node, this, this.#components.held, {
       isJoined: () => this.#isJoined,
+      findings: this.#components.findings,
       log: (level, words) => this.#log(level, words),
     })
     cluster.on('ring', this.#reviewFences)
@@ -165,8 +165,8 @@ export class AmfAgent {
     return this.#joining
   }
 
-  get copies(): PossibleCopies | undefined {
-    return hasRule(this.#service.replica.level, 'possibleCopies') && !this.#isClosed ? this.#copies : undefined
+  get mayReport(): boolean {
+    return this.#isJoined && !this.#isClosed
   }
 
   /** Hands this node's work over to other nodes, stops its components, and releases the node for another agent. */
@@ -184,7 +184,8 @@ export class AmfAgent {
     this.#stopRetries()
     const hasEnded = await this.#endAll()
     if (hasEnded) await this.#watchdog.use(undefined)
-    if (hasEnded && this.#hasJoined) await this.submit({ do: 'leave' }).catch(() => {})
+    if (hasEnded && this.#hasJoined)
+      await this.submit({ do: 'leave', ...this.#components.findings.fields }).catch(() => {})
     this.#hasJoined = false
     await this.#components.close()
   }
@@ -206,6 +207,12 @@ export class AmfAgent {
         isLogged = true
       }
       await pause(LOOK_MS)
+    }
+    // No probe can find a copy after the leave.
+    // rule: leave-follows-probe
+    if (this.#hasJoined) {
+      this.#components.probes.expire()
+      await this.#components.endAll(await this.#components.probes.probe())
     }
   }
 
@@ -337,7 +344,6 @@ export class AmfAgent {
   #stopRetries(): void {
     this.#isClosed = true
     this.#stopMonitoring()
-    this.#copies.close()
     clearTimeout(this.#nextCleanup)
     clearTimeout(this.#nextJoin)
   }
@@ -369,7 +375,6 @@ export class AmfAgent {
   /** Reacts to the manager's current state. Called after every state change. */
   #review(): void {
     this.#fitness.review()
-    this.copies?.report()
     this.#components.review()
     const isCovered = this.#followTimeouts()
     if (!this.#isActive || this.manager.state === undefined) return
@@ -419,12 +424,12 @@ export class AmfAgent {
   async #probeAgain(): Promise<void> {
     this.#isProbing = true
     this.#probeId = probeIdOf(this.manager.state!)
-    this.#copies.probeId = undefined
-    const failures = await this.#components.endAll(await this.#components.probe())
+    this.#components.findings.probeId = undefined
+    const failures = await this.#components.endAll(await this.#components.probes.probe())
     this.#isProbing = false
-    this.#copies.probeId = this.#probeId
-    // The manager learns of a failure from the next join.
-    if (failures.length > 0) this.#hasJoined = false
+    this.#components.findings.probeId = this.#probeId
+    // Below level 6, the manager learns of a failure from the next join.
+    if (failures.length > 0 && !hasRule(this.#service.replica.level, 'runStates')) this.#hasJoined = false
     this.#review()
   }
 
@@ -460,6 +465,8 @@ export class AmfAgent {
       // From now on the manager schedules the retries of failed cleanups.
       clearTimeout(this.#nextCleanup)
       this.#failures = []
+      this.#probeId = undefined
+      this.#components.findings.probeId = undefined
       this.#lease.begin(start.since, start.times)
       this.#review()
     } else this.#nextJoin = setTimeout(() => this.#review(), AGAIN_MS).unref()
@@ -482,12 +489,14 @@ export class AmfAgent {
     const isAlone = await this.#adoptLeftovers()
     const held = isAlone ? await this.#reviewHeld() : []
     const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
-    // The probe below skips the components that a running probe has begun.
-    const probed = this.#isProbing || this.manager.state === undefined ? '' : probeIdOf(this.manager.state)
+    const mayProbe = isAlone && isSameOwner(owner, this.#service.self)
+    // The probe below skips the components that a running probe is stopping.
+    const probed = this.#isProbing || !mayProbe || this.manager.state === undefined ? '' : probeIdOf(this.manager.state)
+    this.#components.probes.expire()
     // Probe only if no other agent owns this node, because the running components may belong to that agent.
-    if (isAlone && isSameOwner(owner, this.#service.self)) await this.#whileStopping(this.#components.probe())
+    if (mayProbe) await this.#whileStopping(this.#components.probes.probe())
     await this.#whileStopping(this.#endAllOnce())
-    if (isAlone && this.#failures.length === 0) this.#service.reportStrays(this.#node, [])
+    if (isAlone && this.#failures.length === 0) this.#service.reportEarly({ ...this.#earlyReport, components: [] })
     if (!isAlone || !this.#mayJoin) return undefined
     if (this.#failures.length === 0 && !(await this.#useWatchdog())) return undefined
     const start = { since: hostClock(), times: this.#times }
@@ -498,7 +507,7 @@ export class AmfAgent {
       isUnsure,
       guard: GUARD_NAME,
       failed,
-      copies: this.copies?.names,
+      ...this.#components.findings.fields,
       probed,
       ...(held.length > 0 && { held }),
     }
@@ -512,7 +521,12 @@ export class AmfAgent {
   }
 
   #whileStopping(work: Promise<unknown>): Promise<void> {
-    return this.#service.whileStopping(this.#node, () => this.#components.unstopped, work)
+    return this.#service.whileStopping(() => this.#earlyReport, work)
+  }
+
+  get #earlyReport(): EarlyReport {
+    const { unstopped, findings, probes } = this.#components
+    return { node: this.#node, components: unstopped, observed: findings.fields.observed, isProbing: probes.isProbing }
   }
 
   #logRefusal(reason: string | undefined): void {
@@ -535,7 +549,11 @@ export class AmfAgent {
     const { number } = order
     const answer = await this.#components.perform(order).then(
       () => ({ isDone: true }),
-      ({ message }: Error) => ({ isDone: false, reason: message }),
+      ({ message, isInconclusive }: Error & Partial<StopVerdict>) => ({
+        isDone: false,
+        reason: message,
+        ...(isInconclusive && { isInconclusive }),
+      }),
     )
     // Repeat the result, not the order: a component that has started must keep running while nothing is committed.
     do {

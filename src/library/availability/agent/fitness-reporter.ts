@@ -70,7 +70,7 @@ export class FitnessReporter {
     const { fitness } = context.unit(unit)
     // Other nodes wait for the result for the addresses, so it does not wait for the standby check.
     const isNews = isChecking
-      ? addresses.length > 0 && (fitness === undefined || fitness.isTaken)
+      ? addresses.length > 0 && (fitness === undefined || context.copies.hasForeignAddress(unit))
       : fitness === undefined || fitness.isChecking || fitness.problem !== problem
     if (links.includes(undefined) || !isNews || this.#submitting.has(unit.dn)) return
     this.#submitting.add(unit.dn)

@@ -10,6 +10,8 @@ import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
+import type { EarlyReport } from '../manager/copies/records.js'
+import { isCopy } from '../manager/copies/run-state.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
 import { nodeDnOf } from '../manager/model/catalog.js'
 import type { CopyKind } from '../manager/model/model-copies.js'
@@ -34,7 +36,7 @@ export class AmfService {
   readonly replica: ServiceReplica<AmfManager, AmfAnswer>
   readonly #listeners = new Set<AmfListener>()
   readonly #expiries = new LeaseExpiries(command => this.submit(command))
-  #strays: readonly string[] = []
+  #unstopped: readonly string[] = []
   #isActive = false
   /** True once the cluster handle has closed. */
   #isOver = false
@@ -84,22 +86,29 @@ export class AmfService {
     return this.replica.submit(amfCommand(command, Date.now()))
   }
 
-  /** Reports the components that a node must stop before it joins, so that other nodes do not start them. */
-  reportStrays(node: string, components: readonly string[]): void {
-    this.#strays = components
-    const isReported = this.manager.state?.nodes.get(nodeDnOf(node))?.strays !== undefined
-    if (!hasRule(this.replica.level, 'possibleCopies') || (components.length === 0 && !isReported)) return
-    this.submit({ do: 'strays', node, components }).catch(() => {})
+  /** Reports what a node must probe or stop before it joins, so that other nodes do not start it. */
+  reportEarly(report: EarlyReport): void {
+    const { node, components, isProbing } = report
+    this.#unstopped = components
+    const context = AmfManager.contextOf(this.manager)
+    if (!context?.has('possibleCopies') || !context.catalog.nodes.has(nodeDnOf(node))) return
+    const hasCopy = isProbing || Object.values(report.observed ?? {}).some(isCopy)
+    if (components.length > 0 || (hasCopy && context.has('runStates')) || context.copies.awaitsNode(nodeDnOf(node)))
+      this.submit({ do: 'strays', ...report }).catch(() => {})
   }
 
   /** Repeats that report until `work` has finished, because a node that stops reporting is fenced. */
-  async whileStopping(node: string, components: () => readonly string[], work: Promise<unknown>): Promise<void> {
-    const report = (): void => {
-      const strays = components().length > 0 ? components() : this.#strays
-      if (this.#isActive && strays.length > 0) this.reportStrays(node, strays)
+  async whileStopping(read: () => EarlyReport, work: Promise<unknown>): Promise<void> {
+    const report = (more?: Partial<EarlyReport>): void => {
+      const current = read()
+      const components = current.components.length > 0 ? current.components : this.#unstopped
+      // Below level 6, an empty list would withdraw the report of an earlier agent.
+      if (this.#isActive && (components.length > 0 || hasRule(this.replica.level, 'runStates')))
+        this.reportEarly({ ...current, components, ...more })
     }
     const timer = setInterval(report, AGAIN_MS).unref()
-    report()
+    // Only a slow probe is reported. Otherwise a node in a crash loop would delay every takeover.
+    report({ isProbing: false })
     await work.finally(() => clearInterval(timer))
   }
 

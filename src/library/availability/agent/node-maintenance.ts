@@ -20,6 +20,7 @@ type Findings = Pick<MaintenanceReport, 'running' | 'stuck' | 'records'>
 export interface MaintenanceEnvironment {
   /** True if this agent has joined and commands can be committed. */
   isJoined(): boolean
+  readonly findings: { readonly fields: Pick<MaintenanceReport, 'copies' | 'observed'> }
   log(level: LogLevel, words: string): void
 }
 
@@ -88,7 +89,13 @@ export class NodeMaintenance {
     try {
       const findings = await work
       if (interruptions === this.#interruptions && this.#environment.isJoined()) {
-        await this.#access.submit({ do: 'maintained', group, number, ...findings, copies: this.#access.copies?.names })
+        await this.#access.submit({
+          do: 'maintained',
+          group,
+          number,
+          ...findings,
+          ...this.#environment.findings.fields,
+        })
       }
       this.#failure = undefined
     } catch (error) {
@@ -115,7 +122,7 @@ export class NodeMaintenance {
     // The active node restores a deleted address as soon as the idle ones have reported.
     const isIdle = units.every(({ components }) => components.every(({ dn }) => !isExpected(dn)))
     for (const unit of phase === 'ending' && isIdle ? units : []) {
-      await this.#held.confirmAddresses(unit, () => this.#access.manager.state?.units.get(unit.dn)?.fitness)
+      await this.#held.confirmAddresses(unit, () => AmfManager.contextOf(this.#access.manager))
     }
     const names = `${findings.running.map(nameInDn).join(', ')} of ${nameInDn(group)}`
     const words = phase === 'ending' ? `it has adopted ${names}` : `it leaves ${names} running in maintenance mode`

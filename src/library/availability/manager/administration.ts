@@ -54,8 +54,11 @@ export function addressRefusal(context: ManagerContext, operation: AmfOperation,
   const taken = groupsOf(context.catalog, dn)
     .filter(({ units }) => units.some(unit => holdsAddresses(context, unit)))
     .flatMap(({ units }) => units)
-    .find(unit => context.unit(unit).fitness?.isTaken)
-  return taken && `it could not start again, because of node ${taken.unit.node}: ${fitnessProblemOf(context, taken)}`
+    .find(unit => context.copies.hasForeignAddress(unit))
+  return (
+    taken &&
+    `it could not start again, because of node ${taken.unit.node}: ${fitnessProblemOf(context, taken) ?? 'it may still have the address'}`
+  )
 }
 
 export class Administration {

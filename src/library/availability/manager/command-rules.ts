@@ -21,7 +21,7 @@ const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['swap', 'swapTargets'],
 ])
 
-const FIELD_RULES = new Map<keyof JoinRequest, FeatureRule>([
+const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive', FeatureRule>([
   ['leaseMs', 'absentAgents'],
   ['renewsInMemory', 'absentAgents'],
   ['takeover', 'hostFacts'],
@@ -31,6 +31,7 @@ const FIELD_RULES = new Map<keyof JoinRequest, FeatureRule>([
   ['held', 'maintenanceMode'],
   ['copies', 'possibleCopies'],
   ['probed', 'possibleCopies'],
+  ['isInconclusive', 'runStates'],
 ])
 
 /** Throws if the level lacks the command, and deletes the fields that it lacks. */

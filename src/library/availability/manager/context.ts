@@ -2,8 +2,11 @@
 // why an order is issued.
 
 import { FEATURE_LEVEL, type FeatureRule, hasRule } from '../../replication/consensus/feature-rules.js'
+import { Level5Copies } from './copies/level-5.js'
+import { Observations } from './copies/observations.js'
+import type { CopyRecords } from './copies/records.js'
 import { dependentParts, isServing } from './dependencies.js'
-import { Catalog, type CatalogComponent, type CatalogUnit } from './model/catalog.js'
+import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogUnit } from './model/catalog.js'
 import { changeBlocker } from './model/model-change.js'
 import { diffModels, type ModelDiff } from './model/model-diff.js'
 import { endingGroups } from './model/replace-model.js'
@@ -44,6 +47,10 @@ export class ManagerContext {
     for (const part of state.parts.values()) this.#own(part)
   }
 
+  withState(catalog: Catalog, state: AmfState): ManagerContext {
+    return new ManagerContext(catalog, state, this.featureLevel)
+  }
+
   has(rule: FeatureRule): boolean {
     return hasRule(this.featureLevel, rule)
   }
@@ -61,6 +68,15 @@ export class ManagerContext {
   /** True if the component stops for the next model, while its unit keeps its role. */
   isOutdated(dn: string): boolean {
     return this.#diff?.components.has(dn) === true && this.stopping !== undefined
+  }
+
+  get copies(): CopyRecords {
+    const { observations } = this.state
+    return observations === undefined ? new Level5Copies(this) : new Observations(this, observations)
+  }
+
+  groupOf(unitDn: string): CatalogGroup {
+    return this.catalog.groups.get(this.catalog.units.get(unitDn)!.groupDn)!
   }
 
   node({ nodeDn }: CatalogUnit): AmfNodeState {
@@ -141,10 +157,20 @@ export class ManagerContext {
   }
 
   hasEnded(unit: CatalogUnit): boolean {
-    return unit.components.every(component => {
-      const { presence, order } = this.component(component)
-      return order === undefined && (presence === 'uninstantiated' || presence === 'instantiation_failed')
-    })
+    return unit.components.every(component => this.isIdle(component))
+  }
+
+  /** True if the manager has not started the component, or has stopped it. */
+  isIdle(component: CatalogComponent): boolean {
+    const { presence, order } = this.component(component)
+    return order === undefined && (presence === 'uninstantiated' || presence === 'instantiation_failed')
+  }
+
+  isPlannedActive(instanceDn: string, unitDn: string): boolean {
+    const { instance, groupDn } = this.catalog.instances.get(instanceDn)!
+    return (this.state.plans.get(groupDn) ?? []).some(
+      each => each.role === 'active' && each.instance === instance.name && unitDn === `safSu=${each.unit},${groupDn}`,
+    )
   }
 
   partsOf(filter: Owned): readonly PartState[] {
@@ -219,6 +245,13 @@ export class ManagerContext {
         this.stop(dependent, presence)
       }
     }
+  }
+
+  /** Records that a node cannot stop a component that the manager has not started. */
+  failCleanup(component: CatalogComponent): void {
+    Object.assign(this.component(component), { presence: 'termination_failed', attempts: 0 })
+    Object.assign(this.state.units.get(component.unitDn)!, { isEnabled: false, isRepairing: false })
+    this.copies.stuck(component)
   }
 
   orderPart(part: PartState, to: HaState, isGraceful = false): void {

@@ -6,7 +6,6 @@ import type { ManagerContext } from './context.js'
 import { Handover } from './handover.js'
 import { Lifecycle } from './lifecycle.js'
 import { Maintenance } from './maintenance.js'
-import { dropLingering } from './model/model-probes.js'
 import { ErrorHandling } from './recovery.js'
 
 export const STARTUP = 'startup'
@@ -21,7 +20,7 @@ export function decide(context: ManagerContext): void {
   const lifecycle = lifecycleOf(context)
   const handover = new Handover(context)
   const administration = new Administration(context)
-  dropLingering(context)
+  context.copies.beforeDecisions()
   for (let round = 0; round < ROUNDS_MAX; round++) {
     context.isChanged = false
     new Maintenance(context).step()

@@ -21,7 +21,7 @@ export function probeTimer(nodeDn: string): string {
   return `probe ${nodeDn}`
 }
 
-/** The name of the timer that each report of stray components restarts. */
+/** The name of the timer that runs while a node with a copy may still join. */
 export function straysTimer(nodeDn: string): string {
   return `strays ${nodeDn}`
 }
@@ -83,10 +83,6 @@ function missesProbe(context: ManagerContext, nodeDn: string): boolean {
   return nodes.get(nodeDn)!.owner === undefined && awaitsProbe(context, nodeDn) && !timers.has(probeTimer(nodeDn))
 }
 
-function isLostWithStrays({ state }: ManagerContext, nodeDn: string): boolean {
-  return state.nodes.get(nodeDn)!.strays !== undefined && !state.timers.has(straysTimer(nodeDn))
-}
-
 /** True if the expiry of its lease does not prove that a lost node has stopped its components. */
 export function needsConfirmation(context: ManagerContext, nodeDn: string): boolean {
   if (!context.has('nodeFencing')) return false
@@ -101,20 +97,22 @@ export function needsConfirmation(context: ManagerContext, nodeDn: string): bool
 /** Returns a unit of the group that may be active without the replicated state recording it, if there is one. */
 export function doubtfulUnit(context: ManagerContext, { units }: CatalogGroup): CatalogUnit | undefined {
   if (!context.has('nodeFencing')) return undefined
-  // If quorum does not require a majority of the voters, a lost node may have committed decisions unknown to this side.
-  const mayHaveDecided = quorumRuleOf(context) !== 'majority'
-  return units.find(
-    unit =>
-      (mayHaveDecided && (isLost(context, unit.nodeDn) || context.node(unit).isAbsent)) ||
-      context.node(unit).strays?.includes(unit.dn) ||
-      unit.components.some(component => context.component(component).isStray),
-  )
+  return units.find(unit => mayHaveDecided(context, unit) || context.copies.isInDoubt(unit))
+}
+
+/**
+ * If quorum does not require a majority of the voters, a lost node may have committed decisions unknown to this side.
+ */
+export function mayHaveDecided(context: ManagerContext, unit: CatalogUnit): boolean {
+  if (!context.has('nodeFencing') || quorumRuleOf(context) === 'majority') return false
+  return isLost(context, unit.nodeDn) || context.node(unit).isAbsent === true
 }
 
 /** The reason for fencing the node, as a clause for the log and the history. */
 export function fenceCause(context: ManagerContext, nodeDn: string): string {
   if (missesProbe(context, nodeDn)) return 'it could not be probed at the end of maintenance mode'
-  if (!hasFailedCleanup(context, nodeDn)) return 'it was lost'
+  const hasCopy = context.state.observations !== undefined && context.copies.needsFence(nodeDn)
+  if (!hasFailedCleanup(context, nodeDn)) return hasCopy ? 'it is absent, and may have a copy' : 'it was lost'
   const isOwn = (dn: string): boolean => context.unitsOn(nodeDn).some(unit => dn.endsWith(`,${unit.dn}`))
   const reason = context.state.events.findLast(({ what, name }) => what === 'refused' && isOwn(name))?.reason
   return `a cleanup has failed${reason === undefined ? '' : ` (${reason})`}`
@@ -126,7 +124,7 @@ export function needsFence(context: ManagerContext, nodeDn: string): boolean {
   if (missesProbe(context, nodeDn)) return true
   // Where both sides can be quorate, even an idle node would be fenced.
   if (context.state.maintenance !== undefined && context.managedUnitsOn(nodeDn).length === 0) return false
-  if (hasFailedCleanup(context, nodeDn) || isLostWithStrays(context, nodeDn)) return true
+  if (hasFailedCleanup(context, nodeDn) || context.copies.needsFence(nodeDn)) return true
   return isLost(context, nodeDn) && (mayRunSomething(context, nodeDn) || needsConfirmation(context, nodeDn))
 }
 

@@ -54,7 +54,10 @@ export function awaitsFitness(context: ManagerContext, unit: CatalogUnit): boole
 export function addressRival(context: ManagerContext, groupDn: string): CatalogUnit | undefined {
   return context.catalog.groups.get(groupDn)!.units.find(unit => {
     const { fitness } = context.unit(unit)
-    return addressesOfUnit(unit).length > 0 && (fitness === undefined ? context.isReachable(unit) : fitness.isTaken)
+    return (
+      addressesOfUnit(unit).length > 0 &&
+      (fitness === undefined ? context.isReachable(unit) : context.copies.hasForeignAddress(unit))
+    )
   })
 }
 
@@ -86,9 +89,7 @@ export function applyFitness(context: ManagerContext, report: FitnessReport, own
   if (report.addresses && !isDeepStrictEqual(report.addresses, addressesOfUnit(unit)))
     return 'the report is out of date'
   const problem = report.link ?? (hasActiveRole(context, unit) ? undefined : report.check)
-  context.unit(unit).fitness =
-    problem === undefined
-      ? { ...(report.isChecking && { isChecking: true }) }
-      : { problem, ...(report.isTaken && { isTaken: true }) }
+  context.unit(unit).fitness = problem === undefined ? { ...(report.isChecking && { isChecking: true }) } : { problem }
+  context.copies.addressesChecked(unit, problem !== undefined && report.isTaken === true)
   return undefined
 }

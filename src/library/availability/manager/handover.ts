@@ -7,9 +7,9 @@ import { type PlannedAssignment, planAssignments } from './assignment.js'
 import { type ManagerContext, partKey } from './context.js'
 import { dependentParts, hasDependencies } from './dependencies.js'
 import { doubtfulUnit } from './fencing.js'
-import { addressRival, awaitsFitness, fitnessProblemOf, hasActiveRole, holdsAddresses } from './fitness.js'
+import { awaitsFitness, fitnessProblemOf, hasActiveRole } from './fitness.js'
 import type { CatalogGroup, CatalogInstance, CatalogUnit } from './model/catalog.js'
-import { awaitsPossibleCopy } from './possible-copies.js'
+import { mayStart } from './start-gate.js'
 import type { HaState, PartState } from './state.js'
 
 /** Automatic failback is disabled in a group once one of its units has failed over more often than this. */
@@ -50,18 +50,11 @@ export class Handover {
       const state = this.#context.state.instances.get(dn)!
       const started = this.#context.partsOf({ instance: dn }).filter(({ mayBeActive }) => mayBeActive)
       const unit = [state.lastUnit, started[0]?.unit].find(
-        each => each !== undefined && this.#isPlannedActive(dn, each),
+        each => each !== undefined && this.#context.isPlannedActive(dn, each),
       )
       if (unit === undefined) delete state.lastUnit
       else state.lastUnit = unit
     }
-  }
-
-  #isPlannedActive(instanceDn: string, unitDn: string): boolean {
-    const { instance, groupDn } = this.#context.catalog.instances.get(instanceDn)!
-    return (this.#context.state.plans.get(groupDn) ?? []).some(
-      each => each.role === 'active' && each.instance === instance.name && unitDn === `safSu=${each.unit},${groupDn}`,
-    )
   }
 
   #plan({ dn, group, units, instances }: CatalogGroup, wanted: ReadonlySet<CatalogUnit>): void {
@@ -233,22 +226,11 @@ export class Handover {
   }
 
   #mayActivate(part: PartState): boolean {
-    const { unit, instance, component } = part
-    const { catalog, state } = this.#context
-    const others = this.#context.partsOf({ instance }).filter(other => other.unit !== unit)
-    // rule: one-active-unit
-    if (others.some(other => other.mayBeActive && !this.#isPlannedActive(instance, other.unit))) return false
-    const group = catalog.groups.get(catalog.instances.get(instance)!.groupDn)!
-    const isExclusive = group.group.redundancy !== 'nwayactive'
-    // rule: doubt-blocks-activation
-    if (isExclusive && state.instances.get(instance)!.lastUnit !== unit && doubtfulUnit(this.#context, group))
-      return false
-    const own = catalog.units.get(unit)!
-    const isUnchecked = awaitsFitness(this.#context, own) && !hasActiveRole(this.#context, own)
-    const hasRival = addressRival(this.#context, group.dn) !== undefined && !holdsAddresses(this.#context, own)
+    const { unit, component } = part
+    if (!mayStart(this.#context, part)) return false
+    const own = this.#context.catalog.units.get(unit)!
     // rule: activation-awaits-fitness
-    if (isUnchecked || hasRival) return false
-    if (awaitsPossibleCopy(this.#context, own)) return false
+    if (awaitsFitness(this.#context, own) && !hasActiveRole(this.#context, own)) return false
     // rule: dependencies-first
     if (!hasDependencies(this.#context, part)) return false
     // rule: release-other-work-first

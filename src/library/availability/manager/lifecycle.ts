@@ -2,9 +2,12 @@
 // orders to instantiate, terminate and clean up.
 
 import type { ManagerContext } from './context.js'
+import { hasDependencies } from './dependencies.js'
 import { backoffMs } from './fencing.js'
 import { fitnessProblemOf } from './fitness.js'
 import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
+import { mayStart } from './start-gate.js'
+import type { PartState } from './state.js'
 
 export class Lifecycle {
   readonly #context: ManagerContext
@@ -110,11 +113,13 @@ export class Lifecycle {
 
   // Applies the result of the component's pending order.
 
-  answered(component: CatalogComponent, isDone: boolean): void {
+  answered(component: CatalogComponent, isDone: boolean, isInconclusive = false): void {
     const state = this.#context.component(component)
     const kind = state.order?.kind
     state.order = undefined
     this.#context.isChanged = true
+    if (isDone && (kind === 'instantiate' || kind === 'cleanup')) this.#context.copies.answered(component, kind)
+    if (kind === 'cleanup' && isInconclusive && this.#restartInPlace(component)) return
     if (kind === 'instantiate' && isDone) {
       Object.assign(state, { presence: 'instantiated', attempts: 0 })
       if (component.isPreinstantiable) return
@@ -124,6 +129,25 @@ export class Lifecycle {
     else if (isDone) this.#ended(component)
     // The start or stop has failed, so the component's state is unknown.
     else this.#context.orderComponent(component, 'cleanup')
+  }
+
+  /**
+   * The state "unknown" forbids starts elsewhere, but no restart on this node. The component keeps its active work
+   * meanwhile, so it never counts as stopped. Returns false if no restart is due.
+   */
+  #restartInPlace(component: CatalogComponent): boolean {
+    const context = this.#context
+    const state = context.component(component)
+    const parts = context.partsOf({ component: component.dn }).filter(({ mayBeActive }) => mayBeActive)
+    const isDue = state.presence === 'restarting' || state.presence === 'instantiating'
+    if (!isDue || component.isPreinstantiable || state.attempts >= component.component.attempts.atOnce) return false
+    const isWanted = (part: PartState): boolean =>
+      context.isPlannedActive(part.instance, part.unit) && hasDependencies(context, part) && mayStart(context, part)
+    if (parts.length === 0 || context.isOutdated(component.dn) || !parts.every(isWanted)) return false
+    for (const part of parts) part.state = 'none'
+    state.attempts++
+    context.orderComponent(component, 'instantiate')
+    return true
   }
 
   #ended(component: CatalogComponent): void {
@@ -147,7 +171,6 @@ export class Lifecycle {
       return
     }
     this.#context.forget(component)
-    delete state.isStray
     if (isRetry) {
       this.#ended(component)
       this.#reenable(unit)

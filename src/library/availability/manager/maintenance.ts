@@ -8,16 +8,16 @@ import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { AmfOperation } from './administration.js'
 import type { ManagerContext } from './context.js'
+import type { CopyReport } from './copies/records.js'
 import { awaitsProbe, PROBE_WAIT_MS, probeTimer, quorumRuleOf } from './fencing.js'
 import type { AmfAnswer } from './manager.js'
 import { Catalog, type CatalogGroup, type CatalogUnit } from './model/catalog.js'
 import type { JoinRequest } from './node-agents.js'
-import { notePossibleCopies } from './possible-copies.js'
 import { groupsOf } from './progress.js'
 import { type AmfNodeState, type AmfOwner, isSameOwner, type MaintenanceState } from './state.js'
 
 /** An agent has done its part of the phase with that number. */
-export interface MaintenanceReport {
+export interface MaintenanceReport extends Pick<CopyReport, 'copies' | 'observed'> {
   readonly group: string
   readonly number: number
   /** The components that the node holds, or has adopted at the end. */
@@ -25,8 +25,6 @@ export interface MaintenanceReport {
   /** The components that run on the wrong node at the end, and whose cleanup has failed. */
   readonly stuck?: readonly string[]
   readonly records?: MaintenanceState['records']
-  /** The components of which the node may have a copy. */
-  readonly copies?: readonly string[] | undefined
   /** The node has only checked what still runs, because the mode cannot end yet. */
   readonly isInterim?: true
   /** Why the node could not do its part. The report then says nothing else. */
@@ -122,7 +120,7 @@ export class Maintenance {
   }
 
   reported(
-    { group, number, running, stuck = [], records, copies, isInterim, failure }: MaintenanceReport,
+    { group, number, running, stuck = [], records, copies, observed, isInterim, failure }: MaintenanceReport,
     owner: AmfOwner,
   ): AmfAnswer {
     const context = this.#context
@@ -135,15 +133,14 @@ export class Maintenance {
       mode.failures = { ...mode.failures, [nodeDn]: failure }
       return DONE
     }
-    if (copies !== undefined) notePossibleCopies(context, owner, copies)
+    if (copies !== undefined) context.copies.reported({ copies, observed }, owner)
     if (!isInterim) mode.waiting = mode.waiting.filter(dn => dn !== nodeDn)
     if (mode.phase === 'announced') return DONE
     mode.records = { ...mode.records, ...records }
     for (const unit of context.unitsOn(nodeDn).filter(({ groupDn }) => groupDn === group)) {
       this.#noteRunning(unit, running)
       for (const component of unit.components.filter(({ dn }) => stuck.includes(dn))) {
-        Object.assign(context.component(component), { presence: 'termination_failed', attempts: 0, isStray: true })
-        Object.assign(context.unit(unit), { isEnabled: false, isRepairing: false })
+        context.failCleanup(component)
         for (const { dn } of context.catalog.groups.get(group)!.instances)
           delete context.state.instances.get(dn)!.lastUnit
       }

@@ -11,6 +11,8 @@ import { BASE_LEVEL, hasRule, RULE_LEVELS } from '../../replication/consensus/fe
 import type { AmfOperation, AmfRefusal } from './administration.js'
 import { restrictToLevel } from './command-rules.js'
 import { ManagerContext } from './context.js'
+import { convertToObservations } from './copies/level-5.js'
+import type { CopyReport, EarlyReport } from './copies/records.js'
 import { decide, STARTUP } from './decide.js'
 import { waitsForDependents } from './dependencies.js'
 import { quorumRuleOf } from './fencing.js'
@@ -51,14 +53,8 @@ export type AmfCommand =
   /** The sender becomes the agent of that node. */
   | ({ readonly do: 'join' } & JoinRequest)
   /** Before its join, an agent reports the components that it has found, and is still stopping. */
-  | { readonly do: 'strays'; readonly node: string; readonly components: readonly string[] }
-  /** The components of which the sender's node may have a copy. `probed`: as in a join. */
-  | {
-      readonly do: 'copies'
-      readonly copies: readonly string[]
-      readonly probed?: string
-      readonly lingering?: readonly string[]
-    }
+  | ({ readonly do: 'strays' } & EarlyReport)
+  | ({ readonly do: 'copies' } & CopyReport)
   /** The heartbeat of an agent. `isBusy`: its node has active work, so its side should win a merge. */
   | ({ readonly do: 'alive'; readonly isBusy?: boolean } & AgentFacts)
   /** Never submitted: it is applied in the name of an agent that has left the group, and keeps its lease. */
@@ -74,11 +70,17 @@ export type AmfCommand =
   | ({ readonly do: 'maintained' } & MaintenanceReport)
   /** The sender is shutting down: other nodes take over its work, and then its components stop. */
   | { readonly do: 'withdraw' }
-  /** The sender accepts no more orders, and nothing runs on its nodes. */
-  | { readonly do: 'leave' }
+  /** The sender accepts no more orders, and has stopped all components that it has started. */
+  | ({ readonly do: 'leave' } & CopyReport)
   | ({ readonly do: 'fitness' } & FitnessReport)
-  /** Reports that an order has succeeded or failed. */
-  | { readonly do: 'answer'; readonly number: number; readonly isDone: boolean; readonly reason?: string }
+  /** Reports that an order has succeeded or failed. `isInconclusive`: a stop and then the monitor have failed. */
+  | {
+      readonly do: 'answer'
+      readonly number: number
+      readonly isDone: boolean
+      readonly reason?: string
+      readonly isInconclusive?: boolean
+    }
   /** Reports a component failure. `reason` is human-readable text. */
   | {
       readonly do: 'error'
@@ -149,7 +151,7 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
 export class AmfManager {
   readonly legacy = {
     level: RULE_LEVELS.nodeFencing as number,
-    snapshot: (): Uint8Array => olderSnapshot(this.state),
+    snapshot: (level = BASE_LEVEL): Uint8Array => olderSnapshot(this.#context, level),
     effect: (): 'snapshot after' => 'snapshot after',
     substitute: (): Uint8Array | undefined =>
       needsSubstitute(this.#lastCommand) ? amfCommand({ do: 'alive' }) : undefined,
@@ -187,6 +189,7 @@ export class AmfManager {
     const command = parseCommand(bytes)
     this.#lastCommand = command.do
     restrictToLevel(command, this.#level)
+    this.#convertCopies()
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
     // Heartbeats are frequent and change no decision, so skip the decision step.
@@ -207,8 +210,9 @@ export class AmfManager {
 
   featureLevelChanged(level: number): void {
     this.#level = level
-    // Clients of version 0.1.0 cannot compute what follows from the commands of this level.
-    if (hasRule(level, 'absentAgents')) this.legacy.level = RULE_LEVELS.absentAgents
+    // Clients without these rules cannot compute what follows from the commands.
+    for (const rule of ['absentAgents', 'runStates'] as const)
+      if (hasRule(level, rule)) this.legacy.level = RULE_LEVELS[rule]
     if (this.#context !== undefined) this.#context.featureLevel = level
   }
 
@@ -259,6 +263,12 @@ export class AmfManager {
     return true
   }
 
+  /** This cannot happen when the level changes, because a snapshot may then still replace the state. */
+  #convertCopies(): void {
+    const context = this.#context
+    if (context?.has('runStates') && context.state.observations === undefined) convertToObservations(context)
+  }
+
   #perform(command: AmfCommand, owner: AmfOwner): AmfAnswer {
     if (command.do === 'load') return this.#load(command.model, command.kind, owner)
     const context = this.#context
@@ -272,6 +282,7 @@ export class AmfManager {
     if (problem !== undefined) return amfRefused(problem.message)
     const catalog = new Catalog(model)
     this.#context = new ManagerContext(catalog, createAmfState(model, catalog), this.#level)
+    this.#convertCopies()
     this.#context.startTimer(STARTUP, model.startupTimeoutMs)
     if (this.#context.has('modelCopies')) noteStart(this.#context.state, owner, kind, model)
     return DONE

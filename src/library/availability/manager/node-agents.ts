@@ -2,19 +2,10 @@
 // of a lost node's lease. Out: the owner of each node, its timer, and the release of its work.
 
 import type { ManagerContext } from './context.js'
-import {
-  dropClaim,
-  lostTimer,
-  mayBeSplit,
-  needsConfirmation,
-  PROBE_WAIT_MS,
-  quorumRuleOf,
-  straysTimer,
-} from './fencing.js'
+import type { CopyReport } from './copies/records.js'
+import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf } from './fencing.js'
 import { Maintenance } from './maintenance.js'
 import { nodeDnOf } from './model/catalog.js'
-import { endProbeWait, unprobedAtJoin } from './model/model-probes.js'
-import { notePossibleCopies } from './possible-copies.js'
 import {
   type AmfNodeState,
   type AmfOwner,
@@ -48,7 +39,7 @@ export interface AgentFacts {
   readonly isDiskFull?: true
 }
 
-export interface JoinRequest extends AgentFacts {
+export interface JoinRequest extends AgentFacts, CopyReport {
   readonly node: string
   /** True if components started by an earlier agent may still be running. */
   readonly isUnsure?: boolean
@@ -59,10 +50,6 @@ export interface JoinRequest extends AgentFacts {
   readonly guard?: string
   /** Components that the node has left running in maintenance mode. */
   readonly held?: readonly string[]
-  /** The components of which the node may have a copy. */
-  readonly copies?: readonly string[] | undefined
-  /** The result of `probeIdOf` before the node's probe. */
-  readonly probed?: string | undefined
   /** Components whose cleanup has failed. All others have stopped. */
   readonly failed?: readonly { readonly component: string; readonly reason: string }[]
 }
@@ -76,25 +63,6 @@ export class NodeAgents {
 
   #nodesOf(owner: AmfOwner): readonly (readonly [string, AmfNodeState])[] {
     return [...this.#context.state.nodes].filter(([, node]) => isSameOwner(owner, node.owner))
-  }
-
-  /** No lease covers these copies, so a node that stops reporting them must be fenced or confirmed down. */
-  noteStrays(nodeDn: string, components: readonly string[]): void {
-    const context = this.#context
-    const node = context.state.nodes.get(nodeDn)
-    if (node === undefined || node.owner !== undefined) return
-    const units = context
-      .unitsOn(nodeDn)
-      .filter(unit => context.hasEnded(unit) && unit.components.some(({ dn }) => components.includes(dn)))
-    this.#dropStrays(nodeDn)
-    if (units.length === 0) return
-    node.strays = units.map(({ dn }) => dn)
-    context.startTimer(straysTimer(nodeDn), PROBE_WAIT_MS)
-  }
-
-  #dropStrays(nodeDn: string): void {
-    delete this.#context.state.nodes.get(nodeDn)!.strays
-    this.#context.stopTimer(straysTimer(nodeDn))
   }
 
   /** Makes the sender the agent of a node. Returns the reason if that is refused. */
@@ -121,16 +89,14 @@ export class NodeAgents {
     // An unchanged boot id means that the node was not fenced, so no other node can have taken over its work.
     const keepsPrecedence =
       mayBeSplit(context) && isSure && request.bootId !== undefined && request.bootId === node.bootId
-    this.#dropStrays(nodeDn)
-    const stuck = failed.filter(dn => node.unprobed?.includes(dn))
-    this.#release(nodeDn, failed, keepsPrecedence)
-    if (request.probed !== undefined) node.unprobed = unprobedAtJoin(context, nodeDn, request.probed, stuck)
-    new Maintenance(context).joined(nodeDn, request.held ?? [])
-    const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
-    Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
     const hasRebooted = node.bootId !== undefined && node.bootId !== request.bootId
-    this.#note(node, request)
-    notePossibleCopies(context, owner, request.copies)
+    context.copies.joined(request, owner, () => {
+      this.#release(nodeDn, failed, keepsPrecedence)
+      new Maintenance(context).joined(nodeDn, request.held ?? [])
+      const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
+      Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
+      this.#note(node, request)
+    })
     // rule: reboot-voids-confirmations
     if (hasRebooted && mayBeSplit(context)) this.#doubtAbsentNodes()
     if (request.endsWithinMs !== undefined) context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
@@ -196,7 +162,8 @@ export class NodeAgents {
     for (const [, node] of this.#nodesOf(owner)) node.isLeaving = true
   }
 
-  leave(owner: AmfOwner): void {
+  leave(owner: AmfOwner, report: CopyReport): void {
+    for (const [nodeDn] of this.#nodesOf(owner)) this.#context.copies.left(nodeDn, report)
     // rule: clean-leave-proves-nothing
     for (const [nodeDn] of this.#nodesOf(owner)) this.#vacate(nodeDn)
   }
@@ -236,8 +203,7 @@ export class NodeAgents {
   leaseExpired(nodeDn: string): void {
     const node = this.#context.state.nodes.get(nodeDn)!
     this.#dropOwner(nodeDn)
-    delete node.copies
-    if (node.unprobed !== undefined) endProbeWait(this.#context.state, node)
+    this.#context.copies.leaseExpired(nodeDn)
     if (needsConfirmation(this.#context, nodeDn)) node.isUnconfirmed = true
     else this.#release(nodeDn)
   }
@@ -245,7 +211,7 @@ export class NodeAgents {
   /** The node runs nothing: it was fenced, or an administrator has confirmed that it is down. */
   stopped(nodeDn: string): void {
     new Maintenance(this.#context).down(nodeDn)
-    delete this.#context.state.nodes.get(nodeDn)!.lingering
+    this.#context.copies.down(nodeDn)
     this.#vacate(nodeDn)
   }
 
@@ -259,8 +225,6 @@ export class NodeAgents {
     const node = this.#context.state.nodes.get(nodeDn)!
     this.#dropOwner(nodeDn)
     delete node.quorum
-    delete node.copies
-    this.#dropStrays(nodeDn)
     this.#release(nodeDn)
     if (node.lastNodeId === undefined) node.isConfirmed = true
   }
@@ -273,7 +237,7 @@ export class NodeAgents {
     delete node.isAbsent
     delete node.isUnconfirmed
     delete node.fenceFailure
-    delete node.unprobed
+    context.copies.releasing(nodeDn)
     dropClaim(context, nodeDn)
     context.stopTimer(lostTimer(nodeDn))
     for (const unit of context.unitsOn(nodeDn)) {
@@ -288,9 +252,8 @@ export class NodeAgents {
         for (const purpose of ['attempt', 'cleanup']) context.stopTimer(`${purpose} ${component.dn}`)
         const presence = hasFailed ? 'termination_failed' : 'uninstantiated'
         Object.assign(state, { presence, order: undefined, attempts: 0, isDelayed: false })
-        delete state.isStray
         if (hasFailed && !context.partsOf({ component: component.dn }).some(part => part.mayBeActive))
-          state.isStray = true
+          context.copies.stuck(component)
       }
       const isEnabled = unit.components.every(({ dn }) => !failed.includes(dn))
       const fresh = { isEnabled, isRepairing: false, componentRestarts: 0, unitRestarts: 0, failovers: 0 }

@@ -1,16 +1,21 @@
-// The manager's state for clients of a coordination server that predate version 0.1.0. They apply commands to a copy
+// The manager's state for clients of a coordination server that run an older release. They apply commands to a copy
 // by the older rules, so they get a snapshot with every change. In: the state, the last command. Out: what to send.
 
+import { hasRule } from '../../replication/consensus/feature-rules.js'
+import type { ManagerContext } from './context.js'
+import { withLevel5Fields } from './copies/level-5.js'
 import type { AmfCommand } from './manager.js'
-import { type AmfEventKind, type AmfState, writeAmfState } from './state.js'
+import { type AmfEventKind, writeAmfState } from './state.js'
 
 /** The event kinds that older clients cannot display. */
 const NEW_EVENTS: readonly AmfEventKind[] = ['fenced', 'fence_failed', 'unconfirmed']
 const OF_AGENTS: readonly (AmfCommand['do'] | undefined)[] = ['join', 'withdraw', 'leave', 'time', 'answer', 'error']
 
-export function olderSnapshot(state: AmfState | undefined): Uint8Array {
-  const events = state?.events.filter(({ what }) => !NEW_EVENTS.includes(what)) ?? []
-  return new TextEncoder().encode(state === undefined ? '' : writeAmfState({ ...state, events }))
+export function olderSnapshot(context: ManagerContext | undefined, clientLevel: number): Uint8Array {
+  if (context === undefined) return new Uint8Array()
+  const state = withLevel5Fields(context)
+  const events = state.events.filter(({ what }) => hasRule(clientLevel, 'nodeFencing') || !NEW_EVENTS.includes(what))
+  return new TextEncoder().encode(writeAmfState({ ...state, events }))
 }
 
 /**

@@ -17,9 +17,7 @@ import { IN_MAINTENANCE, Maintenance } from './maintenance.js'
 import type { AmfAnswer, AmfCommand } from './manager.js'
 import { nodeDnOf } from './model/catalog.js'
 import { noteCopy } from './model/model-copies.js'
-import { noteProbe, probeIdleComponents } from './model/model-probes.js'
 import { NodeAgents } from './node-agents.js'
-import { notePossibleCopies } from './possible-copies.js'
 import { groupsOf } from './progress.js'
 import { ErrorHandling } from './recovery.js'
 import type { AmfOwner } from './state.js'
@@ -44,18 +42,19 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
     case 'join':
       return answerOf(new NodeAgents(context).join(command, owner))
     case 'strays':
-      new NodeAgents(context).noteStrays(nodeDnOf(command.node), command.components)
+      context.copies.reportedEarly(command, owner)
       return DONE
     case 'copies':
-      notePossibleCopies(context, owner, command.copies)
-      if (command.probed !== undefined) noteProbe(context, owner, command.probed, command.lingering)
+      context.copies.reported(command, owner)
       return DONE
     case 'alive':
       return new NodeAgents(context).alive(command, owner) ? DONE : amfRefused('this program is the agent of no node')
     case 'absent':
     case 'withdraw':
-    case 'leave':
       new NodeAgents(context)[command.do](owner)
+      return DONE
+    case 'leave':
+      new NodeAgents(context).leave(owner, command)
       return DONE
     case 'fence': {
       const nodeDn = nodeDnOf(command.node)
@@ -76,7 +75,7 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
     case 'maintained':
       return new Maintenance(context).reported(command, owner)
     case 'answer':
-      return answered(context, command.number, command.isDone)
+      return answered(context, command)
     case 'error': {
       const component = context.catalog.components.get(command.component)
       if (component === undefined) return amfRefused(`there is no component '${command.component}'`)
@@ -88,7 +87,7 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
       const refusal = new Administration(context).perform(command.operation, command.name)
       if (refusal !== undefined) return { ...amfRefused(wordsOf(refusal, command.operation)), refusal }
       if (command.operation === 'unlock' || command.operation === 'repaired')
-        probeIdleComponents(context, groupsOf(context.catalog, command.name))
+        context.copies.probeIdle(groupsOf(context.catalog, command.name))
       return DONE
     }
     case 'time':
@@ -111,17 +110,20 @@ function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
   const node = context.state.nodes.get(nodeDn)
   if (node === undefined) return { ...amfRefused(`there is no ${nodeDn}`), refusal: 'not_exist' }
   if (node.owner !== undefined) return { ...amfRefused('it is up, and its agent is running'), refusal: 'bad_operation' }
-  const mayHaveCopy = node.strays !== undefined || node.lingering !== undefined
+  const mayHaveCopy = context.copies.awaitsNode(nodeDn)
   const isInDoubt = mayHaveCopy || isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
   if (!isInDoubt) return { ...amfRefused('it is known to be down'), refusal: 'no_op' }
   new NodeAgents(context).stopped(nodeDn)
   return DONE
 }
 
-function answered(context: ManagerContext, number: number, isDone: boolean): AmfAnswer {
+function answered(
+  context: ManagerContext,
+  { number, isDone, isInconclusive }: AmfCommand & { do: 'answer' },
+): AmfAnswer {
   for (const component of context.catalog.components.values()) {
     if (context.component(component).order?.number !== number) continue
-    lifecycleOf(context).answered(component, isDone)
+    lifecycleOf(context).answered(component, isDone, isInconclusive)
     return DONE
   }
   for (const part of context.state.parts.values()) {
@@ -151,6 +153,7 @@ function timePassed(context: ManagerContext, { number, isSilent }: AmfCommand & 
   if (what === STARTUP) context.state.isStarted = true
   else if (what === 'lost') new NodeAgents(context).leaseExpired(dn)
   else if (what === 'fence' && nodes.get(dn)!.fencer) fenceFailed(context, dn, 'the agent that ran it has not reported')
+  else if (what === 'strays') context.copies.timedOut(dn)
   else if (what === 'cleanup') lifecycleOf(context).retryCleanup(context.catalog.components.get(dn)!)
   else if (what === 'retry') new Administration(context).perform('repaired', dn)
   else if (what === 'attempt') components.get(dn)!.isDelayed = false

@@ -2,9 +2,10 @@
 // the service groups that the name refers to.
 
 import { ManagerContext } from './context.js'
+import { possibleCopiesOf } from './copies/run-state.js'
 import { awaitsFitness } from './fitness.js'
 import { Catalog, type CatalogGroup, type CatalogUnit } from './model/catalog.js'
-import { awaitsPossibleCopy } from './possible-copies.js'
+import { awaitsCopy } from './start-gate.js'
 import type { AmfState } from './state.js'
 
 /** True if nothing in the entity's service groups is starting, stopping or being handed over. */
@@ -30,8 +31,13 @@ export function groupsOf(catalog: Catalog, dn: string): readonly CatalogGroup[] 
 export function hasOrders(state: AmfState, groups: ReadonlySet<string>): boolean {
   const context = new ManagerContext(new Catalog(state.model), state)
   const units = [...context.catalog.units.values()].filter(({ groupDn }) => groups.has(groupDn))
-  if (units.some(unit => awaitsPossibleCopy(context, unit))) return true
+  if (units.some(unit => awaitsCopy(context, unit.groupDn) && mayClearCopy(context, unit))) return true
   return units.some(unit => isBusy(context, unit) || (context.isFit(unit) && awaitsFitness(context, unit)))
+}
+
+function mayClearCopy(context: ManagerContext, unit: CatalogUnit): boolean {
+  const isProbing = unit.components.some(each => context.copies.of(each)?.isProbeDue)
+  return isProbing || possibleCopiesOf(context, unit.components).length > 0
 }
 
 function isBusy(context: ManagerContext, unit: CatalogUnit): boolean {

@@ -46,7 +46,32 @@ export interface TakeoverParts {
   readonly stopMs: number
 }
 
-export interface AmfNodeState {
+export type RunState = 'stopped' | 'running' | 'unknown'
+
+/** What is known of a component on its node. */
+export interface Observation {
+  readonly state: RunState
+  /** Why, as a clause: `its monitor succeeds`. */
+  readonly evidence: string
+  /** Set if the cleanup of a copy has failed, which gets its node fenced. */
+  readonly isStuck?: true
+  /** Set while starts elsewhere wait for the node's next probe. */
+  readonly isProbeDue?: true
+}
+
+/** Only copies/level-5.ts uses these fields, and `isStray` and `isTaken` below. */
+interface Level5NodeFields {
+  /** The units of which the node has found copies before its join, and has not stopped them yet. */
+  strays?: readonly string[]
+  /** The components of which the node may have a copy. */
+  copies?: readonly string[]
+  /** The components of which the node has yet to find and stop any copy. Unset if its agent does not report that. */
+  unprobed?: readonly string[]
+  /** Those of them whose monitor still succeeds after a successful stop. */
+  lingering?: readonly string[]
+}
+
+export interface AmfNodeState extends Level5NodeFields {
   /** The node's agent, if it has one. */
   owner: AmfOwner | undefined
   /** The id of the cluster node on which the most recent agent ran. */
@@ -85,25 +110,10 @@ export interface AmfNodeState {
   /** Set if the lease has expired, and takeover waits for a fence, the node's return, or an administrator. */
   isUnconfirmed?: true
   /**
-   * The units of which the node has found copies before its join, and has not stopped them yet.
+   * False for an agent of version 0.1.0, for whose probes no start can wait.
    * @internal
    */
-  strays?: readonly string[]
-  /**
-   * The components of which the node may have a copy (possible-copies.ts).
-   * @internal
-   */
-  copies?: readonly string[]
-  /**
-   * The components of which the node has yet to find and stop any copy. Unset if its agent does not report that.
-   * @internal
-   */
-  unprobed?: readonly string[]
-  /**
-   * Those of them whose monitor still succeeds after a successful stop.
-   * @internal
-   */
-  lingering?: readonly string[]
+  reportsProbes?: boolean
   /** Set if the node has never joined, and is known to be down. */
   isConfirmed?: true
   /** The agent that is fencing this node. */
@@ -266,6 +276,11 @@ export interface AmfState {
    * @internal
    */
   probeRound?: number
+  /**
+   * By component. Absent until the first command of feature level 6.
+   * @internal
+   */
+  observations?: Map<string, Observation>
   readonly model: AmfModel
   /** The model that replaces the current one once all removed or changed groups have stopped. */
   next: AmfModel | undefined

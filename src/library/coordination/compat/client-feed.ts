@@ -192,7 +192,8 @@ export class ClientFeed implements StateFollower {
   #sendState(isFirst = false): void {
     const { replica, self, level } = this.#options
     const { machine } = replica
-    const snapshot: Uint8Array = this.#legacy?.snapshot() ?? machine.legacy?.snapshotAt?.(level) ?? machine.snapshot()
+    const snapshot: Uint8Array =
+      this.#legacy?.snapshot(level) ?? machine.legacy?.snapshotAt?.(level) ?? machine.snapshot()
     this.#stateBytes = snapshot.length
     this.#violations = replica.violations.count
     this.#sendIdentity()

@@ -73,7 +73,7 @@ export interface LegacyView {
   snapshotAt?(level: number): Uint8Array
   /** The view serves clients that predate this feature level. Defaults to that of the service time. */
   readonly level?: number
-  snapshot(): Uint8Array
+  snapshot(clientLevel?: number): Uint8Array
   /**
    * Returns how to reproduce the last `apply` or `left` on an older client's copy: by the `same` call, by other
    * commands, or by a `snapshot`. The sender gets its result from the last of these commands, or from its own command

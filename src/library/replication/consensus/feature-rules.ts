@@ -122,6 +122,8 @@ export const RULE_LEVELS = {
   extendedModel: V0_2_LEVEL,
   /** A swap may name its target. */
   swapTargets: V0_2_LEVEL,
+  /** Each pair of node and component is stopped, running or unknown, and standbys are probed periodically. */
+  runStates: V0_3_LEVEL,
 } as const
 
 export type FeatureRule = keyof typeof RULE_LEVELS

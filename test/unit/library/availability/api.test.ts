@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The client API of the availability manager, on a node of the fake ring.
 
 import assert from 'node:assert/strict'

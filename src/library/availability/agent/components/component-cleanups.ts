@@ -3,17 +3,27 @@
 
 import { randomUUID } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { builtInMonitor, OCF_NOT_RUNNING, OCF_REFUSALS } from '../../../../engine/config/amf/component-types.js'
-import type { Component, ComponentCommand, ServiceUnit } from '../../../../engine/config/amf/model.js'
-import { addressesUsedBy } from '../../../../engine/config/amf/model-advice.js'
+import type { Component, ComponentCommand } from '../../../../engine/config/amf/model.js'
+import { isCopy, REPORTED_COPY } from '../../manager/copies/run-state.js'
+import { COPY_REMEDY } from '../../manager/explanations/run-state-lines.js'
 import { cleanupCommandName, unitDnOf } from '../../manager/model/catalog.js'
-import { type Cleanup, type LaunchedCommand, type MonitorCommand, stopsBeforeKill } from '../guard/guard-messages.js'
+import type { Observation } from '../../manager/state.js'
+import {
+  type Cleanup,
+  type LaunchedCommand,
+  type MonitorCommand,
+  type StopVerdict,
+  stopsBeforeKill,
+} from '../guard/guard-messages.js'
 import {
   dropCleanup,
   GUARD_ENDED,
   guardPid,
   hasCleanup,
+  hasProcesses,
   holdCleanup,
   keepCleanup,
   killDeadlineOf,
@@ -27,14 +37,17 @@ import { hostClock } from '../processes/host-clock.js'
 import { resultWithin } from '../processes/long-timer.js'
 import { readProcess, signalGroup } from '../processes/process-table.js'
 import { commandOf, graceMsOf, guardKeyOf, KILL_MS, runMonitor, statusMonitorOf } from './component-commands.js'
-import { awaitStopped, type MonitorVerdict, STILL_RUNNING } from './monitor-results.js'
-import type { PossibleCopies } from './possible-copies.js'
+import { factsOf, judge, judgeWithoutMonitor, type StopFacts } from './evidence.js'
+import type { Findings } from './findings.js'
+import { type CommandEnd, confirmStop, unconfirmedText } from './monitor-results.js'
 
 interface KnownCleanup {
   readonly key: string
   cleanup: Cleanup
   /** True for a leftover component without processes. Its monitor decides whether there is anything to stop. */
   needsProbe?: boolean
+  /** True if the component was known to be stopped when this agent started it. */
+  readonly wasStopped?: boolean
 }
 
 export interface CleanupFailure {
@@ -49,6 +62,7 @@ export interface CleanupFailure {
  * systemd.
  */
 const OCF_STATE_FOLDER = '/run/resource-agents'
+const CLEANED_UP: Observation = { state: 'stopped', evidence: 'its cleanup has succeeded' }
 
 export class ComponentCleanups {
   /** Logs each line once. */
@@ -62,11 +76,12 @@ export class ComponentCleanups {
   #prefix = ''
   /** The directory and the prefix with which the last `adopt` has looked for run records. */
   recordPath = ''
-  readonly #copies: () => PossibleCopies | undefined
+  /** By component: the start command whose last successful run has left processes. */
+  readonly #trackedStarts = new Map<string, ComponentCommand | undefined>()
+  readonly #findings: Pick<Findings, 'of' | 'set'> | undefined
 
-  /** `copies` returns undefined while the manager accepts no report of them. */
-  constructor(warn: (line: string) => void, copies: () => PossibleCopies | undefined = () => undefined) {
-    this.#copies = copies
+  constructor(warn: (line: string) => void, findings?: Pick<Findings, 'of' | 'set'>) {
+    this.#findings = findings
     this.warn = line => {
       if (!this.#warnings.has(line)) warn(line)
       this.#warnings.add(line)
@@ -80,7 +95,9 @@ export class ComponentCleanups {
 
   /** The components that were started here, or that a trusted monitor has found. */
   get components(): readonly string[] {
-    return [...this.#known.values()].flatMap(({ cleanup }) => (cleanup.state === 'unknown' ? [] : cleanup.component))
+    return [...this.#known.values()].flatMap(({ cleanup }) =>
+      cleanup.state === 'unknown' || cleanup.isPossibleCopy ? [] : cleanup.component,
+    )
   }
 
   componentOf(name: string): string {
@@ -119,55 +136,21 @@ export class ComponentCleanups {
     return busy === undefined
   }
 
-  /**
-   * Runs the monitor of a component that has no run record. Resolves with its verdict, or undefined if it was not run.
-   * Unless that is `stopped`, the component needs a cleanup. `isAlone`: an earlier component of its unit has stopped.
-   */
-  async probe(
-    dn: string,
-    component: Component,
-    isAlone: boolean,
-    unit?: ServiceUnit,
-  ): Promise<MonitorVerdict | undefined> {
-    const monitor = statusMonitorOf(dn, component)
-    const isKnown = (): boolean => this.namesOf(dn).some(name => this.#known.has(name))
-    if (monitor === undefined || cleanupCommandName(component) === undefined || isKnown()) return undefined
-    const isRemote = (command: ComponentCommand | undefined): boolean =>
-      isAlone && unit !== undefined && component.address === undefined && addressesUsedBy(command, unit).length > 0
-    // These commands would find and stop the server of the active node.
-    if (isRemote(monitor) && isRemote(component.commands[cleanupCommandName(component)!])) return undefined
-    const isEvidence = !isPlaceholder(monitor) && !isRemote(monitor)
-    createOcfFolder(component)
-    const { verdict, outcome, text } = await runMonitor(monitor)
-    const isBuiltIn = builtInMonitor(component) !== undefined
-    const refusal = OCF_REFUSALS.find(code => isBuiltIn && code === outcome)
+  /** True if the component has a cleanup, of this agent or of an earlier one. */
+  has(dn: string): boolean {
+    return this.namesOf(dn).some(name => this.#known.has(name))
+  }
+
+  /** Notes the outcome of a probe. Returns true if a resource agent has refused it. */
+  probed(dn: string, component: Component, outcome: CommandEnd['outcome']): boolean {
+    const refusal = builtInMonitor(component) && OCF_REFUSALS.find(code => code === outcome)
     this.#refusals.set(dn, refusal)
-    if (verdict === 'running' && !isBuiltIn && isEvidence && !component.address) this.#copies()?.found.set(dn, monitor)
-    else this.#copies()?.found.delete(dn)
-    if (verdict !== 'running' && this.#copies()?.names.includes(dn)) {
-      const command = commandOf(dn, component, cleanupCommandName(component)!)
-      this.#copies()?.update(dn, { command, untrustedMonitor: monitor })
-      return verdict === 'stopped' ? verdict : undefined
-    }
-    if (verdict === 'stopped' || isKnown()) return isKnown() ? undefined : verdict
-    // An address without a run record is not ours to remove. The unit's fitness reports it.
-    if (component.address !== undefined) return undefined
-    // If the service address is not on this host, a monitor that connects to it reaches the active node instead.
-    // rule: remote-reply-proves-nothing
-    const isTrusted = monitor.stoppedCodes !== undefined || !isAlone
-    const isRunning = verdict === 'running' && isTrusted
-    // A typo or a missing package must not get every node fenced.
-    const hasFailed = isBuiltIn && refusal === undefined && !/^spawn .*E(NOENT|ACCES)/.test(`${outcome}`)
-    this.warn(
-      `it stops ${dn}, which ${isRunning ? 'is running' : `may be running (monitor ${text})`}, although the manager has not started it here`,
-    )
-    this.#keep(dn, component, {
-      isStopCommand: true,
-      state: isRunning || hasFailed ? 'running' : 'unknown',
-      ...(!isTrusted && { monitor: undefined }),
-      ...(!isTrusted && verdict === 'running' && isEvidence && this.#copies() && { untrustedMonitor: monitor }),
-    })
-    return verdict
+    return refusal !== undefined
+  }
+
+  /** Registers the cleanup of a copy. */
+  found(dn: string, component: Component, how: Pick<Cleanup, 'state' | 'isPossibleCopy'>): void {
+    this.#keep(dn, component, { isStopCommand: true, ...how })
   }
 
   /** Has the guard mark the component's run record as held, and forgets the cleanup. */
@@ -185,20 +168,22 @@ export class ComponentCleanups {
     return leftovers.filter(({ cleanup }) => cleanup.held !== undefined && !files.includes(cleanup.file))
   }
 
-  /** Registers the cleanup of a held component again, with the commands of this release. */
-  resume({ cleanup, groups }: Leftover, component: Component): Pick<Cleanup, 'isUntracked'> {
-    const { component: dn, isStopCommand, state, held, hadProcesses, monitor } = cleanup
-    const isReplaced = hadProcesses === true && groups.every(({ pid }) => pid !== held?.pid)
-    // A resource agent and systemd find the processes themselves.
-    const isPlain = monitor !== undefined && builtInMonitor(component) === undefined && !isPlaceholder(monitor)
-    const isUntracked = isReplaced && isPlain
+  /**
+   * Registers the cleanup of a held component again, with the commands of this release. `isReplaced`: the processes of
+   * its start are gone, so the guard could not kill whatever its monitor finds.
+   */
+  resume({ cleanup, groups }: Leftover, component: Component): { readonly isReplaced: boolean } {
+    const { component: dn, isStopCommand, state, held, hadProcesses } = cleanup
     this.#known.set(dn, { key: guardKeyOf(dn, component), cleanup })
-    this.#keep(dn, component, { isStopCommand, state, isUntracked }, groups)
-    return { isUntracked }
+    // rule: evidence-maintenance-voids-processes
+    const isTracked = false
+    this.#keep(dn, component, { isStopCommand, state, isTracked }, groups)
+    const areGone = hadProcesses === true && groups.every(({ pid }) => pid !== held?.pid)
+    return { isReplaced: areGone && component.monitor !== undefined }
   }
 
   /** Makes a held component an ordinary leftover. */
-  abandon({ cleanup: { held: _, ...cleanup }, groups }: Leftover): void {
+  abandon({ cleanup: { held: _, isTracked: __, ...cleanup }, groups }: Leftover): void {
     this.warn(`it cleans up ${cleanup.component}, for which maintenance mode has ended without this node`)
     this.#known.set(cleanup.file, { key: cleanup.file, cleanup, needsProbe: groups.length === 0 })
     keepCleanup(cleanup.file, cleanup, groups)
@@ -207,25 +192,63 @@ export class ComponentCleanups {
   /** Registers the component's cleanup. Call this before the start command runs. */
   starting(dn: string, component: Component): void {
     createOcfFolder(component)
-    this.#keep(dn, component, { isStopCommand: cleanupCommandName(component) === 'terminate', state: 'starting' })
+    // Beside a possible copy, the exit of the new processes proves nothing until the start has succeeded.
+    const wasStopped = !this.has(dn) && !isCopy(this.#findings?.of(dn))
+    const { instantiate, terminate } = component.commands
+    const leavesProcesses = terminate === undefined || isDeepStrictEqual(this.#trackedStarts.get(dn), instantiate)
+    const isStopCommand = cleanupCommandName(component) === 'terminate'
+    this.#keep(
+      dn,
+      component,
+      { isStopCommand, state: 'starting', isTracked: wasStopped && leavesProcesses },
+      [],
+      wasStopped,
+    )
+    this.#findings?.set(dn, undefined)
+  }
+
+  /** Call this when the start command has exited. `pid` is its process id. */
+  launched(dn: string, pid: number | undefined): void {
+    const known = this.#known.get(dn)
+    if (known?.wasStopped && known.cleanup.state === 'starting' && !known.cleanup.isTracked && hasProcesses(pid))
+      this.#change(known, { isTracked: true })
+  }
+
+  started(dn: string, { commands }: Component, pid: number | undefined): void {
+    const known = this.#known.get(dn)
+    if (known?.cleanup.state !== 'starting') return
+    const isTracked = commands.terminate === undefined || hasProcesses(pid)
+    this.#trackedStarts.set(dn, isTracked ? commands.instantiate : undefined)
+    this.#change(known, { state: 'running', isTracked })
+  }
+
+  #change(known: KnownCleanup, change: Partial<Cleanup>, isBeforeStart = false): void {
+    known.cleanup = { ...known.cleanup, ...change }
+    keepCleanup(known.key, known.cleanup, [], isBeforeStart)
   }
 
   /** Gives the guard the new timeouts and monitor of a component that may be running. */
   update(dn: string, component: Component): void {
-    const known = this.#known.get(dn)
-    if (known === undefined) return
     const name = cleanupCommandName(component)
-    const monitor = known.cleanup.monitor && monitorAfterStop(dn, component)
-    const graceMs = known.cleanup.graceMs && graceMsOf(component, 'instantiate', 'terminate')
-    known.cleanup = { ...known.cleanup, command: name && commandOf(dn, component, name), monitor, graceMs }
-    keepCleanup(known.key, known.cleanup, [], known.cleanup.state === 'starting')
+    const command = name && commandOf(dn, component, name)
+    const monitor = monitorAfterStop(dn, component)
+    for (const known of this.#known.values()) {
+      const { cleanup } = known
+      // A leftover may be of an earlier model, whose stop command the new monitor knows nothing of.
+      const isSame =
+        cleanup.command?.path === command?.path && isDeepStrictEqual(cleanup.command?.arguments, command?.arguments)
+      if (cleanup.component !== dn || (known !== this.#known.get(dn) && !isSame)) continue
+      const graceMs = cleanup.graceMs && graceMsOf(component, 'instantiate', 'terminate')
+      this.#change(known, { command, monitor, graceMs }, known.wasStopped && cleanup.state === 'starting')
+    }
   }
 
   #keep(
     dn: string,
     component: Component,
-    how: Pick<Cleanup, 'isStopCommand' | 'state' | 'monitor' | 'untrustedMonitor' | 'isUntracked'>,
+    how: Pick<Cleanup, 'isStopCommand' | 'state' | 'isPossibleCopy' | 'isTracked'>,
     groups: Leftover['groups'] = [],
+    wasStopped = false,
   ): void {
     const name = cleanupCommandName(component)
     const command = name && commandOf(dn, component, name)
@@ -241,45 +264,48 @@ export class ComponentCleanups {
       ...(component.address && { expires: true }),
       command,
       graceMs: graceMsOf(component, 'instantiate', 'terminate'),
-      monitor: command && monitorAfterStop(dn, component),
+      monitor: monitorAfterStop(dn, component),
       refusalCode: this.#refusals.get(dn),
       ...how,
       file,
     }
-    this.#known.set(dn, { key, cleanup })
-    keepCleanup(key, cleanup, groups, how.state === 'starting')
+    this.#known.set(dn, { key, cleanup, wasStopped })
+    keepCleanup(key, cleanup, groups, wasStopped)
   }
 
   /** Sets the state of the component's cleanup to `to` if it is currently one of `from`. */
   move(dn: string, from: readonly Cleanup['state'][], to: Cleanup['state']): void {
     const known = this.#known.get(dn)
-    if (known === undefined || !from.includes(known.cleanup.state)) return
-    known.cleanup = { ...known.cleanup, state: to }
-    keepCleanup(known.key, known.cleanup)
+    if (known !== undefined && from.includes(known.cleanup.state)) this.#change(known, { state: to })
   }
 
   /** Makes the next cleanup skip SIGTERM. */
   endGrace(dn: string): void {
     const known = this.#known.get(dn)
-    if (known === undefined) return
-    known.cleanup = { ...known.cleanup, graceMs: undefined }
-    keepCleanup(known.key, known.cleanup)
+    if (known !== undefined) this.#change(known, { graceMs: undefined })
   }
 
-  /** Stops what any command of a stopped component has left behind. Rejects if a process may still run. */
-  async sweep(dn: string): Promise<void> {
+  /**
+   * Completes a planned stop: ends what any command has left behind, and resolves with the evidence. Rejects if the
+   * component may still run.
+   */
+  async sweep(dn: string, stop: StopFacts['stop']): Promise<Observation | undefined> {
     const known = this.#known.get(dn)
-    const outcome = known === undefined ? 0 : await sweepProcesses(known.key)
+    if (known === undefined) return undefined
+    const outcome = await sweepProcesses(known.key)
     if (outcome !== 0) throw new Error(`${outcome}`)
-    const { isUntracked, monitor, command } = known?.cleanup ?? {}
-    if (isUntracked && monitor && !(await awaitStopped(monitor, command!.timeoutMs, runMonitor)))
-      throw new Error(STILL_RUNNING)
+    const { cleanup } = known
+    const verdict = await confirmStop(factsOf(cleanup, stop), hostClock() + (cleanup.graceMs ?? 0), runMonitor)
+    if (verdict.state !== 'stopped') throw new Error(unconfirmedText(verdict))
+    return verdict
   }
 
-  stopped(dn: string): void {
-    const known = this.#known.get(dn)
-    if (known !== undefined) dropCleanup(known.key)
-    this.#known.delete(dn)
+  stopped(name: string, observation: Observation = CLEANED_UP): void {
+    const known = this.#known.get(name)
+    if (known === undefined) return
+    dropCleanup(known.key)
+    this.#known.delete(name)
+    if (!this.has(known.cleanup.component)) this.#findings?.set(known.cleanup.component, observation)
   }
 
   /**
@@ -292,7 +318,8 @@ export class ComponentCleanups {
     const { key, cleanup } = known
     if (known.needsProbe && cleanup.monitor !== undefined) {
       known.needsProbe = false
-      if ((await runMonitor(cleanup.monitor)).verdict === 'stopped') return this.stopped(name)
+      const observation = judge(factsOf(cleanup, 'none'), (await runMonitor(cleanup.monitor)).outcome)
+      if (observation.state === 'stopped') return this.stopped(name, observation)
     }
     const all = [...this.#known.values()]
       .map(each => each.cleanup)
@@ -301,20 +328,35 @@ export class ComponentCleanups {
     const allMs = all.reduce((sum, each) => sum + (each.graceMs ?? 0), limitMs)
     const since = hostClock()
     const earliest = stopsBeforeKill(cleanup) ? since + limitMs : 0
-    const running = runCleanup(key, isInOrder)
+    let verdict: StopVerdict | undefined
+    const running = runCleanup(key, isInOrder, judged => {
+      verdict = judged
+    })
     if (stopsBeforeKill(cleanup) || (!cleanup.isStopCommand && cleanup.graceMs !== undefined)) {
       await awaitUntil(running, () => Math.max(earliest, Math.min(since + allMs, killDeadlineOf(key))))
     }
     await kill()
-    const needsGuard = cleanup.command !== undefined || key === cleanup.file
-    const outcome = await resultWithin((needsGuard ? allMs : 0) + KILL_MS, running)
+    const monitorMs = all.reduce(
+      (sum, each) => sum + (each.monitor ? each.monitor.timeoutMs + (each.graceMs ?? 0) : 0),
+      0,
+    )
+    const needsMonitor = judgeWithoutMonitor(factsOf(cleanup, 'signalled')) === undefined
+    const needsGuard = cleanup.command !== undefined || key === cleanup.file || needsMonitor
+    const outcome = await resultWithin((needsGuard ? allMs + monitorMs : 0) + KILL_MS, running)
     const isUnanswered = outcome === undefined || outcome === GUARD_ENDED
-    if (isUnanswered ? needsGuard : outcome !== 0) {
-      const reason = `${outcome ?? 'the guard does not respond'}`
-      if (isUnanswered || cleanup.untrustedMonitor === undefined) throw new Error(reason)
-      this.#copies()?.watch(cleanup, reason)
-    } else this.#copies()?.forget(cleanup.component)
-    if (this.#known.get(name) === known) this.stopped(name)
+    const hasFailed = isUnanswered ? needsGuard : outcome !== 0
+    const reason = `${outcome ?? 'the guard does not respond'}`
+    const { component: dn, isPossibleCopy } = cleanup
+    const finding = this.#findings?.of(dn)
+    if (hasFailed && !isPossibleCopy) {
+      if (isCopy(finding)) this.#findings!.set(dn, { ...finding!, isStuck: true })
+      throw Object.assign(new Error(reason), { isInconclusive: verdict?.isInconclusive === true })
+    }
+    if (hasFailed) this.warn(`it may have a copy of ${dn}, whose stop has failed: ${reason}. ${COPY_REMEDY}`)
+    // The guard forgets a possible copy even if its stop fails, so only a verdict ends one.
+    const isOver = !isPossibleCopy || verdict?.state === 'stopped'
+    if (this.#known.get(name) === known)
+      this.stopped(name, isOver ? verdict : isCopy(finding) ? finding : REPORTED_COPY)
   }
 
   describeFailure(name: string, reason: string): CleanupFailure {
@@ -348,18 +390,23 @@ export class ComponentCleanups {
   }
 }
 
-/** The success of `true` is no more evidence of a copy than a missing monitor is. */
-function isPlaceholder({ path }: MonitorCommand): boolean {
-  return basename(path) === 'true'
+/** The monitor that decides whether the component has stopped. Its `probe` must have its default filled in. */
+export function evidenceMonitorOf(dn: string, component: Component): MonitorCommand | undefined {
+  const monitor = statusMonitorOf(dn, component)
+  if (monitor === undefined) return undefined
+  if (component.address !== undefined) return { ...monitor, kind: 'address' }
+  if (builtInMonitor(component) !== undefined) return { ...monitor, kind: 'agent' }
+  const { probe, monitorStoppedCodes: stoppedCodes } = component
+  return { ...monitor, ...(stoppedCodes && { stoppedCodes }), kind: probe === false ? 'unprobed' : 'plain' }
 }
 
 /** "Not installed" counts as stopped only in a probe: a package can be removed while its server runs. */
 function monitorAfterStop(dn: string, component: Component): MonitorCommand | undefined {
-  const monitor = statusMonitorOf(dn, component)
-  return monitor && builtInMonitor(component) ? { ...monitor, stoppedCodes: [OCF_NOT_RUNNING] } : monitor
+  const monitor = evidenceMonitorOf(dn, component)
+  return monitor?.kind === 'agent' ? { ...monitor, stoppedCodes: [OCF_NOT_RUNNING] } : monitor
 }
 
-function createOcfFolder({ environment }: Component): void {
+export function createOcfFolder({ environment }: Component): void {
   try {
     if ('OCF_ROOT' in environment) mkdirSync(OCF_STATE_FOLDER, { recursive: true, mode: 0o755 })
   } catch {

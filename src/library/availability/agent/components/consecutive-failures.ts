@@ -38,7 +38,7 @@ export class ConsecutiveFailures {
 }
 
 /** The longest time for which the component can hang before a check fails. */
-function detectionMs({ monitor, healthchecks }: Component): number {
+function detectionMs({ monitor, monitorFailures = 1, healthchecks }: Component): number {
   const checks = healthchecks.map(({ periodMs, maxDurationMs }) => periodMs + maxDurationMs)
-  return Math.max(monitor === undefined ? 0 : monitor.intervalMs + monitor.timeoutMs, ...checks)
+  return Math.max(monitor === undefined ? 0 : monitorFailures * (monitor.intervalMs + monitor.timeoutMs), ...checks)
 }

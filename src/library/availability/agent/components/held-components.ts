@@ -2,8 +2,8 @@
 // that only its run record remains, and any later agent on this host can adopt it. In: units. Out: what runs.
 
 import type { Component } from '../../../../engine/config/amf/model.js'
+import type { ManagerContext } from '../../manager/context.js'
 import type { CatalogUnit } from '../../manager/model/catalog.js'
-import type { UnitState } from '../../manager/state.js'
 import { takenText } from '../addresses/address-messages.js'
 import { confirmLease, forgetProcesses } from '../guard/process-guard.js'
 import { removeRecordFile } from '../guard/record-files.js'
@@ -120,7 +120,7 @@ export class HeldComponents {
     const adoptions = records.map(async record => {
       const { component: dn, held, expires } = record.cleanup
       const { program, component } = host.open(dn)
-      const { isUntracked } = cleanups.resume(record, component)
+      const { isReplaced } = cleanups.resume(record, component)
       if (!isExpected(dn)) return
       running.add(dn)
       try {
@@ -130,10 +130,10 @@ export class HeldComponents {
         const adoption = program.adopt!(held!, record.groups)
         if (expires) addresses.push(adoption)
         const works = await adoption
-        if (works && !isUntracked) return
+        if (works && !isReplaced) return
         if (works) cleanups.warn(`it restarts ${dn}, which was started by hand, so that its processes are tracked`)
-        // A sick component fails its monitor too. Where there is one, only its "not running" excuses a failed stop.
-        else if (running.has(dn) && (isUntracked || statusMonitorOf(dn, component) === undefined))
+        // Without a monitor, the exit of its processes shows that an administrator has stopped it.
+        else if (running.has(dn) && statusMonitorOf(dn, component) === undefined)
           cleanups.move(dn, ['running'], 'unknown')
       } catch (error) {
         // An address may still be permanent, so the lease does not cover it.
@@ -151,15 +151,15 @@ export class HeldComponents {
   }
 
   /** Rejects if the host may have an address of this idle unit that its fitness, which lags, does not show yet. */
-  async confirmAddresses({ components }: CatalogUnit, fitness: () => UnitState['fitness']): Promise<void> {
+  async confirmAddresses(unit: CatalogUnit, context: () => ManagerContext | undefined): Promise<void> {
     for (const {
       dn,
       component: { address },
-    } of components) {
+    } of unit.components) {
       if (address === undefined) continue
       const { verdict, text } = await runMonitor(statusMonitorOf(dn, this.#host.open(dn).component)!)
-      if (verdict === 'running' && !fitness()?.isTaken) throw new Error(takenText(address))
-      if (verdict === 'unclear' && fitness()?.problem === undefined) throw new Error(text)
+      if (verdict === 'running' && !context()?.copies.hasForeignAddress(unit)) throw new Error(takenText(address))
+      if (verdict === 'unclear' && context()?.unit(unit).fitness?.problem === undefined) throw new Error(text)
     }
   }
 

@@ -8,15 +8,24 @@ import type { ComponentProgram, HeldProcesses } from './component-program.js'
 
 export class LocalProgram implements ComponentProgram {
   readonly #started: StartedByCommand
+  readonly #onLaunch: ((pid: number | undefined) => void) | undefined
 
-  /** `ended` is called if the program exits unexpectedly. */
-  constructor(dn: string, component: Component, ended: (reason: string) => void) {
+  /** `ended` is called if the program exits unexpectedly, and `onLaunch` when its start command has run. */
+  constructor(
+    dn: string,
+    component: Component,
+    ended: (reason: string) => void,
+    onLaunch?: (pid: number | undefined) => void,
+  ) {
+    this.#onLaunch = onLaunch
     this.#started = new StartedByCommand(dn, component, ['instantiate', 'terminate'], ended)
   }
 
   /** Starts the program, with the attributes of its work as environment variables. */
   instantiate(work: readonly ComponentWork[]): Promise<void> {
-    return this.#started.start(Object.assign({}, ...work.map(({ attributes }) => attributesInText(attributes))))
+    return this.#started
+      .start(Object.assign({}, ...work.map(({ attributes }) => attributesInText(attributes))))
+      .finally(() => this.#onLaunch?.(this.#started.launched.pid))
   }
 
   get launched(): ComponentProgram['launched'] {

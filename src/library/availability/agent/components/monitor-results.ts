@@ -1,9 +1,10 @@
 // Interprets monitors. In: a monitor, and a way to run it. Out: whether the component runs.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import type { MonitorCommand } from '../guard/guard-messages.js'
+import type { MonitorCommand, StopVerdict } from '../guard/guard-messages.js'
 import { hostClock } from '../processes/host-clock.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
+import { isOrdinaryFailure, isPlainMonitor, judge, judgeWithoutMonitor, type StopFacts } from './evidence.js'
 
 export type MonitorVerdict = 'running' | 'stopped' | 'unclear'
 
@@ -18,7 +19,9 @@ export interface MonitorResult extends CommandEnd {
   readonly verdict: MonitorVerdict
 }
 
-export const STILL_RUNNING = 'its stop command has succeeded, but its monitor does not confirm that it has stopped'
+const FIRST_REPEAT_MS = 20
+/** A resource agent answers for its successful stop, so its monitor gets only this long to contradict it. */
+const CONTRADICTION_MS = 2000
 const REPEAT_MS = 250
 
 /** Runs the monitor, and repeats it within its timeout while it reports a transient state. */
@@ -37,19 +40,38 @@ export async function askMonitor(
   return { ...end, verdict: verdictOf(monitor, end.outcome) }
 }
 
-/** Repeats the monitor until it reports that the component has stopped. Resolves with false after `withinMs`. */
-export async function awaitStopped(
-  monitor: MonitorCommand,
-  withinMs: number,
+/**
+ * The state after a stop, once all tracked processes have exited. A stop may return early, so the monitor is repeated
+ * until `deadline` on the host's clock.
+ */
+export async function confirmStop(
+  facts: StopFacts,
+  deadline: number,
   run: (command: MonitorCommand) => Promise<CommandEnd>,
-): Promise<boolean> {
-  const deadline = hostClock() + withinMs
-  for (;;) {
-    const timeoutMs = Math.max(1, Math.min(monitor.timeoutMs, Math.floor(deadline - hostClock())))
-    if (verdictOf(monitor, (await run({ ...monitor, timeoutMs })).outcome) === 'stopped') return true
-    if (hostClock() + REPEAT_MS >= deadline) return false
-    await pause(REPEAT_MS)
+): Promise<StopVerdict> {
+  // rule: evidence-confirms-stop
+  const known = judgeWithoutMonitor(facts)
+  if (known !== undefined) return known
+  const monitor = facts.monitor!
+  const isPlain = isPlainMonitor(monitor)
+  let { stop } = facts
+  for (let pauseMs = FIRST_REPEAT_MS; ; pauseMs = Math.min(2 * pauseMs, REPEAT_MS)) {
+    const timeoutMs =
+      isPlain || stop !== 'succeeded' ? monitor.timeoutMs : Math.min(monitor.timeoutMs, CONTRADICTION_MS)
+    const { outcome } = await askMonitor({ ...monitor, timeoutMs }, run)
+    if (!isPlain && (verdictOf(monitor, outcome) === 'running' || (outcome && outcome === monitor.transientCode)))
+      stop = 'none'
+    const observation = judge({ ...facts, stop }, outcome)
+    if (observation.state === 'stopped') return observation
+    if (facts.stop === 'failed' || hostClock() + pauseMs >= deadline)
+      return { ...observation, isInconclusive: isPlain && isOrdinaryFailure(outcome) }
+    await pause(pauseMs)
   }
+}
+
+/** The failure of a stop that has ended without an error. */
+export function unconfirmedText({ evidence }: StopVerdict): string {
+  return `its monitor does not confirm that it has stopped (${evidence})`
 }
 
 function verdictOf(

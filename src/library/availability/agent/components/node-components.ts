@@ -1,19 +1,22 @@
 // Manages all components of a node, and their requests to the agent. In: the manager's orders, and its state after each
 // change. Out: order results, and component errors.
 
+import { accessSync, constants } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../../../base/cs-errors.js'
 import type { Component, ErrorRecovery } from '../../../../engine/config/amf/model.js'
+import { isProbed } from '../../../../engine/config/amf/probe-default.js'
 import { ClosedError, ClusterError } from '../../../core/errors.js'
 import { mayRestoreAddress } from '../../manager/fitness.js'
 import { IN_MAINTENANCE } from '../../manager/maintenance.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../../manager/manager.js'
-import { type CatalogUnit, isPreinstantiable, nodeDnOf, unitDnOf } from '../../manager/model/catalog.js'
+import { isPreinstantiable, nodeDnOf, unitDnOf } from '../../manager/model/catalog.js'
 import { needsRestart } from '../../manager/model/model-diff.js'
 import { AddressProgram, withAddressCommands } from '../addresses/address-program.js'
 import { NodeAddresses } from '../addresses/node-addresses.js'
+import type { MonitorCommand } from '../guard/guard-messages.js'
 import { createSocketFolder, removeSocketFolder } from '../guard/process-guard.js'
 import { hostClock } from '../processes/host-clock.js'
 import { AGENT_VARIABLE, type ComponentWork } from '../registration/component-frames.js'
@@ -23,21 +26,22 @@ import { ComponentServer, type ComponentServerListener } from '../registration/c
 import { ActiveHistory, standbyRankOf, workNameOf } from '../registration/component-work.js'
 import type { CoordinationSocket } from '../registration/coordination-socket.js'
 import { AwareProgram } from './aware-program.js'
-import { type CleanupFailure, ComponentCleanups } from './component-cleanups.js'
+import { type CleanupFailure, ComponentCleanups, evidenceMonitorOf } from './component-cleanups.js'
 import { checkUser } from './component-commands.js'
 import { MonitoredProgram } from './component-monitor.js'
+import { ComponentProbes } from './component-probes.js'
 import type { ComponentProgram } from './component-program.js'
 import { ConsecutiveFailures } from './consecutive-failures.js'
+import { Findings } from './findings.js'
 import { HeldComponents } from './held-components.js'
 import { LocalProgram } from './local-program.js'
 import { PolledProgram } from './polled-program.js'
-import type { PossibleCopies } from './possible-copies.js'
 import { ProxiedProgram } from './proxied-program.js'
 
 export interface ManagerAccess {
   readonly manager: AmfManager
-  /** Undefined below feature level 5. */
-  readonly copies?: PossibleCopies | undefined
+  /** True while the agent has joined, and commands can be committed. */
+  readonly mayReport?: boolean
   submit(command: AmfCommand): Promise<AmfAnswer>
   warn(words: string): void
 }
@@ -46,6 +50,7 @@ const AGAIN_MS = 1000
 const ANSWER_POLL_MS = 20
 /** The environment variables that let components find their agent's daemon if it is not the default one. */
 const DAEMON_VARIABLES = ['COROSYNC_IPC_PREFIX', 'COROSYNC_SERVICES_SOCKET']
+const REMOVABLE_SETTINGS = { stopTimeoutMs: undefined, monitorStoppedCodes: undefined, monitorFailures: undefined }
 const REFUSALS = {
   not_exist: CsError.NOT_EXIST,
   bad_operation: CsError.BAD_OPERATION,
@@ -68,29 +73,16 @@ export class NodeComponents {
   readonly #aware = new Map<string, AwareProgram>()
   /** The number of cleanups of each component, used to discard errors from before the latest one. */
   readonly #ends = new Map<string, number>()
-  readonly #cleanups = new ComponentCleanups(
-    words => this.#access.warn(words),
-    () => this.#access.copies,
-  )
+  readonly findings: Findings
+  readonly probes: ComponentProbes
+  readonly #cleanups: ComponentCleanups
   /** The cleanups in progress. Errors of these components are not reported as failures. */
   readonly #cleaning = new Map<string, Promise<void>>()
   /** For each component whose last cleanup failed, the number of the order that requested it. */
   readonly #failedOrders = new Map<string, number>()
-  /** The components that were probed before their first start, with their configuration at that time. */
-  readonly #probed = new Map<string, Component>()
   readonly #failures = new ConsecutiveFailures()
   readonly #running = new Set<string>()
-  readonly held = new HeldComponents({
-    cleanups: this.#cleanups,
-    running: this.#running,
-    open: dn => ({ program: this.#programOf(dn), component: this.#runnable.get(dn)! }),
-    forget: dn => {
-      this.#ends.set(dn, (this.#ends.get(dn) ?? 0) + 1)
-      for (const each of [this.#running, this.#programs, this.#probed]) each.delete(dn)
-    },
-    probe: units => this.probe(units),
-    endAll: names => this.endAll(names),
-  })
+  readonly held: HeldComponents
   readonly #history = new ActiveHistory()
   readonly #registry: ComponentRegistry
   readonly #requests: ComponentRequests
@@ -110,6 +102,27 @@ export class NodeComponents {
     this.#nodeDn = nodeDnOf(node)
     this.#access = access
     this.#path = path
+    this.findings = new Findings(this.#nodeDn, access)
+    this.#cleanups = new ComponentCleanups(words => access.warn(words), this.findings)
+    this.probes = new ComponentProbes(this.#nodeDn, {
+      access,
+      cleanups: this.#cleanups,
+      findings: this.findings,
+      runnable: ({ dn, component }) => this.#withVariables(dn, component),
+      endAll: names => this.endAll(names),
+    })
+    this.held = new HeldComponents({
+      cleanups: this.#cleanups,
+      running: this.#running,
+      open: dn => ({ program: this.#programOf(dn), component: this.#runnable.get(dn)! }),
+      forget: dn => {
+        this.#ends.set(dn, (this.#ends.get(dn) ?? 0) + 1)
+        for (const each of [this.#running, this.#programs]) each.delete(dn)
+        this.probes.forget(dn)
+      },
+      probe: units => this.probes.probe(units),
+      endAll: names => this.endAll(names),
+    })
     this.#registry = new ComponentRegistry(component => this.#requests.forget(component))
     this.#requests = new ComponentRequests({
       get manager() {
@@ -151,6 +164,7 @@ export class NodeComponents {
 
   /** Stops all components, then closes the sockets. */
   async close(): Promise<void> {
+    this.probes.close()
     await this.endAll()
     this.addresses.close()
     await Promise.all([this.#server.close(), this.#hostServer.close()])
@@ -164,6 +178,8 @@ export class NodeComponents {
     if (state === undefined) return
     this.#history.review(state)
     this.#requests.review()
+    this.probes.review()
+    this.findings.report()
   }
 
   /**
@@ -172,36 +188,6 @@ export class NodeComponents {
    */
   adoptLeftovers(scope: readonly string[]): boolean {
     return this.#cleanups.adopt(scope)
-  }
-
-  /** Runs the monitor of each component that this agent has not probed yet. Resolves with those that need a cleanup. */
-  async probe(units: readonly CatalogUnit[] = this.#leasedUnits): Promise<readonly string[]> {
-    for (const dn of this.#probed.keys())
-      if (this.#access.manager.componentOf(dn) === undefined) this.#probed.delete(dn)
-    for (const dn of this.#access.manager.state?.nodes.get(this.#nodeDn)?.unprobed ?? []) this.#probed.delete(dn)
-    const probes = units.map(async ({ components, unit }) => {
-      const found: string[] = []
-      let hasGap = false
-      // Probe sequentially in model order, so that the cleanups run in the reverse of that order.
-      for (const { dn, component } of components) {
-        if (component.monitor === undefined && component.address === undefined) continue
-        if (isDeepStrictEqual(component, this.#probed.get(dn))) {
-          hasGap ||= !this.#cleanups.names.includes(dn)
-          continue
-        }
-        this.#probed.set(dn, component)
-        const verdict = await this.#cleanups.probe(dn, this.#withVariables(component), hasGap, unit)
-        if (verdict === 'stopped') hasGap = true
-        else if (verdict !== undefined) found.push(dn)
-      }
-      return found
-    })
-    return (await Promise.all(probes)).flat()
-  }
-
-  get #leasedUnits(): readonly CatalogUnit[] {
-    const context = AmfManager.contextOf(this.#access.manager)
-    return context?.unitsOn(this.#nodeDn).filter(unit => !context.isHeld(unit)) ?? []
   }
 
   get unstopped(): readonly string[] {
@@ -241,18 +227,22 @@ export class NodeComponents {
     const program = this.#programOf(dn)
     switch (order.kind) {
       case 'instantiate': {
+        this.probes.forget(dn)
         const ends = this.#ends.get(dn)
         // Ignore socket errors here, because only some components need the sockets.
         await Promise.allSettled([this.#listenToComponents(), this.#sharing?.listen()])
         // With an unknown user, the stop command would fail too, and block the service or get the node fenced.
         await checkUser(this.#runnable.get(dn)!)
-        await this.#access.copies?.forget(dn)
+        checkMonitor(evidenceMonitorOf(dn, this.#runnable.get(dn)!))
+        // The stop of a copy must not hit the new processes.
+        await this.#cleaning.get(dn)?.catch(() => {})
         if (this.#ends.get(dn) !== ends) throw new Error('it has to end before it has started')
+        this.#failedOrders.delete(dn)
         this.#cleanups.starting(dn, this.#runnable.get(dn)!)
         await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
         this.#failures.started(dn, hostClock())
         if (this.#ends.get(dn) !== ends) return
-        this.#cleanups.move(dn, ['starting'], 'running')
+        this.#cleanups.started(dn, this.#runnable.get(dn)!, program.launched?.pid)
         this.#running.add(dn)
         return
       }
@@ -275,14 +265,17 @@ export class NodeComponents {
   async #terminate(dn: string, program: ComponentProgram): Promise<void> {
     this.#running.delete(dn)
     const ends = this.#ends.get(dn)
+    const hasStop = this.#runnable.get(dn)?.commands.terminate !== undefined
     await program.terminate().catch(error => {
       // A program without a stop command has already had SIGTERM, and its time.
-      const hasStop = this.#runnable.get(dn)?.commands.terminate !== undefined
       if (this.#ends.get(dn) === ends && !hasStop) this.#cleanups.endGrace(dn)
       throw error
     })
-    if (this.#ends.get(dn) === ends) await this.#cleanups.sweep(dn)
-    if (this.#ends.get(dn) === ends) this.#cleanups.stopped(dn)
+    const observation =
+      this.#ends.get(dn) === ends ? await this.#cleanups.sweep(dn, hasStop ? 'succeeded' : 'signalled') : undefined
+    if (this.#ends.get(dn) === ends) this.#cleanups.stopped(dn, observation)
+    // A cleanup has taken over, and only its result says whether the component has stopped.
+    else if (this.#cleanups.has(dn)) throw new Error('its stop was interrupted by a cleanup')
   }
 
   async #cleanUpByOrder(dn: string, number: number, isRetry: boolean): Promise<void> {
@@ -379,7 +372,7 @@ export class NodeComponents {
       if (next === undefined || isDeepStrictEqual(old, next) || needsRestart(old, next)) continue
       this.#configured.set(dn, next)
       // The component's programs share this object, and read it whenever they run a command.
-      const runnable = Object.assign(this.#runnable.get(dn)!, { stopTimeoutMs: undefined }, this.#withVariables(next))
+      const runnable = Object.assign(this.#runnable.get(dn)!, REMOVABLE_SETTINGS, this.#withVariables(dn, next))
       this.#cleanups.update(dn, runnable)
       this.#polled.get(dn)?.reschedule()
     }
@@ -396,7 +389,7 @@ export class NodeComponents {
     if (known !== undefined) return known
     const configured = this.#access.manager.componentOf(dn) as Component
     this.#configured.set(dn, configured)
-    const component = this.#withVariables(configured)
+    const component = this.#withVariables(dn, configured)
     this.#runnable.set(dn, component)
     const failed = (reason: string) => this.#failed(dn, 'no_recommendation', reason)
     const create = (ended: (reason: string) => void) => this.#createProgram(dn, component, ended)
@@ -413,19 +406,31 @@ export class NodeComponents {
     return watched
   }
 
-  #withVariables(component: Component): Component {
+  #withVariables(dn: string, component: Component): Component {
+    const unit = this.#access.manager.catalog?.units.get(unitDnOf(dn))?.unit
+    const probe = unit === undefined || isProbed(component, unit)
     const own = { ...daemonVariables(), ...this.#sharing?.variables, [AGENT_VARIABLE]: this.#socketPath }
-    return { ...withAddressCommands(component), environment: { ...own, ...component.environment } }
+    return { ...withAddressCommands(component), probe, environment: { ...own, ...component.environment } }
   }
 
   #createProgram(dn: string, component: Component, failed: (reason: string) => void): ComponentProgram {
     if (component.address !== undefined)
       return new AddressProgram(dn, component, this.addresses, failed, () => this.#isAddressFree(dn))
     if (component.category === 'proxied') return new ProxiedProgram(dn, component, this.#registry)
-    if (!isPreinstantiable(component)) return new LocalProgram(dn, component, failed)
+    if (!isPreinstantiable(component))
+      return new LocalProgram(dn, component, failed, pid => this.#cleanups.launched(dn, pid))
     const program = new AwareProgram(dn, component, this.#registry)
     this.#aware.set(dn, program)
     return program
+  }
+}
+
+/** Throws if a plain monitor cannot run. After a start, nothing could then confirm a stop. */
+function checkMonitor(monitor: MonitorCommand | undefined): void {
+  try {
+    if (monitor?.kind === 'plain') accessSync(monitor.path, constants.X_OK)
+  } catch (cause) {
+    throw new Error(`its monitor cannot run: ${(cause as Error).message}`, { cause })
   }
 }
 

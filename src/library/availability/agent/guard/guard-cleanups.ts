@@ -2,7 +2,8 @@
 // In: cleanups and processes by key. Out: commands, signals, run records on the host, and cleanup errors.
 
 import { isDeepStrictEqual } from 'node:util'
-import { askMonitor, awaitStopped, type CommandEnd, STILL_RUNNING } from '../components/monitor-results.js'
+import { factsOf } from '../components/evidence.js'
+import { type CommandEnd, confirmStop, unconfirmedText } from '../components/monitor-results.js'
 import { hostClock } from '../processes/host-clock.js'
 import { resultWithin } from '../processes/long-timer.js'
 import type { FamilyIdentity, ProcessFamily } from '../processes/process-family.js'
@@ -11,6 +12,7 @@ import {
   type GuardedCommand,
   type LaunchedCommand,
   outcomeText,
+  type StopVerdict,
   stopsBeforeKill,
   type TimedCommand,
 } from './guard-messages.js'
@@ -34,10 +36,18 @@ const SWEEP_MS = 1000
 
 type KillDeadline = (key: string, cleanups: ReadonlyMap<string, Cleanup>) => number
 
+interface CleanupResult {
+  /** Why the component may still be running. */
+  readonly failure?: string | undefined
+  readonly verdict?: StopVerdict
+}
+
 interface KeptCleanup {
   cleanup: Cleanup
   readonly groups: Set<ProcessFamily>
-  running: Promise<string | undefined> | undefined
+  running: Promise<CleanupResult> | undefined
+  /** Resolves when the cleanup has ended or used up its time, so that earlier components may stop. */
+  yielded?: Promise<unknown>
   /** The stop command that the agent has already started for this component. Cleared if it fails. */
   stop?: SpawnedGroup | undefined
   /** True until a process of the component has been spawned, and after its resource agent has refused to start. */
@@ -142,6 +152,8 @@ export class GuardCleanups {
   spawn(key: string | undefined, command: GuardedCommand): SpawnedGroup {
     const kept = this.#kept.get(key ?? '')
     if (kept?.running !== undefined) return notStarted('it is being cleaned up')
+    // A restart in place follows a failed cleanup.
+    if (kept?.hasFailed && kept.cleanup.state === 'starting') Object.assign(kept, { hasFailed: false, stop: undefined })
     const isStart = kept?.isBeforeStart === true
     if (isStart && kept.recordFailure !== undefined) return notStarted(kept.recordFailure)
     const spawned = spawnGroup(command)
@@ -164,7 +176,7 @@ export class GuardCleanups {
       spawned.ended.then(outcome => {
         if (outcome !== 0) kept.stop = undefined
         // After a crash, the next agent repeats the command, which may then find nothing to stop.
-        else if (this.#kept.get(key!) === kept) this.keep(key!, { ...kept.cleanup, state: 'unknown' })
+        else if (this.#kept.get(key!) === kept) this.keep(key!, afterStop(kept.cleanup))
       })
     }
     return spawned
@@ -195,25 +207,42 @@ export class GuardCleanups {
   /**
    * Runs a cleanup. If the component may still be running, resolves with the reason and keeps the cleanup registered.
    */
-  run(key: string, isInOrder: boolean): Promise<string | undefined> {
+  async run(key: string, isInOrder: boolean): Promise<string | undefined> {
+    return (await this.cleanUp(key, isInOrder)).failure
+  }
+
+  /** Like `run`, with the evidence. */
+  cleanUp(key: string, isInOrder: boolean): Promise<CleanupResult> {
     const kept = this.#kept.get(key)
-    if (kept === undefined) return Promise.resolve(undefined)
+    if (kept === undefined) return Promise.resolve({})
+    if (kept.running !== undefined) return kept.running
     const deadline = (): number =>
       this.#killDeadline(key, new Map([...this.#kept].map(([each, { cleanup }]) => [each, cleanup])))
-    kept.running ??= cleanUp(kept, isInOrder ? this.#runLater(key) : undefined, deadline).then(failure => {
-      const hasFailed = failure !== undefined && kept.cleanup.untrustedMonitor === undefined
+    // By deleting the record, an administrator confirms that the component has stopped.
+    const isConfirmed = kept.hasFailed && kept.isRecorded && !findRecordFile(kept.cleanup.file!)
+    const stopping = stopComponent(kept, isConfirmed, isInOrder ? this.#runLater(key) : undefined, deadline)
+    const running = stopping.then(async ({ failure, command }) => {
+      const result = failure !== undefined || isConfirmed ? { failure } : await confirm(kept, command)
+      const hasFailed = result.failure !== undefined && !kept.cleanup.isPossibleCopy
       Object.assign(kept, { running: undefined, hasFailed })
       if (!hasFailed && this.#kept.get(key) === kept) this.drop(key)
-      return failure
+      return result
     })
-    return kept.running
+    // Other nodes wait for the timeouts of the stop commands, but not for those of the monitors.
+    kept.yielded = stopping.then(({ command }) =>
+      awaitUntil(running, () => Math.max(command?.deadline ?? 0, deadline())),
+    )
+    kept.running = running
+    return running
   }
 
   #runLater(key: string): Promise<unknown> {
     const all = [...this.#kept].filter(([, { cleanup }]) => cleanup.unit === this.#kept.get(key)!.cleanup.unit)
     // rule: cleanups-reverse-the-starts
     const later = all.slice(all.findIndex(([each]) => each === key) + 1)
-    return Promise.all(later.filter(([, { cleanup }]) => !cleanup.expires).map(([each]) => this.run(each, true)))
+    const awaited = later.filter(([, { cleanup }]) => !cleanup.expires)
+    for (const [each] of awaited) this.cleanUp(each, true)
+    return Promise.all(awaited.map(([, { yielded }]) => yielded))
   }
 }
 
@@ -245,14 +274,14 @@ async function terminate({ cleanup: { graceMs }, groups }: KeptCleanup, deadline
   await terminateFamilies(groups, limit)
 }
 
-async function cleanUp(
+/** Runs the cleanup command, and ends all tracked processes. */
+async function stopComponent(
   kept: KeptCleanup,
+  isConfirmed: boolean,
   turn: Promise<unknown> | undefined,
   deadline: () => number,
-): Promise<string | undefined> {
+): Promise<{ readonly failure: string | undefined; readonly command: CommandResult | undefined }> {
   const { cleanup, groups } = kept
-  // By deleting the record, an administrator confirms that the component has stopped.
-  const isConfirmed = kept.hasFailed && kept.isRecorded && !findRecordFile(cleanup.file!)
   if (!stopsBeforeKill(cleanup)) {
     if (!cleanup.isStopCommand && cleanup.graceMs !== undefined) {
       // Later components stop first, but may use only half of this one's time.
@@ -274,24 +303,40 @@ async function cleanUp(
     result = await runWithin(groups, command!)
   }
   if (result?.outcome !== undefined) await terminate(kept, deadline)
-  const failure = await killFamilies(groups)
-  if (failure !== undefined) return failure
-  if (result === undefined) return undefined
-  if (await mayStillRun(kept, result)) return result.text
-  const { isUntracked, monitor } = cleanup
-  if (result.outcome === 0 && isUntracked && monitor !== undefined) {
-    // A retry must run the command again, which may then find nothing to stop.
-    Object.assign(kept, { stop: undefined, cleanup: { ...cleanup, state: 'unknown' } })
-    if (!(await awaitStopped(monitor, result.leftMs, each => runWithin(groups, each)))) return STILL_RUNNING
+  return { failure: await killFamilies(groups), command: result }
+}
+
+/** Looks for the evidence of a stop. `command` is undefined if the component has none. */
+async function confirm(kept: KeptCleanup, command: CommandResult | undefined): Promise<CleanupResult> {
+  const { cleanup, groups, isBeforeStart } = kept
+  const stop = command === undefined ? 'signalled' : command.outcome === 0 ? 'succeeded' : 'failed'
+  if (command !== undefined && stop === 'failed') {
+    // Unlike a stop command, a cleanup command must succeed when nothing runs, unless a monitor can tell.
+    const isFinal = command.outcome === undefined || (!cleanup.isStopCommand && cleanup.monitor === undefined)
+    if (isFinal) return { failure: command.text }
   }
-  if (result.outcome !== 0)
-    logFromGuard(`${cleanup.component} is not known to run, so its failed stop is ignored: ${result.text}`)
-  return undefined
+  const facts = { ...factsOf(cleanup, stop), ...(isBeforeStart && { wasStarted: false }) }
+  const deadline = command?.deadline ?? hostClock() + (cleanup.graceMs ?? 0)
+  // A retry must run the command again, which may then find nothing to stop.
+  if (stop === 'succeeded') Object.assign(kept, { stop: undefined, cleanup: afterStop(cleanup) })
+  // rule: monitor-judges-failed-stop
+  const verdict = await confirmStop(facts, deadline, each => runWithin(groups, each))
+  if (verdict.state !== 'stopped')
+    return { failure: stop === 'failed' ? command!.text : unconfirmedText(verdict), verdict }
+  if (stop === 'failed')
+    logFromGuard(
+      `${cleanup.component} has stopped (${verdict.evidence}), so its failed stop is ignored: ${command!.text}`,
+    )
+  return { verdict }
+}
+
+function afterStop(cleanup: Cleanup): Cleanup {
+  return { ...cleanup, state: 'unknown', hasStopSucceeded: true }
 }
 
 interface CommandResult extends CommandEnd {
-  /** The unused part of the command's timeout. */
-  readonly leftMs: number
+  /** The end of the command's timeout, on the host's clock. */
+  readonly deadline: number
 }
 
 async function runWithin(
@@ -305,28 +350,7 @@ async function runWithin(
   family?.gone.then(() => groups.delete(family))
   const outcome = await resultWithin(command.timeoutMs, ended)
   if (outcome === undefined) await killFamilies([family!])
-  return { outcome, text: outcomeText(command, outcome, output()), leftMs: deadline - hostClock() }
-}
-
-async function mayStillRun(
-  { cleanup: { monitor, untrustedMonitor, isStopCommand, isUntracked, state }, isBeforeStart, groups }: KeptCleanup,
-  { outcome, leftMs }: CommandResult,
-): Promise<boolean> {
-  if (outcome === 0 || outcome === undefined) return outcome === undefined
-  // A server that is shutting down may fail its monitor, and still serve its open connections.
-  if (untrustedMonitor !== undefined || (isUntracked && state === 'running')) return true
-  if (monitor !== undefined) {
-    // Limit the monitor to the rest of the command's timeout, because other nodes wait no longer before they take over.
-    const timeoutMs = Math.max(1, Math.min(monitor.timeoutMs, leftMs))
-    const { verdict } = await askMonitor({ ...monitor, timeoutMs }, each => runWithin(groups, each))
-    // rule: monitor-judges-failed-stop
-    if (verdict !== 'unclear') return verdict === 'running'
-    if (isUntracked) return true
-  }
-  // Stop commands fail if there is nothing to stop: `ip addr del` exits with 2.
-  // rule: stop-may-find-nothing
-  if (isStopCommand && (state === 'unknown' || isBeforeStart)) return false
-  return true
+  return { outcome, text: outcomeText(command, outcome, output()), deadline }
 }
 
 function isSameCommand(a: GuardedCommand, b: GuardedCommand): boolean {

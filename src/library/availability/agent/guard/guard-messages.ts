@@ -1,6 +1,7 @@
 // The messages between an agent and its guard (guard-program.ts): one JSON text per line.
 
 import type { MonitorCodes } from '../../../../engine/config/amf/component-types.js'
+import type { Observation } from '../../manager/state.js'
 import type { FamilyIdentity } from '../processes/process-family.js'
 import { exitInWords, type ProcessOutcome } from '../processes/process-table.js'
 
@@ -27,6 +28,8 @@ export interface TimedCommand extends GuardedCommand {
 export interface MonitorCommand extends TimedCommand, MonitorCodes {
   /** The exit codes that mean "stopped"; see PeriodicMonitor. */
   readonly stoppedCodes?: readonly number[]
+  /** `agent`: that of a resource agent or of systemd. `unprobed`: a plain one that says nothing about this host. */
+  readonly kind?: 'plain' | 'unprobed' | 'agent' | 'address'
 }
 
 const COMMAND_LENGTH_MAX = 200
@@ -51,6 +54,12 @@ export interface LaunchedCommand {
   readonly watched?: 'first' | 'last' | undefined
 }
 
+/** The state of a component after a stop. */
+export interface StopVerdict extends Observation {
+  /** Its processes have exited and its plain monitor has failed ordinarily, but that proves nothing. */
+  readonly isInconclusive?: boolean
+}
+
 /** The steps to stop a component that may be running. */
 export interface Cleanup {
   readonly component: string
@@ -61,10 +70,10 @@ export interface Cleanup {
   readonly command?: TimedCommand | undefined
   /** The time between SIGTERM and SIGKILL, as far as the lease allows. If absent, there is no SIGTERM. */
   readonly graceMs?: number | undefined
-  /** The monitor decides whether the component still runs if the cleanup command fails. */
+  /** The monitor that confirms the stop (../components/evidence.ts). */
   readonly monitor?: MonitorCommand | undefined
-  /** A monitor that has succeeded, but may have reached the active node. A failed stop is then no failed cleanup. */
-  readonly untrustedMonitor?: MonitorCommand
+  /** Only a plain monitor has found it. After a failed stop, the agent reports it, and no watchdog resets the host. */
+  readonly isPossibleCopy?: boolean
   /** True if `command` is the stop command, because the component has no cleanup command. */
   readonly isStopCommand: boolean
   /** `unknown`: the manager has not started the component, or its stop command or an administrator has stopped it. */
@@ -75,8 +84,10 @@ export interface Cleanup {
   readonly held?: LaunchedCommand | undefined
   /** Set beside `held` if processes of the start command were running. */
   readonly hadProcesses?: boolean
-  /** An administrator may have restarted the component, so the guard does not know its processes. */
-  readonly isUntracked?: boolean
+  /** The start has left processes, and no administrator can have replaced them since. */
+  readonly isTracked?: boolean
+  /** Set beside the state `unknown` if the stop command is the reason for it. */
+  readonly hasStopSucceeded?: boolean
   /** The path of the component's run record (run-records.ts). */
   readonly file?: string | undefined
 }
@@ -143,6 +154,7 @@ export type GuardReport =
       readonly id: number
       readonly outcome: ProcessOutcome
       readonly output?: string
+      readonly verdict?: StopVerdict | undefined
       readonly family?: FamilyIdentity | undefined
     }
   | { readonly pong: true }

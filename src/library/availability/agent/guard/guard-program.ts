@@ -99,7 +99,9 @@ function perform(message: GuardMessage): void {
       cleanups.drop(message.key)
       break
     case 'cleanUp':
-      cleanups.run(message.key, message.isInOrder).then(failure => report({ id: message.id, outcome: failure ?? 0 }))
+      cleanups
+        .cleanUp(message.key, message.isInOrder)
+        .then(({ failure, verdict }) => report({ id: message.id, outcome: failure ?? 0, verdict }))
       break
     case 'watchdog': {
       // Disarm only after all components have stopped, even under a valid lease: other nodes may rely on the watchdog.

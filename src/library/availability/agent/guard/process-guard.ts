@@ -18,6 +18,7 @@ import type {
   GuardMessage,
   GuardReport,
   LaunchedCommand,
+  StopVerdict,
   WatchdogSetting,
 } from './guard-messages.js'
 import { isProcessRunning } from './run-records.js'
@@ -35,6 +36,7 @@ export interface GuardedProcess {
 interface OpenProcess {
   readonly key: string | undefined
   family?: ProcessFamily
+  readonly judged: ((verdict: StopVerdict) => void) | undefined
   readonly started: (family: ProcessFamily | undefined) => void
   readonly ended: (outcome: number | string, output: string) => void
 }
@@ -162,6 +164,7 @@ function take(report: GuardReport): void {
   processes.delete(report.id)
   if (processes.size === 0) for (const handle of [guard, reportsOf(guard)]) handle?.unref()
   open.started(undefined)
+  if (report.verdict !== undefined) open.judged?.(report.verdict)
   open.ended(report.outcome, report.output ?? '')
 }
 
@@ -189,7 +192,11 @@ function track(identity: FamilyIdentity, key: string | undefined): ProcessFamily
   return family
 }
 
-function request(messageOf: (id: number) => GuardMessage, key?: string): GuardedProcess {
+function request(
+  messageOf: (id: number) => GuardMessage,
+  key?: string,
+  judged?: OpenProcess['judged'],
+): GuardedProcess {
   startGuard()
   const id = ++lastId
   let setStarted: OpenProcess['started'] = () => {}
@@ -202,7 +209,7 @@ function request(messageOf: (id: number) => GuardMessage, key?: string): Guarded
       output = lines
       resolve(outcome)
     }
-    processes.set(id, { key, started: setStarted, ended: setEnded })
+    processes.set(id, { key, judged, started: setStarted, ended: setEnded })
   })
   for (const handle of [guard, reportsOf(guard)]) handle?.ref()
   tell(messageOf(id))
@@ -266,6 +273,11 @@ export async function confirmLease(): Promise<void> {
   if (outcome !== 0) throw new Error(`${outcome}`)
 }
 
+/** True while the command with this process id, or one of its descendants, runs. */
+export function hasProcesses(pid: number | undefined): boolean {
+  return [...families.keys()].some(family => family.pid === pid && family.isAlive)
+}
+
 export function hasCleanup(key: string): boolean {
   return cleanups.has(key)
 }
@@ -281,9 +293,9 @@ export function dropCleanup(key: string): void {
   if (cleanups.delete(key)) tell({ do: 'drop', key })
 }
 
-/** Resolves with 0, or with the reason why the component may still be running. */
-export function runCleanup(key: string, isInOrder: boolean): Promise<number | string> {
-  return request(id => ({ do: 'cleanUp', id, key, isInOrder })).ended
+/** Resolves with 0, or with the reason why the component may still be running. `judged` gets the evidence first. */
+export function runCleanup(key: string, isInOrder: boolean, judged?: OpenProcess['judged']): Promise<number | string> {
+  return request(id => ({ do: 'cleanUp', id, key, isInOrder }), undefined, judged).ended
 }
 
 /**

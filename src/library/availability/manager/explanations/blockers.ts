@@ -60,12 +60,12 @@ export class Blockers {
 
   /** The reason why a node is blocked: its agent is missing or shutting down, or it was disabled after failures. */
   ofNode(nodeDn: string): UnitBlocker | undefined {
-    const { owner, isEnabled, isRepairing, isLeaving, strays } = this.#context.state.nodes.get(nodeDn)!
+    const { owner, isEnabled, isRepairing, isLeaving } = this.#context.state.nodes.get(nodeDn)!
     const node = this.words(nodeDn)
     if (owner === undefined) {
-      if (strays !== undefined) {
+      if (this.#context.copies.awaitsNode(nodeDn)) {
         return {
-          cause: `${node} has found components that the manager has not started, and joins when it has stopped them${this.#fencingOf(nodeDn)}`,
+          cause: `${node} has no agent, and may run components that the manager has not started${this.#fencingOf(nodeDn)}`,
           step: `If you are sure that it is powered off or runs nothing: ${this.command('confirm-down', nodeDn)}`,
         }
       }
@@ -161,7 +161,7 @@ export class Blockers {
       const elsewhere = instances
         .flatMap(({ dn }) => unitsWith(this.#context, dn, 'active'))
         .find(each => each !== unit)
-      const isTwice = this.#context.component(stuck).isStray && elsewhere !== undefined
+      const isTwice = this.#context.copies.of(stuck)?.isStuck && elsewhere !== undefined
       const twice = isTwice ? `, beside the active unit on ${this.words(elsewhere.nodeDn)}` : ''
       const fencing = needsFence(this.#context, unit.nodeDn) ? this.#fencingOf(unit.nodeDn) : ''
       return {

@@ -14,11 +14,12 @@ import {
   type CatalogUnit,
 } from '../model/catalog.js'
 import { AmfNames } from '../model/names.js'
-import { awaitsPossibleCopy, COPY_REMEDY, lingeringOf, possibleCopiesOf, unprobedOf } from '../possible-copies.js'
+import { awaitsCopy } from '../start-gate.js'
 import type { AmfState, PartState } from '../state.js'
 import { Blockers, type UnitBlocker } from './blockers.js'
 import { maintenanceLines } from './maintenance-lines.js'
 import { unitsWith, wantedAssignments } from './overview.js'
+import { copyLines } from './run-state-lines.js'
 import { takeoverLines } from './takeover-time.js'
 import { counted, seconds } from './words.js'
 
@@ -131,22 +132,7 @@ class Explainer {
   }
 
   #copyLines(unit: CatalogUnit): readonly string[] {
-    const probes = unprobedOf(this.#context, unit).map(
-      ({ dn }) =>
-        `${this.#words(unit.nodeDn)} must probe ${this.#words(dn)}, and stop any copy, before another node starts it.`,
-    )
-    const copies = possibleCopiesOf(this.#context, unit).flatMap(({ dn }) => [
-      `${this.#words(unit.nodeDn)} may have a copy of ${this.#words(dn)}: its stop has failed, and no other node starts it until its monitor reports that it has stopped there.`,
-      `${COPY_REMEDY}.`,
-    ])
-    const advice = this.#context.isReachable(unit)
-      ? ''
-      : `, then: ${this.#blockers.command('confirm-down', unit.nodeDn)}`
-    const lingering = lingeringOf(this.#context, unit).map(
-      ({ dn }) =>
-        `The monitor of ${this.#words(dn)} still succeeds after its stop. If ${this.#words(unit.nodeDn)} has a copy, stop it by hand${advice}.`,
-    )
-    return [...probes, ...copies, ...lingering]
+    return copyLines(this.#context, this.#blockers, unit)
   }
 
   #unitState(unit: CatalogUnit): readonly string[] {
@@ -263,11 +249,11 @@ class Explainer {
       const step = `To see why: ${this.#blockers.command('explain', all[0]!)}`
       return [`It is waiting for ${this.#instances(all)} to become active.`, step]
     }
-    if (units.some(unit => awaitsPossibleCopy(this.#context, unit))) return []
     const rival = units.some(unit => holdsAddresses(this.#context, unit))
       ? undefined
       : addressRival(this.#context, groupDn)
-    if (rival !== undefined && this.#context.unit(rival).fitness?.isTaken) return this.#blockerLines(rival)
+    if (rival !== undefined && this.#context.copies.hasForeignAddress(rival)) return this.#blockerLines(rival)
+    if (awaitsCopy(this.#context, groupDn) && units.some(unit => this.#copyLines(unit).length > 0)) return []
     const planned = (this.#context.state.plans.get(groupDn) ?? []).find(
       each => each.role === 'active' && each.instance === instance.instance.name,
     )
@@ -323,7 +309,7 @@ class Explainer {
       ...nodes.flatMap(linesOf),
       ...own.map(instance => this.#instance(instance)[0]!),
       ...units.flatMap(unit => this.#copyLines(unit)),
-      ...units.flatMap(unit => (state.units.get(unit.dn)!.fitness?.isTaken ? this.#blockerLines(unit) : [])),
+      ...units.flatMap(unit => (this.#context.copies.hasForeignAddress(unit) ? this.#blockerLines(unit) : [])),
     ]
   }
 }

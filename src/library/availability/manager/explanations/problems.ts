@@ -2,10 +2,10 @@
 // context. Out: the health of each service instance, and a list of problems.
 
 import type { ManagerContext } from '../context.js'
+import { possibleCopiesOf } from '../copies/run-state.js'
 import { fenceTestLines } from '../fence-tests.js'
 import { fitnessProblemOf, holdsAddresses } from '../fitness.js'
 import type { CatalogInstance } from '../model/catalog.js'
-import { possibleCopiesOf } from '../possible-copies.js'
 import { explainAmf } from './explain.js'
 import { nameInDn, unitsWith, wantedAssignments } from './overview.js'
 
@@ -86,10 +86,10 @@ export function problemsOf(context: ManagerContext, instanceDn?: string): readon
       problems.push({ kind: 'cleanup_failed', dn })
   }
   for (const unit of units) {
-    if (possibleCopiesOf(context, unit).length > 0) problems.push({ kind: 'possible_copy', dn: unit.dn })
+    if (possibleCopiesOf(context, unit.components).length > 0) problems.push({ kind: 'possible_copy', dn: unit.dn })
     if (fitnessProblemOf(context, unit) === undefined) continue
     const others = catalog.groups.get(unit.groupDn)!.units.filter(({ nodeDn }) => nodeDn !== unit.nodeDn)
-    const isConflict = context.unit(unit).fitness?.isTaken && others.some(each => holdsAddresses(context, each))
+    const isConflict = context.copies.hasForeignAddress(unit) && others.some(each => holdsAddresses(context, each))
     problems.push({ kind: isConflict ? 'address_conflict' : 'unit_unfit', dn: unit.dn })
   }
   for (const dn of only ? new Set(units.map(({ nodeDn }) => nodeDn)) : catalog.nodes.keys()) {

@@ -10,7 +10,6 @@ import { addressesOfUnit, reportsFitness } from '../fitness.js'
 import { type AmfState, createAmfState } from '../state.js'
 import { Catalog, type CatalogComponent } from './catalog.js'
 import type { ModelDiff } from './model-diff.js'
-import { requireProbes } from './model-probes.js'
 
 export function stoppingComponents({ components }: Catalog, diff: ModelDiff): readonly CatalogComponent[] {
   return [...components.values()].filter(({ dn, unitDn }) => diff.components.has(dn) || diff.units.has(unitDn))
@@ -84,7 +83,9 @@ export function underChangedModel(context: ManagerContext, next: AmfModel): AmfS
     )
     if (!reportsFitness(context, unit) || !hasSameAddresses) delete changed.units.get(unit.dn)?.fitness
   }
-  requireProbes(changed, catalog, dn => !context.catalog.components.has(dn) || reset.has(dn))
+  context
+    .withState(catalog, changed)
+    .copies.modelChanged(context, dn => !context.catalog.components.has(dn) || reset.has(dn))
   keepInService(changed, catalog)
   omitFalseEvents(context, catalog)
   return changed

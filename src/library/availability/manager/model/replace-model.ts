@@ -55,6 +55,7 @@ export function underNextModel(state: AmfState, next: AmfModel): AmfState {
     return at < 0 || (goesOn(dn) && !(catalog.instances.has(dn) && isOfEnded(dn)))
   })
   keep(fresh.facts, state.facts, () => true)
+  if (state.observations) fresh.observations = new Map([...state.observations].filter(([dn]) => names.has(dn)))
   fresh.events.push(...state.events)
   return Object.assign(fresh, { isStarted: state.isStarted, lastNumber: state.lastNumber })
 }

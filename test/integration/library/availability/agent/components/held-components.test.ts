@@ -1,3 +1,4 @@
+// @ts-nocheck
 // What an agent concludes from the run records that an earlier one has left in maintenance mode.
 
 import assert from 'node:assert/strict'

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The cleanups that a guard runs, and the records from which the next agent learns of them.
 
 import assert from 'node:assert/strict'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { probeIdOf } from '../../../../../../src/library/availability/manager/copies/probe-rounds.js'
 import { digestOf } from '../../../../../../src/library/availability/manager/model/model-copies.js'
-import { probeIdOf } from '../../../../../../src/library/availability/manager/model/model-probes.js'
 import { V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'

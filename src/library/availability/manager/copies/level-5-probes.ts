@@ -1,15 +1,10 @@
-// A component that a load adds or changes, or that was locked, may already run on any node. It starts only after their
-// probes. In: loads, unlocks and the reports of agents. Out: the components that each node has yet to probe or stop.
+// The probes of logs below feature level 6 (level-5.ts). In: loads, unlocks and the reports of agents. Out: the
+// components that each node has yet to probe or stop.
 
 import type { ManagerContext } from '../context.js'
+import type { Catalog, CatalogGroup } from '../model/catalog.js'
 import { type AmfNodeState, type AmfOwner, type AmfState, isSameOwner } from '../state.js'
-import type { Catalog, CatalogComponent, CatalogGroup } from './catalog.js'
-import { digestOf } from './model-copies.js'
-
-/** Changes whenever earlier probes no longer count. */
-export function probeIdOf({ model, probeRound }: AmfState): string {
-  return probeRound === undefined ? digestOf(model) : `${digestOf(model)} ${probeRound}`
-}
+import { peersOf, probeIdOf, startableComponents } from './probe-rounds.js'
 
 export function requireProbes({ nodes }: AmfState, catalog: Catalog, isNew: (dn: string) => boolean): void {
   for (const [nodeDn, node] of nodes) {
@@ -25,11 +20,7 @@ export function requireProbes({ nodes }: AmfState, catalog: Catalog, isNew: (dn:
 /** Requires probes for lingering components, and for those of these groups that may start and run on no node. */
 export function probeIdleComponents(context: ManagerContext, groups: readonly CatalogGroup[]): void {
   const { state, catalog } = context
-  const idle = groups
-    .filter(({ dn, instances }) => !context.isMaintained(dn) && instances.some(each => !state.admin.has(each.dn)))
-    .filter(({ units }) => units.some(({ around }) => around.every(dn => !state.admin.has(dn))))
-    .flatMap(({ units }) => units.flatMap(({ components }) => components.map(({ dn }) => dn)))
-    .filter(dn => runsNowhere(context, dn))
+  const idle = startableComponents(context, groups)
   requireProbes(state, catalog, dn => idle.includes(dn))
   if ([...state.nodes.values()].some(({ unprobed }) => unprobed?.length)) state.probeRound = (state.probeRound ?? 0) + 1
 }
@@ -68,7 +59,7 @@ export function noteProbe(
   }
 }
 
-export function awaitedOf({ unprobed = [], lingering = [] }: AmfNodeState): readonly string[] {
+function awaitedOf({ unprobed = [], lingering = [] }: AmfNodeState): readonly string[] {
   return [...new Set([...unprobed, ...lingering])]
 }
 
@@ -95,22 +86,10 @@ export function awaitsProbeReport(state: AmfState, { unprobed, lingering }: AmfN
   return lingering !== undefined || (unprobed?.some(dn => !isStuck(state, dn)) ?? true)
 }
 
-export function runsNowhere(context: ManagerContext, dn: string): boolean {
-  return peersOf(context.catalog, dn).every(each => context.component(each).presence === 'uninstantiated')
-}
-
 function isLingeringAnywhere(nodes: AmfState['nodes'], catalog: Catalog, dn: string): boolean {
   return [...nodes.values()].some(
     ({ lingering }) => lingering && peersOf(catalog, dn).some(peer => lingering.includes(peer.dn)),
   )
-}
-
-/** The components of the same name in all units of the group. */
-function peersOf({ components, units, groups }: Catalog, dn: string): readonly CatalogComponent[] {
-  const own = components.get(dn)
-  if (own === undefined) return []
-  const all = groups.get(units.get(own.unitDn)!.groupDn)!.units.flatMap(unit => unit.components)
-  return all.filter(({ component }) => component.name === own.component.name)
 }
 
 function isStuck({ components }: AmfState, dn: string): boolean {

@@ -1,0 +1,270 @@
+// Looks for copies: components that run on this host although the manager has not started them. In: requests for a
+// probe, and the manager's state, from which periodic probes are due. Out: findings, and cleanups of the copies.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
+import type { Component } from '../../../../engine/config/amf/model.js'
+import type { ManagerContext } from '../../manager/context.js'
+import { hasProbe, peersOf } from '../../manager/copies/probe-rounds.js'
+import { FOREIGN_ADDRESS, isCopy } from '../../manager/copies/run-state.js'
+import { backoffMs } from '../../manager/fencing.js'
+import { AmfManager } from '../../manager/manager.js'
+import type { CatalogComponent, CatalogUnit } from '../../manager/model/catalog.js'
+import { hostClock } from '../processes/host-clock.js'
+import { startLongTimer } from '../processes/long-timer.js'
+import { type ComponentCleanups, createOcfFolder, evidenceMonitorOf } from './component-cleanups.js'
+import { runMonitor } from './component-commands.js'
+import { isMissing, isPlainMonitor, judge } from './evidence.js'
+import type { Findings } from './findings.js'
+import type { ManagerAccess } from './node-components.js'
+
+/** The interval while a copy is known. It is short, because a takeover may wait for the result. */
+const COPY_INTERVAL_MS = 1000
+/** A copy that is busy fails its monitor too, so only this many failures in a row end it. */
+const STOPPED_RESULTS = 3
+
+export interface ProbeHost {
+  readonly access: ManagerAccess
+  readonly cleanups: ComponentCleanups
+  readonly findings: Findings
+  /** The component as this agent runs it. */
+  runnable(component: CatalogComponent): Component
+  endAll(names: readonly string[]): Promise<unknown>
+}
+
+interface ProbeState {
+  /** The configuration of the last requested probe. */
+  probed?: Component | undefined
+  /** Identifies the latest probe. The result of an earlier periodic one is discarded. */
+  number: number
+  /** When the last probe has ended. */
+  endedAt: number
+  /** The monitor last succeeded while the component ran on another node, which it may have reached. */
+  mayBeRemote: boolean
+  /** The attempts to stop the current copy, and when the next one is due. */
+  stops: number
+  stopAt: number
+}
+
+export class ComponentProbes {
+  readonly #nodeDn: string
+  readonly #host: ProbeHost
+  /** By component. */
+  readonly #states = new Map<string, ProbeState>()
+  /** The units whose periodic probe is running. */
+  readonly #busy = new Set<string>()
+  #requests = 0
+  #timer: ReturnType<typeof startLongTimer> | undefined
+
+  constructor(nodeDn: string, host: ProbeHost) {
+    this.#nodeDn = nodeDn
+    this.#host = host
+  }
+
+  get #context(): ManagerContext | undefined {
+    return AmfManager.contextOf(this.#host.access.manager)
+  }
+
+  /** True while a requested probe is running. */
+  get isProbing(): boolean {
+    return this.#requests > 0
+  }
+
+  /** Discards a running probe of the component, and includes it in the next request. */
+  forget(dn: string): void {
+    this.#states.delete(dn)
+  }
+
+  /** Includes all components in the next request. */
+  expire(): void {
+    for (const state of this.#states.values()) state.probed = undefined
+  }
+
+  /** Probes the components that are new, changed or awaited. Resolves with those that need a cleanup. */
+  async probe(units?: readonly CatalogUnit[]): Promise<readonly string[]> {
+    const context = this.#context
+    if (context === undefined) return []
+    const isDue = (each: CatalogComponent): boolean =>
+      context.copies.of(each)?.isProbeDue || !isDeepStrictEqual(each.component, this.#stateOf(each.dn).probed)
+    const leased = units ?? context.unitsOn(this.#nodeDn).filter(unit => !context.isHeld(unit))
+    this.#requests++
+    const found = Promise.all(leased.map(unit => this.#probeUnit(context, unit, isDue, false)))
+    return (await found.finally(() => this.#requests--)).flat()
+  }
+
+  /** Starts the periodic probes that are due. Call this after each change of the manager's state. */
+  review(): void {
+    this.#timer?.cancel()
+    const context = this.#context
+    if (context === undefined) return
+    this.#dropObsolete(context)
+    if (!this.#host.access.mayReport) return
+    let nextAt = Number.POSITIVE_INFINITY
+    for (const unit of context.managedUnitsOn(this.#nodeDn)) {
+      if (this.#busy.has(unit.dn)) continue
+      const dueAt = Math.min(...unit.components.map(each => this.#dueAt(context, each)))
+      if (dueAt <= hostClock() && !this.isProbing) this.#probePeriodically(context, unit)
+      else nextAt = Math.min(nextAt, dueAt)
+    }
+    const waitMs = this.isProbing ? COPY_INTERVAL_MS : Math.max(1, nextAt - hostClock())
+    if (Number.isFinite(nextAt)) this.#timer = startLongTimer(waitMs, () => this.review())
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    this.#states.clear()
+  }
+
+  #dropObsolete({ catalog }: ManagerContext): void {
+    for (const dn of this.#states.keys()) {
+      const each = catalog.components.get(dn)
+      if (each !== undefined && (each.component.address !== undefined || hasProbe(catalog, each))) continue
+      this.#states.delete(dn)
+      this.#host.findings.set(dn, undefined)
+    }
+  }
+
+  #stateOf(dn: string): ProbeState {
+    const state = this.#states.get(dn) ?? { number: 0, endedAt: hostClock(), mayBeRemote: false, stops: 0, stopAt: 0 }
+    this.#states.set(dn, state)
+    return state
+  }
+
+  #dueAt(context: ManagerContext, each: CatalogComponent): number {
+    const { cleanups, findings } = this.#host
+    const { dn, component, unitDn } = each
+    if (!context.isIdle(each) || cleanups.has(dn) || !hasProbe(context.catalog, each)) return Number.POSITIVE_INFINITY
+    const { endedAt, mayBeRemote } = this.#stateOf(dn)
+    const { intervalMs } = component.monitor!
+    if (isCopy(findings.of(dn))) {
+      if (runsElsewhere(context, dn)) return endedAt + Math.max(intervalMs, COPY_INTERVAL_MS)
+      return mayBeRemote ? 0 : endedAt + COPY_INTERVAL_MS
+    }
+    const isExclusive = context.groupOf(unitDn).group.redundancy !== 'nwayactive'
+    return isExclusive && context.has('runStates') ? endedAt + intervalMs : Number.POSITIVE_INFINITY
+  }
+
+  async #probePeriodically(context: ManagerContext, unit: CatalogUnit): Promise<void> {
+    const { findings } = this.#host
+    // The components of a copy are found together, so that they stop in order.
+    const isDue = (each: CatalogComponent): boolean => {
+      const hasCopy = unit.components.some(({ dn }) => isCopy(findings.of(dn)))
+      return !this.isProbing && this.#dueAt(context, each) <= (hasCopy ? Number.MAX_VALUE : hostClock())
+    }
+    this.#busy.add(unit.dn)
+    await this.#host.endAll(await this.#probeUnit(context, unit, isDue, true))
+    this.#busy.delete(unit.dn)
+    findings.report()
+    this.review()
+  }
+
+  /** Probes in the order of the model, so that the cleanups run in the reverse of that order. */
+  async #probeUnit(
+    { catalog }: ManagerContext,
+    { components }: CatalogUnit,
+    isDue: (each: CatalogComponent) => boolean,
+    isPeriodic: boolean,
+  ): Promise<readonly string[]> {
+    const { cleanups, findings } = this.#host
+    const found: string[] = []
+    let hasGap = false
+    for (const each of components) {
+      if (each.component.address === undefined && !hasProbe(catalog, each)) continue
+      if (!cleanups.has(each.dn) && isDue(each) && (await this.#probeOne(each, isPeriodic, hasGap))) found.push(each.dn)
+      hasGap ||= findings.of(each.dn)?.state === 'stopped'
+    }
+    // The manager may have started a component meanwhile.
+    return found.filter(dn => isCopy(findings.of(dn)))
+  }
+
+  /** Resolves with true if it has registered a cleanup. `hasGap`: an earlier component of the unit is stopped. */
+  async #probeOne(each: CatalogComponent, isPeriodic: boolean, hasGap: boolean): Promise<boolean> {
+    const { cleanups, findings, access } = this.#host
+    const { dn } = each
+    const state = this.#stateOf(dn)
+    const number = ++state.number
+    if (!isPeriodic) state.probed = each.component
+    const component = this.#host.runnable(each)
+    const monitor = evidenceMonitorOf(dn, component)!
+    const isPlain = isPlainMonitor(monitor)
+    const wasCopy = isCopy(findings.of(dn))
+    const ranElsewhere = runsElsewhere(this.#context, dn)
+    const wasBlocking = this.#isBlocking(dn)
+    const wasShared = this.#isShared(each)
+    // With stopped codes, any other failure may come from a dead engine whose workload continues.
+    const facts = {
+      monitor,
+      wasStarted: wasCopy && monitor.stoppedCodes !== undefined,
+      stop: 'none',
+      isTracked: false,
+    } as const
+    const runs = wasCopy && !facts.wasStarted && !(state.mayBeRemote && !ranElsewhere) ? STOPPED_RESULTS : 1
+    createOcfFolder(component)
+    let end = await runMonitor(monitor)
+    for (let run = 1; run < runs && judge(facts, end.outcome).state === 'stopped'; run++) {
+      await pause(COPY_INTERVAL_MS)
+      end = await runMonitor(monitor)
+    }
+    state.endedAt = hostClock()
+    if (this.#states.get(dn) !== state || (isPeriodic && state.number !== number) || cleanups.has(dn)) return false
+    const observation = judge(facts, end.outcome)
+    const isRunning = observation.state === 'running'
+    const isBesideActive = ranElsewhere || runsElsewhere(this.#context, dn)
+    state.mayBeRemote = isBesideActive && (isRunning || state.mayBeRemote)
+    if (component.address !== undefined) {
+      // An address without a run record is not ours to remove.
+      findings.set(dn, isRunning ? FOREIGN_ADDRESS : observation.state === 'stopped' ? observation : undefined)
+      return false
+    }
+    // rule: periodic-probe-needs-success
+    if (isPeriodic && !wasCopy && (!isRunning || wasShared || this.#isShared(each))) return false
+    const isRefusal = cleanups.probed(dn, component, end.outcome)
+    findings.set(dn, observation)
+    if (!isCopy(observation)) Object.assign(state, { stops: 0, stopAt: 0, mayBeRemote: false })
+    if (!isCopy(observation)) return false
+    const subject = `${dn}, which ${isRunning && !(isPlain && hasGap) ? 'is running' : `may be running (monitor ${end.text})`}, although the manager has not started it here`
+    if (isPeriodic) {
+      const context = this.#context
+      const isManaged = context?.catalog.components.has(dn) && !context.isMaintained(context.groupOf(each.unitDn).dn)
+      // Plain commands may reach the active node, so they wait until none is active, and none can become active.
+      // rule: periodic-finding-spares-active
+      const mayReachActive = isPlain && state.stops === 0 && (isBesideActive || !wasBlocking)
+      if (mayReachActive && !wasCopy) access.warn(`it has found ${subject}. It stops it once no other node runs it`)
+      if (!isManaged || !access.mayReport || mayReachActive || hostClock() < state.stopAt) return false
+    }
+    if (state.stops === 0) access.warn(`it stops ${subject}`)
+    state.stopAt = hostClock() + backoffMs(state.stops++)
+    // Below level 6, a lost node's copy is remembered only as a failed cleanup.
+    // rule: remote-reply-proves-nothing
+    const mayFence = !isPlain || (!this.#context?.has('runStates') && !hasGap && !isPeriodic)
+    const hasRun = isRunning || !(isPlain || isRefusal || isMissing(end.outcome))
+    cleanups.found(dn, component, { state: hasRun ? 'running' : 'unknown', isPossibleCopy: !mayFence })
+    return true
+  }
+
+  /** True if the manager has the finding, and so starts the component on no other node. */
+  #isBlocking(dn: string): boolean {
+    const context = this.#context
+    const each = context?.catalog.components.get(dn)
+    return each !== undefined && isCopy(context!.copies.of(each))
+  }
+
+  /** True if the manager runs another component with the same monitor on this node, which a probe would find. */
+  #isShared({ dn, component }: CatalogComponent): boolean {
+    const context = this.#context
+    const keyOf = ({ monitor, environment }: Component): unknown => [
+      monitor?.path,
+      monitor?.arguments,
+      { ...environment, OCF_RESOURCE_INSTANCE: undefined },
+    ]
+    return (context?.unitsOn(this.#nodeDn) ?? [])
+      .flatMap(({ components }) => components)
+      .some(
+        each => each.dn !== dn && !context!.isIdle(each) && isDeepStrictEqual(keyOf(each.component), keyOf(component)),
+      )
+  }
+}
+
+function runsElsewhere(context: ManagerContext | undefined, dn: string): boolean {
+  return context === undefined || peersOf(context.catalog, dn).some(each => each.dn !== dn && !context.isIdle(each))
+}

@@ -1,0 +1,64 @@
+// What an agent knows of the components that the manager has not started on its node. In: the results of probes and
+// stops. Out: a report whenever the manager's records differ.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import { probeIdOf } from '../../manager/copies/probe-rounds.js'
+import type { CopyReport } from '../../manager/copies/records.js'
+import { isCopy } from '../../manager/copies/run-state.js'
+import { AmfManager } from '../../manager/manager.js'
+import type { Observation } from '../../manager/state.js'
+import type { ManagerAccess } from './node-components.js'
+
+const REPORT_AGAIN_MS = 100
+/** Below feature level 6, the report of a probe is repeated for as long as a copy exists. */
+const REPEAT_COPIES_MS = 1000
+
+export class Findings {
+  readonly #nodeDn: string
+  readonly #access: ManagerAccess
+  /** By component. One that is running by the manager's order has none. */
+  readonly #observations = new Map<string, Observation>()
+  #isReporting = false
+  /** Identifies the last probe, once the stop commands of the components that it has found have run. */
+  probeId: string | undefined
+
+  constructor(nodeDn: string, access: ManagerAccess) {
+    this.#nodeDn = nodeDn
+    this.#access = access
+  }
+
+  of(dn: string): Observation | undefined {
+    return this.#observations.get(dn)
+  }
+
+  set(dn: string, observation: Observation | undefined): void {
+    const { state, evidence, isStuck } = observation ?? {}
+    if (state === undefined) this.#observations.delete(dn)
+    else this.#observations.set(dn, { state, evidence: evidence!, ...(isStuck && { isStuck }) })
+    // Other changes can wait for the next command, such as the answer to a stop, for which a takeover waits.
+    if (isCopy(observation)) this.report()
+  }
+
+  /** The fields for a command. `copies` is for a manager below feature level 6. */
+  get fields(): Pick<CopyReport, 'observed' | 'copies'> {
+    const { manager } = this.#access
+    const known = [...this.#observations].filter(([dn]) => manager.componentOf(dn) !== undefined)
+    const copies = known.filter(([dn, each]) => isCopy(each) && !each.isStuck && !manager.componentOf(dn)!.address)
+    return { observed: Object.fromEntries(known), copies: copies.map(([dn]) => dn) }
+  }
+
+  /** Call this after each change of the manager's state. */
+  async report(): Promise<void> {
+    const context = AmfManager.contextOf(this.#access.manager)
+    if (!context?.has('possibleCopies') || this.#isReporting || !this.#access.mayReport) return
+    const { fields, probeId } = this
+    const lingering = context.has('runStates') ? [] : fields.copies!
+    const report = { ...fields, ...(probeId === probeIdOf(context.state) && { probed: probeId, lingering }) }
+    if (!context.copies.isNews(this.#nodeDn, report)) return
+    this.#isReporting = true
+    await this.#access.submit({ do: 'copies', ...report }).catch(() => {})
+    await pause(lingering.length > 0 ? REPEAT_COPIES_MS : REPORT_AGAIN_MS, undefined, { ref: false })
+    this.#isReporting = false
+    this.report()
+  }
+}

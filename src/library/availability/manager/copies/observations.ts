@@ -1,0 +1,226 @@
+// The records of copies from feature level 6 on: one observation for each pair of node and component. In: the reports
+// of agents, and the fate of their nodes. Out: the observations. Only evidence ends a copy; a lease or a leave does
+// not.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { ManagerContext } from '../context.js'
+import { PROBE_WAIT_MS, straysTimer } from '../fencing.js'
+import { type CatalogComponent, type CatalogGroup, type CatalogUnit, nodeDnOf } from '../model/catalog.js'
+import type { JoinRequest } from '../node-agents.js'
+import { isStoppedElsewhere } from '../start-gate.js'
+import { type AmfOwner, isSameOwner, type Observation, type PartState } from '../state.js'
+import { hasProbe, probeIdOf, startableComponents } from './probe-rounds.js'
+import type { CopyRecords, CopyReport, EarlyReport } from './records.js'
+import { FAILED_CLEANUP, FOREIGN_ADDRESS, isCopy, NEVER_STARTED, REPORTED_COPY } from './run-state.js'
+
+const NO_ADDRESS: Observation = { state: 'stopped', evidence: 'the host does not have the address' }
+const DOWN: Observation = { state: 'stopped', evidence: 'the node was fenced or confirmed down' }
+const PAST_LEASE: Observation = { state: 'stopped', evidence: 'its guard has had the time to stop it' }
+
+export class Observations implements CopyRecords {
+  readonly #context: ManagerContext
+  readonly #all: Map<string, Observation>
+
+  constructor(context: ManagerContext, all: Map<string, Observation>) {
+    this.#context = context
+    this.#all = all
+  }
+
+  of({ dn }: CatalogComponent): Observation | undefined {
+    return this.#all.get(dn)
+  }
+
+  hasForeignAddress({ components }: CatalogUnit): boolean {
+    return components.some(each => each.component.address !== undefined && this.of(each)?.state === 'running')
+  }
+
+  isInDoubt(unit: CatalogUnit): boolean {
+    const isAbsent = !this.#context.isReachable(unit)
+    return unit.components.some(each => isCopy(this.of(each)) && (isAbsent || this.of(each)!.isStuck))
+  }
+
+  blocks(part: PartState): boolean {
+    return !isStoppedElsewhere(this.#context, part)
+  }
+
+  awaitsNode(nodeDn: string): boolean {
+    return this.#on(nodeDn).some(each => isCopy(this.of(each)) || this.of(each)?.isProbeDue)
+  }
+
+  needsFence(nodeDn: string): boolean {
+    const { nodes, timers } = this.#context.state
+    if (nodes.get(nodeDn)!.owner !== undefined || timers.has(straysTimer(nodeDn))) return false
+    // rule: gate-fences-lost-copy
+    return this.#context.managedUnitsOn(nodeDn).some(unit => this.isInDoubt(unit))
+  }
+
+  isNews(nodeDn: string, { observed = {}, probed }: CopyReport): boolean {
+    if (!this.#context.state.nodes.get(nodeDn)!.reportsProbes) return true
+    return this.#monitoredOn(nodeDn).some(each => {
+      const [known, next] = [this.of(each), observed[each.dn]]
+      if (known?.isProbeDue && probed !== undefined) return true
+      if (next === undefined || known?.isStuck) return false
+      return next.state !== known?.state || next.evidence !== known.evidence || this.#isNewFailure(each, next)
+    })
+  }
+
+  reportedEarly({ node, components, observed, isProbing = false }: EarlyReport, owner: AmfOwner): void {
+    const nodeDn = nodeDnOf(node)
+    const state = this.#context.state.nodes.get(nodeDn)
+    if (state === undefined || !isSameOwner(owner, state.owner ?? owner)) return
+    // Another host with the same node name cannot rule out a copy.
+    const mayClear = (state.lastNodeId ?? owner.nodeId) === owner.nodeId
+    for (const each of this.#on(nodeDn).filter(one => this.#context.isIdle(one))) {
+      const next = observed?.[each.dn]
+      if (components.includes(each.dn) && !isCopy(next)) this.#set(each, REPORTED_COPY)
+      else if (next !== undefined && (mayClear || isCopy(next))) this.#set(each, next)
+    }
+    if (isProbing || state.owner === undefined) this.#setProbesDue(this.#on(nodeDn), isProbing)
+    this.#awaitReturn(nodeDn)
+  }
+
+  reported(report: CopyReport, owner: AmfOwner): void {
+    const context = this.#context
+    for (const [nodeDn, node] of context.state.nodes) {
+      if (!isSameOwner(owner, node.owner)) continue
+      node.reportsProbes = true
+      const components = this.#monitoredOn(nodeDn)
+      this.#note(components, report)
+      for (const each of components) if (this.#isNewFailure(each, report.observed?.[each.dn])) context.failCleanup(each)
+      if (report.probed === probeIdOf(context.state)) this.#setProbesDue(components, false)
+    }
+  }
+
+  joined(request: JoinRequest, _owner: AmfOwner, admit: () => void): void {
+    const context = this.#context
+    const nodeDn = nodeDnOf(request.node)
+    context.stopTimer(straysTimer(nodeDn))
+    const components = this.#on(nodeDn).filter(({ dn }) => !context.isComponentHeld(dn))
+    // Without a probe, the evidence is that the agent has cleaned up all its run records.
+    for (const each of components) if (!hasProbe(context.catalog, each)) this.#all.delete(each.dn)
+    for (const each of components) if (this.of(each)?.isStuck) this.#all.set(each.dn, REPORTED_COPY)
+    admit()
+    context.state.nodes.get(nodeDn)!.reportsProbes = request.probed !== undefined
+    this.#note(components, request)
+    // A load may be committed between the probe and the join.
+    this.#setProbesDue(components, request.probed !== undefined && request.probed !== probeIdOf(context.state))
+  }
+
+  addressesChecked({ components }: CatalogUnit, isTaken: boolean): void {
+    for (const each of components)
+      if (each.component.address !== undefined) this.#set(each, isTaken ? FOREIGN_ADDRESS : NO_ADDRESS)
+  }
+
+  stuck({ dn }: CatalogComponent): void {
+    this.#all.set(dn, FAILED_CLEANUP)
+  }
+
+  answered(component: CatalogComponent, kind: 'instantiate' | 'cleanup'): void {
+    // The cleanup after a start that was refused does not stop a copy.
+    if (kind === 'instantiate' || this.of(component)?.isStuck) this.#all.delete(component.dn)
+  }
+
+  left(nodeDn: string, report: CopyReport): void {
+    if (report.observed !== undefined) this.#note(this.#on(nodeDn), report)
+    this.#setProbesDue(this.#on(nodeDn), false)
+    this.#awaitReturn(nodeDn)
+  }
+
+  leaseExpired(nodeDn: string): void {
+    if (!this.#context.state.timers.has(straysTimer(nodeDn))) this.timedOut(nodeDn)
+  }
+
+  timedOut(nodeDn: string): void {
+    if (this.#context.state.nodes.get(nodeDn)!.owner === undefined) this.#setProbesDue(this.#on(nodeDn), false)
+  }
+
+  down(nodeDn: string): void {
+    for (const { dn } of this.#on(nodeDn)) this.#all.set(dn, DOWN)
+    this.#context.stopTimer(straysTimer(nodeDn))
+  }
+
+  releasing(nodeDn: string): void {
+    for (const each of this.#on(nodeDn)) {
+      const known = this.of(each)
+      if (this.#context.isIdle(each) || this.#context.isComponentHeld(each.dn)) continue
+      // The guard knows of a failed cleanup, so the watchdog covers it.
+      if (known === undefined || known.isStuck) this.#all.set(each.dn, PAST_LEASE)
+    }
+  }
+
+  probeIdle(groups: readonly CatalogGroup[]): void {
+    const { state } = this.#context
+    const idle = startableComponents(this.#context, groups)
+    this.#requireProbes(dn => idle.includes(dn))
+    if ([...this.#all.values()].some(({ isProbeDue }) => isProbeDue)) state.probeRound = (state.probeRound ?? 0) + 1
+  }
+
+  modelChanged({ catalog: before }: ManagerContext, isNew: (dn: string) => boolean): void {
+    const { catalog } = this.#context
+    for (const [dn, { isStuck }] of this.#all) {
+      const [old, next] = [before.components.get(dn)!, catalog.components.get(dn)]
+      const isSame =
+        next !== undefined &&
+        isDeepStrictEqual(old.component.address, next.component.address) &&
+        before.units.get(old.unitDn)!.nodeDn === catalog.units.get(next.unitDn)!.nodeDn
+      // With `probe = no`, the administrator declares that the finding means nothing.
+      if (!isSame || (!isStuck && hasProbe(before, old) && !hasProbe(catalog, next))) this.#all.delete(dn)
+    }
+    this.#requireProbes(isNew)
+  }
+
+  beforeDecisions(): void {}
+
+  #on(nodeDn: string): readonly CatalogComponent[] {
+    return this.#context.unitsOn(nodeDn).flatMap(({ components }) => components)
+  }
+
+  /** While its agent is joined, the addresses of a node are reported with the fitness of their units. */
+  #monitoredOn(nodeDn: string): readonly CatalogComponent[] {
+    return this.#on(nodeDn).filter(({ component }) => component.address === undefined)
+  }
+
+  #isNewFailure(component: CatalogComponent, reported: Observation | undefined): boolean {
+    const context = this.#context
+    const isManaged = !context.isMaintained(context.groupOf(component.unitDn).dn)
+    return reported?.isStuck === true && isManaged && context.isIdle(component)
+  }
+
+  #note(components: readonly CatalogComponent[], { observed, copies = [], lingering = [] }: CopyReport): void {
+    for (const each of components) {
+      const listed = copies.includes(each.dn) || lingering.includes(each.dn) ? REPORTED_COPY : NEVER_STARTED
+      const next = observed === undefined ? listed : observed[each.dn]
+      if (next !== undefined) this.#set(each, next)
+    }
+  }
+
+  /** A failed cleanup ends only with a successful one. */
+  #set({ dn }: CatalogComponent, { state, evidence }: Observation): void {
+    const known = this.#all.get(dn)
+    if (!known?.isStuck) this.#all.set(dn, { ...known, state, evidence })
+  }
+
+  #requireProbes(isDue: (dn: string) => boolean): void {
+    for (const [nodeDn, { owner, reportsProbes }] of this.#context.state.nodes) {
+      if (owner !== undefined && reportsProbes)
+        this.#setProbesDue(
+          this.#on(nodeDn).filter(({ dn }) => isDue(dn)),
+          true,
+        )
+    }
+  }
+
+  #setProbesDue(components: readonly CatalogComponent[], isDue: boolean): void {
+    for (const each of components) {
+      const { isProbeDue, ...known } = this.of(each) ?? NEVER_STARTED
+      if (isDue && hasProbe(this.#context.catalog, each)) this.#all.set(each.dn, { ...known, isProbeDue: true })
+      else if (isProbeDue) this.#all.set(each.dn, known)
+    }
+  }
+
+  /** A node that has reported or left by itself has some time to join before it is fenced. */
+  #awaitReturn(nodeDn: string): void {
+    this.#context.stopTimer(straysTimer(nodeDn))
+    if (this.awaitsNode(nodeDn)) this.#context.startTimer(straysTimer(nodeDn), PROBE_WAIT_MS)
+  }
+}

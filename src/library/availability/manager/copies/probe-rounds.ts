@@ -1,0 +1,36 @@
+// A component that a load adds or changes, or that was locked, may already run on any node, so it starts only after
+// their probes. In: the context. Out: which components are probed, and the id of the current round of probes.
+
+import { isProbed } from '../../../../engine/config/amf/probe-default.js'
+import type { ManagerContext } from '../context.js'
+import { type Catalog, type CatalogComponent, type CatalogGroup, cleanupCommandName } from '../model/catalog.js'
+import { digestOf } from '../model/model-copies.js'
+import type { AmfState } from '../state.js'
+
+/** Changes whenever earlier probes no longer count. */
+export function probeIdOf({ model, probeRound }: AmfState): string {
+  return probeRound === undefined ? digestOf(model) : `${digestOf(model)} ${probeRound}`
+}
+
+/** True if agents run the component's monitor to find copies. They need a command with which to stop one. */
+export function hasProbe({ units }: Catalog, { component, unitDn }: CatalogComponent): boolean {
+  return cleanupCommandName(component) !== undefined && isProbed(component, units.get(unitDn)!.unit)
+}
+
+/** The components of these groups that may start, and run on no node. */
+export function startableComponents(context: ManagerContext, groups: readonly CatalogGroup[]): readonly string[] {
+  const { state, catalog } = context
+  return groups
+    .filter(({ dn, instances }) => !context.isMaintained(dn) && instances.some(each => !state.admin.has(each.dn)))
+    .filter(({ units }) => units.some(({ around }) => around.every(dn => !state.admin.has(dn))))
+    .flatMap(({ units }) => units.flatMap(({ components }) => components.map(({ dn }) => dn)))
+    .filter(dn => peersOf(catalog, dn).every(each => context.component(each).presence === 'uninstantiated'))
+}
+
+/** The components of the same name in all units of the group. */
+export function peersOf({ components, units, groups }: Catalog, dn: string): readonly CatalogComponent[] {
+  const own = components.get(dn)
+  if (own === undefined) return []
+  const all = groups.get(units.get(own.unitDn)!.groupDn)!.units.flatMap(unit => unit.components)
+  return all.filter(({ component }) => component.name === own.component.name)
+}

@@ -1,0 +1,55 @@
+// The state of each pair of node and component: stopped, running or unknown. In: the manager's own orders, and the
+// evidence that agents have reported. Out: the state with its evidence.
+
+import type { ManagerContext } from '../context.js'
+import type { CatalogComponent } from '../model/catalog.js'
+import type { Observation } from '../state.js'
+
+export const FOREIGN_ADDRESS: Observation = { state: 'running', evidence: 'the host has the address' }
+export const FAILED_CLEANUP: Observation = { state: 'unknown', evidence: 'its cleanup has failed', isStuck: true }
+export const REPORTED_COPY: Observation = { state: 'unknown', evidence: 'its agent has reported a possible copy' }
+export const NEVER_STARTED: Observation = { state: 'stopped', evidence: 'no start or copy is known' }
+const NOT_PROBED: Observation = { state: 'unknown', evidence: 'the node must probe it, and stop any copy' }
+
+export function isCopy(observation: Observation | undefined): boolean {
+  return observation !== undefined && observation.state !== 'stopped'
+}
+
+/** The state of a component, apart from what the manager has started. */
+export function observedStateOf(context: ManagerContext, component: CatalogComponent): Observation {
+  const observation = context.copies.of(component) ?? NEVER_STARTED
+  // rule: gate-copy-is-not-stopped
+  if (isCopy(observation)) return observation
+  // rule: gate-awaits-probe
+  if (observation.isProbeDue) return NOT_PROBED
+  const unit = context.catalog.units.get(component.unitDn)!
+  const isUnchecked = context.isReachable(unit) && context.unit(unit).fitness === undefined
+  if (component.component.address !== undefined && isUnchecked) return NOT_PROBED
+  return { state: 'stopped', evidence: observation.evidence }
+}
+
+export function runStateOf(context: ManagerContext, component: CatalogComponent): Observation {
+  const unit = context.catalog.units.get(component.unitDn)!
+  if (context.isHeld(unit)) return { state: 'unknown', evidence: 'it is in maintenance mode' }
+  if (context.isIdle(component)) return observedStateOf(context, component)
+  const { presence, order } = context.component(component)
+  if (presence === 'termination_failed') return FAILED_CLEANUP
+  if (!context.isReachable(unit)) return { state: 'unknown', evidence: 'the node is lost' }
+  if (presence === 'instantiated' && order === undefined)
+    return { state: 'running', evidence: 'its start has succeeded' }
+  return {
+    state: 'unknown',
+    evidence: `it is ${(order?.kind ?? 'instantiate') === 'instantiate' ? 'starting' : 'stopping'}`,
+  }
+}
+
+/** The copies of a unit that need attention, apart from foreign addresses and failed cleanups, which have their own. */
+export function possibleCopiesOf(
+  context: ManagerContext,
+  components: readonly CatalogComponent[],
+): readonly CatalogComponent[] {
+  return components.filter(each => {
+    const isUnfit = each.component.address && context.isReachable(context.catalog.units.get(each.unitDn)!)
+    return !isUnfit && context.isIdle(each) && isCopy(context.copies.of(each))
+  })
+}

@@ -1,0 +1,37 @@
+// Explains where components are stopped, running or unknown. In: the context. Out: each state with its evidence, and
+// the command that helps against a copy.
+
+import type { ManagerContext } from '../context.js'
+import { possibleCopiesOf, runStateOf } from '../copies/run-state.js'
+import type { CatalogUnit } from '../model/catalog.js'
+import { groupsOf } from '../progress.js'
+import type { Blockers } from './blockers.js'
+
+export const COPY_REMEDY =
+  'Stop the copy by hand. If there is none, correct the monitor or set probe = no, then: corosync-amf load FILE'
+
+export function copyLines(context: ManagerContext, blockers: Blockers, unit: CatalogUnit): readonly string[] {
+  const node = blockers.words(unit.nodeDn)
+  const probes = unit.components
+    .filter(each => context.copies.of(each)?.isProbeDue)
+    .map(({ dn }) => `${node} must probe ${blockers.words(dn)}, and stop any copy, before another node starts it.`)
+  const copies = possibleCopiesOf(context, unit.components).flatMap(each => [
+    `${node} may have a copy of ${blockers.words(each.dn)}: ${context.copies.of(each)!.evidence}. No other node starts it until it has stopped there.`,
+    context.isReachable(unit)
+      ? COPY_REMEDY
+      : `Start corosync on ${node}. Or stop the copy by hand, then: ${blockers.command('confirm-down', unit.nodeDn)}`,
+  ])
+  return [...probes, ...copies]
+}
+
+/** One line for each pair of node and component in the groups that the name refers to. */
+export function runStateLines(context: ManagerContext, dn: string): readonly string[] {
+  return groupsOf(context.catalog, dn).flatMap(({ group, units }) =>
+    units.flatMap(({ unit, components }) =>
+      components.map(each => {
+        const { state, evidence } = runStateOf(context, each)
+        return `On ${unit.node}, ${each.component.name} of ${group.name} is ${state}: ${evidence}.`
+      }),
+    ),
+  )
+}

@@ -1,0 +1,42 @@
+// Decides whether work may start: in every other unit it is stopped, or that unit's node is fenced, confirmed down, or
+// past the lease that its guard enforces. node-agents.ts applies those three events. In: the context, and the part that
+// would start. Out: the decision.
+
+import type { ManagerContext } from './context.js'
+import { observedStateOf } from './copies/run-state.js'
+import { mayHaveDecided } from './fencing.js'
+import type { PartState } from './state.js'
+
+export function mayStart(context: ManagerContext, part: PartState): boolean {
+  const { unit, instance } = part
+  const others = context.partsOf({ instance }).filter(other => other.unit !== unit)
+  // rule: one-active-unit
+  if (others.some(other => other.mayBeActive && !context.isPlannedActive(instance, other.unit))) return false
+  const { group, units } = context.groupOf(unit)
+  const isTakeover = group.redundancy !== 'nwayactive' && context.state.instances.get(instance)!.lastUnit !== unit
+  // rule: doubt-blocks-activation
+  if (isTakeover && units.some(each => mayHaveDecided(context, each))) return false
+  return !context.copies.blocks(part)
+}
+
+/** The condition on copies from feature level 6 on. */
+export function isStoppedElsewhere(context: ManagerContext, part: PartState): boolean {
+  const { group, units } = context.groupOf(part.unit)
+  // A copy of a component that already runs in this unit does not keep another component from restarting.
+  const running = context
+    .partsOf({ unit: part.unit, instance: part.instance })
+    .filter(each => each !== part && each.mayBeActive)
+    .map(each => context.catalog.components.get(each.component)!.component.name)
+  return units
+    .flatMap(({ dn, components }) => (dn === part.unit ? [] : components))
+    .filter(({ component }) => group.redundancy !== 'nwayactive' || component.address !== undefined)
+    .every(each => running.includes(each.component.name) || observedStateOf(context, each).state === 'stopped')
+}
+
+/** True if a start in the group waits for a copy or a probe. */
+export function awaitsCopy(context: ManagerContext, groupDn: string): boolean {
+  return context.catalog.groups
+    .get(groupDn)!
+    .instances.flatMap(({ dn }) => context.partsOf({ instance: dn }))
+    .some(part => !part.mayBeActive && context.isPlannedActive(part.instance, part.unit) && context.copies.blocks(part))
+}
