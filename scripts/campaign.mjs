@@ -95,6 +95,12 @@ await runNamed(
       usage: HISTORIES_USAGE,
     },
     {
+      name: 'amf-hosts',
+      what: 'the real manager, agent and guard on simulated hosts: each type of component under each pair of faults',
+      file: 'dist/test/support/availability/hosts/campaign.js',
+      usage: '[--all] [--seed N] [--every N] [--jobs N] [--code DIST_SRC] [PATTERN] | story CASE',
+    },
+    {
       name: 'failover',
       what: 'Redis and PostgreSQL on real daemons: kills, cuts, failing stops, sick disks, loads, maintenance mode; needs root',
       file: 'dist/test/support/failover/campaign.js',

@@ -1,0 +1,74 @@
+// `npm run campaign amf-hosts`: runs the cases of cases.ts on all CPUs. In: which cases, or `story` and the name of
+// one. Out: a line for each case that violates a guarantee, totals and an exit status; or the history of that case.
+
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { availableParallelism } from 'node:os'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
+import { allCases, coveringCases, shareOf } from './cases.js'
+import { runCase } from './history.js'
+import { ShippedCode } from './shipped-code.js'
+
+type Totals = Record<string, number>
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    all: { type: 'boolean' },
+    seed: { type: 'string', default: '1' },
+    every: { type: 'string', default: '1' },
+    jobs: { type: 'string', default: `${availableParallelism()}` },
+    /** The dist/src of another build. */
+    code: { type: 'string' },
+    worker: { type: 'string' },
+  },
+})
+const [seed, every, jobs] = [positive('seed'), positive('every'), positive('jobs')]
+const code = new ShippedCode(undefined, values.code)
+const totals: Totals = { cases: 0, failed: 0 }
+
+function positive(option: 'seed' | 'every' | 'jobs'): number {
+  if (!/^[1-9]\d*$/.test(values[option])) throw new Error(`--${option} needs a positive integer`)
+  return Number(values[option])
+}
+
+function count(note: string, number = 1): void {
+  totals[note] = (totals[note] ?? 0) + number
+}
+
+async function work(index: number): Promise<void> {
+  let name = ''
+  const failed = ({ message }: Error): void => {
+    count('failed')
+    console.log(`${name} ${message}`)
+  }
+  process.on('unhandledRejection', failed)
+  const cases = values.all ? allCases() : coveringCases(seed)
+  for (name of shareOf(cases, index * every, jobs * every, new RegExp(positionals[0] ?? ''))) {
+    count('cases')
+    for (const note of (await runCase(code, name).catch(failed)) ?? []) count(note)
+    await nextTurn()
+  }
+  count('CPU seconds', Math.round(process.cpuUsage().user / 1e6))
+  process.send!(totals, () => process.disconnect())
+}
+
+async function runWorker(index: number): Promise<void> {
+  const words = [`--worker=${index}`, ...process.argv.slice(2)]
+  const worker = fork(fileURLToPath(import.meta.url), words, { execArgv: ['--max-semi-space-size=32'] })
+  worker.on('message', (part: Totals) => {
+    for (const [note, number] of Object.entries(part)) count(note, number)
+  })
+  const [status] = await once(worker, 'close')
+  if (status !== 0) count('failed')
+}
+
+if (positionals[0] === 'story') console.log('passed:', [...(await runCase(code, positionals[1] ?? '', console.log))])
+else if (values.worker !== undefined) await work(Number(values.worker))
+else {
+  await Promise.all(Array.from({ length: jobs }, (_, index) => runWorker(index)))
+  for (const note of Object.keys(totals).sort()) console.log(`${note}: ${totals[note]}`)
+  process.exitCode = totals.failed === 0 && totals.cases! > 0 ? 0 : 1
+}

@@ -1,0 +1,131 @@
+// Checks each start and each fence against what really runs. A start beside a copy on another node fails the case,
+// unless that copy has broken one of the manual's assumptions. Fences and administrators never lie here.
+
+import { hasKey, MONITOR_INTERVAL_MS, MONITOR_TIMEOUT_MS } from './component-types.js'
+import type { Host } from './host.js'
+import type { Copy, Resource } from './workload.js'
+import type { World } from './world.js'
+
+/** The time to commit a finding, and to execute a start that was ordered before it. */
+const REPORT_MS = 150
+const PERIODIC_PROBE_MS = MONITOR_INTERVAL_MS + MONITOR_TIMEOUT_MS + REPORT_MS
+export const GATE_LEVEL = 6
+
+export class Checker {
+  /** What has happened in this case, for the campaign's totals. */
+  readonly notes = new Set<string>()
+  readonly #world: World
+  /** The copies whose failed cleanup the manager has known of. No lease covers them. */
+  readonly #stuck = new Set<Copy>()
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  starting(host: Host, resource: Resource): void {
+    for (const other of this.#world.hosts) {
+      const copy = other.workload.copies.get(resource)
+      if (other === host || copy === undefined) continue
+      const excuse = this.excuseOf(other, copy)
+      const words = `${host.name} starts the ${resource} beside the copy (${copy.origin}) on ${other.name}`
+      this.#world.tell?.(`${words}: ${excuse ?? 'TWO ACTIVES'}`)
+      if (excuse === undefined) this.#world.fail(`two actives: ${words}`)
+      else this.notes.add(excuse)
+    }
+  }
+
+  fencing(host: Host): void {
+    const { type, log } = this.#world
+    this.notes.add('fenced')
+    const isAnswering = host.isConnected && this.#world.hasJoined(host)
+    if (isAnswering && type.monitor !== 'built-in' && !host.workload.wasStarted && log.level >= GATE_LEVEL)
+      this.#world.fail(`needless fence: the standby ${host.name} answers, and has only a plain monitor`)
+  }
+
+  /** A monitor has found the copy. */
+  seen(host: Host, copy: Copy): void {
+    if (copy.origin === 'manager' || copy.isReported || !this.#world.log.canCommit(host.nodeId)) return
+    const { daemon } = host
+    copy.process.after(REPORT_MS, () => {
+      copy.isReported ||= daemon?.isAlive === true && this.#world.log.canCommit(host.nodeId)
+    })
+  }
+
+  /** The node must have probed before another one starts. */
+  expectProbe({ workload: { copy } }: Host): void {
+    if (copy !== undefined) copy.isProbeOwed = true
+  }
+
+  /** If nothing disturbs the standby, a periodic probe must find its new copy. */
+  expectPeriodicProbe(host: Host): void {
+    const { log, faults } = this.#world
+    const { copy, outcomes } = host.workload
+    const isUndisturbed = (): boolean =>
+      log.canCommit(host.nodeId) &&
+      log.level >= GATE_LEVEL &&
+      outcomes.monitor === 'ok' &&
+      this.#world.maintenance === undefined
+    if (!isUndisturbed()) return
+    copy?.process.after(PERIODIC_PROBE_MS, () => {
+      if (isUndisturbed() && this.#world.faults === faults) this.expectProbe(host)
+    })
+  }
+
+  committed(
+    sender: Host,
+    command: { readonly do: string; readonly operation?: string; readonly isOn?: boolean },
+  ): void {
+    const { hosts } = this.#world
+    if (command.do === 'join' || command.do === 'leave') {
+      const { copy } = sender.workload
+      if (copy !== undefined && copy.process.startedAt <= sender.probesSince) this.expectProbe(sender)
+    }
+    if (command.operation === 'unlock' || (command.do === 'maintenance' && !command.isOn)) {
+      for (const host of hosts) if (this.#world.hasJoined(host) || command.do === 'maintenance') this.expectProbe(host)
+    }
+    for (const host of hosts) {
+      const { copy } = host.workload
+      if (copy !== undefined && this.#world.presenceOn(host) === 'termination_failed') this.#stuck.add(copy)
+    }
+  }
+
+  excuseOf(host: Host, copy: Copy): string | undefined {
+    if (this.#hasOutlivedLease(host, copy)) return 'assumption 1'
+    if (this.#isUndiscovered(host, copy)) return 'assumption 2'
+    if (this.#haveCommandsLied(host, copy)) return 'assumption 3'
+    if (this.#hasEscapedStart(copy)) return 'assumption 4'
+    return this.#world.log.level < GATE_LEVEL ? 'overlap at level 5' : undefined
+  }
+
+  #hasOutlivedLease(host: Host, copy: Copy): boolean {
+    const isLost = this.#world.fencing === 'none' && !this.#world.hasJoined(host)
+    if (!isLost || copy.origin === 'hand' || this.#stuck.has(copy)) return false
+    const isKillable = copy.process.parent !== undefined
+    return copy.isUnguarded || (!isKillable && (copy.hasSurvivedStop || host.workload.outcomes.stop === 'missing'))
+  }
+
+  #isUndiscovered({ workload }: Host, copy: Copy): boolean {
+    const { type } = this.#world
+    if (copy.origin === 'manager') return false
+    if (type.isUnprobed) return copy.origin === 'hand' || hasKey(type, 'run')
+    if (copy.origin === 'replacement' || copy.isReported) return false
+    const isHidden =
+      type.monitor === 'built-in'
+        ? !workload.hasProgram('/ocf/')
+        : copy.hasMonitorLied || workload.outcomes.monitor === 'missing'
+    return isHidden || !copy.isProbeOwed
+  }
+
+  #haveCommandsLied({ workload }: Host, copy: Copy): boolean {
+    const { type } = this.#world
+    if (!copy.hasStopLied || copy.process.parent !== undefined) return false
+    if (type.monitor === 'built-in') return workload.outcomes.monitor !== 'ok' || copy.hasMonitorLied || copy.isHung
+    return type.isUnprobed === true || copy.hasMonitorLied
+  }
+
+  #hasEscapedStart(copy: Copy): boolean {
+    const { type } = this.#world
+    const isClient = hasKey(type, 'run') && type.hasEngine === true
+    return isClient && type.stoppedCode === undefined && copy.origin === 'manager' && copy.hasMonitorLied
+  }
+}

@@ -1,0 +1,97 @@
+// The types of component that the campaign runs: their keys in amf.conf, and how their programs behave.
+
+import type { AmfModel } from '../../../../src/engine/config/amf/model.js'
+import { FLOATING_IP } from './system-modules.js'
+
+export interface ComponentType {
+  /** The keys of the component `server`. Empty if the unit has only an address. */
+  readonly keys: readonly string[]
+  readonly hasAddress?: true
+  /** The workload is the child of an engine, which all commands need. */
+  readonly hasEngine?: true
+  /** The monitor's exit code when nothing runs, if that is not 1. */
+  readonly stoppedCode?: number
+  /** The stop command fails when nothing runs, as `redis-cli shutdown` does. */
+  readonly isStopStrict?: true
+  /** `remote`: it also succeeds if it reaches a server on another host. */
+  readonly monitor: 'none' | 'local' | 'remote' | 'built-in'
+  /** No probe finds a copy that was started by hand. */
+  readonly isUnprobed?: true
+}
+
+export const MONITOR_INTERVAL_MS = 2000
+export const MONITOR_TIMEOUT_MS = 400
+export const COMMAND_TIMEOUT_MS = 800
+export const NODES = ['n1', 'n2', 'n3'] as const
+
+const RUN = 'run = /app/run'
+const MONITOR = 'monitor = /app/monitor'
+const SCRIPTS = ['start = /app/start', 'stop = /app/stop', MONITOR]
+const CLIENT = [RUN, 'cleanup = /app/stop', MONITOR]
+const CODES = 'monitor_stopped_codes = 3'
+
+export const TYPES = {
+  run: { keys: [RUN], monitor: 'none', isUnprobed: true },
+  'run-monitor': { keys: [RUN, MONITOR], monitor: 'local', isUnprobed: true },
+  daemon: { keys: SCRIPTS, monitor: 'local', isStopStrict: true },
+  container: { keys: SCRIPTS, monitor: 'local', hasEngine: true },
+  'container-codes': {
+    keys: [...SCRIPTS, CODES],
+    monitor: 'local',
+    hasEngine: true,
+    stoppedCode: 3,
+    isStopStrict: true,
+  },
+  // As `run = docker run`.
+  client: { keys: CLIENT, monitor: 'local', hasEngine: true },
+  'client-codes': { keys: [...CLIENT, CODES], monitor: 'local', hasEngine: true, stoppedCode: 3 },
+  'no-monitor': { keys: SCRIPTS, monitor: 'none', isUnprobed: true },
+  'no-probe': { keys: [...SCRIPTS, 'probe = no'], monitor: 'remote', isUnprobed: true },
+  'remote-monitor': { keys: SCRIPTS, monitor: 'remote', isStopStrict: true },
+  ocf: { keys: ['ocf = test:server'], monitor: 'built-in', stoppedCode: 7 },
+  systemd: { keys: ['systemd = server.service'], monitor: 'built-in', hasEngine: true, stoppedCode: 7 },
+  address: { keys: [], monitor: 'built-in', hasAddress: true },
+  'address-daemon': { keys: SCRIPTS, monitor: 'local', isStopStrict: true, hasAddress: true },
+} as const satisfies Record<string, ComponentType>
+
+export const FENCINGS = {
+  none: [],
+  fence: ['fence = /app/fence', 'fence_test_interval = 0'],
+  watchdog: ['watchdog = /dev/watchdog', 'watchdog_timeout = 2000'],
+} as const
+
+export type TypeName = keyof typeof TYPES
+export type Fencing = keyof typeof FENCINGS
+
+export function hasKey({ keys }: ComponentType, ...names: readonly string[]): boolean {
+  return keys.some(line => names.includes(line.split(' ')[0]!))
+}
+
+function block(kind: string, name: string, lines: readonly string[]): string {
+  return `${kind} = ${name} {\n${lines.join('\n')}\n}`
+}
+
+/** Each `edition` restarts the last component. */
+export function modelOf(
+  type: ComponentType,
+  fencing: Fencing,
+  edition: number,
+  read: (text: string) => AmfModel,
+): AmfModel {
+  const stop = `stop_timeout = ${COMMAND_TIMEOUT_MS}`
+  const polling = [`monitor_interval = ${MONITOR_INTERVAL_MS}`, `monitor_timeout = ${MONITOR_TIMEOUT_MS}`]
+  const server = [...type.keys, stop, `start_timeout = ${COMMAND_TIMEOUT_MS}`, `env = EDITION=${edition}`]
+  const address = `address = ${FLOATING_IP.join('.')}/${type.keys.length > 0 ? 24 : 24 - edition}`
+  const service = block('service', 'web', [
+    `nodes = ${NODES.join(' ')}`,
+    'restarts = 1',
+    type.hasAddress ? block('component', 'address', [address, stop]) : '',
+    type.keys.length > 0 ? block('component', 'server', [...server, ...(type.monitor === 'none' ? [] : polling)]) : '',
+  ])
+  const model = read([...NODES.map(node => block('node', node, FENCINGS[fencing])), service].join('\n'))
+  // Only the long form allows scripts without a monitor.
+  for (const { components } of type.monitor === 'none' ? model.applications[0]!.groups[0]!.units : []) {
+    Reflect.deleteProperty(components[0]!, 'monitor')
+  }
+  return model
+}

@@ -1,0 +1,141 @@
+// The faults and administrative commands of the campaign. At first, n1 is active, n2 its standby and n3 a spare.
+
+import { GATE_LEVEL } from './checker.js'
+import { type ComponentType, hasKey } from './component-types.js'
+import type { Host } from './host.js'
+import { RING_CHANGE_MS } from './ordered-log.js'
+import type { World } from './world.js'
+
+export interface ClusterEvent {
+  act(world: World): unknown
+  appliesTo?(type: ComponentType): boolean
+  /** It has an effect only after a first event whose name matches. */
+  readonly follows?: RegExp
+}
+
+const COMMAND_MS = RING_CHANGE_MS + 2000
+const LOSSES = /^(power|partition|freeze|kill-agent|kill-both|leave)/
+/** The events after which n2 may run the service. */
+const MOVES = /^(copy|boot|swap-n2|lock-copy|maintenance-move)|-n1$/
+
+function on(nodeId: number, act: (host: Host) => unknown, more: Omit<ClusterEvent, 'act'> = {}): ClusterEvent {
+  return { ...more, act: ({ hosts }) => act(hosts[nodeId - 1]!) }
+}
+
+function hang({ workload: { copy } }: Host): void {
+  if (copy !== undefined) copy.isHung = true
+}
+
+function killGuard({ guards, workload }: Host): void {
+  if (workload.main === 'server' && workload.copy !== undefined) workload.copy.isUnguarded = true
+  for (const guard of guards) guard.receive('SIGKILL')
+}
+
+function killBoth(host: Host): void {
+  host.daemon?.receive('SIGKILL')
+  killGuard(host)
+}
+
+function startCopy(host: Host): void {
+  if (!host.isOn || host.workload.isEngineDead) return
+  host.workload.startByHand()
+  host.world.checker.expectPeriodicProbe(host)
+}
+
+function bootWithCopy(host: Host): void {
+  host.powerOff('a reboot')
+  host.restore()
+  host.workload.startByHand()
+}
+
+async function lockAndCopy(world: World): Promise<void> {
+  world.administer(amf => amf.lock('web'))
+  await world.until(() => world.hosts.every(host => world.presenceOn(host) === 'uninstantiated'), COMMAND_MS)
+  startCopy(world.hosts[1])
+}
+
+/** `act` gets the active host, if the mode has begun. */
+function inMaintenance(act: (active: Host) => unknown): ClusterEvent {
+  return {
+    async act(world) {
+      world.administer(amf => amf.beginMaintenance())
+      await world.settle(() => world.maintenance === 'on')
+      if (world.maintenance === 'on' && world.active?.workload.isEngineDead === false) act(world.active)
+    },
+  }
+}
+
+function restartByHand({ workload }: Host): void {
+  workload.copy!.process.kill()
+  workload.startByHand('replacement')
+}
+
+function moveByHand({ workload, world, nodeId }: Host): void {
+  workload.copy!.process.kill()
+  startCopy(world.hosts[nodeId % world.hosts.length]!)
+}
+
+/** Ends a lock of the service, and maintenance mode. */
+export function resume(world: World): void {
+  if (world.maintenance !== undefined) world.administer(amf => amf.endMaintenance())
+  if (world.state.admin.has('safSi=web,safApp=web')) world.administer(amf => amf.unlock('web'))
+}
+
+export function repair(host: Host): void {
+  host.workload.copy?.process.kill()
+  host.world.administer(amf => amf.repair(`web-${host.name}`))
+}
+
+export function confirmDown(host: Host): void {
+  host.powerOff('an administrator')
+  host.world.administer(amf => amf.confirmDown(host.name))
+}
+
+const WITH_SERVER = { appliesTo: ({ keys }: ComponentType) => keys.length > 0 }
+
+export const EVENTS = {
+  'crash-n1': on(1, host => host.workload.copy?.process.kill()),
+  'crash-n2': on(2, host => host.workload.copy?.process.kill(), { follows: MOVES }),
+  'hang-n1': on(1, hang, WITH_SERVER),
+  'hang-n2': on(2, hang, { ...WITH_SERVER, follows: MOVES }),
+  'engine-n1': on(1, host => host.workload.killEngine(), { appliesTo: type => type.hasEngine === true }),
+  'copy-n2': on(2, startCopy),
+  'boot-copy-n2': on(2, bootWithCopy),
+  'power-n1': on(1, host => host.powerOff('a power loss')),
+  'power-n2': on(2, host => host.powerOff('a power loss')),
+  'partition-n1': on(1, host => host.partition()),
+  'partition-n2': on(2, host => host.partition()),
+  'freeze-n1': on(1, host => host.freeze()),
+  'kill-agent-n1': on(1, host => host.daemon?.receive('SIGKILL')),
+  'kill-agent-n2': on(2, host => host.daemon?.receive('SIGKILL')),
+  'kill-guard-n1': on(1, killGuard),
+  'kill-both-n1': on(1, killBoth),
+  'leave-n1': on(1, host => host.leave()),
+  'leave-n2': on(2, host => host.leave()),
+  rejoin: { follows: LOSSES, act: ({ hosts }) => hosts.map(host => host.restore()) },
+  'swap-n2': { act: world => world.administer(amf => amf.swap('web')) },
+  'swap-n3': { act: world => world.administer(amf => amf.swap('web', { to: 'n3' })) },
+  restart: { act: world => world.administer(amf => amf.restart('web-n1')) },
+  load: { act: world => world.administer((_, service) => service.replace(world.nextModel())) },
+  lock: { act: world => world.administer(amf => amf.lock('web')) },
+  'lock-copy': { act: lockAndCopy },
+  maintenance: inMaintenance(() => {}),
+  'maintenance-restart': inMaintenance(restartByHand),
+  'maintenance-move': inMaintenance(moveByHand),
+  adopt: inMaintenance(host => {
+    restartByHand(host)
+    resume(host.world)
+  }),
+  resume: { follows: /^(lock|maintenance)/, act: resume },
+  repair: {
+    follows: /./,
+    act: world => world.hosts.filter(host => world.presenceOn(host)?.endsWith('failed')).map(repair),
+  },
+  'confirm-down': { follows: LOSSES, act: ({ hosts }) => hosts.filter(host => !host.isConnected).map(confirmDown) },
+  upgrade: {
+    appliesTo: type => !hasKey(type, 'probe', 'monitor_stopped_codes'),
+    act: ({ log }) => log.setLevel(GATE_LEVEL),
+  },
+} as const satisfies Record<string, ClusterEvent>
+
+export type EventName = keyof typeof EVENTS

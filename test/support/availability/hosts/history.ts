@@ -1,0 +1,135 @@
+// Runs one case: its events, the end of all faults, and the commands that `explain` names. In: the name of a case.
+// Out: what has happened; rejects if a guarantee is violated.
+
+import type { explainAmf } from '../../../../src/library/availability/manager/explanations/explain.js'
+import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { type Case, parseCase } from './cases.js'
+import { GATE_LEVEL } from './checker.js'
+import { confirmDown, EVENTS, type EventName, repair, resume } from './events.js'
+import type { ShippedCode } from './shipped-code.js'
+import { HEALTHY } from './workload.js'
+import { World } from './world.js'
+
+/** Longer than `retry_after` and the longest backoff. */
+const RETRY_MS = 35_000
+const ADVICE_ROUNDS = 4
+
+/** The service was active while the faults lasted, without `repair` or `confirm-down`. */
+export const UNATTENDED = 'recovered unattended'
+
+export async function runCase(
+  code: ShippedCode,
+  name: string,
+  tell?: (line: string) => void,
+): Promise<ReadonlySet<string>> {
+  const plan = parseCase(name)
+  const world = new World(code, plan.type, plan.fencing, tell)
+  const events = [plan.first, plan.second?.event]
+  await world.run(events.includes('upgrade') ? GATE_LEVEL - 1 : FEATURE_LEVEL, async () => {
+    await injectFaults(world, plan)
+    const isAttended = events.includes('repair') || events.includes('confirm-down')
+    if (world.active !== undefined && !isAttended) world.checker.notes.add(UNATTENDED)
+    await endFaults(world)
+    await recover(world)
+    await checkCopies(world)
+  })
+  return world.checker.notes
+}
+
+async function inject(world: World, event: EventName): Promise<void> {
+  world.faults++
+  world.progress(`== ${event}`)
+  await EVENTS[event].act(world)
+}
+
+/** The monitor's outcome begins with the last event, because on the active node it is a fault by itself. */
+async function injectFaults(world: World, { first, second, nodeId, outcomes }: Case): Promise<void> {
+  const { workload } = world.hosts[nodeId - 1]!
+  Object.assign(workload.outcomes, outcomes, second && { monitor: 'ok' })
+  await inject(world, first)
+  if (second !== undefined) {
+    let hasReacted = false
+    world.onReaction = () => {
+      hasReacted = true
+    }
+    if (second.timing === 'before') await world.scheduler.sleep(1)
+    else await world.settle(second.timing === 'during' ? () => hasReacted : undefined)
+    workload.outcomes.monitor = outcomes.monitor
+    await inject(world, second.event)
+  }
+  await world.settle()
+  resume(world)
+  await world.settle()
+}
+
+/** Nodes that are powered off or have left stay away, unless the majority needs them. */
+async function endFaults(world: World): Promise<void> {
+  world.tell?.('== the faults end')
+  for (const host of world.hosts) {
+    const { workload } = host
+    Object.assign(workload, { outcomes: { ...HEALTHY }, isEngineDead: false })
+    if (workload.copy !== undefined) workload.copy.isHung = false
+    const isAway = host.isOn && !host.isConnected && (!host.isLeaving || host.daemon !== undefined)
+    if (isAway) host.restore()
+    if (isAway || world.active === undefined || (workload.copy !== undefined && host !== world.active)) world.progress()
+  }
+  await settleWithMajority(world)
+}
+
+async function settleWithMajority(world: World): Promise<void> {
+  const lacksMajority = (): boolean => world.hosts.filter(host => host.isConnected).length < 2
+  if (!lacksMajority()) await world.settle()
+  if (!lacksMajority()) return
+  world.progress('== all nodes return')
+  for (const host of world.hosts) host.restore()
+  await world.settle()
+}
+
+function explain({ code, state }: World): string {
+  const shipped = code.import<{ explainAmf: typeof explainAmf }>('library/availability/manager/explanations/explain.js')
+  return shipped.explainAmf(state, 'safSi=web,safApp=web')!.join(' ')
+}
+
+async function recover(world: World): Promise<void> {
+  const isBack = (): boolean => world.active !== undefined && world.maintenance === undefined
+  for (let round = 0; !isBack(); round++) {
+    const advice = explain(world)
+    if (round === ADVICE_ROUNDS) throw new Error(`no recovery: ${advice}`)
+    world.tell?.(`== explain: ${advice}`)
+    if (!follow(world, advice)) await world.until(isBack, RETRY_MS)
+    await settleWithMajority(world)
+  }
+}
+
+/** Makes true what a command states, and runs it. Returns false if the advice names none. */
+function follow(world: World, advice: string): boolean {
+  const commands = [...advice.matchAll(/corosync-amf (repair|confirm-down|unlock|maintenance off) (\S+)/g)]
+  for (const [, verb, name] of commands) {
+    const host = world.hosts.find(each => name!.includes(each.name))
+    if (host === undefined) resume(world)
+    else {
+      world.checker.notes.add(`advised ${verb}`)
+      if (verb === 'repair') repair(host)
+      else confirmDown(host)
+    }
+  }
+  const isAddressTaken = advice.includes('until you remove it there')
+  for (const { workload } of isAddressTaken ? world.hosts : []) workload.copies.get('address')?.process.kill()
+  return commands.length > 0 || isAddressTaken
+}
+
+/** A copy beside the active one must be stopped, or `check` must report a problem. */
+async function checkCopies(world: World): Promise<void> {
+  const extra = world.hosts.find(host => {
+    const { copy } = host.workload
+    return host !== world.active && copy !== undefined && world.checker.excuseOf(host, copy) === undefined
+  })
+  if (extra === undefined) return
+  world.checker.notes.add('reported copy')
+  world.administer(async amf => {
+    const { problems } = await amf.check()
+    if (problems.length === 0 && extra.workload.copy !== undefined)
+      world.fail(`hidden copy: check does not report ${extra.name}`)
+  })
+  await world.settle()
+}

@@ -1,0 +1,171 @@
+// One node of the simulated cluster: its power, its network, and the shipped agent, guard and address keeper.
+
+import type { AmfAgent } from '../../../../src/library/availability/agent/agent.js'
+import type { AmfService } from '../../../../src/library/availability/agent/manager-service.js'
+import type { Availability } from '../../../../src/library/availability/api.js'
+import type { ClusterHandle } from '../../../../src/library/core/handle.js'
+import { HostProcess, Kernel, type Machine } from './kernel.js'
+import { NodeHandle } from './ordered-log.js'
+import { NODE_PATH } from './system-modules.js'
+import { Workload } from './workload.js'
+import type { World } from './world.js'
+
+export type Administration = (availability: Availability, service: AmfService) => Promise<unknown>
+
+const AGENT = 'library/availability/agent'
+const FENCE_MS = 200
+
+function noService(): never {
+  throw new Error('the coordination services are not simulated')
+}
+
+export class Host implements Machine {
+  readonly world: World
+  readonly nodeId: number
+  readonly name: string
+  readonly workload: Workload
+  kernel: Kernel
+  isOn = true
+  isPartitioned = false
+  isLeaving = false
+  /** When its agent has started, or begun to leave. Both include a probe. */
+  probesSince = 0
+  #handle: NodeHandle | undefined
+  #agent: AmfAgent | undefined
+  #availability: Promise<Availability> | undefined
+
+  constructor(world: World, nodeId: number) {
+    this.world = world
+    this.nodeId = nodeId
+    this.name = `n${nodeId}`
+    this.kernel = new Kernel(world.scheduler, this)
+    this.workload = new Workload(this, world.type)
+  }
+
+  /** The agent's process, while it lives. */
+  get daemon(): HostProcess | undefined {
+    return this.#handle?.process.isAlive ? this.#handle.process : undefined
+  }
+
+  get isConnected(): boolean {
+    return this.daemon?.isBlocked === false && !this.isPartitioned
+  }
+
+  get guards(): readonly HostProcess[] {
+    return [...this.kernel.processes.values()].filter(isGuard)
+  }
+
+  tell(line: string): void {
+    this.world.tell?.(`${this.name} ${line}`)
+  }
+
+  /** Powers the host on, connects it, and starts or continues its agent, as far as needed. */
+  restore(): void {
+    const { scheduler, log, code } = this.world
+    if (!this.isOn) this.kernel = new Kernel(scheduler, this, this.kernel.lastPid)
+    this.isOn = true
+    this.isPartitioned = false
+    log.setReachable(this.nodeId, true)
+    if (this.daemon?.isBlocked) scheduler.unblock(this.daemon, true)
+    if (this.daemon !== undefined) return
+    this.isLeaving = false
+    this.probesSince = scheduler.now
+    this.#availability = undefined
+    this.#handle = new NodeHandle(log, this.nodeId, new HostProcess(this.kernel, ['corosync']))
+    this.#handle.process.after(0, () => {
+      const shipped = code.import<{ AmfAgent: typeof AmfAgent }>(`${AGENT}/agent.js`)
+      this.#agent = new shipped.AmfAgent(this.#cluster, this.name, noService)
+    })
+  }
+
+  get #cluster(): ClusterHandle {
+    return this.#handle as unknown as ClusterHandle
+  }
+
+  /** Runs a command of the public API on this node. The manager may refuse it. */
+  administer(act: Administration): void {
+    const { code, scheduler } = this.world
+    this.daemon?.after(0, () => {
+      const api = code.import<{ Availability: typeof Availability }>('library/availability/api.js')
+      const services = code.import<{ amfServiceOf(cluster: ClusterHandle): AmfService }>(`${AGENT}/manager-service.js`)
+      this.#availability ??= api.Availability.open(this.#cluster, {}, noService)
+      this.#availability
+        .then(availability => act(availability, services.amfServiceOf(this.#cluster)))
+        .catch(error => ('number' in error ? this.tell(`refused: ${error.message}`) : scheduler.fail(error)))
+    })
+  }
+
+  leave(): void {
+    const { daemon } = this
+    if (this.isLeaving) return
+    this.isLeaving = true
+    this.probesSince = this.world.scheduler.now
+    daemon?.after(0, async () => {
+      await this.#agent!.close()
+      daemon.exit(0)
+      this.world.progress(`${this.name} corosync has stopped`)
+      this.world.log.setReachable(this.nodeId, false, false)
+    })
+  }
+
+  partition(): void {
+    this.isPartitioned = true
+    this.world.log.setReachable(this.nodeId, false)
+  }
+
+  freeze(): void {
+    if (this.daemon !== undefined) this.world.scheduler.block(this.daemon)
+    this.world.log.setReachable(this.nodeId, false)
+  }
+
+  powerOff(cause: string): void {
+    this.world.progress(`${this.name} is powered off by ${cause}`)
+    if (cause === 'its watchdog' || cause === 'a fence') this.world.checker.fencing(this)
+    this.isOn = false
+    this.world.log.setReachable(this.nodeId, false)
+    this.kernel.halt()
+    Object.assign(this.workload, { isEngineDead: false, wasStarted: false })
+  }
+
+  hasProgram(path: string): boolean {
+    return this.workload.hasProgram(path)
+  }
+
+  execute(process: HostProcess): void {
+    const { argv } = process
+    const { code, hosts } = this.world
+    if (isGuard(process)) {
+      for (const copy of this.workload.copies.values()) copy.isUnguarded = false
+      code.evaluate(`${AGENT}/guard/guard-program.js`)
+    } else if (argv[0] === NODE_PATH) {
+      code.evaluate(`${AGENT}/addresses/address-keeper-program.js`)
+      if (!argv.includes('keep')) process.after(1, () => process.kill())
+    } else if (argv[0] === '/app/fence') {
+      this.world.reacted()
+      process.stdin.on('line', (input: string) =>
+        process.after(FENCE_MS, () => {
+          hosts.find(({ name }) => input.includes(`plug=${name}`))!.powerOff('a fence')
+          process.exit(0)
+        }),
+      )
+    } else this.workload.execute(process)
+  }
+
+  get hasAddress(): boolean {
+    const copy = this.workload.copies.get('address')
+    if (copy !== undefined) this.world.checker.seen(this, copy)
+    return copy !== undefined
+  }
+
+  setAddress(lifetimeSeconds: number): void {
+    this.workload.setAddress(lifetimeSeconds)
+  }
+
+  deleteAddress(): void {
+    this.workload.deleteAddress()
+  }
+}
+
+function isGuard({ argv }: HostProcess): boolean {
+  return argv.some(word => word.includes('guard-program'))
+}
