@@ -3,9 +3,9 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { cpus, release } from 'node:os'
+import { CHECKOUT } from './checkout.js'
 import { benchCommand } from './options.js'
 
-const ROOT = new URL('../../', import.meta.url)
 const VERSION_COMMANDS = {
   corosync: ['corosync', '-v'],
   libcpg: ['dpkg-query', '--show', 'libcpg4'],
@@ -30,8 +30,8 @@ function versionOf(product: Product): string {
 
 function ourVersion(): string {
   const git = (...args: string[]): string =>
-    spawnSync('git', args, { cwd: ROOT, encoding: 'utf8' }).stdout?.trim() ?? ''
-  const { version } = JSON.parse(readFileSync(new URL('package.json', ROOT), 'utf8'))
+    spawnSync('git', args, { cwd: CHECKOUT, encoding: 'utf8' }).stdout?.trim() ?? ''
+  const { version } = JSON.parse(readFileSync(new URL('package.json', CHECKOUT), 'utf8'))
   // A run changes the documentation itself.
   const isModified = git('status', '--porcelain', '--untracked-files=no', '--', ':!docs', ':!*.md') !== ''
   return `corosync-ts ${version} (commit ${git('rev-parse', '--short=8', 'HEAD') || 'unknown'}${isModified ? ', modified' : ''})`

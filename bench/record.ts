@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { replaceFile } from '../src/cli/replace-file.js'
 import { readmeFigures } from './answers.js'
+import { CHECKOUT } from './checkout.js'
 import { benchCommand } from './options.js'
 import { ANSWERS_PLACE, PERFORMANCE_PAGE, withMeasured } from './page.js'
 import { methodLine } from './provenance.js'
@@ -17,7 +18,7 @@ export const TRIAL_VARIABLE = 'COROSYNC_BENCH_PAGES'
 
 export const isTrial = process.env[TRIAL_VARIABLE] !== undefined
 
-const PAGES = process.env[TRIAL_VARIABLE] ?? fileURLToPath(new URL('../../', import.meta.url))
+const PAGES = process.env[TRIAL_VARIABLE] ?? fileURLToPath(CHECKOUT)
 
 /**
  * Writes a table into its place in the performance page, below its method (`how`) and the versions. Regenerates the

@@ -2,7 +2,7 @@
 // the other nodes, and counts in a map. In: its options as JSON; SIGUSR2 ends the counting. Out: a line for each event.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { ClusterError, startNode } from '../src/index.js'
+import { ClusterError, startNode } from 'corosync-ts'
 
 const WRITE_PAUSE_MS = 10
 

@@ -6,13 +6,14 @@ import { copyFileSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { CHECKOUT } from './checkout.js'
 import { keepFigures, measureTable } from './measure-table.js'
 import { PERFORMANCE_PAGE } from './page.js'
 import { becomesQuiet } from './quiet.js'
 import { TRIAL_VARIABLE } from './record.js'
 import { type BenchTable, TABLES } from './tables.js'
 
-const ROOT = fileURLToPath(new URL('../../', import.meta.url))
+const ROOT = fileURLToPath(CHECKOUT)
 const TRIAL = join(ROOT, 'dist/bench-trial')
 const LIMIT_MS = 10 * 60_000
 const MINUTE_MS = 60_000

@@ -1,31 +1,42 @@
 // Precompiles the programs with V8 for the Node.js that runs this file, so that they start faster. The build calls it,
-// and so does the Debian package at installation.
-// usage: node bin/compile.cjs [FOLDER]     the folder of the bundles; the default is dist/programs
+// and so do the Debian package and the rpm at installation.
+// usage: node bin/compile.cjs
 
-const { closeSync, fsyncSync, openSync, readdirSync, readFileSync, renameSync, writeFileSync } = require('node:fs')
-const { join } = require('node:path')
+const {
+  closeSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} = require('node:fs')
+const { basename, join } = require('node:path')
 const { setFlagsFromString } = require('node:v8')
-const { Script } = require('node:vm')
-const { markOf } = require('./start.cjs')
-
-const folder = process.argv[2] ?? join(__dirname, '..', 'dist', 'programs')
+const { CACHE, CHUNKS, compiledCode, markOf, scriptOf } = require('./start.cjs')
 
 /** Writes the file atomically, because V8 crashes on code that a power cut has left incomplete. */
 function writeWhole(path, content) {
-  const fd = openSync(`${path}.new`, 'w')
+  const fd = openSync(`${path}.new`, 'w', 0o644)
   writeFileSync(fd, content)
   fsyncSync(fd)
   closeSync(fd)
   renameSync(`${path}.new`, path)
 }
 
-for (const name of readdirSync(folder)) {
-  if (!name.endsWith('.js')) continue
-  const file = join(folder, name)
+const chunks = readdirSync(CHUNKS).filter(name => name.endsWith('.cjs'))
+// Whatever the umask is, no other user may write code that the programs run.
+mkdirSync(CACHE, { recursive: true, mode: 0o755 })
+for (const name of readdirSync(CACHE)) if (!chunks.includes(basename(name, '.code'))) rmSync(join(CACHE, name))
+for (const chunk of chunks) {
+  const text = readFileSync(join(CHUNKS, chunk), 'utf8')
+  const path = join(CACHE, `${chunk}.code`)
+  if (compiledCode(path, text) !== undefined) continue
   // Without this flag, V8 compiles a function at its first call. The cached code is valid only without the flag.
   setFlagsFromString('--no-lazy')
-  const text = readFileSync(file, 'latin1')
-  const script = new Script(text, { filename: name })
+  const script = scriptOf(chunk, text)
   setFlagsFromString('--lazy')
-  writeWhole(`${file}.code`, Buffer.concat([script.createCachedData(), markOf(text)]))
+  writeWhole(path, Buffer.concat([script.createCachedData(), markOf(text)]))
 }

@@ -1,19 +1,29 @@
-// Starts a program of this folder. The build bundles the modules of each program into one file (scripts/programs.mjs)
-// with V8's code cache beside it, which loads much faster than separate modules.
+// Starts a program of this folder from the chunks that it shares with the library (scripts/bundle.mjs). It uses V8's code
+// cache if compile.cjs has made one. The cache is read only from this package, so it is as trustworthy as the code.
 
 const { existsSync, readFileSync } = require('node:fs')
-const { createRequire, SourceMap } = require('node:module')
-const { basename, join } = require('node:path')
+const { SourceMap } = require('node:module')
+const { basename, join, sep } = require('node:path')
 const { pathToFileURL } = require('node:url')
 const { Script } = require('node:vm')
 
 const ROOT = join(__dirname, '..')
-const MODULES = pathToFileURL(join(ROOT, 'dist', 'src')).href
+const CHUNKS = join(ROOT, 'dist', 'exports')
+const CACHE = join(ROOT, 'dist', 'programs')
+/** Only a checkout has the separate modules. */
+const MODULES = join(ROOT, 'dist', 'src')
 
-/** The length of the hash at the end of a bundle. */
+/** The length of the hash at the end of a chunk. */
 const MARK_LENGTH = 16
 /** Shells and container runtimes report death by signal N as this status plus N. */
 const SIGNAL_STATUS = 128
+
+const hasCache = existsSync(CACHE)
+/** The exports and the source maps of chunks, by file name. */
+const loaded = new Map()
+const sourceMaps = new Map()
+/** Chunks that run on demand are read at the start, because an upgrade replaces the files of a running program. */
+const readAhead = new Map()
 
 /** The mark at the end of a code cache. V8 accepts the cache of any source of the same length, and then crashes. */
 function markOf(text) {
@@ -32,7 +42,7 @@ function compiledCode(path, text) {
   }
 }
 
-/** Returns the source map of a bundle, or undefined if it has none. */
+/** Returns the source map of a chunk, or undefined if it has none. */
 function positionsOf(file) {
   try {
     return new SourceMap(JSON.parse(readFileSync(`${file}.map`, 'utf8')))
@@ -53,43 +63,63 @@ function titleOf(error) {
   }
 }
 
-/** Makes stack traces name the original module and line instead of the bundle. */
-function tellModules(file) {
-  const position = new RegExp(`(?<=^|[ (])${basename(file)}:(\\d+):(\\d+)`)
-  let map
-  const place = (joined, line, column) => {
-    map ??= positionsOf(file)
-    const { originalSource, originalLine, originalColumn } = map?.findEntry(line - 1, column - 1) ?? {}
-    if (originalSource === undefined) return joined
-    return `${new URL(originalSource, pathToFileURL(file))}:${originalLine + 1}:${originalColumn + 1}`
-  }
-  Error.prepareStackTrace = (error, frames) => {
-    return [titleOf(error), ...frames.map(frame => `    at ${String(frame).replace(position, place)}`)].join('\n')
-  }
+/**
+ * The original module and line of a stack frame.
+ * @type {(chunk: string, line: number, column: number) => string}
+ */
+function placeOf(chunk, line, column) {
+  const file = join(CHUNKS, chunk)
+  if (!sourceMaps.has(chunk)) sourceMaps.set(chunk, positionsOf(file))
+  const { originalSource, originalLine } = sourceMaps.get(chunk)?.findEntry(line - 1, column - 1) ?? {}
+  if (originalSource === undefined) return `${file}:${line}:${column}`
+  return `${new URL(originalSource, pathToFileURL(file))}:${originalLine + 1}:1`
 }
 
-/** Runs a bundle, and returns the exports of the requested modules in order. */
-function loadJoined(file) {
-  // The code cache stores the file name, so it has no folder: the folder may move.
-  const text = readFileSync(file, 'latin1')
-  const options = { filename: basename(file), cachedData: compiledCode(`${file}.code`, text) }
-  const run = new Script(text, options).runInThisContext()
-  tellModules(file)
-  const module = { exports: {} }
-  run(module, createRequire(file), name => `${MODULES}/${name}`)
-  return Object.keys(module.exports)
-    .sort()
-    .map(name => module.exports[name])
+/** @type {(error: Error, frames: NodeJS.CallSite[]) => string} */
+function stackTraceOf(error, frames) {
+  const position = /(?<=^|[ (])([\w-]+\.cjs):(\d+):(\d+)/
+  const place = (text, chunk, line, column) => (loaded.has(chunk) ? placeOf(chunk, Number(line), Number(column)) : text)
+  return [titleOf(error), ...frames.map(frame => `    at ${String(frame).replace(position, place)}`)].join('\n')
 }
 
-/** Loads the modules one by one, as coverage measurement requires. */
-function loadSeparately(names) {
-  return Promise.all(names.map(name => import(`${MODULES}/${name}.js`))).catch(error => {
-    if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
-    const program = basename(process.argv[1])
-    console.error(`${program}: not built yet (${error.message}). Run 'npm run build' in the folder of corosync-ts.`)
-    process.exit(1)
-  })
+/**
+ * The file name of the chunk that exports a module of src/.
+ * @type {(name: string) => string}
+ */
+function chunkOf(name) {
+  return `${name.replaceAll('/', '-')}.cjs`
+}
+
+/**
+ * The code cache stores the file name, so that has no folder: the package may move.
+ * @type {(chunk: string, text: string, cachedData?: Buffer) => Script}
+ */
+function scriptOf(chunk, text, cachedData) {
+  return new Script(`(function (module, exports, require, __filename) {${text}\n})`, { filename: chunk, cachedData })
+}
+
+/** @type {(chunk: string) => [text: string, cachedData: Buffer | undefined]} */
+function read(chunk) {
+  const text = readFileSync(CHUNKS + sep + chunk, 'utf8')
+  return [text, hasCache ? compiledCode(`${CACHE}${sep}${chunk}.code`, text) : undefined]
+}
+
+/**
+ * The `require` of chunks. That of Node.js 20 cannot use a code cache.
+ * @type {(specifier: string) => object}
+ */
+function load(specifier) {
+  if (!specifier.startsWith('./')) return require(specifier)
+  const chunk = specifier.slice(2)
+  if (!loaded.has(chunk)) {
+    const module = { exports: {}, reachable: [] }
+    const script = scriptOf(chunk, ...(readAhead.get(chunk) ?? read(chunk)))
+    readAhead.delete(chunk)
+    script.runInThisContext()(module, module.exports, load, CHUNKS + sep + chunk)
+    loaded.set(chunk, module.exports)
+    for (const name of module.reachable) if (!loaded.has(name)) readAhead.set(name, read(name))
+  }
+  return loaded.get(chunk)
 }
 
 /**
@@ -105,13 +135,21 @@ function exitOnUnhandledSignals() {
   }
 }
 
-/** Loads modules of src/, and calls `run` with their exports. The bundle is named after the last module. */
+/** Loads modules of src/, and calls `run` with their exports. */
 module.exports = (names, run) => {
   exitOnUnhandledSignals()
-  const file = join(ROOT, 'dist', 'programs', `${basename(names.at(-1))}.js`)
-  if (existsSync(file) && process.env.NODE_V8_COVERAGE === undefined) run(...loadJoined(file))
-  else loadSeparately(names).then(modules => run(...modules))
+  const isBundled = existsSync(CHUNKS)
+  // Coverage is measured on the separate modules.
+  if ((!isBundled || process.env.NODE_V8_COVERAGE !== undefined) && existsSync(join(MODULES, 'index.js'))) {
+    Promise.all(names.map(name => import(pathToFileURL(join(MODULES, `${name}.js`))))).then(modules => run(...modules))
+  } else if (isBundled) {
+    Error.prepareStackTrace = stackTraceOf
+    run(...names.map(name => load(`./${chunkOf(name)}`)))
+  } else {
+    const program = basename(process.argv[1])
+    console.error(`${program}: not built yet (${CHUNKS} is missing). Run 'npm run build' in the folder of corosync-ts.`)
+    process.exit(1)
+  }
 }
 
-module.exports.markOf = markOf
-module.exports.exitOnUnhandledSignals = exitOnUnhandledSignals
+Object.assign(module.exports, { CACHE, CHUNKS, chunkOf, compiledCode, markOf, scriptOf })

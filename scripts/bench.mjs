@@ -1,6 +1,9 @@
 // `npm run bench NAME`: runs one benchmark of bench/. Without a name, it measures all tables of
 // docs/reference/performance.md.
+import { fileURLToPath } from 'node:url'
+import { BENCH_PROJECT, CHECKOUT } from '../dist/bench/checkout.js'
 import { TABLES } from '../dist/bench/tables.js'
+import { installBenchProject } from './bench-project.mjs'
 import { runNamed } from './run-named.mjs'
 
 /** Benchmarks without a table in docs/reference/performance.md. Each is the file of its name in bench/. */
@@ -18,7 +21,16 @@ const OTHERS = [
   { name: 'threads', what: 'the encrypted send path of one node, with and without totem.threads' },
 ]
 
-const fileOf = program => `dist/bench/${program}.js`
+/** These call internal modules, which the archive does not export. */
+const INTERNAL = ['alarms', 'simulated-nodes', 'threads']
+
+const args = process.argv.slice(2)
+const names = [...TABLES, ...OTHERS].map(({ name }) => name).filter(name => !INTERNAL.includes(name))
+const wantsHelp = args.includes('--help') || args.includes('-h')
+const usesArchive = !wantsHelp && (args.length === 0 || args[0].startsWith('-') || names.includes(args[0]))
+if (usesArchive) installBenchProject(fileURLToPath(new URL(BENCH_PROJECT, CHECKOUT)))
+
+const fileOf = program => `${usesArchive ? BENCH_PROJECT : ''}dist/bench/${program}.js`
 
 await runNamed(
   'bench',

@@ -24,17 +24,16 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const dist = join(root, 'dist')
 /** Written after each successful build: the state of the sources that it compiled. */
 const stamp = join(dist, '.built')
+/** The same for the bundles, which do not depend on tests. */
+const bundleStamp = join(dist, '.bundled')
+/** The version of Node.js for which the code cache is valid. */
+const cacheStamp = join(dist, '.cached')
 /** Exists while the compiler runs. One that is found at the start is left over from a build that was killed. */
 const unfinished = join(dist, '.unfinished')
 const modules = join(dist, 'src')
 /** The modules behind `exports` in package.json. */
 const entryPoints = ['index', 'client', 'sa', 'testing']
-/** The type declarations of the package's main entry point. */
-const declarations = join(modules, 'index.d.ts')
-/** The scripts that bundle the programs and the entry points, each into the folder of its name. */
-const bundlers = Object.entries({ programs: [], exports: entryPoints, commonjs: entryPoints })
-  .map(([name, args]) => ({ script: join(root, 'scripts', `${name}.mjs`), args, output: join(dist, name) }))
-  .filter(({ script }) => existsSync(script))
+const [chunks, types] = ['exports', 'types'].map(name => join(dist, name))
 const folders = ['src', 'test', 'bench', 'examples']
 /** The page of the timeline runs in a browser, not in Node, so it is a project of its own. */
 const projects = [root, join(root, 'src', 'sim', 'timeline', 'page')]
@@ -76,46 +75,12 @@ function compiled(source) {
 
 function isBuilt() {
   const files = sources()
-  return (
-    existsSync(stamp) &&
-    readFileSync(stamp, 'utf8') === stateOf(files) &&
-    files.every(source => existsSync(compiled(source))) &&
-    existsSync(join(dist, 'types')) === existsSync(declarations) &&
-    bundlers.every(({ output }) => existsSync(output))
-  )
+  return hasText(stamp, stateOf(files)) && files.every(source => existsSync(compiled(source)))
 }
 
-/** The declaration files that the entry points refer to, directly or not. */
-function publicDeclarations(entries) {
-  const reached = new Set(entries.map(name => join(modules, `${name}.d.ts`)))
-  for (const file of reached) {
-    for (const [, name] of readFileSync(file, 'utf8').matchAll(/(?:from |import[ (])["'](\.[^"']+)\.js["']/g)) {
-      reached.add(join(dirname(file), `${name}.d.ts`))
-    }
-  }
-  return reached
-}
-
-/**
- * Writes the entry points for `require` to dist/types, with a copy of the public declarations as those of CommonJS.
- * Compilers before TypeScript 5.8 refuse `require` of a package whose declarations are those of an ES module.
- * The declarations for `import` re-export them.
- */
-function writeEntryPoints() {
-  const types = join(dist, 'types')
-  rmSync(types, { recursive: true, force: true })
-  if (!existsSync(declarations)) return
-  const entries = entryPoints.filter(name => existsSync(join(modules, `${name}.d.ts`)))
-  for (const file of publicDeclarations(entries)) {
-    const copy = join(types, relative(modules, file))
-    mkdirSync(dirname(copy), { recursive: true })
-    writeFileSync(copy, readFileSync(file))
-  }
-  for (const name of entries) {
-    writeFileSync(join(types, `${name}.js`), `module.exports = require('../exports/${name}.js')\n`)
-    writeFileSync(join(types, `${name}.d.mts`), `export * from './${name}.js'\n`)
-  }
-  writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n')
+/** @type {(file: string, text: string) => boolean} */
+function hasText(file, text) {
+  return existsSync(file) && readFileSync(file, 'utf8') === text
 }
 
 /** Puts conf/*.html into the module that reads them, because a bundled application has no files of the package. */
@@ -124,7 +89,8 @@ function inlinePages() {
   if (!existsSync(module)) return
   const files = filesIn(join(root, 'conf')).filter(file => file.endsWith('.html'))
   const pages = Object.fromEntries(files.map(file => [basename(file, '.html'), readFileSync(file, 'utf8')]))
-  replaceFile(module, `const PAGES = ${JSON.stringify(pages)};\nexport const pageText = name => PAGES[name];\n`)
+  const text = `const PAGES = ${JSON.stringify(pages)};\nexport const pageText = name => PAGES[name];\n`
+  if (!hasText(module, text)) replaceFile(module, text)
 }
 
 /** Replaces a file atomically, because programs may start meanwhile. */
@@ -170,20 +136,29 @@ function build() {
     compile()
   }
   inlinePages()
-  writeEntryPoints()
-  for (const { script, args } of bundlers) {
-    const status = run(process.execPath, [script, ...args])
-    if (status !== 0) process.exit(status)
-  }
   writeFileSync(stamp, state)
 }
 
-/** The code cache of the programs is valid for one version of Node.js, which it names at its end. */
+/**
+ * Makes what packages ship, if the compiled modules have changed.
+ * @returns {Promise<void>}
+ */
+async function refreshBundles() {
+  const state = stateOf(filesIn(modules))
+  if (hasText(bundleStamp, state) && existsSync(chunks) && existsSync(types)) return
+  for (const file of [bundleStamp, cacheStamp]) rmSync(file, { force: true })
+  const { bundle, programModules } = await import('./bundle.mjs')
+  const { writeDeclarations } = await import('./declarations.mjs')
+  await bundle(chunks, entryPoints, programModules())
+  writeDeclarations(types, entryPoints)
+  writeFileSync(bundleStamp, state)
+}
+
 function refreshCodeCache() {
-  const cache = join(dist, 'programs', 'corosync.js.code')
-  if (!existsSync(cache) || readFileSync(cache, 'latin1').endsWith(process.version)) return
+  if (hasText(cacheStamp, process.version) && existsSync(join(dist, 'programs'))) return
   const status = run(process.execPath, [join(root, 'bin', 'compile.cjs')])
   if (status !== 0) process.exit(status)
+  writeFileSync(cacheStamp, process.version)
 }
 
 /**
@@ -234,5 +209,8 @@ if (!packaged && !nested) {
   }
   if (process.argv.includes('--clean')) rmSync(dist, { recursive: true, force: true })
   if (!isBuilt()) build()
-  refreshCodeCache()
+  if (existsSync(join(modules, 'index.js'))) {
+    await refreshBundles()
+    refreshCodeCache()
+  }
 }

@@ -1,45 +1,100 @@
-// Bundles the package's entry points into dist/commonjs/, for loaders whose `require` cannot load an ES module, such as
-// that of Jest. One minified file has them all, so each class exists once. The build runs this after the compiler.
-// usage: node scripts/commonjs.mjs ENTRY_POINT...
-import { readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { build } from 'esbuild'
+// Converts a chunk of esbuild from an ES module to CommonJS. Imports become constants, where esbuild's own conversion
+// would call a getter at each use. That is correct because chunks have no import cycles, and no module has `export let`.
+import { decode, encode } from '@jridgewell/sourcemap-codec'
+import { parse } from 'acorn'
+import { recursive, simple } from 'acorn-walk'
 
-const dist = join(dirname(fileURLToPath(import.meta.url)), '..', 'dist')
-const output = join(dist, 'commonjs')
-const names = process.argv.slice(2)
-
-/** As in exports.mjs, each module keeps the URL by which it finds other files. */
-const modulesInPlace = {
-  name: 'modules in place',
-  setup({ onLoad }) {
-    onLoad({ filter: /\.js$/ }, ({ path }) => {
-      const place = JSON.stringify(`/dist/${relative(dist, path).replaceAll('\\', '/')}`)
-      const url = `require('node:url').pathToFileURL(__filename).href.replace(${/\/dist\/commonjs\/[^/]+$/}, ${place})`
-      return { contents: readFileSync(path, 'utf8').replaceAll('import.meta.url', url) }
-    })
-  },
+/**
+ * @param {import('acorn').ImportDeclaration} node
+ * @returns {string} the equivalent statement, as a line; empty if there is nothing to do
+ */
+function importLine({ source, specifiers }) {
+  const isBuiltin = source.value.startsWith('node:')
+  // An application that is bundled as an ES module cannot `require` a built-in module.
+  const loaded = `${isBuiltin ? 'process.getBuiltinModule' : 'require'}(${source.raw})`
+  if (specifiers.length === 0) return isBuiltin ? '' : `${loaded};\n`
+  const named = specifiers.filter(({ imported }) => imported).map(({ imported, local }) => property(imported, local))
+  const targets = specifiers.filter(({ imported }) => !imported).map(({ local }) => local.name)
+  if (named.length > 0) targets.push(`{ ${named.join(', ')} }`)
+  return `const ${targets.map(target => `${target} = ${loaded}`).join(', ')};\n`
 }
 
-await build({
-  stdin: {
-    contents: names.map(name => `exports.${name} = () => require('./src/${name}.js')\n`).join(''),
-    resolveDir: dist,
-  },
-  outfile: join(output, 'all.cjs'),
-  banner: { js: "'use strict';" },
-  bundle: true,
-  minify: true,
-  keepNames: true,
-  lineLimit: 200,
-  packages: 'external',
-  platform: 'node',
-  target: 'node20',
-  format: 'cjs',
-  supported: { 'dynamic-import': false },
-  plugins: [modulesInPlace],
-  logLevel: 'warning',
-})
-for (const name of names)
-  writeFileSync(join(output, `${name}.cjs`), `module.exports = require('./all.cjs').${name}()\n`)
+/**
+ * @param {{ name: string }} key
+ * @param {{ name: string }} value
+ * @returns {string}
+ */
+function property(key, value) {
+  return key.name === value.name ? key.name : `${key.name}: ${value.name}`
+}
+
+/**
+ * @param {import('acorn').Program} program
+ * @returns {boolean}
+ */
+function hasTopLevelAwait(program) {
+  const found = []
+  recursive(program, undefined, { Function() {}, AwaitExpression: node => found.push(node) })
+  return found.length > 0
+}
+
+/**
+ * Keeps the first position of each original line, which makes a source map five times smaller.
+ * @param {number[][]} segments those of one generated line
+ * @returns {number[][]}
+ */
+function lineStarts(segments) {
+  return segments
+    .filter((segment, i) => segment[2] !== segments[i - 1]?.[2])
+    .map(([column, source, line], i) => [i === 0 ? 0 : column, source, line, 0])
+}
+
+/**
+ * @param {string} text the chunk
+ * @param {string} sourceMap its source map
+ * @returns {{ code: string, map: string | undefined }} without a map if the chunk only re-exports
+ */
+export function toCommonJs(text, sourceMap) {
+  const comments = []
+  const program = parse(text, { ecmaVersion: 'latest', sourceType: 'module', locations: true, onComment: comments })
+  const lines = text.split('\n')
+  const remove = ({ loc }) => lines.fill(undefined, loc.start.line - 1, loc.end.line)
+  const replace = ({ loc, start, end }, replacement) => {
+    lines[loc.start.line - 1] = lines[loc.start.line - 1].replace(text.slice(start, end), replacement)
+  }
+  let head = '"use strict";\n'
+  let tail = ''
+  simple(program, {
+    ImportDeclaration(node) {
+      head += importLine(node)
+      remove(node)
+    },
+    ExportNamedDeclaration(node) {
+      tail += `module.exports = { ${node.specifiers.map(({ exported, local }) => property(exported, local)).join(', ')} };\n`
+      remove(node)
+    },
+    ImportExpression: node => replace(node, `Promise.resolve().then(() => require(${node.source.raw}))`),
+    MetaProperty: node => node.meta.name === 'import' && replace(node, 'require("./location.cjs")'),
+  })
+  if (hasTopLevelAwait(program)) {
+    if (tail !== '') throw new Error(`cannot bundle a module that has both exports and a top-level await: ${tail}`)
+    head += '(async () => {\n'
+    tail = '})();\n'
+  }
+  for (const comment of comments) {
+    const isAlone =
+      text[comment.end] === '\n' && lines[comment.loc.start.line - 1].search(/\S/) === comment.loc.start.column
+    // The name of a module stays, unless only its imports followed.
+    const isTitle =
+      comment.value.startsWith(' src/') && lines.slice(comment.loc.end.line).find(line => line !== undefined)
+    if (isAlone && !isTitle) remove(comment)
+  }
+  const isKept = (_, i) => lines[i] !== undefined
+  const { sources, mappings } = JSON.parse(sourceMap)
+  const positions = decode(mappings).filter(isKept).map(lineStarts)
+  const map = { version: 3, sources, names: [], mappings: head.replace(/.*\n/g, ';') + encode(positions) }
+  return {
+    code: head + lines.filter(isKept).join('\n') + tail,
+    map: sources.length > 0 ? JSON.stringify(map) : undefined,
+  }
+}

@@ -83,10 +83,7 @@ stage_program() {
   cp -r bin package.json "$program/"
   install -m 755 packaging/kill-leftovers "$program/"
   cp conf/*.html conf/corosync.conf.example.one-node "$program/conf/"
-  cp -r dist/{commonjs,exports,src,types} "$program/dist/"
-  cp dist/programs/*.{js,json,map} "$program/dist/programs/"
-  find "$program/dist/src" \( -name '*.map' -o -name '*.d.ts' \) -delete
-  find "$program/dist/src" -name '*.js' -exec sed -i '/^\/\/# sourceMappingURL=/d' {} +
+  cp -r --parents dist/{exports,types,src/sim/timeline/page} "$program/"
   # A daemon that runs as root must not take the first Node.js on the caller's PATH.
   sed -i "1s|^#!.*|#!$interpreter|" "$program"/bin/*
 }

@@ -7,7 +7,7 @@ import { openSync, writeSync } from 'node:fs'
 import { request } from 'node:http'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { StartOptions } from '../../src/index.js'
+import type { StartOptions } from 'corosync-ts'
 import { clockMs } from '../readings.js'
 
 export type StoreRole = { readonly etcdUrl: string } | StartOptions
@@ -36,7 +36,7 @@ function etcdClient(url: string): Write {
 }
 
 async function embeddedNode(options: StartOptions): Promise<Write> {
-  const { startNode } = await import('../../src/index.js')
+  const { startNode } = await import('corosync-ts')
   const cluster = await startNode({
     ...options,
     log: ({ timeMs, message }) => console.error(new Date(timeMs).toISOString(), message),

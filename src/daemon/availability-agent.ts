@@ -3,14 +3,14 @@
 // its log lines, its reports. Must not know: applications.
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import type { LogLevel } from '../base/log-types.js'
 import { inheritedNodeFlags } from '../base/sys/jit.js'
+import { packageFile } from '../base/sys/package-files.js'
 import { AGENT_CLOSE_MS } from '../library/availability/manager/times.js'
 import type { Logger } from '../runtime/log/logger.js'
 import { PROGRAM_STOP_MS } from './service-programs.js'
 
-const PROGRAM = fileURLToPath(new URL('../../../bin/corosync-amf', import.meta.url))
+const PROGRAM = packageFile('bin/corosync-amf')
 const PAUSE_MS = 500
 /** The timeout for a report, after which the status page says that the agent does not respond. */
 const REPORT_MS = 2000

@@ -4,13 +4,13 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
-import { fileURLToPath } from 'node:url'
 import { LOG_LEVELS, type LogLevel, SA_SUBSYSTEMS, type Subsystem } from '../base/log-types.js'
 import { inheritedNodeFlags } from '../base/sys/jit.js'
+import { packageFile } from '../base/sys/package-files.js'
 import type { Logger } from '../runtime/log/logger.js'
 import type { DaemonPrograms } from './service-programs.js'
 
-const PROGRAM = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
+const PROGRAM = packageFile('bin/corosync-services')
 /** A line of the server about an SA Forum service (cli/services/server-log.ts). */
 const TAGGED_LINE = new RegExp(`^corosync-services: (${LOG_LEVELS.join('|')}): \\[(${SA_SUBSYSTEMS.join('|')})\\] (.*)`)
 const PAUSE_MS = 250

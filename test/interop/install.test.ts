@@ -2,11 +2,13 @@
 // nodes, and runs in bundles. It has the same files as the archive of `npm pack`, and passes the linters of packages.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { bytesIn, filesIn, newProject } from '../support/packages/project.js'
 import { Child } from '../support/processes/child.js'
 import { freePort } from '../support/processes/free-port.js'
 import { exampleOf } from '../support/tools/page-examples.js'
@@ -14,9 +16,9 @@ import { exampleOf } from '../support/tools/page-examples.js'
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc')
 const INSTALL_MS = 300_000
-const TOOLS = ['esbuild@0.28', 'publint@0.3.25', '@arethetypeswrong/cli@0.18.5']
-/** Leaves room to grow, but not for the source maps or the bundles that the package leaves out. */
-const UNPACKED_BYTES_MAX = 20_000_000
+const TOOLS = ['esbuild@0.28', 'jest@30', 'publint@0.3.25', '@arethetypeswrong/cli@0.18.5']
+const UNPACKED_BYTES_MAX = 12_000_000
+const CLIENT_BYTES_MAX = 1_000_000
 
 const NODES = `
 import { startNode } from 'corosync-ts'
@@ -47,6 +49,27 @@ for (const name of ['corosync-ts', 'corosync-ts/client', 'corosync-ts/sa', 'coro
 }
 `
 
+const JEST = `
+const { ClosedError } = require('corosync-ts')
+test('a test cluster throws the errors of every entry point', async () => {
+  expect(require('corosync-ts/client').ClosedError).toBe(ClosedError)
+  expect(require('corosync-ts/sa').SA_AIS_OK).toBe(1)
+  const cluster = await require('corosync-ts/testing').createTestCluster({ nodes: 1 })
+  const node = cluster.node(1)
+  expect(await cluster.advanceUntil(node.map('m').increment('k'))).toBe(1)
+  await cluster.advanceUntil(node.close())
+  await expect(async () => node.map('m').get('k')).rejects.toBeInstanceOf(ClosedError)
+  await cluster.close()
+}, ${INSTALL_MS})
+`
+
+const TYPED_CLIENT = `
+import { connect } from 'corosync-ts-client'
+export const visits: Promise<number> = connect().then(client => client.map('visits').increment('home'))
+// @ts-expect-error: a lease is a number
+connect({ leaseMs: 'long' })
+`
+
 const TYPED = `
 import { type Cluster, startNode } from 'corosync-ts'
 export async function start(): Promise<number> {
@@ -69,13 +92,7 @@ describe('the package, installed from a git URL', () => {
   const project = join(folder, 'project')
   const installed = join(project, 'node_modules/corosync-ts')
 
-  async function run(command: string, ...args: string[]): Promise<string> {
-    const child = new Child(command, args, { cwd: project })
-    const { code } = await child.ended
-    assert.equal(code, 0, `${command} ${args.join(' ')}\n${child.stdout}${child.stderr}`)
-    return child.stdout
-  }
-  const write = (name: string, text: string): void => writeFileSync(join(project, name), text)
+  const { write, run, install } = newProject(project)
   const bundle = (from: string, to: string, format: string, ...options: string[]): Promise<string> =>
     run(
       'npx',
@@ -91,8 +108,6 @@ describe('the package, installed from a git URL', () => {
 
   before(
     async () => {
-      mkdirSync(project)
-      write('package.json', '{ "private": true }')
       write('nodes.mjs', NODES)
       write('client.cjs', CLIENT)
       // The files as they are now, committed or not.
@@ -103,7 +118,7 @@ describe('the package, installed from a git URL', () => {
       await run('git', ...git, 'add', '--all', ROOT, ':(top,exclude)test/*.ts', ':(top,exclude)bench')
       const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost']
       await run('git', ...author, ...git, 'commit', '--quiet', '--message=test')
-      await run('npm', 'install', '--no-audit', '--no-fund', `git+file://${repository}`, ...TOOLS)
+      await install(`git+file://${repository}`, ...TOOLS)
     },
     { timeout: INSTALL_MS },
   )
@@ -113,15 +128,81 @@ describe('the package, installed from a git URL', () => {
     assert.match(await run('node', 'nodes.mjs', String(await freePort()), '3'), /^engines native native native$/m)
   })
 
-  it('runs a standalone node and its client', async t => {
-    const options = { cwd: project, env: { PATH: process.env.PATH, HOME: folder } }
+  /** Starts a new standalone node, and returns a function that runs a client program and returns its output. */
+  async function standaloneNode(t: TestContext) {
+    const options = { cwd: project, env: { PATH: process.env.PATH, HOME: mkdtempSync(join(folder, 'h')) } }
     const node = new Child(join(project, 'node_modules/.bin/corosync-node'), [], options)
     t.after(() => node.stop())
     await node.until(/^ready: /)
+    return async (file: string): Promise<string> => {
+      const client = new Child(process.execPath, [file], options)
+      await client.ended
+      return client.stdout + client.stderr
+    }
+  }
+
+  async function passesLinters(archive: string): Promise<void> {
+    assert.match(await run('npx', 'publint', '--strict', archive), /All good/)
+    assert.match(await run('npx', 'attw', archive), /No problems found/)
+  }
+
+  it('runs a standalone node and its client', async t => {
+    const outputOf = await standaloneNode(t)
     write('first.mjs', exampleOf('docs/how-to/clients.md', 'first'))
-    const client = new Child(process.execPath, ['first.mjs'], options)
-    await client.ended
-    assert.equal(client.stdout + client.stderr, '1\n')
+    assert.equal(await outputOf('first.mjs'), '1\n')
+  })
+
+  it('serves the client archive, which is small, typed and without dependencies', async t => {
+    const archive = (await run(process.execPath, join(ROOT, 'scripts/package-client.mjs'), folder)).trim()
+    const client = newProject(join(folder, 'client'))
+    await client.install('--offline', archive)
+    const modules = join(folder, 'client/node_modules')
+    assert.deepEqual(readdirSync(modules), ['.package-lock.json', 'corosync-ts-client'])
+    assert.ok(bytesIn(modules) < CLIENT_BYTES_MAX, `${bytesIn(modules)} bytes`)
+
+    const outputOf = await standaloneNode(t)
+    client.write('first.mjs', exampleOf('packaging/client/README.md', 'first'))
+    assert.equal(await outputOf('../client/first.mjs'), '1\n')
+    assert.equal(
+      await client.run('node', '-p', "Object.keys(require('corosync-ts-client'))"),
+      await run('node', '-p', "Object.keys(require('corosync-ts/client'))"),
+    )
+
+    const typed = ['typed.mts', 'typed.cts']
+    for (const name of typed) client.write(name, TYPED_CLIENT)
+    const options = ['--noEmit', '--strict', '--module', 'node16', '--typeRoots', join(ROOT, 'node_modules/@types')]
+    await client.run(process.execPath, TSC, ...options, ...typed)
+    await passesLinters(archive)
+  })
+
+  it('has the code that the checkout runs, and the files of the archive that benchmarks install', async () => {
+    const tested = () =>
+      ['src', 'test', 'exports'].flatMap(name => filesIn(join(ROOT, 'dist', name))).map(file => statSync(file).mtimeMs)
+    const earlier = tested()
+    const bench = join(folder, 'bench')
+    const { installBenchProject } = await import(join(ROOT, 'scripts/bench-project.mjs'))
+    installBenchProject(bench)
+    assert.deepEqual(tested(), earlier)
+    const measured = realpathSync(join(bench, 'node_modules/corosync-ts'))
+    assert.equal(realpathSync(join(bench, 'bin')), join(measured, 'bin'))
+    const resolved = createRequire(realpathSync(join(bench, 'dist/bench/start.js'))).resolve('corosync-ts')
+    assert.equal(resolved, join(measured, 'dist/exports/index.cjs'))
+    // The compiler may order the members of an inferred type differently.
+    await run('diff', '-rq', '--exclude=types', measured, installed)
+    for (const name of ['bin', 'dist/exports']) await run('diff', '-rq', join(ROOT, name), join(installed, name))
+  })
+
+  it('runs in Jest', async () => {
+    write('cluster.test.js', JEST)
+    const report = await run('npx', 'jest', '--json', `--cacheDirectory=${folder}/jest`, 'cluster.test.js')
+    assert.equal(JSON.parse(report).numPassedTests, 1)
+  })
+
+  it('runs the simulator, with its worker processes and its timeline', async () => {
+    const sim = join(installed, 'bin/corosync-sim')
+    await run(sim, 'run', '--seeds', '1..2', '--jobs', '2')
+    await run(sim, 'replay', '1', '--html', 'timeline.html')
+    assert.match(readFileSync(join(project, 'timeline.html'), 'utf8'), /addEventListener/)
   })
 
   it('runs a test cluster', async () => {
@@ -130,7 +211,7 @@ describe('the package, installed from a git URL', () => {
   })
 
   it('runs a node from within a bundle, and says how to get the native engine there', async () => {
-    // Without the condition `module`, a bundler gets the package's own bundles.
+    // With and without the condition `module`.
     for (const options of [[], ['--conditions=node']]) {
       await bundle('nodes.mjs', 'bundled/nodes.mjs', 'esm', ...options)
       const output = await run('node', 'bundled/nodes.mjs', String(await freePort()), '1')
@@ -153,25 +234,17 @@ describe('the package, installed from a git URL', () => {
 
   it('gives `require` the same objects as `import`', async () => {
     write('required.cjs', REQUIRED)
-    assert.equal(await run('node', 'required.cjs'), 'true\n'.repeat(4))
+    for (const options of [[], ['--conditions=module']])
+      assert.equal(await run('node', ...options, 'required.cjs'), 'true\n'.repeat(4))
   })
 
-  it('runs the programs that it has no bundle of', () => {
-    const tools = ['amf', 'blackbox', 'explain', 'keygen', 'notifyd', 'services'].map(name => `corosync-${name}`)
-    for (const name of [
-      ...tools,
-      'ais-keygen',
-      'openais-instantiate',
-      'cpgbench',
-      'cpgverify',
-      'evsbench',
-      'testcpg',
-    ]) {
+  it('runs every program', () => {
+    for (const name of Object.keys(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).bin)) {
       const [packaged, built] = [join(project, 'node_modules/.bin'), join(ROOT, 'bin')].map(bin => {
         const { status, stdout, stderr } = spawnSync(join(bin, name), ['-h'], { encoding: 'utf8' })
         return { status, output: stdout + stderr }
       })
-      assert.match(packaged!.output, /usage/i)
+      assert.match(packaged!.output, /usage|^options:/im)
       assert.deepEqual(packaged, built)
     }
   })
@@ -186,18 +259,14 @@ describe('the package, installed from a git URL', () => {
   it('has no test data', () => assert.ok(!readdirSync(installed).includes('test')))
 
   it('is small, and refers to no source map that it lacks', () => {
-    const files = readdirSync(installed, { recursive: true, encoding: 'utf8' })
-      .map(name => join(installed, name))
-      .filter(file => statSync(file).isFile())
-    const bytes = files.reduce((sum, file) => sum + statSync(file).size, 0)
+    const bytes = bytesIn(installed)
     assert.ok(bytes < UNPACKED_BYTES_MAX, `${bytes} bytes`)
-    const referring = files.filter(file => /^\/\/# sourceMappingURL=/m.test(readFileSync(file, 'utf8')))
+    const referring = filesIn(installed).filter(file => /^\/\/# sourceMappingURL=/m.test(readFileSync(file, 'utf8')))
     assert.deepEqual(referring, [])
   })
 
   it('passes publint and attw', async () => {
     await run('tar', '-czf', 'package.tgz', '-C', 'node_modules', '--transform=s/^corosync-ts/package/', 'corosync-ts')
-    assert.match(await run('npx', 'publint', '--strict', 'package.tgz'), /All good/)
-    assert.match(await run('npx', 'attw', 'package.tgz'), /No problems found/)
+    await passesLinters('package.tgz')
   })
 })

@@ -1,7 +1,6 @@
 // V8's compilers: whether Node.js runs with --jitless, as it must where memory cannot become executable
 // (MemoryDenyWriteExecute), and how soon functions are optimised.
 
-import { createRequire } from 'node:module'
 import { isNodeJs } from './runtime.js'
 
 const FLAG = '--jitless'
@@ -50,6 +49,6 @@ export function deferSlowCompiler(): void {
 function setFlags(flags: readonly string[]): void {
   if (isJitless() || !isNodeJs()) return
   // Loaded here, so that the other users of this module start without it.
-  const v8 = createRequire(import.meta.url)('node:v8') as typeof import('node:v8')
+  const v8 = process.getBuiltinModule('node:v8')
   v8.setFlagsFromString(flags.join(' '))
 }

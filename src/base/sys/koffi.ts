@@ -37,7 +37,6 @@ function usualBinary(load: NodeJS.Require): unknown {
 
 /** Loads koffi. Throws if it is missing or does not work. */
 export function loadKoffi(): unknown {
-  // A CommonJS bundle has no `import.meta.url`, but has `__filename`.
-  const load = createRequire(import.meta.url ?? __filename)
+  const load = createRequire(import.meta.url)
   return usualBinary(load) ?? load('koffi')
 }

@@ -2,8 +2,8 @@
 // connection that owns the lock, the command's family, and the end of the lease. Out: the guard's readiness and exit.
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import { inheritedNodeFlags } from '../../base/sys/jit.js'
+import { packageFile } from '../../base/sys/package-files.js'
 import type { FamilyIdentity } from '../../library/availability/agent/processes/process-family.js'
 import type { ShellBackend } from './shell-backend.js'
 
@@ -23,7 +23,7 @@ export class CommandGuard {
   #leavesProcesses = false
 
   constructor({ lifeline }: ShellBackend) {
-    const program = fileURLToPath(new URL('./command-guard-program.js', import.meta.url))
+    const program = packageFile('bin/command-guard-program.cjs')
     // In its own session, the guard gets no signals that are meant for the wrapper's group.
     const child = spawn(process.execPath, [...inheritedNodeFlags(), '--no-warnings', program, lifeline?.path ?? ''], {
       env: { ...process.env, NODE_OPTIONS: undefined },

@@ -2,7 +2,8 @@
 // can be stopped and resumed. In: options. Out: one line per failure, a progress line, the state file.
 
 import { type ChildProcess, fork } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { packageFile } from '../../base/sys/package-files.js'
 import { KNOWN_FAULTS } from '../../sim/faults.js'
 import type { ScenarioOptions } from '../../sim/scenario.js'
 import type { Task, TaskResult } from './campaign-worker.js'
@@ -46,7 +47,7 @@ interface StateFile {
   campaigns: Record<string, CampaignRecord>
 }
 
-const WORKER = new URL('./campaign-worker.js', import.meta.url)
+const WORKER = pathToFileURL(packageFile('bin/campaign-worker.cjs'))
 /** Seeds that a worker is given at a time. */
 const SEEDS_PER_TASK = 10
 const SAVE_INTERVAL_MS = 5000

@@ -1,6 +1,7 @@
 // Writes the timeline of a run as an HTML file. This lives outside the simulator's core, which does no file I/O.
 
 import { readFileSync } from 'node:fs'
+import { packageFile } from '../../base/sys/package-files.js'
 import type { RunResult } from '../../sim/simulation.js'
 import { timelineHtml } from '../../sim/timeline/html.js'
 import type { TimelineData, TimelineHead } from '../../sim/timeline/page/data.js'
@@ -33,7 +34,7 @@ export function writeTimeline(file: string, data: TimelineData): number {
 /** Concatenates the page's modules into one script, because a page opened from disk cannot import modules. */
 function pageScript(): string {
   const modules = PAGE_MODULES.map(name => {
-    const source = readFileSync(new URL(`../../sim/timeline/page/${name}.js`, import.meta.url), 'utf8')
+    const source = readFileSync(packageFile(`dist/src/sim/timeline/page/${name}.js`), 'utf8')
     return source.replace(/^import [^;]*? from '[^']*';?$/gm, '').replace(/^export (?=\w)/gm, '')
   })
   return `(() => {\n'use strict'\n${modules.join('\n')}\n})()\n`

@@ -2,10 +2,9 @@
 // both threads encrypt. The queue also works while the thread is starting, and after it has failed.
 
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import type { LogSink } from '../../base/log-types.js'
+import { packageFile } from '../../base/sys/package-files.js'
 import type { PacketSecurityOptions } from './packet-security.js'
 import { type Sealing, SealMemory, SealWord } from './seal-memory.js'
 import { type SealedSink, SealQueue } from './seal-queue.js'
@@ -16,7 +15,6 @@ import type { Security2xOptions } from './security-2x.js'
  * The thread's bundle, relative to this file. Loading ES modules instead would start libuv's thread pool from here, and
  * the pool would inherit the ring thread's realtime priority.
  */
-const ENTRY = '../../../../../bin/seal-thread.cjs'
 /** How long `close` waits for the thread. Terminating it inside the native binding could abort the process. */
 const STOP_MS = 5000
 
@@ -52,7 +50,7 @@ export class SealThread<To> {
     }
     log('info', 'TOTEM', 'Starting one encryption thread (totem.threads)')
     try {
-      this.#worker = new Worker(join(fileURLToPath(import.meta.url), ENTRY), { workerData: this.#memory.buffer })
+      this.#worker = new Worker(packageFile('bin/seal-thread.cjs'), { workerData: this.#memory.buffer })
       this.#worker.on('error', failed).unref()
     } catch (error) {
       failed(error)

@@ -5,13 +5,11 @@
 // (cli/death-notice.ts). The closed pipe proves nothing: the sender asks the kernel whether the process has exited.
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import type { LogSink } from '../../base/log-types.js'
-import { isInPlace } from '../../base/sys/bundle.js'
 import { inheritedNodeFlags } from '../../base/sys/jit.js'
+import { hasPackageFile, packageFile } from '../../base/sys/package-files.js'
 import { isLinkLocal, parseIp, sameIp } from '../../engine/config/ip.js'
 import { hostAddresses } from '../net/host-addresses.js'
 import type { PreparedNotice } from './death-notice.js'
@@ -78,10 +76,9 @@ export class DeathNoticeKeeper {
   }
 
   #startCompanion(): ChildProcess {
-    const sender = isInPlace(import.meta.url, 'runtime/executive/death-notice-keeper')
-      ? join(fileURLToPath(import.meta.url), '../../../../../bin/death-notice.cjs')
-      : ''
-    if (!existsSync(sender)) throw new Error('bin/death-notice.cjs is missing, as it is in a bundle')
+    const program = 'bin/death-notice.cjs'
+    if (!hasPackageFile(program)) throw new Error(`${program} is missing, as it is in a bundle`)
+    const sender = packageFile(program)
     // A separate session shields the companion from signals sent to the terminal or the process group.
     const companion = spawn('/bin/sh', ['-c', COMPANION, 'death-notice'], {
       cwd: '/',

@@ -2,12 +2,9 @@
 // Used by both the daemon and the embedded library. In: a setup and a listener. Out: a handle. Does not depend on what
 // runs in the worker.
 
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { Worker, type WorkerOptions } from 'node:worker_threads'
-import { BUNDLE_ADVICE, isInPlace } from '../../base/sys/bundle.js'
+import { Worker } from 'node:worker_threads'
 import { openEventFd, signalEventFd } from '../../base/sys/eventfd.js'
+import { BUNDLE_ADVICE, hasPackageFile, packageFile } from '../../base/sys/package-files.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
 import { openWakeUpPipe, type WakeUpPipe } from '../../base/sys/wake-up-pipe.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
@@ -52,17 +49,11 @@ interface WaitAsync {
   ): { readonly async: true; readonly value: Promise<string> } | { readonly async: false }
 }
 
+const THREAD_PROGRAM = 'bin/ring-thread.cjs'
+
 /** Why the executive's thread cannot start in this program; undefined if it can. */
 export function threadProblem(): string | undefined {
-  return isInPlace(import.meta.url, 'runtime/executive/handle') ? undefined : BUNDLE_ADVICE
-}
-
-/** Starts the worker, preferably from the package's single-file bundle, which starts in a third of the time. */
-function startThread(options: WorkerOptions): Worker {
-  const joined = join(fileURLToPath(import.meta.url), '../../../../../bin/ring-thread.cjs')
-  if (existsSync(joined)) return new Worker(joined, options)
-  // Bundlers look for exactly this expression, and then include the worker file.
-  return new Worker(new URL('./worker.js', import.meta.url), options)
+  return hasPackageFile(THREAD_PROGRAM) ? undefined : BUNDLE_ADVICE
 }
 
 export class ExecutiveThread implements ExecutiveHandle {
@@ -115,7 +106,7 @@ export class ExecutiveThread implements ExecutiveHandle {
       ...(recording === undefined ? {} : { recording: recording.memory }),
     }
     try {
-      this.#worker = startThread({ workerData: data, name: 'corosync-ring' })
+      this.#worker = new Worker(packageFile(THREAD_PROGRAM), { workerData: data, name: 'corosync-ring' })
     } catch (error) {
       this.#closeWakers()
       throw error

@@ -3,10 +3,10 @@
 // starts with the first socket and stops with the last.
 
 import { Worker } from 'node:worker_threads'
-import { BUNDLE_ADVICE, isInPlace } from '../../base/sys/bundle.js'
 import { EventPoll } from '../../base/sys/epoll.js'
 import { openEventFd, signalEventFd } from '../../base/sys/eventfd.js'
 import { Epoll } from '../../base/sys/layout.js'
+import { BUNDLE_ADVICE, hasPackageFile, packageFile } from '../../base/sys/package-files.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
 
 export interface WatchWorkerData {
@@ -40,7 +40,7 @@ class Helper {
   constructor() {
     this.#poll.add(this.#wakeFd, Epoll.IN, WAKE_TAG)
     const data: WatchWorkerData = { epoll: this.#poll.fd, words: this.#words.buffer as SharedArrayBuffer }
-    this.#worker = new Worker(new URL('./datagram-watch-worker.js', import.meta.url), { workerData: data })
+    this.#worker = new Worker(packageFile('bin/datagram-thread.cjs'), { workerData: data })
     this.#worker.on('message', (tag: number) => {
       // Once the watcher thread has started, only the connections' stream sockets need to keep the process alive.
       if (tag === WAKE_TAG) this.#worker.unref()
@@ -93,7 +93,7 @@ export class DatagramWatch {
   #told = false
 
   static open(fd: number, readable: () => void): DatagramWatch {
-    if (!isInPlace(import.meta.url, 'runtime/ipc/datagram-watch')) {
+    if (!hasPackageFile('bin/datagram-thread.cjs')) {
       throw new Error(`the daemon serves over datagram sockets, which need a thread of their own; ${BUNDLE_ADVICE}`)
     }
     helper ??= new Helper()

@@ -1,11 +1,11 @@
 // Finds the file, line and function that wrote a log line, for `logging.fileline` and `logging.function_name`. The
 // thread that logs only takes the top of its stack. The main thread maps that to a module, because it may have to read
-// a source map from the disk. Lines are those of the compiled modules in dist/src/, as in stack traces.
+// a source map from the disk. Lines are those of the compiled modules in dist/src/ of a checkout.
 
 import { readFileSync } from 'node:fs'
 import { SourceMap, type SourceMapping } from 'node:module'
-import { basename, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { basename } from 'node:path'
+import { packageFile } from '../../base/sys/package-files.js'
 import type { CallSite } from './record.js'
 
 /** The number of stack frames captured, enough to get past the logging wrappers. */
@@ -13,7 +13,7 @@ const FRAMES_MAX = 5
 /** The logging wrappers, whose stack frames are skipped when finding the origin of a log line. */
 const FORWARDERS: readonly string[] = ['log-rate-limit.js', 'log-budget.js']
 
-/** Source maps by the name of a program in dist/programs/; undefined if it has no readable map. */
+/** Source maps by the name of a chunk in dist/exports/; undefined if it has no readable map. */
 const sourceMaps = new Map<string, SourceMap | undefined>()
 
 /** The stack below `sink`, innermost first. */
@@ -62,14 +62,14 @@ function inModule(site: CallSite): CallSite {
   return { ...site, file: basename(originalSource), line: originalLine + 1, column: originalColumn + 1 }
 }
 
-function sourceMapOf(program: string): SourceMap | undefined {
-  if (!sourceMaps.has(program)) {
+function sourceMapOf(chunk: string): SourceMap | undefined {
+  if (!sourceMaps.has(chunk)) {
     try {
-      const path = join(fileURLToPath(import.meta.url), '../../../../programs', `${program}.map`)
-      sourceMaps.set(program, new SourceMap(JSON.parse(readFileSync(path, 'utf8'))))
+      const path = packageFile(`dist/exports/${chunk}.map`)
+      sourceMaps.set(chunk, new SourceMap(JSON.parse(readFileSync(path, 'utf8'))))
     } catch {
-      sourceMaps.set(program, undefined)
+      sourceMaps.set(chunk, undefined)
     }
   }
-  return sourceMaps.get(program)
+  return sourceMaps.get(chunk)
 }

@@ -1,10 +1,14 @@
 // The bundles behind the package's entry points, compared with the modules that they are made from.
 import assert from 'node:assert/strict'
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 
 const DIST = new URL('../../../', import.meta.url)
-const ENTRY_POINTS = ['index.js', 'sa.js', 'testing.js']
+const ENTRY_POINTS = ['index.js', 'client.js', 'sa.js', 'testing.js']
+const CHUNKS = readdirSync(new URL('exports', DIST)).filter(name => /\.c?js$/.test(name))
+/** Loading one of these runs a thread or a helper process. Each has tests that start it. */
+const RUNS_AT_ONCE = /-(program|worker)\.cjs$/
+const read = (path: string): string => readFileSync(new URL(path, DIST), 'utf8')
 
 /** Each export with its function name, and the first exports that are identical to it and to its base class. */
 async function exportsIn(folder: string) {
@@ -24,8 +28,29 @@ describe('the bundled entry points', () => {
   })
 
   it('can load every chunk, including those that are loaded on demand', async () => {
-    for (const file of readdirSync(new URL('exports', DIST)))
+    for (const file of CHUNKS.filter(name => !RUNS_AT_ONCE.test(name)))
       await assert.doesNotReject(import(`${DIST}exports/${file}`), file)
+  })
+
+  it('share each module with the programs, and export no variable that may change', () => {
+    const modules = CHUNKS.flatMap(name => [...new Set(read(`exports/${name}`).match(/(?<=^\/\/ )src\/.*\.js$/gm))])
+    assert.ok(modules.includes('src/cli/standalone.js'))
+    assert.deepEqual(modules, [...new Set(modules)])
+    // Other chunks would keep its first value.
+    assert.deepEqual(
+      modules.filter(path => /^export (let|var) /m.test(read(path))),
+      [],
+    )
+  })
+
+  it('keep the names of all classes that chunks share', async () => {
+    for (const file of CHUNKS.filter(name => name.startsWith('chunk-'))) {
+      const values = Object.values((await import(`${DIST}exports/${file}`)).default)
+      assert.deepEqual(
+        values.filter(value => typeof value === 'function' && /^_[A-Z]/.test(value.name)),
+        [],
+      )
+    }
   })
 
   it('throw errors of the main entry point from a test cluster', async t => {

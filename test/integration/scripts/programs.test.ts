@@ -1,17 +1,16 @@
-// How the programs of bin/ start: from the files that the build joins, or from the modules themselves.
+// How the programs of bin/ start: from the bundled chunks, or from the modules themselves.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { Script } from 'node:vm'
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
-const PROGRAMS = join(ROOT, 'dist/programs')
-const { markOf } = createRequire(import.meta.url)(join(ROOT, 'bin/start.cjs'))
+const CHUNKS = join(ROOT, 'dist/exports')
+const { compiledCode, scriptOf } = createRequire(import.meta.url)(join(ROOT, 'bin/start.cjs'))
 
 // With coverage, programs start from their modules, which is not what these tests check.
 delete process.env.NODE_V8_COVERAGE
@@ -30,18 +29,47 @@ describe('the programs', () => {
   })
   after(() => rmSync(folder, { recursive: true }))
 
-  it('have compiled code, which is good for the version of Node.js that made it', () => {
-    const programs = join(folder, 'compiled')
-    mkdirSync(programs)
-    for (const name of ['corosync.js', 'worker.js']) cpSync(join(PROGRAMS, name), join(programs, name))
-    assert.equal(run(join(folder, 'bin/compile.cjs'), programs).status, 0)
-    for (const name of ['corosync.js', 'worker.js']) {
-      const text = readFileSync(join(programs, name), 'latin1')
-      const code = readFileSync(join(programs, `${name}.code`))
-      const cachedData = code.subarray(0, code.length - markOf(text).length)
-      const script = new Script(text, { filename: name, cachedData })
-      assert.equal(script.cachedDataRejected, false, name)
+  /** A package without the separate modules, as it is installed. */
+  function installation(name: string): string {
+    const root = join(folder, name)
+    cpSync(join(ROOT, 'bin'), join(root, 'bin'), { recursive: true })
+    mkdirSync(join(root, 'dist'))
+    return root
+  }
+
+  it('have a code cache that this Node.js accepts, and that only its owner can write', () => {
+    const root = installation('compiled')
+    const names = ['cli-corosync.cjs', 'runtime-executive-worker.cjs']
+    for (const name of names) cpSync(join(CHUNKS, name), join(root, 'dist/exports', name))
+    assert.equal(run('-e', 'process.umask(0); require(process.argv[1])', join(root, 'bin/compile.cjs')).status, 0)
+    for (const name of names) {
+      const text = readFileSync(join(CHUNKS, name), 'utf8')
+      const cache = join(root, `dist/programs/${name}.code`)
+      assert.equal(scriptOf(name, text, compiledCode(cache, text)).cachedDataRejected, false, name)
+      for (const path of [cache, join(cache, '..')]) assert.equal(statSync(path).mode & 0o022, 0)
     }
+  })
+
+  it('run when an application that has installed them measures its coverage', () => {
+    const root = installation('covered')
+    symlinkSync(CHUNKS, join(root, 'dist/exports'))
+    const options = { env: { NODE_V8_COVERAGE: root }, encoding: 'utf8' } as const
+    assert.match(spawnSync(process.execPath, [join(root, 'bin/corosync-keygen'), '-h'], options).stdout, /usage/i)
+  })
+
+  it('still load code on demand when an upgrade has removed their files', () => {
+    const root = installation('upgraded')
+    const chunks = join(root, 'dist/exports')
+    symlinkSync(CHUNKS, chunks)
+    const args = ['-t', '-c', join(root, 'missing.conf')]
+    writeFileSync(
+      join(root, 'bin/corosync'),
+      `require('./start.cjs')(['cli/corosync'], ({ main }) => {
+         require('node:fs').unlinkSync(${JSON.stringify(chunks)})
+         main(process.argv.slice(2))
+       })`,
+    )
+    assert.deepEqual(run(join(root, 'bin/corosync'), ...args), run(join(ROOT, 'bin/corosync'), ...args))
   })
 
   it('tell positions in errors as those of the modules', () => {
@@ -81,15 +109,10 @@ describe('the programs', () => {
   })
 
   it('do not run compiled code of another text', () => {
-    const root = join(folder, 'changed')
-    const programs = join(root, 'dist/programs')
-    mkdirSync(programs, { recursive: true })
-    cpSync(join(ROOT, 'bin'), join(root, 'bin'), { recursive: true })
+    const root = installation('changed')
+    mkdirSync(join(root, 'dist/exports'))
     const program = (word: string, mark: string) =>
-      writeFileSync(
-        join(programs, 'told.js'),
-        `(function (module) { module.exports = { _0: { word: () => '${word}' } } })\n//${mark.repeat(16)}`,
-      )
+      writeFileSync(join(root, 'dist/exports/told.cjs'), `exports.word = () => '${word}'\n//${mark.repeat(16)}`)
     writeFileSync(join(root, 'bin/told'), `require('./start.cjs')(['told'], ({ word }) => console.log(word()))`)
     program('before', 'a')
     assert.equal(run(join(root, 'bin/compile.cjs')).status, 0)
@@ -111,8 +134,8 @@ describe('the programs', () => {
     assert.deepEqual(run(program, '-h'), usage)
 
     mkdirSync(join(folder, 'dist/programs'))
-    cpSync(join(PROGRAMS, 'keygen.js'), join(folder, 'dist/programs/keygen.js'))
-    writeFileSync(join(folder, 'dist/programs/keygen.js.code'), 'damaged')
+    symlinkSync(CHUNKS, join(folder, 'dist/exports'))
+    writeFileSync(join(folder, 'dist/programs/cli-keygen.cjs.code'), 'damaged')
     assert.deepEqual(run(program, '-h'), usage)
   })
 })

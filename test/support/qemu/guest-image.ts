@@ -20,7 +20,7 @@ import { fileURLToPath } from 'node:url'
 export const PROJECT = fileURLToPath(new URL('../../../../', import.meta.url))
 const GUEST = 'dist/test/support/power-cuts/guest.js'
 /** Each node's thread would take much longer to load its modules one by one. */
-const RING_THREAD_BUNDLE = ['bin/start.cjs', 'bin/ring-thread.cjs', 'dist/programs/worker.js']
+const RING_THREAD_BUNDLE = ['bin/start.cjs', 'bin/ring-thread.cjs', 'dist/exports']
 const PROJECT_FILES = [
   ...RING_THREAD_BUNDLE,
   'package.json',

@@ -136,7 +136,7 @@ describe('a node where the native engine fails', () => {
   /** Starts a node with a copy of the library that lacks something. */
   async function startCopy(options: Partial<StartOptions>) {
     const library: typeof import('../../../../src/index.js') = await import(
-      pathToFileURL(join(copy, 'src/index.js')).href
+      pathToFileURL(join(copy, 'dist/src/index.js')).href
     )
     const lines: string[] = []
     const config = describeNodes(1, await freePort())(1)
@@ -150,10 +150,11 @@ describe('a node where the native engine fails', () => {
     return { engine: cluster.engine, log: lines.join('\n') }
   }
   before(() => {
-    cpSync(fileURLToPath(new URL('../../../../src', import.meta.url)), join(copy, 'src'), {
+    cpSync(fileURLToPath(new URL('../../../../src', import.meta.url)), join(copy, 'dist/src'), {
       recursive: true,
       filter: path => !/\.(map|d\.ts)$/.test(path),
     })
+    cpSync(new URL('../../../../../bin', import.meta.url), join(copy, 'bin'), { recursive: true })
     writeFileSync(join(copy, 'package.json'), '{ "type": "module" }')
   })
 
@@ -169,7 +170,7 @@ describe('a node where the native engine fails', () => {
 
   it('runs over node:dgram when the thread of the engine fails, and logs why', async () => {
     symlinkSync(fileURLToPath(new URL('../../../../../node_modules', import.meta.url)), join(copy, 'node_modules'))
-    rmSync(join(copy, 'src/runtime/executive/worker.js'))
+    rmSync(join(copy, 'dist/src/runtime/executive/worker.js'))
     const { engine, log } = await startCopy({})
     assert.equal(engine, 'dgram')
     assert.match(log, /runs over node:dgram.*the thread of the node stopped: Cannot find module/)

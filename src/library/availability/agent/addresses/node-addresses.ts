@@ -6,9 +6,9 @@ import type { Socket } from 'node:net'
 import { constants, setPriority } from 'node:os'
 import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
 import { inheritedNodeFlags } from '../../../../base/sys/jit.js'
+import { packageFile } from '../../../../base/sys/package-files.js'
 import type { FloatingAddress } from '../../../../engine/config/amf/model.js'
 import { hostClock } from '../processes/host-clock.js'
 import { ADDRESS_TICK_MS, type AddressLease, KERNEL_LATE_MS } from './address-lifetime.js'
@@ -29,7 +29,7 @@ interface OpenTask extends AddressTask {
 
 /** The arguments for Node.js that run address-keeper-program.ts. */
 export function keeperArguments(...words: readonly string[]): readonly string[] {
-  const program = fileURLToPath(new URL('./address-keeper-program.js', import.meta.url))
+  const program = packageFile('bin/address-keeper-program.cjs')
   return [...inheritedNodeFlags(), '--max-semi-space-size=1', program, ...words]
 }
 

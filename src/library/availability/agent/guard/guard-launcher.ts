@@ -4,8 +4,8 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { inheritedNodeFlags } from '../../../../base/sys/jit.js'
+import { packageFile } from '../../../../base/sys/package-files.js'
 
 /** The environment variable that names the daemon's systemd unit. Only the packaged unit file sets it. */
 const SCOPE_VARIABLE = 'COROSYNC_AMF_SYSTEMD_UNIT'
@@ -40,7 +40,7 @@ function findScope(unit: string): readonly string[] {
  */
 export function launchGuard(mayUseScope: boolean): ChildProcess {
   const unit = process.env[SCOPE_VARIABLE] || undefined
-  const program = fileURLToPath(new URL('./guard-program.js', import.meta.url))
+  const program = packageFile('bin/guard-program.js')
   const guard = [process.execPath, ...inheritedNodeFlags(), ...FLAGS, program, `${process.pid}`]
   if (unit !== undefined) scope ??= findScope(unit)
   const name = `corosync-amf-${process.pid}-${Date.now().toString(36)}`

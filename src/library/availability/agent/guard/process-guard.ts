@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
-import { BUNDLE_ADVICE, isInPlace } from '../../../../base/sys/bundle.js'
+import { BUNDLE_ADVICE, hasPackageFile } from '../../../../base/sys/package-files.js'
 import { type FamilyIdentity, ProcessFamily } from '../processes/process-family.js'
 import { launchGuard } from './guard-launcher.js'
 import type {
@@ -74,7 +74,7 @@ function placeOf(name: string): string {
 
 /** Returns the reason why this process cannot start components, or undefined if it can. */
 export function guardProblem(): string | undefined {
-  return isInPlace(import.meta.url, 'library/availability/agent/guard/process-guard') ? undefined : BUNDLE_ADVICE
+  return hasPackageFile('bin/guard-program.js') ? undefined : BUNDLE_ADVICE
 }
 
 export function guardPid(): number | undefined {

@@ -1,0 +1,2 @@
+// The guard process of the availability agent. packaging/kill-leftovers finds it by this file name.
+require('./start.cjs')(['library/availability/agent/guard/guard-program'], () => {})

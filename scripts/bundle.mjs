@@ -1,0 +1,132 @@
+// Bundles the compiled modules into the code that is shipped. The library, the programs and their threads share chunks,
+// so each module exists once. Chunks are CommonJS, which Jest, bundlers and V8's code cache all accept. They keep their
+// names and line breaks, because stack traces point into them.
+import { createHash } from 'node:crypto'
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { build } from 'esbuild'
+import start from '../bin/start.cjs'
+import { toCommonJs } from './commonjs.mjs'
+
+const root = fileURLToPath(new URL('..', import.meta.url))
+const dist = join(root, 'dist')
+
+/** Provides `import.meta.url`. An application's bundle has either that or `__filename`, depending on its format. */
+const LOCATION = {
+  'location.cjs':
+    "if (typeof __filename === 'string') exports.url = process.getBuiltinModule('node:url').pathToFileURL(__filename).href\n" +
+    'exports.update = url => { if (url) exports.url = url }\n',
+  'location.js': "import location from './location.cjs'\nlocation.update(import.meta.url)\n",
+}
+
+/**
+ * The modules that the files of bin/ pass to start.cjs.
+ * @returns {string[]}
+ */
+export function programModules() {
+  const names = readdirSync(join(root, 'bin')).flatMap(file => {
+    const [, list] =
+      /require\('\.\/start\.cjs'\)\(\s*\[([^\]]+)\]/.exec(readFileSync(join(root, 'bin', file), 'utf8')) ?? []
+    return list?.split(',').map(name => name.trim().slice(1, -1)) ?? []
+  })
+  return [...new Set(names)]
+}
+
+/**
+ * Restores the names of top-level classes and functions that esbuild has changed to `_Name` or `name2`. Its option
+ * `keepNames` would also define a property on every named closure at run time.
+ * @param {string} text a chunk
+ * @param {string[]} inputs the paths of its modules below dist/
+ * @returns {string} statements to append
+ */
+function originalNames(text, inputs) {
+  const source = inputs.map(path => readFileSync(join(dist, path), 'utf8')).join('\n')
+  const declared = new Set(source.match(/(?<=^(?:export )?(?:async )?(?:class|const|function\*?) )\w+/gm))
+  const declarations = text.matchAll(/^(?:(?:var|\S.*,) (\w+) = class\b( _)?|(?:async )?function\*? (\w+))/gm)
+  const lines = [...declarations].map(([, className, underscore, variable = className]) => {
+    let name = variable
+    while (!declared.has(name) && /\d$/.test(name)) name = name.slice(0, -1)
+    return name === variable && !underscore ? '' : `Object.defineProperty(${variable}, "name", { value: "${name}" });\n`
+  })
+  return lines.join('')
+}
+
+/**
+ * The chunks that a chunk may load, at once or on demand.
+ * @param {string} name
+ * @param {import('esbuild').Metafile} metafile
+ * @returns {string[]}
+ */
+function reachableChunks(name, { outputs }) {
+  const reached = new Set([`exports/${name}`])
+  for (const each of reached) for (const { path, external } of outputs[each].imports) if (!external) reached.add(path)
+  return ['location.cjs', ...reached].map(path => basename(path))
+}
+
+/**
+ * Replaces `folder` with the chunks of some modules, which are named by their paths below src/.
+ * @param {string} folder
+ * @param {string[]} entryPoints modules that applications import. Each gets NAME.cjs, and the ES module NAME.js
+ * @param {string[]} programs modules that bin/start.cjs loads. Only with them, chunks get source maps
+ * @returns {Promise<void>}
+ */
+export async function bundle(folder, entryPoints, programs) {
+  const { outputFiles, metafile } = await build({
+    absWorkingDir: dist,
+    entryPoints: [...entryPoints, ...programs].map(name => ({
+      in: `src/${name}.js`,
+      out: basename(start.chunkOf(name), '.cjs'),
+    })),
+    outdir: 'exports',
+    outExtension: { '.js': '.cjs' },
+    write: false,
+    metafile: true,
+    bundle: true,
+    // esbuild splits only ES modules.
+    splitting: true,
+    format: 'esm',
+    packages: 'external',
+    platform: 'node',
+    target: 'node20',
+    // Constants of other modules become plain numbers.
+    minifySyntax: true,
+    // Until V8 has optimised a function, this constant costs two property lookups.
+    define: { 'Number.POSITIVE_INFINITY': 'Infinity' },
+    sourcemap: 'external',
+    sourcesContent: false,
+    plugins: [
+      {
+        name: 'positions of the compiled modules',
+        setup: ({ onLoad }) =>
+          onLoad({ filter: /\.js$/ }, ({ path }) => ({
+            contents: readFileSync(path, 'utf8').replace(/^\/\/# sourceMappingURL=.*/m, ''),
+          })),
+      },
+    ],
+    logLevel: 'warning',
+  })
+  const texts = new Map(outputFiles.map(({ path, text }) => [basename(path), text]))
+  const files = { ...LOCATION }
+  for (const name of [...texts.keys()].filter(each => each.endsWith('.cjs'))) {
+    const { code, map } = toCommonJs(texts.get(name), texts.get(`${name}.map`))
+    let text = code + originalNames(code, Object.keys(metafile.outputs[`exports/${name}`].inputs))
+    if (programs.map(start.chunkOf).includes(name))
+      text += `module.reachable = ${JSON.stringify(reachableChunks(name, metafile))};\n`
+    // start.cjs uses this hash to check that a code cache belongs to the chunk.
+    files[name] = `${text}//${createHash('sha256').update(text).digest('hex').slice(0, 16)}`
+    if (map !== undefined && programs.length > 0) files[`${name}.map`] = map
+  }
+  for (const name of entryPoints) {
+    const names = metafile.outputs[`exports/${name}.cjs`].exports.map(each => `  ${each},\n`).join('')
+    files[`${name}.js`] =
+      `import './location.js'\nimport entry from './${name}.cjs'\nexport const {\n${names}} = entry\n`
+  }
+  // Programs may start during a build, so the folder is replaced when it is complete.
+  const temporary = `${folder}.new`
+  rmSync(temporary, { recursive: true, force: true })
+  mkdirSync(temporary, { recursive: true })
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(temporary, name), text)
+  rmSync(folder, { recursive: true, force: true })
+  renameSync(temporary, folder)
+}

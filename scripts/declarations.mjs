@@ -1,0 +1,30 @@
+// Collects the type declarations that a package ships.
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const modules = fileURLToPath(new URL('../dist/src', import.meta.url))
+
+/**
+ * Replaces `folder` with the declarations that the entry points refer to, directly or not, as those of CommonJS.
+ * Compilers before TypeScript 5.8 refuse `require` of a package whose declarations are those of an ES module.
+ * The declarations for `import` re-export them.
+ * @param {string} folder
+ * @param {string[]} entryPoints
+ * @returns {void}
+ */
+export function writeDeclarations(folder, entryPoints) {
+  rmSync(folder, { recursive: true, force: true })
+  const reached = new Set(entryPoints.map(name => join(modules, `${name}.d.ts`)))
+  for (const file of reached) {
+    const text = readFileSync(file, 'utf8')
+    for (const [, name] of text.matchAll(/(?:from |import[ (])["'](\.[^"']+)\.js["']/g)) {
+      reached.add(join(dirname(file), `${name}.d.ts`))
+    }
+    const copy = join(folder, relative(modules, file))
+    mkdirSync(dirname(copy), { recursive: true })
+    writeFileSync(copy, text)
+  }
+  for (const name of entryPoints) writeFileSync(join(folder, `${name}.d.mts`), `export * from './${name}.js'\n`)
+  writeFileSync(join(folder, 'package.json'), '{ "type": "commonjs" }\n')
+}
