@@ -1,5 +1,5 @@
-// Writes c/generated from the table of SA Forum functions, src/library/saforum/server-functions/functions.ts. Build first. The
-// output is committed, so that `make` needs no Node.js.
+// Writes c/generated from the table of SA Forum functions, src/library/saforum/server-functions/functions.ts. Build
+// first. The output is committed, so that `make` needs no Node.js.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

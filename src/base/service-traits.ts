@@ -10,7 +10,9 @@ export type ServiceKind = 'coordination' | 'sa data' | 'sa locks' | 'availabilit
 interface ServiceTraits {
   /** Selects the commit rule. */
   readonly kind: ServiceKind
-  /** The state belongs to running processes, and ends with them. Commits wait for no disk, and its loss loses no data. */
+  /**
+   * The state belongs to running processes, and ends with them. Commits wait for no disk, and its loss loses no data.
+   */
   readonly isTransient: boolean
   /** A holder must have stopped before another node may take its place. */
   readonly isExclusive: boolean

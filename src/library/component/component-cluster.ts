@@ -17,7 +17,9 @@ export async function clusterOfComponent(): Promise<Cluster> {
   return cluster
 }
 
-/** The connection to an embedded node of another process (../availability/agent/registration/coordination-socket.ts). */
+/**
+ * The connection to an embedded node of another process (../availability/agent/registration/coordination-socket.ts).
+ */
 class AgentConnection implements EngineConnection {
   readonly engine = 'agent'
   readonly nodeId: number

@@ -1,5 +1,6 @@
 // Reports the content of this node's amf.conf to the manager, which shows the files that differ from its model, and
-// tells edits from stale copies (manager/model/model-copies.ts). In: the path. Out: a command whenever the content changes.
+// tells edits from stale copies (manager/model/model-copies.ts). In: the path. Out: a command whenever the content
+// changes.
 
 import { readFile } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'

@@ -27,6 +27,7 @@ interface FeedSource {
   readonly timers: Timers
   readonly machine: { readonly legacy?: LegacyView; snapshot(): Uint8Array }
   readonly level: number
+  readonly violations: { readonly count: number }
   readonly identity: StateIdentity | undefined
   readonly stateTime: number
   readonly isActive: boolean
@@ -50,6 +51,8 @@ export interface ClientFeedOptions {
 export class ClientFeed implements StateFollower {
   readonly #options: ClientFeedOptions
   #stateBytes = 0
+  /** The number of violated invariants at the last snapshot. */
+  #violations = 0
   #reminder: Timer | undefined
   /** The state identity that was last sent to the client. */
   #identity: StateIdentity | undefined
@@ -82,7 +85,7 @@ export class ClientFeed implements StateFollower {
   applied(owner: Owner, number: number, command: Uint8Array): void {
     const { self, replica, level } = this.#options
     const isOwn = owner.nodeId === self.nodeId && owner.pid === self.pid
-    if (this.#mustSkip()) {
+    if (this.#mustSkip() || this.#resendAfterViolation()) {
       if (isOwn) this.reply({ kind: 'failed', number, error: new ResultUnknownError('yes') })
       return
     }
@@ -97,11 +100,20 @@ export class ClientFeed implements StateFollower {
   }
 
   left(owners: readonly Owner[]): void {
-    if (this.#mustSkip()) return
+    if (this.#mustSkip() || this.#resendAfterViolation()) return
     const effect = this.#legacy?.effect() ?? 'same'
     if (effect === 'same') this.#write({ kind: 'left', owners })
     else if (typeof effect === 'string') this.#sendState()
     else this.#sendCommands(effect, 0)
+  }
+
+  /**
+   * The client's copy might make a grant that this replica has refused, so it gets a snapshot in place of the change.
+   */
+  #resendAfterViolation(): boolean {
+    if (this.#violations === this.#options.replica.violations.count) return false
+    this.#sendState()
+    return true
   }
 
   /** Sends the commands. Only the last one carries the request number. */
@@ -182,6 +194,7 @@ export class ClientFeed implements StateFollower {
     const { machine } = replica
     const snapshot: Uint8Array = this.#legacy?.snapshot() ?? machine.legacy?.snapshotAt?.(level) ?? machine.snapshot()
     this.#stateBytes = snapshot.length
+    this.#violations = replica.violations.count
     this.#sendIdentity()
     this.levelChanged(replica.level)
     this.advanced(replica.stateTime)

@@ -312,7 +312,7 @@ export class LockTable {
   featureLevelChanged(level: number): void {
     this.#level = level
     this.#invariants.level = level
-    this.#time = 0
+    if (!hasRule(level, 'lockTimeAcrossLevels')) this.#time = 0
   }
 
   advance(timeMicros: number): void {

@@ -1,6 +1,6 @@
-// The pause that makes a backup consistent across services (../lifecycle/backup-snapshots.ts). A marker in the log makes
-// every replica delay the commands behind it for some milliseconds. In: a state machine. Out: the same, with these
-// delays.
+// The pause that makes a backup consistent across services (../lifecycle/backup-snapshots.ts). A marker in the log
+// makes every replica delay the commands behind it for some milliseconds. In: a state machine. Out: the same, with
+// these delays.
 //
 // A marker is the command for a closed connection (../state/envelope.ts) that no client has, so it changes nothing.
 

@@ -1,6 +1,6 @@
 // Both ends of a backup through the coordination server, which holds the replicas of its host. In: the names of the
-// services, on a connection of its own. Out: one frame for each snapshot (../lifecycle/backup-snapshots.ts), then a last
-// frame. Neither end holds a whole frame in memory.
+// services, on a connection of its own. Out: one frame for each snapshot (../lifecycle/backup-snapshots.ts), then a
+// last frame. Neither end holds a whole frame in memory.
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'

@@ -24,8 +24,8 @@ export class Invariants {
   }
 
   /**
-   * Reports the violation that a change would cause, if any. Returns false if the change must be refused. Older replicas
-   * make the change, so refusing it at their level would make the states diverge.
+   * Reports the violation that a change would cause, if any. Returns false if the change must be refused. Older
+   * replicas make the change, so refusing it at their level would make the states diverge.
    */
   allows(violation: string | undefined): boolean {
     this.note(violation)

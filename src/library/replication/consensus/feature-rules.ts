@@ -80,6 +80,8 @@ export const RULE_LEVELS = {
   leaderValues: V0_2_LEVEL,
   /** Waiting jobs and deduplication ids can be removed. */
   queueRemovals: V0_2_LEVEL,
+  /** Locks keep the service time when the level rises, like a replica that loads a snapshot at that point. */
+  lockTimeAcrossLevels: V0_3_LEVEL,
 
   // SA Forum services
 

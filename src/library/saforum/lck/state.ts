@@ -156,8 +156,9 @@ export class LckTable {
     const isNew = isNewLckCommand(bytes)
     this.#legacyEffect = isNew ? [] : 'same'
     const command = readLckCommand(bytes)
-    if (isNew && !hasRule(this.#level, 'checkpointFencing'))
-      throw new RangeError(`the command '${command.kind}' needs feature level ${RULE_LEVELS.checkpointFencing}`)
+    const rule = command.kind === 'orphan' ? 'orphansOnClose' : 'checkpointFencing'
+    if (isNew && !hasRule(this.#level, rule))
+      throw new RangeError(`the command '${command.kind}' needs feature level ${RULE_LEVELS[rule]}`)
     switch (command.kind) {
       case 'mark':
         return this.#mark(owner, command.numbers)

@@ -1,5 +1,5 @@
-// A replica's view of the host reports, which it reads late, as coordination/replica/disk/host-reports.ts does. Input: the
-// markers of the simulated hosts. Output: `RingHosts` for the consensus core.
+// A replica's view of the host reports, which it reads late, as coordination/replica/disk/host-reports.ts does. Input:
+// the markers of the simulated hosts. Output: `RingHosts` for the consensus core.
 
 import type { HostReport } from '../../../base/wire/host-report.js'
 import type { RingHosts, StoredStateFacts } from '../../../library/replication/consensus/context.js'

@@ -44,6 +44,17 @@ function statesOf(table: LockTable): unknown {
 }
 
 describe('a lock', () => {
+  it('counts its time to live from the service time right after the switch to level 6', () => {
+    const deadlineAfterSwitch = (level: number) => {
+      const locks = new Table()
+      locks.table.advance(5000)
+      locks.table.featureLevelChanged(level)
+      locks.ask(1, 1, 'a', { ttlMs: 1 })
+      return locks.table.find(owner(1), 1)?.expiresAt
+    }
+    assert.deepEqual([5, 6].map(deadlineAfterSwitch), [0, 6000])
+  })
+
   it('has one holder, and others wait in their order', () => {
     const locks = new Table()
     assert.equal(locks.ask(1, 1, 'a'), 1)

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { STRICT_VARIABLE } from '../../../../../src/library/coordination/common/violation-log.js'
+import { ClientFeed } from '../../../../../src/library/coordination/compat/client-feed.js'
 import { LockKind } from '../../../../../src/library/coordination/locks/kind.js'
 import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
 import { acquireCommand, LockTable } from '../../../../../src/library/coordination/locks/state.js'
@@ -150,6 +151,26 @@ describe('the invariants of sessions', () => {
     owning.add(1)
     table.apply({ kind: 'close', id: 1, epoch: 0 }, 1)
     assert.deepEqual(violations, ['session 1 exists twice', 'session 1 has ended, but still owns resources'])
+  })
+})
+
+describe('a client with a copy of the state', () => {
+  it('gets a snapshot instead of a command that has violated an invariant', () => {
+    const frames: Uint8Array[] = []
+    const socket = { on() {}, writable: true, writableLength: 0, write: (frame: Uint8Array) => frames.push(frame) }
+    const replica = {
+      machine: { snapshot: () => Buffer.from('snapshot') },
+      level: FEATURE_LEVEL,
+      violations: { count: 0 },
+    }
+    const feed = new ClientFeed({ socket, replica, self: owner(1), level: 1, onBehind() {} } as never)
+    const send = (pid: number) => {
+      frames.length = 0
+      feed.applied(owner(pid), 1, Buffer.from('acquire'))
+      return frames.map(frame => /snapshot|acquire/.exec(Buffer.from(frame).toString())?.[0] ?? 'error')
+    }
+    replica.violations.count++
+    assert.deepEqual([send(1), send(2)], [['snapshot', 'error'], ['acquire']])
   })
 })
 
