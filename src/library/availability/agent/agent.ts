@@ -172,6 +172,7 @@ export class AmfAgent {
   /** Hands this node's work over to other nodes, stops its components, and releases the node for another agent. */
   async close(): Promise<void> {
     this.#maintenance.isClosing = true
+    this.#components.probes.expire()
     this.#majorityWait.giveUp()
     await resultWithin(
       AGENT_CLOSE_MS + stopTimeOf(this.manager.catalog),
@@ -477,6 +478,7 @@ export class AmfAgent {
    * the start time of the lease, or undefined if the agent cannot join yet.
    */
   async #askToJoin(): Promise<{ readonly since: number; readonly times: LeaseTimes } | undefined> {
+    this.#components.probes.expire()
     await this.#whileStopping(this.#adopting)
     // Stop the components first, because the steps below may wait for a daemon or a guard that hangs.
     await this.#endAllOnce()
@@ -492,7 +494,6 @@ export class AmfAgent {
     const mayProbe = isAlone && isSameOwner(owner, this.#service.self)
     // The probe below skips the components that a running probe is stopping.
     const probed = this.#isProbing || !mayProbe || this.manager.state === undefined ? '' : probeIdOf(this.manager.state)
-    this.#components.probes.expire()
     // Probe only if no other agent owns this node, because the running components may belong to that agent.
     if (mayProbe) await this.#whileStopping(this.#components.probes.probe())
     await this.#whileStopping(this.#endAllOnce())

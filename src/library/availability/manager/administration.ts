@@ -147,6 +147,7 @@ export class Administration {
           if (this.#context.has('cleanupRetries')) state.attempts = 0
           this.#context.stopTimer(`cleanup ${component.dn}`)
           this.#context.stop(component, 'terminating')
+          if (state.order !== undefined && this.#context.has('runStates')) state.order.isRepair = true
         }
       }
     }

@@ -144,6 +144,7 @@ export class Lifecycle {
     const isWanted = (part: PartState): boolean =>
       context.isPlannedActive(part.instance, part.unit) && hasDependencies(context, part) && mayStart(context, part)
     if (parts.length === 0 || context.isOutdated(component.dn) || !parts.every(isWanted)) return false
+    context.copies.unconfirmed(component)
     for (const part of parts) part.state = 'none'
     state.attempts++
     context.orderComponent(component, 'instantiate')

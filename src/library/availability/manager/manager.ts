@@ -113,6 +113,8 @@ export type AmfOrder =
       readonly work: readonly AmfWork[]
       /** True for an automatic retry of a failed cleanup, as opposed to one after an administrator's `repair`. */
       readonly isRetry?: true
+      /** @internal */
+      readonly isRepair?: true
     }
   | {
       readonly number: number

@@ -20,7 +20,9 @@ export function mayStart(context: ManagerContext, part: PartState): boolean {
 }
 
 /** The condition on copies from feature level 6 on. */
-export function isStoppedElsewhere(context: ManagerContext, part: PartState): boolean {
+export function isFreeOfCopies(context: ManagerContext, part: PartState): boolean {
+  // "Unknown" allows a start on its own node, but a copy that runs there must stop first.
+  if (context.copies.of(context.catalog.components.get(part.component)!)?.state === 'running') return false
   const { group, units } = context.groupOf(part.unit)
   // A copy of a component that already runs in this unit does not keep another component from restarting.
   const running = context

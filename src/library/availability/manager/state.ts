@@ -146,7 +146,17 @@ export interface UnitState {
 export interface ComponentState {
   presence: Presence
   /** The pending order, which the node's agent has not acknowledged yet. */
-  order: { readonly number: number; readonly kind: ComponentOrderKind } | undefined
+  order:
+    | {
+        readonly number: number
+        readonly kind: ComponentOrderKind
+        /**
+         * Set on a cleanup after `repair`, by which an administrator confirms a stop by hand.
+         * @internal
+         */
+        isRepair?: true
+      }
+    | undefined
   /** The number of start attempts since the component last ran, or of retries of a failed cleanup. */
   attempts: number
   /** True while the component waits for its next start attempt. */

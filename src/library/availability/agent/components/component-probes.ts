@@ -10,6 +10,7 @@ import { FOREIGN_ADDRESS, isCopy } from '../../manager/copies/run-state.js'
 import { backoffMs } from '../../manager/fencing.js'
 import { AmfManager } from '../../manager/manager.js'
 import type { CatalogComponent, CatalogUnit } from '../../manager/model/catalog.js'
+import { BOOT_ID } from '../guard/run-records.js'
 import { hostClock } from '../processes/host-clock.js'
 import { startLongTimer } from '../processes/long-timer.js'
 import { type ComponentCleanups, createOcfFolder, evidenceMonitorOf } from './component-cleanups.js'
@@ -75,9 +76,11 @@ export class ComponentProbes {
     this.#states.delete(dn)
   }
 
-  /** Includes all components in the next request. */
+  /** Includes all components in the next request. The findings on addresses, which no periodic probe renews, end. */
   expire(): void {
     for (const state of this.#states.values()) state.probed = undefined
+    for (const { dn, component } of this.#context?.catalog.components.values() ?? [])
+      if (component.address !== undefined) this.#host.findings.set(dn, undefined)
   }
 
   /** Probes the components that are new, changed or awaited. Resolves with those that need a cleanup. */
@@ -187,9 +190,11 @@ export class ComponentProbes {
     const component = this.#host.runnable(each)
     const monitor = evidenceMonitorOf(dn, component)!
     const isPlain = isPlainMonitor(monitor)
-    const wasCopy = isCopy(findings.of(dn))
     const ranElsewhere = runsElsewhere(this.#context, dn)
     const wasBlocking = this.#isBlocking(dn)
+    // An earlier agent may have found it.
+    const isSameBoot = this.#context?.state.nodes.get(this.#nodeDn)?.bootId === BOOT_ID
+    const wasCopy = findings.of(dn) === undefined ? wasBlocking && isSameBoot : isCopy(findings.of(dn))
     const wasShared = this.#isShared(each)
     // With stopped codes, any other failure may come from a dead engine whose workload continues.
     const facts = {

@@ -23,8 +23,8 @@ const NOT_FOUND = 127
 
 export function factsOf({ monitor, state, hasStopSucceeded, isTracked }: Cleanup, stop: StopFacts['stop']): StopFacts {
   const wasStarted = state !== 'unknown' || hasStopSucceeded === true
-  // If a resource agent is asked to stop again, its monitor has contradicted the earlier success.
-  const counts = hasStopSucceeded && (monitor === undefined || isPlainMonitor(monitor))
+  // The monitor has not confirmed that earlier success. If it has stopped codes, only those end the doubt.
+  const counts = hasStopSucceeded && monitor?.stoppedCodes === undefined
   return { monitor, wasStarted, stop: counts ? 'succeeded' : stop, isTracked: isTracked === true }
 }
 

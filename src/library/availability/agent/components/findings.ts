@@ -2,7 +2,7 @@
 // stops. Out: a report whenever the manager's records differ.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { probeIdOf } from '../../manager/copies/probe-rounds.js'
+import { isReportable, probeIdOf } from '../../manager/copies/probe-rounds.js'
 import type { CopyReport } from '../../manager/copies/records.js'
 import { isCopy } from '../../manager/copies/run-state.js'
 import { AmfManager } from '../../manager/manager.js'
@@ -42,7 +42,10 @@ export class Findings {
   /** The fields for a command. `copies` is for a manager below feature level 6. */
   get fields(): Pick<CopyReport, 'observed' | 'copies'> {
     const { manager } = this.#access
-    const known = [...this.#observations].filter(([dn]) => manager.componentOf(dn) !== undefined)
+    const known = [...this.#observations].filter(([dn, observation]) => {
+      const component = manager.catalog?.components.get(dn)
+      return component !== undefined && isReportable(manager.catalog!, component, observation)
+    })
     const copies = known.filter(([dn, each]) => isCopy(each) && !each.isStuck && !manager.componentOf(dn)!.address)
     return { observed: Object.fromEntries(known), copies: copies.map(([dn]) => dn) }
   }

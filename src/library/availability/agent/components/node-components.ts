@@ -249,7 +249,7 @@ export class NodeComponents {
       case 'terminate':
         return this.#terminate(dn, program)
       case 'cleanup':
-        return this.#cleanUpByOrder(dn, order.number, order.isRetry === true)
+        return this.#cleanUpByOrder(order)
       case 'assign': {
         const { to, isGraceful, instance, part } = order
         const work = this.#workOf(instance, part)
@@ -278,14 +278,15 @@ export class NodeComponents {
     else if (this.#cleanups.has(dn)) throw new Error('its stop was interrupted by a cleanup')
   }
 
-  async #cleanUpByOrder(dn: string, number: number, isRetry: boolean): Promise<void> {
+  async #cleanUpByOrder(order: Exclude<AmfOrder, { kind: 'assign' }>): Promise<void> {
+    const { component: dn, number, isRetry } = order
     const names = this.#cleanups.namesOf(dn)
     // The cleanup of a failed SA-aware component is abrupt (spec: ais 9.4), so that its hot standby takes over at once.
     if (this.#aware.has(dn) && !this.#cleaning.has(dn)) this.#cleanups.endGrace(dn)
-    // After a failed cleanup, a new order that is not a retry comes from `repair`, so the administrator may have
-    // stopped the component by hand.
+    // Below level 6, a repair is recognised as a new order after a failed cleanup that is not a retry.
+    const isMarked = AmfManager.contextOf(this.#access.manager)?.has('runStates')
     // rule: retry-is-no-repair
-    const isRepair = !isRetry && (this.#failedOrders.get(dn) ?? number) !== number
+    const isRepair = isMarked ? order.isRepair : !isRetry && (this.#failedOrders.get(dn) ?? number) !== number
     // A retry that is still running does not know of the repair, so its failure must not be the result.
     if (isRepair) await Promise.allSettled(names.map(name => this.#cleaning.get(name)))
     for (const name of isRepair ? names : []) this.#cleanups.move(name, ['starting', 'running'], 'unknown')

@@ -133,6 +133,8 @@ export class Level5Copies implements CopyRecords {
     if (node.unprobed !== undefined) endProbeWait(this.#context.state, node)
   }
 
+  unconfirmed(): void {}
+
   timedOut(): void {}
 
   down(nodeDn: string): void {

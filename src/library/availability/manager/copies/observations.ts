@@ -7,9 +7,9 @@ import type { ManagerContext } from '../context.js'
 import { PROBE_WAIT_MS, straysTimer } from '../fencing.js'
 import { type CatalogComponent, type CatalogGroup, type CatalogUnit, nodeDnOf } from '../model/catalog.js'
 import type { JoinRequest } from '../node-agents.js'
-import { isStoppedElsewhere } from '../start-gate.js'
+import { isFreeOfCopies } from '../start-gate.js'
 import { type AmfOwner, isSameOwner, type Observation, type PartState } from '../state.js'
-import { hasProbe, probeIdOf, startableComponents } from './probe-rounds.js'
+import { hasProbe, isReportable, probeIdOf, startableComponents } from './probe-rounds.js'
 import type { CopyRecords, CopyReport, EarlyReport } from './records.js'
 import { FAILED_CLEANUP, FOREIGN_ADDRESS, isCopy, NEVER_STARTED, REPORTED_COPY } from './run-state.js'
 
@@ -40,7 +40,7 @@ export class Observations implements CopyRecords {
   }
 
   blocks(part: PartState): boolean {
-    return !isStoppedElsewhere(this.#context, part)
+    return !isFreeOfCopies(this.#context, part)
   }
 
   awaitsNode(nodeDn: string): boolean {
@@ -59,7 +59,7 @@ export class Observations implements CopyRecords {
     return this.#monitoredOn(nodeDn).some(each => {
       const [known, next] = [this.of(each), observed[each.dn]]
       if (known?.isProbeDue && probed !== undefined) return true
-      if (next === undefined || known?.isStuck) return false
+      if (next === undefined || known?.isStuck || !isReportable(this.#context.catalog, each, next)) return false
       return next.state !== known?.state || next.evidence !== known.evidence || this.#isNewFailure(each, next)
     })
   }
@@ -115,6 +115,10 @@ export class Observations implements CopyRecords {
     this.#all.set(dn, FAILED_CLEANUP)
   }
 
+  unconfirmed(component: CatalogComponent): void {
+    this.#set(component, { state: 'unknown', evidence: 'its stop and its monitor have failed' })
+  }
+
   answered(component: CatalogComponent, kind: 'instantiate' | 'cleanup'): void {
     // The cleanup after a start that was refused does not stop a copy.
     if (kind === 'instantiate' || this.of(component)?.isStuck) this.#all.delete(component.dn)
@@ -144,7 +148,8 @@ export class Observations implements CopyRecords {
       const known = this.of(each)
       if (this.#context.isIdle(each) || this.#context.isComponentHeld(each.dn)) continue
       // The guard knows of a failed cleanup, so the watchdog covers it.
-      if (known === undefined || known.isStuck) this.#all.set(each.dn, PAST_LEASE)
+      if (known === undefined || known.isStuck || this.#context.component(each).presence === 'termination_failed')
+        this.#all.set(each.dn, PAST_LEASE)
     }
   }
 
@@ -186,11 +191,13 @@ export class Observations implements CopyRecords {
     return reported?.isStuck === true && isManaged && context.isIdle(component)
   }
 
-  #note(components: readonly CatalogComponent[], { observed, copies = [], lingering = [] }: CopyReport): void {
+  #note(components: readonly CatalogComponent[], { observed, probed, copies = [], lingering = [] }: CopyReport): void {
     for (const each of components) {
-      const listed = copies.includes(each.dn) || lingering.includes(each.dn) ? REPORTED_COPY : NEVER_STARTED
+      // The lists of an older agent are complete only after a probe.
+      const unlisted = probed === undefined ? undefined : NEVER_STARTED
+      const listed = copies.includes(each.dn) || lingering.includes(each.dn) ? REPORTED_COPY : unlisted
       const next = observed === undefined ? listed : observed[each.dn]
-      if (next !== undefined) this.#set(each, next)
+      if (next !== undefined && isReportable(this.#context.catalog, each, next)) this.#set(each, next)
     }
   }
 

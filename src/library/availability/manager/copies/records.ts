@@ -48,6 +48,8 @@ export interface CopyRecords {
   addressesChecked(unit: CatalogUnit, isTaken: boolean): void
   /** The cleanup of a component that has no active work has failed. */
   stuck(component: CatalogComponent): void
+  /** A component restarts although nothing has confirmed its stop. */
+  unconfirmed(component: CatalogComponent): void
   /** A start or a cleanup has succeeded. */
   answered(component: CatalogComponent, kind: 'instantiate' | 'cleanup'): void
   left(nodeDn: string, report: CopyReport): void
