@@ -1,6 +1,7 @@
 // Checks a model for dangling references, dependency cycles, and components that lack the capability their group
 // requires. In: a model, from a file or a client. Out: problems.
 
+import { checkMonitors } from './check-monitors.js'
 import { builtInMonitor } from './component-types.js'
 import { checkFloatingAddresses } from './floating-address.js'
 import type {
@@ -36,6 +37,7 @@ export function checkAmfModel(model: AmfModel): readonly AmfProblem[] {
     ...model.nodes.flatMap(node => [...fencingProblems(node)]),
     ...ofApplications,
     ...checkFloatingAddresses(model),
+    ...checkMonitors(model),
   ]
 }
 

@@ -3,12 +3,13 @@
 
 import { readAddress } from './floating-address.js'
 import type { Component, ComponentCommand, PeriodicMonitor, ServiceGroup } from './model.js'
+import { type MonitorSettings, readMonitorSettings } from './monitor-keys.js'
 import { describeObject, type ObjectReader } from './object-reader.js'
 import { isTarget, SYSTEMCTL, targetMonitorScript, targetStopScript } from './systemd-targets.js'
 
 export type ComponentSetup = Pick<
   Component,
-  'address' | 'commands' | 'environment' | 'monitor' | 'stopTimeoutMs' | 'user'
+  'address' | 'commands' | 'environment' | 'monitor' | 'stopTimeoutMs' | 'user' | keyof MonitorSettings
 >
 
 export const COMPONENT_TYPES = ['run', 'start', 'ocf', 'systemd', 'address'] as const
@@ -74,6 +75,7 @@ export function readComponentSetup(reader: ObjectReader): ComponentSetup {
     commands: { ...setup.commands, ...(cleanup && { cleanup }) },
     environment: { ...setup.environment, ...reader.pairs('env', reader.words('env') ?? []) },
     ...(monitor && { monitor: { ...monitor, intervalMs: timeouts.interval } }),
+    ...readMonitorSettings(reader),
   }
 }
 

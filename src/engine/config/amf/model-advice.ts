@@ -1,9 +1,10 @@
 // Finds settings in a model that are valid but probably unintended. In: a model, from a file or a client. Out:
 // warnings.
 
-import { OCF_PARAMETER, unitStoppedBy } from './component-types.js'
-import { type AmfModel, allUnits, type Component, type ComponentCommand, type ServiceUnit } from './model.js'
+import { builtInMonitor, unitStoppedBy } from './component-types.js'
+import { type AmfModel, allUnits, type Component, type ServiceUnit } from './model.js'
 import type { AmfProblem } from './object-reader.js'
+import { reasonNotToProbe } from './probe-default.js'
 import { isTarget } from './systemd-targets.js'
 
 /** Command-line options that make common servers daemonize. */
@@ -15,7 +16,7 @@ export function adviceOnModel(model: AmfModel): readonly AmfProblem[] {
   // The map removes duplicate warnings, because every service unit has its own copy of a component.
   const advice = new Map([
     ...components.flatMap(adviceOnComponent),
-    ...units.flatMap(adviceOnMonitors),
+    ...units.flatMap(unit => unit.components.flatMap(component => adviceOnMonitor(component, unit))),
     ...adviceOnFencing(model),
   ])
   return Array.from(advice, ([message, help]) => ({ line: 0, message, help }))
@@ -44,23 +45,19 @@ function adviceOnComponent({ name, category, commands, monitor }: Component): re
   return [[message, 'keep it in the foreground, or write start, stop and monitor']]
 }
 
-/** The floating addresses of a unit that are among the arguments of a command. */
-export function addressesUsedBy(command: ComponentCommand | undefined, { components }: ServiceUnit): readonly string[] {
-  const text = command?.arguments.join(' ') ?? ''
-  return components
-    .flatMap(({ address, environment }) => address?.ip ?? environment[`${OCF_PARAMETER}ip`] ?? [])
-    .filter(ip => text.split(ip.includes(':') ? /[^\w.:]+/ : /[^\w.]+/).includes(ip))
-}
-
-/** Warns about monitor commands. Only a component with a stop or cleanup command is probed on the standby. */
-function adviceOnMonitors(unit: ServiceUnit): readonly Advice[] {
-  return unit.components.flatMap(({ name, monitor, commands }) => {
-    const used = commands.terminate || commands.cleanup ? addressesUsedBy(monitor, unit) : []
-    const help = 'on a standby it then reaches the active node, so test a process or a local address'
-    return used.map(
-      (address): Advice => [`the monitor of component ${name} uses the floating address ${address}`, help],
-    )
-  })
+function adviceOnMonitor(component: Component, unit: ServiceUnit): readonly Advice[] {
+  const { name, category, commands, monitor, probe, monitorStoppedCodes } = component
+  if (monitor === undefined || builtInMonitor(component) !== undefined || probe === false) return []
+  const reason = probe === undefined ? reasonNotToProbe(monitor, unit) : undefined
+  if (reason !== undefined) {
+    const message = `the monitor of component ${name} ${reason}, so the default is probe = no, and it neither finds copies nor confirms stops`
+    return [[message, 'test a process or a local address, or write probe = no']]
+  }
+  if (category !== 'local' || (monitorStoppedCodes ?? monitor.stoppedCodes) !== undefined) return []
+  const message = `component ${name} has no monitor_stopped_codes, so after a crash, the exit of its processes may be the only evidence that it has stopped`
+  const cleanup = commands.terminate || commands.cleanup ? '' : ', and add a cleanup command'
+  const help = `if it runs outside them, as a container does, list the monitor's exit codes that mean "stopped"${cleanup}`
+  return [[message, help]]
 }
 
 function adviceOnFencing({ nodes, applications, fenceDelayMs }: AmfModel): readonly Advice[] {

@@ -1,24 +1,36 @@
 // Whether a component's monitor says anything about its own host. In: a component and its unit. Out: the key `probe`,
 // or its default. The default is derived from the model, because stored models of earlier releases lack the key.
 
-import { basename } from 'node:path'
-import { builtInMonitor } from './component-types.js'
+import { builtInMonitor, OCF_PARAMETER } from './component-types.js'
 import type { Component, ComponentCommand, ServiceUnit } from './model.js'
-import { addressesUsedBy } from './model-advice.js'
 
 const SHELLS = ['sh', 'bash', 'dash']
 const SUCCEEDS = /^\s*(?:(?:\/[\w/]+\/)?true|:|exit(?:\s+0)?)?[\s;]*$/
 
-/** False without a monitor, except for an address. A monitor with `monitor_stopped_codes` is about this host. */
+/** False without a monitor, except for an address. */
 export function isProbed(component: Component, unit: ServiceUnit): boolean {
-  const { address, monitor, probe, monitorStoppedCodes } = component
+  const { address, monitor, probe } = component
   if (address !== undefined || builtInMonitor(component) !== undefined) return true
   if (monitor === undefined) return false
-  if (monitorStoppedCodes !== undefined) return true
-  return probe ?? (!cannotFail(monitor) && addressesUsedBy(monitor, unit).length === 0)
+  return probe ?? reasonNotToProbe(monitor, unit) === undefined
+}
+
+/** Why the default for this plain monitor is `probe = no`, as the rest of a sentence about the monitor. */
+export function reasonNotToProbe(monitor: ComponentCommand, unit: ServiceUnit): string | undefined {
+  if (cannotFail(monitor)) return 'cannot fail'
+  const [address] = addressesUsedBy(monitor, unit)
+  return address === undefined ? undefined : `uses the floating address ${address}`
+}
+
+/** The floating addresses of a unit that are among the arguments of a command. */
+export function addressesUsedBy(command: ComponentCommand | undefined, { components }: ServiceUnit): readonly string[] {
+  const text = command?.arguments.join(' ') ?? ''
+  return components
+    .flatMap(({ address, environment }) => address?.ip ?? environment[`${OCF_PARAMETER}ip`] ?? [])
+    .filter(ip => text.split(ip.includes(':') ? /[^\w.:]+/ : /[^\w.]+/).includes(ip))
 }
 
 export function cannotFail({ path, arguments: [option, script] }: ComponentCommand): boolean {
-  const name = basename(path)
+  const name = path.slice(path.lastIndexOf('/') + 1)
   return name === 'true' || (SHELLS.includes(name) && option === '-c' && script !== undefined && SUCCEEDS.test(script))
 }

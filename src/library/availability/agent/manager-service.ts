@@ -114,11 +114,11 @@ export class AmfService {
 
   /** Rejects if the model has settings that some nodes would ignore. */
   async checkLevel(model: AmfModel): Promise<void> {
-    const keys = newerKeysOf(model)
-    if (keys.length === 0) return
+    if (newerKeysOf(model).length === 0) return
     // The level of a new cluster is known only after its first election.
     await this.sync()
-    this.replica.checkSupport('extendedModel', `a configuration with ${keys.join(' and ')}`)
+    const keys = newerKeysOf(model, this.replica.level)
+    if (keys.length > 0) throw this.replica.unsupported(`a configuration with ${keys.join(' and ')}`)
   }
 
   /** Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. */

@@ -120,6 +120,8 @@ export const RULE_LEVELS = {
   modelCopies: V0_2_LEVEL,
   /** A model may have the settings that version 0.1.0 would ignore. */
   extendedModel: V0_2_LEVEL,
+  /** A component may have `monitor_stopped_codes`, `monitor_failures` and `probe`. */
+  monitorSettings: V0_3_LEVEL,
   /** A swap may name its target. */
   swapTargets: V0_2_LEVEL,
   /** Each pair of node and component is stopped, running or unknown, and standbys are probed periodically. */

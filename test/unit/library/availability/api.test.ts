@@ -9,7 +9,7 @@ import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { NodeComponents } from '../../../../src/library/availability/agent/components/node-components.js'
 import { ServiceReplica } from '../../../../src/library/coordination/lifecycle/service-replica.js'
-import { V0_1_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { amfModel } from '../../../support/availability/amf-models.js'
 import { fakeCluster, runUntil, settled, turn } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
@@ -102,6 +102,20 @@ describe('the availability manager for programs', { timeout: 240_000 }, () => {
     assert.equal((await ask(availability.previewModel(model))).isChanged, false)
     t.mock.getter(ServiceReplica.prototype, 'level', () => V0_1_LEVEL)
     await assert.rejects(ask(availability.replaceModel(model)), /a configuration with user is not available until/)
+  })
+
+  it('refuses the monitor settings by name below level 6', async t => {
+    const { cluster, ask } = oneNode()
+    const model = (line: string) =>
+      `service = s {\nnodes = n1\ncomponent = c {\nrun = /a\nmonitor = /b\nuser = nobody\n${line}\n}\n}`
+    const availability = await ask(cluster.availability({ model: model('probe = no') }))
+    t.mock.getter(ServiceReplica.prototype, 'level', () => V0_2_LEVEL)
+    assert.equal((await ask(availability.previewModel(model('')))).isChanged, true)
+    for (const key of ['probe', 'monitor_failures', 'monitor_stopped_codes'])
+      await assert.rejects(
+        ask(availability.replaceModel(model(`${key} = 1`))),
+        new RegExp(`with ${key} is not available`),
+      )
   })
 
   it('replaces the model', async () => {

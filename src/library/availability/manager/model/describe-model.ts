@@ -183,6 +183,9 @@ class Describer {
     const given = this.#complete('a component', { ...least, types }, description, ['name', 'category'], {
       address: {},
       monitor: {},
+      monitorStoppedCodes: [],
+      monitorFailures: 0,
+      probe: true,
       stopTimeoutMs: 0,
       user: '',
     })

@@ -52,6 +52,12 @@ export interface ServiceComponentDescription {
   readonly parameters?: ParameterValues
   readonly systemd?: string
   readonly monitor?: readonly string[]
+  /** The exit codes, from 1 to 123, with which the monitor proves that the component has stopped on this host. */
+  readonly monitorStoppedCodes?: readonly number[]
+  /** The number of consecutive monitor failures that counts as a failure of the component. Defaults to 1. */
+  readonly monitorFailures?: number
+  /** False if the monitor says nothing about this host. */
+  readonly probe?: boolean
   readonly cleanup?: readonly string[]
   /** The user that runs its commands. Only with `run` or `start`. */
   readonly user?: string
@@ -75,7 +81,13 @@ export interface FencedNodeDescription {
   readonly watchdogTimeoutMs?: number
 }
 
-type ValueKind = 'string' | 'number' | 'boolean' | 'list of strings' | 'object of strings or numbers'
+type ValueKind =
+  | 'string'
+  | 'number'
+  | 'boolean'
+  | 'list of strings'
+  | 'list of numbers'
+  | 'object of strings or numbers'
 /** The type of a description field: a plain value, or a list of objects of the class named by `of`. */
 type Field = ValueKind | { readonly of: string }
 
@@ -91,7 +103,8 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
   component: { name: 'string', run: COMMAND, start: COMMAND, stop: COMMAND, ocf: 'string', parameters: PAIRS,
                address: 'string', interface: 'string',
                systemd: 'string', monitor: COMMAND, cleanup: COMMAND, env: PAIRS, startTimeoutMs: 'number',
-               stopTimeoutMs: 'number', monitorTimeoutMs: 'number', monitorIntervalMs: 'number', user: 'string' },
+               stopTimeoutMs: 'number', monitorTimeoutMs: 'number', monitorIntervalMs: 'number', user: 'string',
+               monitorStoppedCodes: 'list of numbers', monitorFailures: 'number', probe: 'boolean' },
   node:      { name: 'string', fence: 'string', parameters: PAIRS, fenceTimeoutMs: 'number', watchdog: 'string',
                watchdogTimeoutMs: 'number', fenceTestIntervalMs: 'number' },
 }
@@ -138,6 +151,7 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
 function fits(field: Field, value: unknown): boolean {
   if (typeof field === 'object') return Array.isArray(value)
   if (field === COMMAND) return Array.isArray(value) && value.every(each => typeof each === 'string')
+  if (field === 'list of numbers') return Array.isArray(value) && value.every(each => typeof each === 'number')
   if (field !== PAIRS) return typeof value === field
   return isObject(value) && Object.values(value).every(each => ['string', 'number', 'boolean'].includes(typeof each))
 }

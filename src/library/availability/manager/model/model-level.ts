@@ -1,5 +1,5 @@
-// The settings that version 0.1.0 would ignore. A model that has one is not loaded below feature level 5. In: a model.
-// Out: the keys of amf.conf that need that level.
+// The settings that earlier releases would ignore. A model that has one is not loaded below its feature level. In: a
+// model. Out: the keys of amf.conf that need a higher level.
 
 import {
   type AmfModel,
@@ -9,6 +9,8 @@ import {
   type FenceAgent,
   type ServiceGroup,
 } from '../../../../engine/config/amf/model.js'
+import { MONITOR_KEYS } from '../../../../engine/config/amf/monitor-keys.js'
+import { BASE_LEVEL, hasRule } from '../../../replication/consensus/feature-rules.js'
 
 /** For each field of the model, the key that sets it. */
 type Keys<Entity> = { readonly [Field in keyof Entity]?: string }
@@ -23,7 +25,14 @@ const GROUP_KEYS: Keys<ServiceGroup> = { standbyCheck: 'standby_check' }
 
 const COMPONENT_KEYS: Keys<Component> = { address: 'address', user: 'user' }
 
-export function newerKeysOf(model: AmfModel): readonly string[] {
+export function newerKeysOf(model: AmfModel, level: number = BASE_LEVEL): readonly string[] {
+  return [
+    ...(hasRule(level, 'extendedModel') ? [] : extendedKeysOf(model)),
+    ...(hasRule(level, 'monitorSettings') ? [] : usedKeys<Component>(MONITOR_KEYS, allComponents(model))),
+  ]
+}
+
+function extendedKeysOf(model: AmfModel): readonly string[] {
   const fences = model.nodes.flatMap(({ fence }) => fence ?? [])
   const groups = model.applications.flatMap(application => application.groups)
   const components = allComponents(model)

@@ -80,7 +80,7 @@ describe('the short form', () => {
   })
 
   it('warns of settings without an effect, and of daemons that are not watched', () => {
-    assert.equal(remarks(file('run = /a\nmonitor = /b\nmonitor_interval = 100')), '')
+    assert.equal(remarks(file('run = /a\nmonitor = /b\nmonitor_interval = 100\nmonitor_stopped_codes = 3')), '')
     for (const [text, expected] of [
       [file('run = /a\nmonitor_interval = 100'), /^warning 5: monitor_interval has no effect without monitor$/],
       [

@@ -66,6 +66,22 @@ describe('a load', () => {
     })
   }
 
+  for (const change of [' status', '\nprobe = no', '\nmonitor_stopped_codes = 3', '\nmonitor_failures = 2']) {
+    it(`applies '${change.trim()}' to a monitor without a restart, even while a cleanup fails`, () => {
+      const text = (more: string) => service({ a: `monitor = /c${more}` }).replace(/ocf.*/, 'start = /a\nstop = /b')
+      const side = started(text(''))
+      assert.deepEqual([load(side, text(change)), load(side, text(''))], ['', ''])
+      side.fails = () => true
+      swap(side, 'n2')
+      side.obey()
+      const model = asReplicated(readModel(text(change)))
+      assert.equal(previewModel(AmfManager.contextOf(side.manager)!, model, true).blockedBy, undefined)
+      assert.equal(load(side, text(change)), '')
+      assert.equal(digestOf(side.manager.state!.model), digestOf(model))
+      assert.equal(side.manager.state!.components.get(side.component('a', 1))!.presence, 'termination_failed')
+    })
+  }
+
   it('keeps the roles of hot standbys', () => {
     const shape = { group: 'saAmfSGRedundancyModel=2n', units: ['n1', 'n2'], work: ['w'] }
     const world = new AmfWorld(amfModel(shape), V0_2_LEVEL)
