@@ -20,6 +20,7 @@ import { resultWithin } from '../processes/long-timer.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
 import { AGENT_VARIABLE } from '../registration/component-frames.js'
 import type { HeldProcesses } from './component-program.js'
+import { withKillNotice } from './kill-notice.js'
 import { askMonitor, type CommandEnd, type MonitorResult } from './monitor-results.js'
 
 export type CommandVariables = Readonly<Record<string, string>>
@@ -85,7 +86,13 @@ async function runCommand(dn: string, component: Component, name: CommandName): 
 
 async function checkCommand(group: ProcessGroup, { commands }: Component, name: CommandName): Promise<void> {
   const { outcome, text } = await awaitEnd(group, { environment: {}, ...commands[name]! })
+  if (outcome === undefined && name === 'instantiate') throw startTimeoutError(text)
   if (outcome !== 0) throw new Error(text)
+}
+
+/** Names both keys, because the model does not record which form has set the timeout. */
+export function startTimeoutError(text: string): Error {
+  return new Error(`start_timeout (saAmfCompInstantiateTimeout) has expired: ${text}`)
 }
 
 async function awaitEnd(group: ProcessGroup, command: TimedCommand): Promise<CommandEnd> {
@@ -212,7 +219,11 @@ export class StartedByCommand {
   async stop(): Promise<void> {
     this.#isEnding = true
     const stop = this.#component.commands[this.#stop]
-    if (stop !== undefined) await runCommand(this.#dn, this.#component, this.#stop)
+    try {
+      if (stop !== undefined) await runCommand(this.#dn, this.#component, this.#stop)
+    } catch (error) {
+      throw this.#group?.isAlive === true ? withKillNotice(error) : error
+    }
     return this.#end('SIGTERM', graceMsOf(this.#component, this.#start, this.#stop))
   }
 

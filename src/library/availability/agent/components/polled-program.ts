@@ -1,11 +1,11 @@
 // Adds a periodic monitor to a component. The component counts as started when the monitor first succeeds, and as
-// failed when a later run fails. In: a ComponentProgram. Out: a monitored one.
+// failed when `monitor_failures` later runs fail in a row. In: a ComponentProgram. Out: a monitored one.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../../engine/config/amf/model.js'
 import { hostClock } from '../processes/host-clock.js'
 import { startLongTimer } from '../processes/long-timer.js'
-import { guardKeyOf, monitorOf, runMonitor } from './component-commands.js'
+import { guardKeyOf, monitorOf, runMonitor, startTimeoutError } from './component-commands.js'
 import type { ComponentProgram, HeldProcesses, WorkAssignment } from './component-program.js'
 
 const FIRST_PAUSE_MS = 20
@@ -17,6 +17,8 @@ interface Run {
   /** The reason why the start has failed. */
   failure?: string
   isDegraded: boolean
+  /** The number of monitor failures since the last success, not counting those during the start. */
+  failures: number
   timer?: ReturnType<typeof startLongTimer>
 }
 
@@ -47,7 +49,7 @@ export class PolledProgram implements ComponentProgram {
 
   async instantiate(...work: Parameters<ComponentProgram['instantiate']>): Promise<void> {
     this.#stopPolling()
-    const run: Run = { hasStarted: false, isDegraded: false }
+    const run: Run = { hasStarted: false, isDegraded: false, failures: 0 }
     this.#run = run
     const { commands, monitor } = this.#component
     const timeoutMs = commands.instantiate?.timeoutMs ?? monitor!.timeoutMs
@@ -59,7 +61,8 @@ export class PolledProgram implements ComponentProgram {
       if (run.failure !== undefined) throw new Error(run.failure)
       // rule: start-waits-for-monitor
       if (failure === undefined) break
-      if (hostClock() >= deadline) throw new Error(`it is not running ${timeoutMs} ms after its start: ${failure}`)
+      if (hostClock() >= deadline)
+        throw startTimeoutError(`it is not running ${timeoutMs} ms after its start: ${failure}`)
       await pause(pauseMs)
     }
     run.hasStarted = true
@@ -78,9 +81,17 @@ export class PolledProgram implements ComponentProgram {
       delete run.timer
       const failure = await this.#check(run)
       if (this.#run !== run) return
-      if (failure === undefined) this.#poll(run)
-      else this.#failed(failure)
+      if (failure === undefined || this.#tolerates(run, failure)) this.#poll(run)
+      else this.#failed(run.failures > 1 ? `${failure} (${run.failures} failures in a row)` : failure)
     })
+  }
+
+  /** Counts a failure of the monitor. Returns false once the component has failed. */
+  #tolerates(run: Run, failure: string): boolean {
+    const { monitorFailures = 1 } = this.#component
+    if (++run.failures >= monitorFailures) return false
+    this.#warn(`${this.#dn} has monitor failure ${run.failures} of ${monitorFailures} (monitor_failures): ${failure}`)
+    return true
   }
 
   /** Resolves with the reason if the monitor has failed. */
@@ -90,6 +101,7 @@ export class PolledProgram implements ComponentProgram {
     // The monitor cannot be spawned, so waiting would not help.
     if (`${outcome}`.startsWith('spawn ')) run.failure ??= `monitor ${text}`
     if (verdict !== 'running') return `monitor ${text}`
+    run.failures = 0
     if (run.isDegraded !== (outcome !== 0)) {
       run.isDegraded = !run.isDegraded
       this.#warn(`${this.#dn} ${run.isDegraded ? `runs, but is degraded: monitor ${text}` : 'is no longer degraded'}`)
@@ -112,10 +124,17 @@ export class PolledProgram implements ComponentProgram {
   }
 
   async adopt(...processes: HeldProcesses): Promise<boolean> {
-    const run: Run = { hasStarted: false, isDegraded: false }
+    const run: Run = { hasStarted: false, isDegraded: false, failures: 0 }
     this.#run = run
     if (!(await this.#program.adopt!(...processes))) return false
-    const failure = (await this.#check(run)) ?? run.failure
+    let failure = await this.#check(run)
+    while (failure !== undefined && run.failure === undefined && this.#tolerates(run, failure)) {
+      // The end of maintenance mode waits for this result.
+      await pause(Math.min(this.#component.monitor!.intervalMs, PAUSE_MAX_MS))
+      if (this.#run !== run) return false
+      failure = await this.#check(run)
+    }
+    failure ??= run.failure
     if (failure !== undefined) this.#warn(`${this.#dn} has failed in maintenance mode: ${failure}`)
     if (failure !== undefined || this.#run !== run) return false
     run.hasStarted = true

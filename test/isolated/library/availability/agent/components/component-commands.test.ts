@@ -11,6 +11,7 @@ import type { Component } from '../../../../../../src/engine/config/amf/model.js
 import { StartedByCommand } from '../../../../../../src/library/availability/agent/components/component-commands.js'
 import { MonitoredProgram } from '../../../../../../src/library/availability/agent/components/component-monitor.js'
 import { LocalProgram } from '../../../../../../src/library/availability/agent/components/local-program.js'
+import { PolledProgram } from '../../../../../../src/library/availability/agent/components/polled-program.js'
 import { amfModel } from '../../../../../support/availability/amf-models.js'
 import { eventually, WAIT_MS } from '../../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../../support/processes/is-alive.js'
@@ -151,10 +152,17 @@ describe('a component that knows nothing of the manager', { timeout: 240_000 }, 
     const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > left', Terminate: 'exit 1' }))
     await program.instantiate([])
     const pid = await read('left')
-    await assert.rejects(program.terminate(), /script\d+': exit code 1/)
+    await assert.rejects(program.terminate(), /script\d+': exit code 1; its processes still run, and get SIGKILL/)
     assert.equal(isAlive(pid), true)
     await program.cleanUp()
     assert.equal(isAlive(pid), false)
+  })
+
+  it('does not mention SIGKILL if a stop fails with nothing to kill', async () => {
+    await assert.rejects(
+      local(componentWith({ Instantiate: 'exit 0', Terminate: 'exit 1' })).terminate(),
+      /exit code 1$/,
+    )
   })
 
   it('says why a command does not work', async t => {
@@ -163,7 +171,10 @@ describe('a component that knows nothing of the manager', { timeout: 240_000 }, 
       local(componentWith({ Instantiate: text, Terminate: 'exit 0' }, others)).instantiate([])
     await assert.rejects(start('exit 4'), /script\d+': exit code 4$/)
     await assert.rejects(start('kill -KILL $$'), /script\d+': ended by SIGKILL$/)
-    await assert.rejects(start('sleep 1000', 'saAmfCompInstantiateTimeout=50'), /has not ended within 50 ms$/)
+    await assert.rejects(
+      start('sleep 1000', 'saAmfCompInstantiateTimeout=50'),
+      /start_timeout .* has not ended within 50 ms$/,
+    )
     await start('sleep 0.1', 'saAmfCompInstantiateTimeout=5000000000')
     await assert.rejects(local(componentWith({})).instantiate([]), /there is no command to instantiate it$/)
     await assert.rejects(local(componentWith({ Instantiate: 'exit 5' })).instantiate([]), /exit code 5/)
@@ -219,5 +230,63 @@ describe('what one command starts and another one ends', () => {
     await started.start()
     assert.equal(readFileSync(join(FOLDER, 'starts'), 'latin1'), '\n')
     await started.kill()
+  })
+})
+
+describe('a periodic monitor', { timeout: 240_000 }, () => {
+  /** The monitor exits with these codes in turn, and then with 0. */
+  function polled(t: TestContext, codes: string, keys: string) {
+    const monitor = script(`echo >> $0.runs; exit $(echo ${codes} | cut -c $(wc -l < $0.runs))`)
+    const component = componentWith({ Instantiate: '' }, `monitor = ${monitor}\nmonitor_interval = 1\n${keys}`)
+    const failures: string[] = []
+    const warnings: string[] = []
+    const done = async () => {}
+    const inner = { instantiate: done, terminate: done, cleanUp: done, assign: done, adopt: async () => true }
+    const program = new PolledProgram(
+      DN,
+      component,
+      () => inner,
+      line => failures.push(line),
+      line => warnings.push(line),
+    )
+    t.after(() => program.cleanUp())
+    return { program, failures, warnings }
+  }
+
+  it('reports the first failure by default', async t => {
+    const { program, failures } = polled(t, '102', '')
+    await program.instantiate([])
+    await eventually(() => failures.length > 0)
+    assert.match(failures.join(), /exit code 2$/)
+  })
+
+  it('counts only consecutive failures after the start, and logs the others', async t => {
+    const { program, failures, warnings } = polled(t, '10230456', 'monitor_failures = 3')
+    await program.instantiate([])
+    await eventually(() => failures.length > 0)
+    assert.match(failures.join(), /exit code 6 \(3 failures in a row\)$/)
+    assert.deepEqual(
+      warnings.map(line => /failure (\d) of 3/.exec(line)?.[1]),
+      ['1', '2', '1', '2'],
+    )
+  })
+
+  it('tolerates as many failures at the end of maintenance mode', async t => {
+    for (const [codes, isAdopted] of [
+      ['10', true],
+      ['11', false],
+    ] as const) {
+      const { program } = polled(t, codes, 'monitor_failures = 2')
+      assert.equal(await program.adopt({}, []), isAdopted)
+      await program.cleanUp()
+    }
+  })
+
+  it('names start_timeout if it does not succeed in time', async t => {
+    const { program } = polled(t, '11', 'saAmfCompInstantiateTimeout=1')
+    await assert.rejects(
+      program.instantiate([]),
+      /start_timeout .* has expired: it is not running 1 ms after its start/,
+    )
   })
 })
