@@ -6,6 +6,7 @@ import { escapeControls } from '../base/printable.js'
 import { fixedInterfaces, type HostNetwork, newAddresses } from '../engine/config/amf/check-addresses.js'
 import { checkHost, textOf } from '../engine/config/amf/check-host.js'
 import { type AmfModel, allComponents, type FloatingAddress } from '../engine/config/amf/model.js'
+import { isProbed } from '../engine/config/amf/probe-default.js'
 import { parseIp } from '../engine/config/ip.js'
 import { isOnAnotherHost } from '../library/availability/agent/addresses/address-duplicates.js'
 import { managerChanges } from '../library/availability/agent/manager-changes.js'
@@ -25,6 +26,7 @@ import { hasOrders } from '../library/availability/manager/progress.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { readNodeKeys } from '../library/core/nodelist/node-keys.js'
 import { HOST_FILES, hostInterfaces } from '../runtime/executive/host.js'
+import { killLines } from './amf-kills.js'
 import { agentRunner } from './run-agent.js'
 import { Failure, type Terminal } from './tool.js'
 
@@ -86,8 +88,8 @@ export async function loadModelFile(
     if (names.length > 0) terminal.out(escapeControls(`To be ${effect}: ${names.join(', ')}.`))
   }
   const affected = [...preview.restarted, ...preview.stopped, ...preview.suspended, ...preview.retried]
-  const { components } = new Catalog(model)
-  const probed = new Set(preview.added.filter(dn => components.get(dn)?.component.monitor !== undefined).map(nameInDn))
+  const catalog = new Catalog(model)
+  const probed = new Set(preview.added.filter(dn => findsCopies(catalog, dn)).map(nameInDn))
   if (probed.size > 0)
     terminal.out(escapeControls(`To be stopped first, if started by hand: ${[...probed].join(', ')}.`))
   const calm = affected.length > 0 || probed.size > 0 ? '' : ` Nothing ${isDryRun ? 'would be' : 'is'} restarted.`
@@ -97,14 +99,18 @@ export async function loadModelFile(
   const groups = new Set(EFFECTS.flatMap(effect => preview[effect]).map(groupDnOf))
   const isDone = await completion(service, groups, timeoutS)
   const later = await availability.state()
-  if (later.pendingModel !== undefined)
-    throw new Failure(`${PROGRAM}: ${file} was accepted, but is not in force yet: ${later.pendingModel}`)
+  const kills = killLines(eventsSince(earlier, later), groups)
+  if (later.pendingModel !== undefined) {
+    const pending = `${PROGRAM}: ${file} was accepted, but is not in force yet: ${later.pendingModel}`
+    throw new Failure([pending, ...kills].join('\n'))
+  }
   if (digestOf((await service.sync()).state!.model) !== digestOf(model))
     throw new Failure(`${PROGRAM}: ${file} was replaced by a later load`)
   const activations = activationLines(earlier, later)
   for (const line of activations) terminal.out(escapeControls(line))
   const problems = [
     ...failuresSince(earlier, later, groups),
+    ...kills,
     ...(isDone ? [] : [`Components are still starting or stopping after ${timeoutS} s.`]),
   ]
   if (problems.length > 0)
@@ -126,6 +132,11 @@ export function activationLines(earlier: AmfOverview, later: AmfOverview): reado
     })
 }
 
+function findsCopies({ components, units }: Catalog, dn: string): boolean {
+  const { component, unitDn } = components.get(dn)!
+  return component.monitor !== undefined && isProbed(component, units.get(unitDn)!.unit)
+}
+
 function groupDnOf(dn: string): string {
   return dn.slice(dn.indexOf('safSg='))
 }
@@ -138,10 +149,14 @@ async function completion(service: AmfService, groups: ReadonlySet<string>, time
   return false
 }
 
+function eventsSince(earlier: AmfOverview, later: AmfOverview): AmfOverview['events'] {
+  const last = earlier.events.at(-1)?.number ?? 0
+  return later.events.filter(({ number }) => number > last)
+}
+
 /** The failures of these groups between two states, unless a retry has made up for them. */
 function failuresSince(earlier: AmfOverview, later: AmfOverview, groups: ReadonlySet<string>): readonly string[] {
-  const last = earlier.events.at(-1)?.number ?? 0
-  const events = later.events.filter(({ number, name, isBad }) => number > last && isBad && groups.has(groupDnOf(name)))
+  const events = eventsSince(earlier, later).filter(({ name, isBad }) => isBad && groups.has(groupDnOf(name)))
   const served = earlier.applications.flatMap(({ instances }) => instances).filter(({ active }) => active.length > 0)
   const down = inactiveInstances(later, groups).filter(({ dn }) => served.some(each => each.dn === dn))
   if (down.length === 0 && !events.some(({ what }) => what === 'failed_over')) return []

@@ -2,15 +2,16 @@
 // and runs administrative commands. In: options. Out: text or JSON; an exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
-import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import { amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { type Availability, findName } from '../library/availability/api.js'
+import type { AmfOperation } from '../library/availability/manager/administration.js'
 import type { AmfOverview } from '../library/availability/manager/explanations/overview.js'
 import { awaitsAbsentNode, groupsOf } from '../library/availability/manager/progress.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { NoQuorumError } from '../library/core/errors.js'
-import { connect } from '../library/startup/connect.js'
 import { runCheck } from './amf-check.js'
+import { withManager, withStartingManager } from './amf-connection.js'
+import { killLines } from './amf-kills.js'
 import { availabilityLines, localTime } from './amf-lines.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
@@ -18,10 +19,6 @@ import { Failure, statusOf, type Terminal } from './tool.js'
 const PROGRAM = 'corosync-amf'
 const SCHEMA = 'corosync-amf/1'
 const TIMEOUT_S = 60
-const WAITS_FOR_ALL = 'runtime.votequorum.wait_for_all_status'
-const WAIT_FOR_ALL_ADVICE =
-  'Since its start, this node waits for all others (wait_for_all, which two_node implies). If they are powered off: ' +
-  'corosync-cmapctl -s quorum.cancel_wait_for_all u8 1'
 const TIMEOUT_MAX_S = 86_400
 const MS_PER_S = 1000
 /** After this time, `maintenance` says what it waits for. */
@@ -53,7 +50,7 @@ operations:
 NAME is an unambiguous short name, such as web, or a distinguished name, such as safSu=a,safSg=web,safApp=shop.
 An operation waits for completion for at most SECONDS (default ${TIMEOUT_S}; 0: do not wait).
 
-exit status: 0; 1 after an error, or if the state may be out of date`
+exit status: 0; 1 after an error, if a stop needed SIGKILL, or if the state may be out of date`
 
 type Order = (availability: Availability, name: string, target: string | undefined) => Promise<boolean>
 
@@ -72,6 +69,9 @@ const ORDERS: Readonly<Record<string, Order>> = {
   adjust: (availability, name) => availability.adjust(name),
 }
 
+/** The operations that stop components. */
+const MOVES: readonly AmfOperation[] = ['lock', 'shutdown', 'lock-instantiation', 'restart', 'swap', 'adjust']
+
 export async function amfTool(args: readonly string[], terminal: Terminal): Promise<number> {
   if (args[0] === 'agent' && args.length === 1) {
     const { amfAgent } = await import('./amf-agent.js')
@@ -88,6 +88,8 @@ interface Request {
   readonly isDryRun: boolean
   readonly target: string | undefined
   readonly timeoutS: number | undefined
+  /** The part of the timeout that was spent waiting for the cluster to start. */
+  readonly waitedMs?: number
 }
 
 async function run(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -126,22 +128,15 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   checkRequest(request)
   if (command === 'check')
     return runCheck(() => withManager(async cluster => (await cluster.availability()).check(name)), request, terminal)
-  await withManager(cluster => perform(cluster, request, terminal))
+  if (command === 'maintenance off') {
+    const timeoutMs = (timeoutS ?? TIMEOUT_S) * MS_PER_S
+    await withStartingManager(
+      (cluster, waitedMs) => perform(cluster, { ...request, waitedMs }, terminal),
+      timeoutMs,
+      terminal,
+    )
+  } else await withManager(cluster => perform(cluster, request, terminal))
   return 0
-}
-
-async function withManager<Result>(use: (cluster: Cluster) => Promise<Result>): Promise<Result> {
-  const cluster = await connect()
-  try {
-    await checkRunning(cluster)
-    return await use(cluster)
-  } catch (error) {
-    const isWaiting =
-      error instanceof NoQuorumError && (await cluster.cmap.get(WAITS_FOR_ALL).catch(() => undefined))?.value
-    throw isWaiting ? new Failure(`${PROGRAM}: ${error.message}\n${WAIT_FOR_ALL_ADVICE}`) : error
-  } finally {
-    await cluster.close()
-  }
 }
 
 /** `maintenance on` and `maintenance off` are commands of two words. */
@@ -171,20 +166,6 @@ function checkRequest({ command, name, json, timeoutS, isForced, isDryRun }: Req
 
 function wrongUse(message: string): Failure {
   return new Failure(`${PROGRAM}: ${message}\n${USAGE}`)
-}
-
-/**
- * Fails unless an availability manager is running. Opening the manager would otherwise create it, with this tool as its
- * only replica.
- */
-async function checkRunning(cluster: Cluster): Promise<void> {
-  if ((await cluster.cpg.groups()).includes(`${SHARED_GROUP_PREFIX}amf`)) return
-  const mode = await cluster.cmap.get('amf.mode').catch(() => undefined)
-  throw new Failure(
-    mode?.value === 'enabled'
-      ? `${PROGRAM}: no node manages applications yet. The log of corosync says why its agent does not run`
-      : `${PROGRAM}: this cluster manages no applications. Write 'amf { mode: enabled }' into corosync.conf, as in corosync.conf(5)`,
-  )
 }
 
 async function perform(cluster: Cluster, request: Request, terminal: Terminal): Promise<void> {
@@ -226,7 +207,7 @@ async function show<Data extends object>(
 }
 
 async function give(cluster: Cluster, availability: Availability, request: Request, terminal: Terminal): Promise<void> {
-  const { command, timeoutS = TIMEOUT_S } = request
+  const { command, timeoutS = TIMEOUT_S, waitedMs = 0 } = request
   const before = await availability.state()
   const name = request.name ?? before.dn
   const last = lastEvent(before)
@@ -248,7 +229,7 @@ async function give(cluster: Cluster, availability: Availability, request: Reque
     if (isExplained) for (const line of await explain()) terminal.out(line)
   }
   if (timeoutS === 0) return
-  const signal = AbortSignal.timeout(timeoutS * MS_PER_S)
+  const signal = AbortSignal.timeout(Math.max(0, timeoutS * MS_PER_S - waitedMs))
   if (command!.startsWith('maintenance ') && !isExplained && timeoutS > SILENT_S) {
     const isPrompt = await availability.settled(name, { signal: AbortSignal.timeout(SILENT_S * MS_PER_S) })
     if (!isPrompt) for (const line of await explain()) terminal.out(line)
@@ -256,11 +237,14 @@ async function give(cluster: Cluster, availability: Availability, request: Reque
   const isDone = await availability.settled(name, { signal })
   const events = (await availability.state()).events.filter(({ number }) => number > last)
   for (const { text, what } of events) if (what !== 'administered') terminal.out(escapeControls(text))
-  const lines = await explain()
+  const kills = killLines(events, movedGroups(cluster, command!, name)).map(escapeControls)
+  const lines = [...kills, ...(await explain())]
   const hasFailed = events.some(({ what }) => what === 'instantiation_failed' || what === 'termination_failed')
   if (isDone && hasFailed && (command === 'swap' || command === 'restart')) {
     throw new Failure([`${PROGRAM}: ${command} ${name} has failed`, ...lines].join('\n'))
   }
+  if (isDone && kills.length > 0)
+    throw new Failure([`${PROGRAM}: ${command} ${name} needed a forced stop`, ...lines].join('\n'))
   if (isDone) {
     if (command === 'maintenance off' && isChanged) terminal.out('Maintenance mode has ended.')
     for (const line of command!.startsWith('maintenance ') ? lines : [lines[0]!]) terminal.out(line)
@@ -268,6 +252,13 @@ async function give(cluster: Cluster, availability: Availability, request: Reque
   }
   const late = `${PROGRAM}: ${command} ${name} was accepted, but has not completed after ${timeoutS} s`
   throw new Failure([late, ...lines].join('\n'))
+}
+
+/** The groups whose components the command may stop. */
+function movedGroups(cluster: Cluster, command: string, name: string): readonly string[] {
+  const move = MOVES.find(each => each === command)
+  const catalog = amfServiceOf(cluster).manager.catalog!
+  return move === undefined ? [] : groupsOf(catalog, findName(catalog, name, move)).map(({ dn }) => dn)
 }
 
 /** The number of the latest event, or 0. */

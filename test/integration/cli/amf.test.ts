@@ -158,4 +158,35 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     await availability.settled('a')
     assert.match(stdout, /after a probe of node n2\..*corosync-amf confirm-down n2/s)
   })
+
+  it('fails after each kind of move that has needed SIGKILL', async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-kill-'))
+    t.after(() => rmSync(folder, { recursive: true }))
+    // The monitor succeeds once, when the program has begun to ignore SIGTERM.
+    const component = `run = /bin/sh -c 'trap "" TERM; touch ${folder}/ready; exec sleep 1000'
+      monitor = /bin/rm ${folder}/ready\nmonitor_interval = 1000000\nprobe = no\nstop_timeout = 100`
+    const shape = { group: 'saAmfSGRedundancyModel=2n', units: ['n1', 'n1'], work: ['w'], category: 'local' }
+    const file = join(folder, 'amf.conf')
+    await using availability = await cluster.availability({ node: 'n1', model: MODEL })
+    await availability.settled('a')
+    await availability.unlock('u1')
+    writeFileSync(file, amfText({ ...shape, component }))
+    assert.equal((await run('load', file)).code, 0)
+    await run('adjust', 'g')
+    writeFileSync(file, amfText({ ...shape, component: 'run = /bin/sleep 1000' }))
+    for (const [command, name, unit] of [
+      ['swap', 'w', 'u1'],
+      ['adjust', 'g', 'u2'],
+      ['restart', 'u1', 'u1'],
+      ['lock', 'u1', 'u1'],
+      ['shutdown', 'u2', 'u2'],
+      ['load', file, 'u1'],
+    ] as const) {
+      const { code, stderr } = await run(command, name)
+      assert.equal(code, 1, command)
+      assert.match(stderr, new RegExp(`Component c of ${unit} did not stop gracefully: .*after SIGTERM.\n.*SIGKILL`))
+      assert.equal((await run('unlock', unit)).code, 0)
+    }
+    assert.equal((await run('swap', 'w')).code, 0)
+  })
 })

@@ -154,4 +154,24 @@ describe('a daemon with applications', { skip, timeout: 300_000 }, () => {
     assert.equal((await watching.ended).code, 1)
     assert.notEqual(watching.stderr, '')
   })
+
+  it('is awaited by maintenance off, within the timeout', async t => {
+    const env = { COROSYNC_IPC_PREFIX: PREFIX, COROSYNC_SERVICES_SOCKET: '' }
+    const off = (seconds: string) =>
+      new Child(process.execPath, [AMF, 'maintenance', 'off', '--timeout', seconds], { env })
+    const impatient = off('1')
+    assert.equal((await impatient.ended).code, 1)
+    assert.match(impatient.stderr, /^cannot connect/m)
+    const patient = off('240')
+    t.after(() => patient.stop())
+    await patient.until(/waiting for the cluster to start: cannot connect/)
+    const daemon = await start()
+    try {
+      assert.equal((await patient.ended).code, 0, patient.stderr)
+      assert.match(patient.stdout, /already in that state/)
+    } finally {
+      await daemon.child.stop()
+      await daemon.end()
+    }
+  })
 })

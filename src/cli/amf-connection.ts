@@ -1,0 +1,81 @@
+// Connects corosync-amf to the availability manager. In: a function that uses the cluster. Out: its result, or why the
+// manager cannot be reached.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import { CsError } from '../base/cs-errors.js'
+import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
+import type { Cluster } from '../library/cluster/cluster.js'
+import { ClusterError, ConnectionError, NoQuorumError } from '../library/core/errors.js'
+import { connect } from '../library/startup/connect.js'
+import { Failure, type Terminal } from './tool.js'
+
+const PROGRAM = 'corosync-amf'
+const RETRY_MS = 250
+const TRANSIENT: readonly number[] = [CsError.TRY_AGAIN, CsError.INTERRUPT, CsError.LIBRARY]
+const WAITS_FOR_ALL = 'runtime.votequorum.wait_for_all_status'
+const WAIT_FOR_ALL_ADVICE =
+  'Since its start, this node waits for all others (wait_for_all, which two_node implies). If they are powered off: ' +
+  'corosync-cmapctl -s quorum.cancel_wait_for_all u8 1'
+
+/** A failure that is normal while the cluster starts. */
+class NotReady extends Failure {}
+
+export async function withManager<Result>(use: (cluster: Cluster) => Promise<Result>): Promise<Result> {
+  const cluster = await connect()
+  try {
+    await checkRunning(cluster)
+    return await use(cluster)
+  } catch (error) {
+    const isWaiting =
+      error instanceof NoQuorumError && (await cluster.cmap.get(WAITS_FOR_ALL).catch(() => undefined))?.value
+    throw isWaiting ? new NotReady(`${PROGRAM}: ${error.message}\n${WAIT_FOR_ALL_ADVICE}`) : error
+  } finally {
+    await cluster.close()
+  }
+}
+
+/**
+ * Like `withManager`, but retries while the daemon, the agent or the quorum is missing. `use` must be safe to repeat,
+ * and gets the time that earlier attempts have taken.
+ */
+export async function withStartingManager(
+  use: (cluster: Cluster, waitedMs: number) => Promise<void>,
+  timeoutMs: number,
+  terminal: Terminal,
+): Promise<void> {
+  const since = performance.now()
+  const waitedMs = (): number => Math.round(performance.now() - since)
+  let printed: string | undefined
+  for (;;) {
+    try {
+      return await withManager(cluster => use(cluster, waitedMs()))
+    } catch (error) {
+      if (!isStarting(error) || waitedMs() + RETRY_MS >= timeoutMs) throw error
+      const reason = error.message.replace(`${PROGRAM}: `, '')
+      if (reason !== printed) terminal.err(`${PROGRAM}: waiting for the cluster to start: ${reason}`)
+      printed = reason
+      await pause(RETRY_MS)
+    }
+  }
+}
+
+function isStarting(error: unknown): error is Error {
+  if (error instanceof ConnectionError) return error.number !== CsError.ACCESS
+  return error instanceof NotReady || (error instanceof ClusterError && TRANSIENT.includes(error.number))
+}
+
+/**
+ * Fails unless an availability manager is running. Opening the manager would otherwise create it, with this tool as its
+ * only replica.
+ */
+async function checkRunning(cluster: Cluster): Promise<void> {
+  if ((await cluster.cpg.groups()).includes(`${SHARED_GROUP_PREFIX}amf`)) return
+  const mode = await cluster.cmap.get('amf.mode').catch(() => undefined)
+  if (mode?.value === 'enabled')
+    throw new NotReady(
+      `${PROGRAM}: no node manages applications yet. The log of corosync says why its agent does not run`,
+    )
+  throw new Failure(
+    `${PROGRAM}: this cluster manages no applications. Write 'amf { mode: enabled }' into corosync.conf, as in corosync.conf(5)`,
+  )
+}
