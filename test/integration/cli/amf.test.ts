@@ -96,7 +96,8 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     assert.equal((await daemon.call(servicesTool, '--ready')).stderr, '')
     assert.match((await run('explain', 'u3')).stdout, new RegExp(`node n2 has no agent \\(since ${TIME}\\)\\.\nStart `))
     const { schema, explanation } = JSON.parse((await run('explain', '--json', 'u3')).stdout)
-    assert.deepEqual([schema, explanation.length], ['corosync-amf/1', 2])
+    assert.deepEqual([schema, explanation.length], ['corosync-amf/1', 5])
+    assert.match(explanation.slice(2).join('\n'), /^On n1.* running: .*\nOn n1.* stopped: .*\nOn n2.* stopped: /)
 
     assert.deepEqual(await availability.check('w'), { status: 'ok', problems: [] })
     assert.match(await cluster.health.metrics(), /^corosync_amf_service_active_units\S+name="w"} 1$/m)

@@ -8,7 +8,7 @@ import { AMF_OPERATIONS } from '../../../src/library/availability/manager/admini
 import { checkAmf } from '../../../src/library/availability/manager/explanations/problems.js'
 import { AmfManager, type AmfOrder } from '../../../src/library/availability/manager/manager.js'
 import { Catalog } from '../../../src/library/availability/manager/model/catalog.js'
-import { V0_1_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_1_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { randomEdit } from './amf-random-edit.js'
 import { reportFitness, withStandbyChecks } from './amf-random-fitness.js'
@@ -37,7 +37,7 @@ export class AmfHistory {
     this.#site = seed % 6 === 0 ? withStandbyChecks(randomAmfModel(prng)) : randomAmfModel(prng)
     const { model, redundancy, units, work } = this.#site
     this.#catalog = new Catalog(model)
-    this.#level = seed % 3 === 0 ? V0_2_LEVEL : V0_1_LEVEL
+    this.#level = seed % 3 !== 0 ? V0_1_LEVEL : seed % 4 < 2 ? FEATURE_LEVEL : V0_2_LEVEL
     this.world = new AmfWorld(model, this.#level)
     this.world.isWatched = prng.chance(0.5)
     this.world.tell = line => tell(`${(this.world.now / 1000).toFixed(3).padStart(8)} s  ${line}`)

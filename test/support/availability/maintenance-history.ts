@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import type { ManagerContext } from '../../../src/library/availability/manager/context.js'
 import { needsFence } from '../../../src/library/availability/manager/fencing.js'
 import { AmfManager } from '../../../src/library/availability/manager/manager.js'
-import { V0_2_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { readModel } from './amf-models.js'
 import { AmfWorld } from './amf-world.js'
@@ -32,7 +32,7 @@ export class MaintenanceHistory {
     const nodes = ['n1', 'n2', 'n3'].map(
       name => `node = ${name} {\n${prng.chance(0.4) ? 'fence = /bin/fence' : ''}\n}\n`,
     )
-    const world = new AmfWorld(readModel([...services, ...nodes].join('')), V0_2_LEVEL)
+    const world = new AmfWorld(readModel([...services, ...nodes].join('')), seed % 2 === 0 ? FEATURE_LEVEL : V0_2_LEVEL)
     this.world = world
     world.tell = line => tell(`${world.now} ms  ${line}`)
     world.isWatched = prng.chance(0.5)

@@ -1,6 +1,7 @@
 // One side of a cluster, as its availability manager sees it. A test plays the agents, and lets timers end by name.
 
 import assert from 'node:assert/strict'
+import type { ManagerContext } from '../../../src/library/availability/manager/context.js'
 import { explainAmf } from '../../../src/library/availability/manager/explanations/explain.js'
 import {
   type AmfAnswer,
@@ -29,6 +30,10 @@ export class ManagerSide {
     this.#facts = { endsWithinMs: 1000, bootId: 'first', ...facts }
     this.manager.featureLevelChanged(level)
     this.submit(1, { do: 'load', model: readModel(text) })
+  }
+
+  get context(): ManagerContext {
+    return AmfManager.contextOf(this.manager)!
   }
 
   /** The other side of a partition, which starts from the same state. */

@@ -46,8 +46,9 @@ echo 'create table requests (id uuid)' | ${AS_POSTGRES} '${this.#bin}/postgres -
 
   components(address: string): string {
     const control = `${AS_POSTGRES} "${this.#bin}/pg_ctl -D ${DATA}`
+    // A start on a full disk leaves no process, and `pg_ctl stop` then fails. Only the exit code 2 shows the stop.
     const commands = this.#isDaemon
-      ? `start = ${control} start"\nstop = ${control} stop -m fast"`
+      ? `start = ${control} start"\nstop = ${control} stop -m fast"\nmonitor_stopped_codes = 2`
       : `run = ${AS_POSTGRES} "${this.#bin}/postgres -D ${DATA}"`
     return `component = disk {
 ocf = heartbeat:Filesystem device=${this.disk!.device} directory=${MOUNT_POINT} fstype=ext4 run_fsck=no

@@ -406,15 +406,22 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'whatever a health check says': [
       ['a health check excuses a failed stop', set('health-check-proves-no-stop', 'component.monitor')],
     ],
-    'does not trust a monitor': [
-      ['a remote reply gets the standby fenced', force('remote-reply-proves-nothing', true)],
+    'let a monitor judge': [
+      [
+        'the monitor is not asked',
+        set('monitor-judges-failed-stop', 'await confirmStop({ ...facts, monitor: undefined })'),
+      ],
     ],
-    'let a monitor judge': [['the monitor is not asked', skip('monitor-judges-failed-stop')]],
     'kill an unfinished start': [['a start runs beside the stop', set('unfinished-start-is-killed-first', '$1')]],
     'that the agent has begun': [['two stop commands overlap', set('stop-runs-once', 'undefined')]],
     'after a frozen process': [['a hung stop is final', force('hung-stop-is-repeated', false)]],
     'without a leader': [['any group with that id is killed', force('reused-group-is-spared', true)]],
     'that others can write': [['any folder has the records', skip('run-folder-is-private')]],
+  }),
+  ...caughtIn('integration/library/availability/agent/components/component-probes', {
+    'does not trust a monitor': [
+      ['a remote reply gets the standby fenced', force('remote-reply-proves-nothing', true)],
+    ],
   }),
   ...caughtIn('unit/library/availability/agent/reporting/monitoring', {
     'never passes an action': [['a test powers off the node', set('fence-test-replaces-action', 'parameters')]],
@@ -422,7 +429,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('integration/library/availability/agent/components/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
-    'blocks its work': [['a retry excuses a failed stop', set('retry-is-no-repair', '$2')]],
+    'blocks its work': [['a retry excuses a failed stop', set('retry-is-no-repair', '$it || isRetry')]],
     'gets a longer stop timeout': [['a stop may outlast the takeover wait', skip('takeover-wait-grows-first')]],
     'has started when its monitor': [['a start does not wait for the monitor', force('start-waits-for-monitor', true)]],
   }),

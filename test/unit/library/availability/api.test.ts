@@ -1,4 +1,3 @@
-// @ts-nocheck
 // The client API of the availability manager, on a node of the fake ring.
 
 import assert from 'node:assert/strict'
@@ -7,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { NodeComponents } from '../../../../src/library/availability/agent/components/node-components.js'
+import { ComponentProbes } from '../../../../src/library/availability/agent/components/component-probes.js'
 import { ServiceReplica } from '../../../../src/library/coordination/lifecycle/service-replica.js'
 import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { amfModel } from '../../../support/availability/amf-models.js'
@@ -86,7 +85,7 @@ describe('the availability manager for programs', { timeout: 240_000 }, () => {
     const probing = new Promise(resolve => {
       finishProbe = () => resolve([])
     })
-    t.mock.method(NodeComponents.prototype, 'probe', () => probing)
+    t.mock.method(ComponentProbes.prototype, 'probe', () => probing)
     const model = 'safAmfCluster = c {\nsafAmfNode = n1 {\n}\n}'
     const availability = await ask(cluster.availability({ node: 'n1', model }))
     const isEarly = await ask(availability.settled('n1', { signal: AbortSignal.timeout(200) }))

@@ -245,7 +245,7 @@ describe('a node that stops what a lost state has left running', () => {
       world.join('n1')
       world.run(60_000)
       assert.equal(world.activeUnits('web'), '')
-      assert.match(explained(world), /n2 has found components.*confirm-down n2/s)
+      assert.match(explained(world), /n2 has no agent, and may run components.*confirm-down n2/s)
       if (end === 'join') world.join('n2')
       else world.submit({ do: 'confirm-down', node: 'n2' })
       world.run(1000)

@@ -1,4 +1,3 @@
-// @ts-nocheck
 // What an agent concludes from the run records that an earlier one has left in maintenance mode.
 
 import assert from 'node:assert/strict'
@@ -50,15 +49,16 @@ describe('a held component', { timeout: 240_000 }, () => {
     rmSync(FOLDER, { recursive: true })
   })
 
-  it('may still run after a failed adoption and a failed stop, if its monitor is unclear', async () => {
+  it('may still run after a failed adoption and a failed stop, unless it has a stopped code or no monitor', async () => {
     const outcomes = []
-    for (const monitor of [UNCLEAR, 'monitor = /bin/false', '']) {
+    for (const monitor of [UNCLEAR, 'monitor = /bin/false', 'monitor = /bin/false\nmonitor_stopped_codes = 1', '']) {
       const { dn, units, cleanups, held } = leftBehind(monitor)
       await held.adopt(units, () => true)
       outcomes.push(await cleanups.run(dn, false, () => undefined).catch(({ message }) => message))
       cleanups.stopped(dn)
     }
-    assert.deepEqual(outcomes, ["'/bin/false': exit code 1", undefined, undefined])
+    const failure = "'/bin/false': exit code 1"
+    assert.deepEqual(outcomes, [failure, failure, undefined, undefined])
   })
 
   it('has stopped only when its monitor says so, if it was restarted by hand', async () => {
@@ -70,7 +70,7 @@ describe('a held component', { timeout: 240_000 }, () => {
       const record = cleanups.heldRecords()[0]!
       const cleanup = { ...record.cleanup, hadProcesses: true, monitor: { environment: {}, ...component.monitor! } }
       cleanups.resume({ ...record, cleanup }, component)
-      await (isSwept ? cleanups.sweep(dn) : cleanups.run(dn, false, () => undefined))
+      await (isSwept ? cleanups.sweep(dn, 'succeeded') : cleanups.run(dn, false, () => undefined))
       cleanups.stopped(dn)
       assert.equal(readFileSync(runs).length, 2)
     }
@@ -81,10 +81,12 @@ describe('a held component', { timeout: 240_000 }, () => {
       const { dn, units, cleanups, held } = leftBehind('monitor = /bin/false', false, works)
       const { cleanup } = cleanups.heldRecords()[0]!
       const monitor = { environment: {}, ...units[0]!.components[0]!.component.monitor! }
-      writeRunRecord(cleanup.file, { ...cleanup, hadProcesses: true, monitor }, [], NO_GUARD)
+      writeRunRecord(cleanup.file, { ...cleanup, hadProcesses: true, isTracked: true, monitor }, [], NO_GUARD)
       assert.deepEqual((await held.adopt(units, () => true)).running, [])
-      const stop = cleanups.run(dn, false, () => undefined)
-      await (works ? assert.rejects(stop, /exit code 1/) : stop)
+      await assert.rejects(
+        cleanups.run(dn, false, () => undefined),
+        /exit code 1/,
+      )
       cleanups.stopped(dn)
     }
   })
@@ -142,11 +144,10 @@ describe('a held component', { timeout: 240_000 }, () => {
   it('is not reported before the fitness shows an address that was moved here', async () => {
     const { held, units } = leftBehind('monitor = /bin/true')
     Object.assign(units[0]!.components[0]!.component, { address: { ip: '192.0.2.1' } })
-    await assert.rejects(
-      held.confirmAddresses(units[0]!, () => ({})),
-      /has the address 192.0.2.1/,
-    )
-    await held.confirmAddresses(units[0]!, () => ({ problem: 'taken', isTaken: true }))
+    const confirm = (isKnown: boolean) =>
+      held.confirmAddresses(units[0]!, () => ({ copies: { hasForeignAddress: () => isKnown } }) as never)
+    await assert.rejects(confirm(false), /has the address 192.0.2.1/)
+    await confirm(true)
   })
 
   it('is confirmed only when its address is permanent', async () => {

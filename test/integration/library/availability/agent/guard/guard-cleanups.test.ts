@@ -1,4 +1,3 @@
-// @ts-nocheck
 // The cleanups that a guard runs, and the records from which the next agent learns of them.
 
 import assert from 'node:assert/strict'
@@ -13,6 +12,8 @@ import {
   startCommand,
   statusMonitorOf,
 } from '../../../../../../src/library/availability/agent/components/component-commands.js'
+import { ComponentProbes } from '../../../../../../src/library/availability/agent/components/component-probes.js'
+import { Findings } from '../../../../../../src/library/availability/agent/components/findings.js'
 import { askMonitor } from '../../../../../../src/library/availability/agent/components/monitor-results.js'
 import { GuardCleanups } from '../../../../../../src/library/availability/agent/guard/guard-cleanups.js'
 import type { Cleanup } from '../../../../../../src/library/availability/agent/guard/guard-messages.js'
@@ -20,6 +21,7 @@ import { killFamilies, spawnGroup } from '../../../../../../src/library/availabi
 import { findRecordFile, writeRecordFile } from '../../../../../../src/library/availability/agent/guard/record-files.js'
 import { openRunFolder, readLeftovers } from '../../../../../../src/library/availability/agent/guard/run-records.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
+import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../../support/processes/is-alive.js'
 
@@ -134,27 +136,17 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a probe', { timeout: 240_000 }, () => {
-  it('does not trust a monitor that may have reached the active node', async () => {
-    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'probes')
-    const text =
-      'service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\nmonitor = /bin/true\n}\n}'
-    const [component] = readModel(text).applications[0]!.groups[0]!.units[0]!.components
-    const cleanups = new ComponentCleanups(() => {})
-    const outcomes = []
-    for (const isAlone of [true, false]) {
-      await cleanups.probe('c,u', component!, isAlone)
-      outcomes.push(await cleanups.run('c,u', false, () => undefined).catch(({ message }) => message))
-    }
-    cleanups.stopped('c,u')
-    assert.deepEqual(outcomes, [undefined, "'/bin/false': exit code 1"])
-  })
-})
-
 describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () => {
-  const componentOf = (lines: string) =>
-    readModel(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`).applications[0]!.groups[0]!.units[0]!
-      .components[0]!
+  const DN = 'safComp=c,safSu=s-n1,safSg=s,safApp=s'
+  const fileWith = (lines: string) => `service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`
+  const componentOf = (lines: string) => readModel(fileWith(lines)).applications[0]!.groups[0]!.units[0]!.components[0]!
+
+  function probe(cleanups: ComponentCleanups, component: never) {
+    const access = { manager: new ManagerSide(fileWith('ocf = a:b')).manager, submit: () => assert.fail(), warn() {} }
+    const findings = new Findings('safAmfNode=n1', access)
+    const host = { access, cleanups, findings, runnable: () => component, endAll: () => assert.fail() }
+    return new ComponentProbes('safAmfNode=n1', host).probe()
+  }
 
   /** Its start and its monitor exit with that code. Its stop and its health check fail. */
   function agentWith(exitCode: number) {
@@ -171,10 +163,10 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
       const cleanups = new ComponentCleanups(() => {})
       await prepare(cleanups, agentWith(code) as never)
       await cleanups
-        .run('c,u', false, () => undefined)
+        .run(DN, false, () => undefined)
         .then(
           () => excused.push(code),
-          () => cleanups.stopped('c,u'),
+          () => cleanups.stopped(DN),
         )
     }
     return excused
@@ -182,24 +174,24 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
 
   it('must report "not running" after a failed stop, whatever a health check says', async () => {
     const excused = await excusedCodes((cleanups, component) => {
-      cleanups.starting('c,u', component)
-      return startCommand('c,u', component, 'instantiate').ended
+      cleanups.starting(DN, component)
+      return startCommand(DN, component, 'instantiate').ended
     })
     assert.deepEqual(excused, [7])
   })
 
   it('may refuse both the probe and the start', async () => {
     const excused = await excusedCodes(async (cleanups, component) => {
-      await cleanups.probe('c,u', component, true)
-      cleanups.stopped('c,u')
-      cleanups.starting('c,u', component)
-      await startCommand('c,u', component, 'instantiate').ended
+      await probe(cleanups, component)
+      cleanups.stopped(DN)
+      cleanups.starting(DN, component)
+      await startCommand(DN, component, 'instantiate').ended
     })
     assert.deepEqual(excused, [5, 6, 7])
   })
 
   it('may report a wrong set-up where no start was attempted', async () => {
-    assert.deepEqual(await excusedCodes((cleanups, component) => cleanups.probe('c,u', component, true)), [5, 6, 7])
+    assert.deepEqual(await excusedCodes(probe), [5, 6, 7])
   })
 
   for (const [lines, codes, verdict] of [
@@ -213,12 +205,12 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
     it(`is ${verdict} after the exit codes ${codes} with ${JSON.stringify(lines)}`, async () => {
       const left: number[] = [...codes]
       const run = async () => ({ outcome: left.shift() ?? assert.fail('repeated'), text: '' })
-      assert.equal((await askMonitor(monitorOf('c,u', componentOf(lines))!, run)).verdict, verdict)
+      assert.equal((await askMonitor(monitorOf(DN, componentOf(lines))!, run)).verdict, verdict)
     })
   }
 
   it('queries the unit although it has a health check', () => {
-    const monitor = statusMonitorOf('c,u', componentOf('systemd = db@main\nmonitor = /check'))!
+    const monitor = statusMonitorOf(DN, componentOf('systemd = db@main\nmonitor = /check'))!
     assert.match(monitor.arguments.join(' '), /ActiveState.* db@main\.service$/)
   })
 })

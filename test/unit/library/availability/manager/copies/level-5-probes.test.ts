@@ -48,7 +48,7 @@ describe('a component that a load adds', () => {
       report(1, [])
       for (let round = 0; round < 2; round++) report(2)
       assert.deepEqual(side.obey(), [])
-      assert.match(side.explain('safSi=s,safApp=s'), /still succeeds after its stop/)
+      assert.match(side.explain('safSi=s,safApp=s'), /n2 may have a copy of component b/)
       if (isOnBoth) report(1)
       else report(2, [])
       assert.deepEqual(side.obey(), ['n1 instantiate b'])

@@ -1,0 +1,236 @@
+// What the standby n2 finds, stops and reports, with real commands. The test plays the active node n1.
+
+import assert from 'node:assert/strict'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, describe, it, type TestContext } from 'node:test'
+import { NodeComponents } from '../../../../../../src/library/availability/agent/components/node-components.js'
+import { guardUntil } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { BOOT_ID } from '../../../../../../src/library/availability/agent/guard/run-records.js'
+import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
+import { probeIdOf } from '../../../../../../src/library/availability/manager/copies/probe-rounds.js'
+import { isCopy } from '../../../../../../src/library/availability/manager/copies/run-state.js'
+import type { AmfCommand } from '../../../../../../src/library/availability/manager/manager.js'
+import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
+import { readModel } from '../../../../../support/availability/amf-models.js'
+import { ManagerSide } from '../../../../../support/availability/manager-side.js'
+import { eventually, WAIT_MS } from '../../../../../support/processes/eventually.js'
+
+const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-probes-'))
+const INSTANCE = 'safSi=s,safApp=s'
+const THEN_UNCLEAR = '[ $(wc -l <monitors) = 1 ] || kill -9 $$'
+/** Because it is stopped, the monitor of a later component may have reached another node. */
+const DISK = 'component = disk {\nstart = /bin/true\nstop = /bin/true\nmonitor = /bin/false\n}'
+
+interface Setup {
+  readonly monitor?: string
+  readonly stop?: string
+  readonly level?: number
+  readonly edit?: (text: string) => string
+}
+
+/** By default, the monitor succeeds until the file `gone` exists, and the stop fails. */
+function standby(t: TestContext, setup: Setup = {}) {
+  const { monitor = 'test ! -e gone', stop = 'false', level = FEATURE_LEVEL, edit = String } = setup
+  const folder = mkdtempSync(join(FOLDER, 'node-'))
+  const commands = Object.entries({ start: 'true', stop, monitor }).map(([name, script]) => {
+    writeFileSync(join(folder, name), `cd ${folder}; echo >>${name}s; ${script}`)
+    return `${name} = /bin/sh ${folder}/${name}\n${name}_timeout = ${WAIT_MS}\n`
+  })
+  const text = edit(
+    `service = s {\nnodes = n1 n2\n${DISK}\ncomponent = c {\n${commands.join('')}monitor_interval = 200\n}\n}`,
+  )
+  const side = new ManagerSide(text, {}, level).start()
+  const submit = async (command: AmfCommand) => {
+    const answer = side.submit(2, command)
+    node.review()
+    return answer
+  }
+  const access = { manager: side.manager, mayReport: true, submit, warn: () => {} }
+  const node = new NodeComponents('n2', access)
+  t.after(() => {
+    access.mayReport = false
+    writeFileSync(join(folder, 'stop'), '')
+    writeFileSync(join(folder, 'monitor'), 'exit 1')
+    return node.close()
+  })
+  const dn = side.component('c', 2)
+  const observed = () => side.context.copies.of(side.context.catalog.components.get(dn)!)
+  return {
+    side,
+    node,
+    dn,
+    text,
+    observed,
+    hasCopy: () => isCopy(observed()),
+    touch: (name: string) => writeFileSync(join(folder, name), ''),
+    count: (name: string) => (existsSync(join(folder, name)) ? readFileSync(join(folder, name)).length : 0),
+    /** Resolves with the failed cleanups, for which the node would be fenced. */
+    async probe() {
+      node.probes.expire()
+      const failures = await node.endAll(await node.probes.probe())
+      node.review()
+      return failures.map(({ reason }) => reason)
+    },
+    lock() {
+      side.submit(1, { do: 'administer', operation: 'lock', name: INSTANCE })
+      side.obey()
+      node.review()
+    },
+  }
+}
+
+describe('a standby', { timeout: 240_000, concurrency: true }, () => {
+  before(() => {
+    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'run')
+    guardUntil('probes', hostClock() + 600_000)
+  })
+  after(() => {
+    guardUntil('probes', undefined)
+    rmSync(FOLDER, { recursive: true, maxRetries: 3 })
+  })
+
+  for (const level of [V0_2_LEVEL, FEATURE_LEVEL]) {
+    for (const [file, end] of [
+      ['gone', 'its monitor fails'],
+      ['stoppable', 'a retry succeeds'],
+    ] as const) {
+      it(`reports a copy whose stop has failed until ${end}, at level ${level}`, async t => {
+        const { node, probe, hasCopy, touch } = standby(t, { level, stop: 'mv stoppable gone' })
+        assert.deepEqual([await probe(), node.unstopped, node.mayRunOthersThan([])], [[], [], false])
+        await eventually(hasCopy)
+        touch(file)
+        await eventually(() => !hasCopy())
+      })
+    }
+
+    it(`reports a copy until its monitor fails, even after a successful stop, at level ${level}`, async t => {
+      const { node, probe, hasCopy, touch, count } = standby(t, { level, stop: 'true' })
+      const probing = probe()
+      await eventually(() => count('monitors') >= 4)
+      assert.deepEqual([hasCopy(), count('stops'), node.unstopped], [true, 1, []])
+      touch('gone')
+      await probing
+      await eventually(() => !hasCopy())
+    })
+
+    it(`reports the probe of a new model only when it is complete, at level ${level}`, async t => {
+      const { side, node, probe, observed } = standby(t, { level, monitor: 'false' })
+      side.join(2, { probed: 'older' })
+      await probe()
+      assert.equal(observed()?.isProbeDue, true)
+      node.findings.probeId = probeIdOf(side.manager.state!)
+      node.review()
+      await eventually(() => !observed()?.isProbeDue)
+    })
+  }
+
+  it('does not trust a monitor that may have reached the active node', async t => {
+    const alone = (text: string): string => text.replace(DISK, '')
+    assert.deepEqual(await standby(t, { level: V0_2_LEVEL }).probe(), [])
+    assert.deepEqual(await standby(t, { edit: alone }).probe(), [])
+    assert.match(`${await standby(t, { level: V0_2_LEVEL, edit: alone }).probe()}`, /stop': exit code 1$/)
+  })
+
+  it('reports a copy until three failures in a row, of which an unclear result is none', async t => {
+    // The run that follows a stop is not counted.
+    const monitor = 'rm stops && exit; echo >>probes; case $(wc -l <probes) in 1) ;; 4) kill -9 $$;; *) exit 1;; esac'
+    const { probe, hasCopy, count } = standby(t, { monitor, level: V0_2_LEVEL })
+    await probe()
+    await eventually(() => !hasCopy())
+    assert.equal(count('probes'), 7)
+  })
+
+  it('still reports a copy after unclear probes, even when the active component has stopped', async t => {
+    const { probe, lock, observed, count } = standby(t, { monitor: THEN_UNCLEAR })
+    await probe()
+    await probe()
+    lock()
+    const runs = count('monitors')
+    await eventually(() => count('monitors') >= runs + 2 && observed()?.state !== 'running')
+    assert.equal(observed()?.state, 'unknown')
+  })
+
+  for (const [what, pattern, replacement] of [
+    ['is /bin/true', /monitor = \/bin\/sh.*/, 'monitor = /bin/true'],
+    [
+      'names the floating address',
+      /(\/monitor)(\n.*)}$/s,
+      '$1 192.0.2.1:80$2component = ip {\naddress = 192.0.2.1/24\n}\n}',
+    ],
+    ['has probe = no', /monitor_interval/, 'probe = no\n$&'],
+  ] as const) {
+    it(`does not probe with a monitor that ${what}`, async t => {
+      const { probe, hasCopy, count } = standby(t, { edit: text => text.replace(pattern, replacement) })
+      assert.deepEqual([await probe(), hasCopy(), count('monitors'), count('stops')], [[], false, 0, 0])
+    })
+  }
+
+  it('forgets a copy after a load of probe = no, even during its stop', async t => {
+    const stop = 'until [ -e go ]; do sleep 0.05; done; false'
+    const { side, node, text, probe, hasCopy, touch, count } = standby(t, { stop })
+    const probing = probe()
+    await eventually(() => hasCopy() && count('stops') === 1)
+    side.submit(1, { do: 'replace', model: readModel(text.replace('monitor_interval', 'probe = no\n$&')) })
+    node.review()
+    touch('go')
+    await probing
+    side.submit(2, { do: 'copies', ...node.findings.fields })
+    assert.equal(hasCopy(), false)
+  })
+
+  it('stops the finding of a periodic plain monitor only after the active component', async t => {
+    const { probe, lock, hasCopy, touch, count } = standby(t, { monitor: 'test -e copy', stop: 'rm copy' })
+    await probe()
+    touch('copy')
+    await eventually(hasCopy)
+    const runs = count('monitors')
+    await eventually(() => count('monitors') >= runs + 2)
+    assert.equal(count('stops'), 0)
+    lock()
+    await eventually(() => !hasCopy())
+    assert.equal(count('stops'), 1)
+  })
+
+  it('needs a stopped code to end a copy that an earlier agent of this boot has found', async t => {
+    for (const bootId of [BOOT_ID, 'earlier']) {
+      const edit = (text: string): string => text.replace('monitor_interval', 'monitor_stopped_codes = 3\n$&')
+      const { side, node, dn, probe } = standby(t, { monitor: 'false', edit })
+      side.join(2, { bootId, observed: { [dn]: { state: 'running', evidence: 'its monitor succeeds' } } })
+      await probe()
+      assert.equal(node.findings.of(dn)?.state, bootId === BOOT_ID ? 'unknown' : 'stopped')
+    }
+  })
+
+  it('reports no earlier finding on an address once a new probe is due', t => {
+    const { side, node } = standby(t, {
+      edit: text => text.replace(DISK, 'component = ip {\naddress = 192.0.2.1/24\n}'),
+    })
+    node.findings.set(side.component('ip', 2), { state: 'stopped', evidence: 'the host does not have the address' })
+    node.probes.expire()
+    assert.deepEqual(node.findings.fields.observed, {})
+  })
+
+  for (const [level, other, repair] of [
+    [V0_2_LEVEL, { isRetry: true }, {}],
+    [FEATURE_LEVEL, {}, { isRepair: true }],
+  ] as const) {
+    it(`excuses a failed stop and monitor after its own start only for a repair, at level ${level}`, async t => {
+      const { node, dn, touch } = standby(t, { level })
+      const order = { component: dn, kind: 'cleanup', work: [] } as const
+      await node.perform({ ...order, number: 1, kind: 'instantiate' })
+      touch('gone')
+      await assert.rejects(node.perform({ ...order, number: 2 }), { isInconclusive: true })
+      await assert.rejects(node.perform({ ...order, number: 3, ...other }), /exit code 1/)
+      await node.perform({ ...order, number: 4, ...repair })
+    })
+  }
+
+  it('ignores an unclear periodic probe', async t => {
+    const { probe, hasCopy, count } = standby(t, { monitor: `${THEN_UNCLEAR}; false` })
+    await probe()
+    await eventually(() => count('monitors') >= 4)
+    assert.deepEqual([hasCopy(), count('stops')], [false, 0])
+  })
+})

@@ -1,0 +1,273 @@
+// The manager's rule for copies from feature level 6 on. The service runs on n1, and n3 has the copy.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { probeIdOf } from '../../../../../../src/library/availability/manager/copies/probe-rounds.js'
+import { checkAmf } from '../../../../../../src/library/availability/manager/explanations/problems.js'
+import { runStateLines } from '../../../../../../src/library/availability/manager/explanations/run-state-lines.js'
+import { needsFence } from '../../../../../../src/library/availability/manager/fencing.js'
+import { AmfManager } from '../../../../../../src/library/availability/manager/manager.js'
+import { digestOf } from '../../../../../../src/library/availability/manager/model/model-copies.js'
+import type { Observation } from '../../../../../../src/library/availability/manager/state.js'
+import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
+import { readModel } from '../../../../../support/availability/amf-models.js'
+import { ManagerSide } from '../../../../../support/availability/manager-side.js'
+
+const SERVICE = 'service = s {\nnodes = n1 n2 n3\ncomponent = a {\nstart = /a\nstop = /b\nmonitor = /c\n}\n}\n'
+const FENCED = `${SERVICE}${[1, 2, 3].map(node => `node = n${node} {\nfence = fence_x\n}\n`).join('')}`
+const ADDRESS = SERVICE.replace(/start.*\/c/s, 'address = 192.0.2.1/24')
+const [N1, N3, INSTANCE] = ['safAmfNode=n1', 'safAmfNode=n3', 'safSi=s,safApp=s']
+const unitOn = (node: number): string => `safSu=s-n${node},safSg=s,safApp=s`
+const COPY = `safComp=a,${unitOn(3)}`
+const RUNNING: Observation = { state: 'running', evidence: 'its monitor succeeds' }
+const UNKNOWN: Observation = { state: 'unknown', evidence: 'its monitor has timed out' }
+const STOPPED: Observation = { state: 'stopped', evidence: 'its monitor exits with 1' }
+const TAKEOVER = ['n2 instantiate a']
+
+function started(text = SERVICE, level: number = FEATURE_LEVEL, facts = {}): ManagerSide {
+  const side = new ManagerSide(text, { probed: digestOf(readModel(text)), ...facts }, level).start()
+  for (const node of text === ADDRESS ? [1, 2, 3] : []) side.submit(node, { do: 'fitness', unit: unitOn(node) })
+  side.obey()
+  return side
+}
+
+function report(side: ManagerSide, observation: Observation, node = 3): void {
+  side.submit(node, { do: 'copies', observed: { [side.component('a', node)]: observation } })
+}
+
+function reportOlder(side: ManagerSide, fields = {}): void {
+  side.submit(3, { do: 'copies', copies: [], probed: probeIdOf(side.manager.state!), ...fields })
+}
+
+function reportAddress(side: ManagerSide, isTaken: boolean): void {
+  side.submit(3, { do: 'fitness', unit: unitOn(3), ...(isTaken && { link: 'taken', isTaken }) })
+}
+
+function outlastLease(side: ManagerSide, node = 3): void {
+  side.lose(node)
+  side.expire(`lost safAmfNode=n${node}`)
+}
+
+/** Returns the orders that follow when the active node leaves. */
+function failOver(side: ManagerSide): readonly string[] {
+  side.submit(1, { do: 'leave' })
+  return side.obey()
+}
+
+describe('a copy on a standby', () => {
+  for (const observation of [RUNNING, UNKNOWN]) {
+    it(`blocks a takeover while it is ${observation.state}, and gets no node fenced`, () => {
+      const side = started(FENCED)
+      report(side, observation)
+      assert.deepEqual([side.obey(), failOver(side), needsFence(side.context, N3)], [[], [], false])
+      report(side, STOPPED)
+      assert.deepEqual(side.obey(), TAKEOVER)
+    })
+  }
+
+  it('gets its node fenced if its cleanup has failed', () => {
+    const side = started(FENCED)
+    report(side, { ...RUNNING, isStuck: true })
+    assert.deepEqual([failOver(side), needsFence(side.context, N3)], [[], true])
+  })
+
+  it('blocks a start on its own node only while it is known to run', () => {
+    const side = started()
+    report(side, RUNNING, 2)
+    assert.deepEqual(failOver(side), [])
+    report(side, UNKNOWN, 2)
+    assert.deepEqual(side.obey(), TAKEOVER)
+  })
+
+  it('is reported only once', () => {
+    for (const observation of [RUNNING, STOPPED, { ...RUNNING, isStuck: true } as const]) {
+      const side = started()
+      const isNews = (): boolean => side.context.copies.isNews(N3, { observed: { [COPY]: observation } })
+      assert.equal(isNews(), true)
+      report(side, observation)
+      assert.equal(isNews(), false)
+    }
+  })
+
+  it('is explained with its evidence, and the command that helps', () => {
+    const side = started()
+    report(side, STOPPED, 2)
+    report(side, UNKNOWN)
+    assert.match(
+      runStateLines(side.context, INSTANCE).join('\n'),
+      /n1.* running: .*\n.*n2.* stopped: its monitor exits with 1.*\n.*n3.* unknown: its monitor has timed out/,
+    )
+    assert.ok(checkAmf(side.context).problems.some(({ kind }) => kind === 'possible_copy'))
+    failOver(side)
+    assert.match(side.explain(INSTANCE), /n3 may have a copy.*timed out.*probe = no/s)
+    outlastLease(side)
+    assert.match(side.explain(INSTANCE), /corosync-amf confirm-down n3/)
+  })
+})
+
+describe('an absent node with a copy', () => {
+  const ends: Record<string, (side: ManagerSide) => unknown> = {
+    'confirm-down': side => side.submit(2, { do: 'confirm-down', node: 'n3' }),
+    'its return': side => side.join(3, { observed: { [COPY]: STOPPED } }),
+  }
+  for (const [name, end] of Object.entries(ends)) {
+    it(`blocks a takeover beyond its lease and its watchdog, until ${name}`, () => {
+      for (const hasWatchdog of [false, true]) {
+        const side = started(SERVICE, FEATURE_LEVEL, { hasWatchdog })
+        report(side, RUNNING)
+        outlastLease(side)
+        assert.deepEqual(failOver(side), [])
+        end(side)
+        assert.deepEqual(side.obey(), TAKEOVER)
+      }
+    })
+  }
+
+  it('is fenced at once if it is lost, and only a successful fence counts', () => {
+    for (const isDone of [false, true]) {
+      const side = started(FENCED)
+      report(side, RUNNING)
+      side.lose(3)
+      side.submit(2, { do: 'fenced', number: side.submit(2, { do: 'fence', node: 'n3' }).claim!, isDone })
+      assert.deepEqual(failOver(side), isDone ? TAKEOVER : [])
+    }
+  })
+
+  it('has time to return after a clean leave', () => {
+    const side = started(FENCED)
+    side.submit(3, { do: 'leave', observed: { [COPY]: RUNNING } })
+    assert.deepEqual([failOver(side), needsFence(side.context, N3)], [[], false])
+    side.expire('strays')
+    assert.deepEqual([side.obey(), needsFence(side.context, N3)], [[], true])
+  })
+
+  it('blocks nothing if it has stopped the copy before its leave', () => {
+    const side = started(FENCED)
+    report(side, RUNNING)
+    side.submit(3, { do: 'leave', observed: { [COPY]: STOPPED } })
+    assert.deepEqual([failOver(side), needsFence(side.context, N3), side.timer('strays')], [TAKEOVER, false, undefined])
+  })
+
+  it('blocks a takeover if the copy is an address', () => {
+    const side = started(ADDRESS)
+    reportAddress(side, true)
+    outlastLease(side)
+    assert.deepEqual(failOver(side), [])
+    side.submit(2, { do: 'confirm-down', node: 'n3' })
+    assert.deepEqual(side.obey(), TAKEOVER)
+  })
+})
+
+describe('a crashed component whose stop and monitor both fail', () => {
+  /** Fails the pending order of n1, and returns its kind. */
+  function fail(side: ManagerSide): string | undefined {
+    const { order } = side.manager.state!.components.get(side.component('a', 1))!
+    if (order) side.submit(1, { do: 'answer', number: order.number, isDone: false, isInconclusive: true })
+    return order?.kind
+  }
+
+  function crashed(text: string, level?: number): ManagerSide {
+    const side = started(text, level)
+    side.crash('a', 1)
+    assert.equal(fail(side), 'cleanup')
+    return side
+  }
+
+  it('restarts in place, but not below level 6', () => {
+    const side = crashed(FENCED)
+    assert.deepEqual([needsFence(side.context, N1), side.obey()], [false, ['n1 instantiate a']])
+    assert.deepEqual(failOver(side), TAKEOVER)
+    assert.deepEqual(crashed(FENCED, V0_2_LEVEL).obey(), [])
+  })
+
+  it('gets its node fenced when the attempts are used up, and starts nowhere else', () => {
+    const side = crashed(FENCED)
+    const kinds = Array.from({ length: 5 }, () => fail(side))
+    assert.deepEqual(kinds, ['instantiate', 'cleanup', 'instantiate', 'cleanup', undefined])
+    assert.deepEqual([side.obey(), needsFence(side.context, N1)], [[], true])
+  })
+
+  it('is not taken over after the lease if its node is lost during the restart', () => {
+    const side = crashed(SERVICE)
+    outlastLease(side, 1)
+    assert.deepEqual(side.obey(), [])
+    side.submit(2, { do: 'confirm-down', node: 'n1' })
+    assert.deepEqual(side.obey(), TAKEOVER)
+  })
+})
+
+describe('the change to level 6', () => {
+  type Step = (side: ManagerSide) => unknown
+  const fields: Record<string, readonly [set: Step, clear: Step]> = {
+    strays: [
+      side => {
+        side.submit(3, { do: 'leave' })
+        side.submit(3, { do: 'strays', node: 'n3', components: [COPY] })
+      },
+      side => side.join(3),
+    ],
+    isStray: [
+      side => side.join(3, { failed: [{ component: COPY, reason: 'it hangs' }] }),
+      side => side.expire('cleanup'),
+    ],
+    copies: [side => reportOlder(side, { copies: [COPY] }), reportOlder],
+    unprobed: [side => side.join(3, { probed: 'older' }), reportOlder],
+    lingering: [
+      side => {
+        side.join(3, { probed: 'older' })
+        failOver(side)
+        for (let round = 0; round < 2; round++) reportOlder(side, { lingering: [COPY] })
+      },
+      reportOlder,
+    ],
+    isTaken: [side => reportAddress(side, true), side => reportAddress(side, false)],
+  }
+  for (const [field, [set, clear]] of Object.entries(fields)) {
+    it(`converts ${field}, which blocks a takeover until the copy is ruled out`, () => {
+      const side = started(field === 'isTaken' ? ADDRESS : SERVICE, V0_2_LEVEL)
+      const hasField = (): boolean =>
+        new RegExp(`"${field}":(true|\\["saf)`).test(`${Buffer.from(side.manager.snapshot())}`)
+      set(side)
+      assert.equal(hasField(), true)
+      side.manager.featureLevelChanged(FEATURE_LEVEL)
+      assert.deepEqual([failOver(side), hasField()], [[], false])
+      side.manager.restore(side.manager.snapshot())
+      clear(side)
+      assert.deepEqual(side.obey().slice(-1), TAKEOVER)
+    })
+  }
+})
+
+describe('an agent of version 0.2.0 at level 6', () => {
+  for (const field of ['copies', 'lingering']) {
+    it(`blocks a takeover while it reports ${field}`, () => {
+      const side = started()
+      reportOlder(side, { [field]: [COPY] })
+      assert.deepEqual(failOver(side), [])
+      reportOlder(side)
+      assert.deepEqual(side.obey(), TAKEOVER)
+    })
+  }
+
+  it('ends a lingering copy only with the report of a probe', () => {
+    const side = started()
+    reportOlder(side, { lingering: [COPY] })
+    side.submit(3, { do: 'copies', copies: [] })
+    assert.deepEqual(failOver(side), [])
+  })
+
+  it('blocks nothing with a monitor that cannot fail', () => {
+    const side = started(SERVICE.replace('/c', '/bin/true'))
+    reportOlder(side, { lingering: [COPY] })
+    assert.deepEqual(failOver(side), TAKEOVER)
+  })
+
+  it('reads its copies and its due probes from the older fields', () => {
+    const side = started()
+    side.join(3, { probed: 'older', copies: [COPY] })
+    const older = new AmfManager()
+    older.restore(side.manager.legacy.snapshot(V0_2_LEVEL))
+    const { copies, unprobed } = older.state!.nodes.get(N3)!
+    assert.deepEqual([copies, unprobed, older.state!.observations], [[COPY], [COPY], undefined])
+  })
+})
