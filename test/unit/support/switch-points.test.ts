@@ -14,6 +14,7 @@ import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
 import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
 import { TIMED_RULES } from '../../support/coordination/timed-rules.js'
 import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
+import { GATE_RULES } from '../../support/mutants/gate-rules.js'
 import { MAINTENANCE_RULES } from '../../support/mutants/maintenance-rules.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
 import { selectMutations, TESTED_MUTATIONS } from '../../support/mutants/selection.js'
@@ -35,6 +36,7 @@ describe('the switch points in src/', () => {
   const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, BROKEN_OPERATOR_RULES, MANAGER_RULES, COORDINATION_RULES]
   const changes = [
     RESET_ON_JOIN,
+    ...GATE_RULES.map(({ change }) => change),
     ...[...tables, BROKEN_MEMBERSHIP_RULES, TIMED_RULES, SESSION_RULES, MAINTENANCE_RULES, TESTED_MUTATIONS].flatMap(
       table => table.map(({ change }) => change),
     ),

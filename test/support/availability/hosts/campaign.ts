@@ -57,7 +57,9 @@ async function work(index: number): Promise<void> {
 
 async function runWorker(index: number): Promise<void> {
   const words = [`--worker=${index}`, ...process.argv.slice(2)]
-  const worker = fork(fileURLToPath(import.meta.url), words, { execArgv: ['--max-semi-space-size=32'] })
+  const worker = fork(fileURLToPath(import.meta.url), words, {
+    execArgv: ['--max-semi-space-size=32', '--single-threaded-gc'],
+  })
   worker.on('message', (part: Totals) => {
     for (const [note, number] of Object.entries(part)) count(note, number)
   })

@@ -4,6 +4,7 @@
 import { Prng } from '../../../../src/sim/prng.js'
 import { type ComponentType, FENCINGS, type Fencing, hasKey, TYPES, type TypeName } from './component-types.js'
 import { type ClusterEvent, EVENTS, type EventName } from './events.js'
+import { NAMED_CASES } from './named-cases.js'
 import { type Action, OUTCOMES, type Outcomes } from './workload.js'
 
 /** When the second event happens, relative to the reaction to the first. */
@@ -71,6 +72,13 @@ function eventsOf(type: ComponentType, earlier?: EventName): readonly EventName[
   })
 }
 
+/** Omits `during` if the event causes no start or stop, and `before` if it causes them at once. */
+function timingsOf(first: EventName): readonly string[] {
+  if (/^(maintenance|upgrade)/.test(first)) return ['after']
+  if (/^(power|partition|kill-agent|leave)-n2$/.test(first)) return ['before', 'after']
+  return /^(swap|restart|load|lock$|adopt|leave|kill)/.test(first) ? ['during', 'after'] : TIMINGS
+}
+
 /** Each event and each ordered pair, for each type. A pair has one history for each timing. */
 function* scenarios(): Generator<{ name: TypeName; histories: readonly string[]; outcomes: readonly string[] }> {
   for (const name of namesOf(TYPES)) {
@@ -79,7 +87,7 @@ function* scenarios(): Generator<{ name: TypeName; histories: readonly string[];
     for (const first of eventsOf(type)) {
       yield { name, outcomes, histories: [first] }
       for (const second of eventsOf(type, first)) {
-        yield { name, outcomes, histories: TIMINGS.map(timing => `${first},${timing},${second}`) }
+        yield { name, outcomes, histories: timingsOf(first).map(timing => `${first},${timing},${second}`) }
       }
     }
   }
@@ -95,19 +103,23 @@ export function* allCases(): Generator<string> {
 }
 
 /**
- * For each type: each event with all outcomes of stop and monitor together, and of start alone; and each pair once with
- * each timing and once with each fencing. The seed draws the other dimensions.
+ * For each type: each event with all outcomes of stop and monitor together, and of start alone, on the node that it
+ * concerns; and each pair with each timing, under different fencings. The seed draws the other dimensions.
  */
 export function* coveringCases(seed: number): Generator<string> {
+  yield* Object.values(NAMED_CASES).map(({ name }) => name)
   const prng = new Prng(seed, 'cases')
   const fencings = namesOf(FENCINGS)
   for (const { name, histories, outcomes } of scenarios()) {
     const common = outcomes.filter(each => /:ok|ok,ok$/.test(each))
     // A broken start or monitor often ends a history early, so most draws leave them intact.
     const pools = [outcomes, common, outcomes.filter(each => /:ok.*ok$/.test(each))]
+    const node = /n2|copy|move/.test(histories[0]!) ? 'n2' : 'n1'
     const tails =
       histories.length === 1
-        ? common.map(outcome => `${histories[0]}/${outcome}`)
+        ? common
+            .filter(outcome => outcome === ALL_OK || outcome.startsWith(node))
+            .map(outcome => `${histories[0]}/${outcome}`)
         : histories.map(history => `${history}/${prng.pick(prng.pick(pools))}`)
     const offset = prng.int(fencings.length)
     yield* tails.map((tail, i) => `${name}/${fencings[(offset + i) % fencings.length]}/${tail}`)

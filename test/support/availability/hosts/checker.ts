@@ -11,9 +11,21 @@ const REPORT_MS = 150
 const PERIODIC_PROBE_MS = MONITOR_INTERVAL_MS + MONITOR_TIMEOUT_MS + REPORT_MS
 export const GATE_LEVEL = 6
 
+type Excuse = `assumption ${1 | 2 | 3 | 4}` | 'assumption 2, after a report' | 'overlap at level 5'
+
+export type Note =
+  | Excuse
+  /** The service was active while the faults lasted, without `repair` or `confirm-down`. */
+  | 'recovered unattended'
+  | `advised ${string}`
+  | 'fenced'
+  | 'reported copy'
+  | 'stop on a standby'
+  | 'deleted address refreshed'
+
 export class Checker {
   /** What has happened in this case, for the campaign's totals. */
-  readonly notes = new Set<string>()
+  readonly notes = new Set<Note>()
   readonly #world: World
   /** The copies whose failed cleanup the manager has known of. No lease covers them. */
   readonly #stuck = new Set<Copy>()
@@ -32,6 +44,10 @@ export class Checker {
       if (excuse === undefined) this.#world.fail(`two actives: ${words}`)
       else this.notes.add(excuse)
     }
+  }
+
+  stopping(host: Host): void {
+    if ((this.#world.active ?? host) !== host) this.notes.add('stop on a standby')
   }
 
   fencing(host: Host): void {
@@ -85,13 +101,16 @@ export class Checker {
     }
     for (const host of hosts) {
       const { copy } = host.workload
-      if (copy !== undefined && this.#world.presenceOn(host) === 'termination_failed') this.#stuck.add(copy)
+      const presence = this.#world.presenceOn(host)
+      if (presence === 'instantiating') host.workload.wasStarted = true
+      if (copy !== undefined && presence === 'termination_failed') this.#stuck.add(copy)
     }
   }
 
-  excuseOf(host: Host, copy: Copy): string | undefined {
+  excuseOf(host: Host, copy: Copy): Excuse | undefined {
     if (this.#hasOutlivedLease(host, copy)) return 'assumption 1'
     if (this.#isUndiscovered(host, copy)) return 'assumption 2'
+    if (this.#hasFallenSilent(host, copy)) return 'assumption 2, after a report'
     if (this.#haveCommandsLied(host, copy)) return 'assumption 3'
     if (this.#hasEscapedStart(copy)) return 'assumption 4'
     return this.#world.log.level < GATE_LEVEL ? 'overlap at level 5' : undefined
@@ -114,6 +133,13 @@ export class Checker {
         ? !workload.hasProgram('/ocf/')
         : copy.hasMonitorLied || workload.outcomes.monitor === 'missing'
     return isHidden || !copy.isProbeOwed
+  }
+
+  #hasFallenSilent({ workload }: Host, copy: Copy): boolean {
+    const isSilent = copy.hasMonitorLied || workload.outcomes.monitor === 'missing'
+    return (
+      copy.origin === 'hand' && workload.main === 'server' && this.#world.type.stoppedCode === undefined && isSilent
+    )
   }
 
   #haveCommandsLied({ workload }: Host, copy: Copy): boolean {

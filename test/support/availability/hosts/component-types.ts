@@ -1,6 +1,6 @@
 // The types of component that the campaign runs: their keys in amf.conf, and how their programs behave.
 
-import type { AmfModel } from '../../../../src/engine/config/amf/model.js'
+import type { AmfModel, Component } from '../../../../src/engine/config/amf/model.js'
 import { FLOATING_IP } from './system-modules.js'
 
 export interface ComponentType {
@@ -30,6 +30,13 @@ const SCRIPTS = ['start = /app/start', 'stop = /app/stop', MONITOR]
 const CLIENT = [RUN, 'cleanup = /app/stop', MONITOR]
 const CODES = 'monitor_stopped_codes = 3'
 
+const NO_PROBE = 'probe = no'
+/** These bypass the parser, so that the campaign also runs on builds that lack them. */
+const NEWER_KEYS: Readonly<Record<string, Partial<Component>>> = {
+  [CODES]: { monitorStoppedCodes: [3] },
+  [NO_PROBE]: { probe: false },
+}
+
 export const TYPES = {
   run: { keys: [RUN], monitor: 'none', isUnprobed: true },
   'run-monitor': { keys: [RUN, MONITOR], monitor: 'local', isUnprobed: true },
@@ -46,7 +53,7 @@ export const TYPES = {
   client: { keys: CLIENT, monitor: 'local', hasEngine: true },
   'client-codes': { keys: [...CLIENT, CODES], monitor: 'local', hasEngine: true, stoppedCode: 3 },
   'no-monitor': { keys: SCRIPTS, monitor: 'none', isUnprobed: true },
-  'no-probe': { keys: [...SCRIPTS, 'probe = no'], monitor: 'remote', isUnprobed: true },
+  'no-probe': { keys: [...SCRIPTS, NO_PROBE], monitor: 'remote', isUnprobed: true },
   'remote-monitor': { keys: SCRIPTS, monitor: 'remote', isStopStrict: true },
   ocf: { keys: ['ocf = test:server'], monitor: 'built-in', stoppedCode: 7 },
   systemd: { keys: ['systemd = server.service'], monitor: 'built-in', hasEngine: true, stoppedCode: 7 },
@@ -80,7 +87,12 @@ export function modelOf(
 ): AmfModel {
   const stop = `stop_timeout = ${COMMAND_TIMEOUT_MS}`
   const polling = [`monitor_interval = ${MONITOR_INTERVAL_MS}`, `monitor_timeout = ${MONITOR_TIMEOUT_MS}`]
-  const server = [...type.keys, stop, `start_timeout = ${COMMAND_TIMEOUT_MS}`, `env = EDITION=${edition}`]
+  const server = [
+    ...type.keys.filter(line => !(line in NEWER_KEYS)),
+    stop,
+    `start_timeout = ${COMMAND_TIMEOUT_MS}`,
+    `env = EDITION=${edition}`,
+  ]
   const address = `address = ${FLOATING_IP.join('.')}/${type.keys.length > 0 ? 24 : 24 - edition}`
   const service = block('service', 'web', [
     `nodes = ${NODES.join(' ')}`,
@@ -89,9 +101,10 @@ export function modelOf(
     type.keys.length > 0 ? block('component', 'server', [...server, ...(type.monitor === 'none' ? [] : polling)]) : '',
   ])
   const model = read([...NODES.map(node => block('node', node, FENCINGS[fencing])), service].join('\n'))
-  // Only the long form allows scripts without a monitor.
-  for (const { components } of type.monitor === 'none' ? model.applications[0]!.groups[0]!.units : []) {
-    Reflect.deleteProperty(components[0]!, 'monitor')
+  for (const { components } of model.applications[0]!.groups[0]!.units) {
+    Object.assign(components[0]!, ...type.keys.map(line => NEWER_KEYS[line]))
+    // Only the long form allows scripts without a monitor.
+    if (type.monitor === 'none') Reflect.deleteProperty(components[0]!, 'monitor')
   }
   return model
 }

@@ -1,11 +1,13 @@
 // Runs one case: its events, the end of all faults, and the commands that `explain` names. In: the name of a case.
 // Out: what has happened; rejects if a guarantee is violated.
 
+import { isDeepStrictEqual } from 'node:util'
 import type { explainAmf } from '../../../../src/library/availability/manager/explanations/explain.js'
 import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { type Case, parseCase } from './cases.js'
-import { GATE_LEVEL } from './checker.js'
+import { GATE_LEVEL, type Note } from './checker.js'
 import { confirmDown, EVENTS, type EventName, repair, resume } from './events.js'
+import { NAMED_CASES } from './named-cases.js'
 import type { ShippedCode } from './shipped-code.js'
 import { HEALTHY } from './workload.js'
 import { World } from './world.js'
@@ -14,26 +16,27 @@ import { World } from './world.js'
 const RETRY_MS = 35_000
 const ADVICE_ROUNDS = 4
 
-/** The service was active while the faults lasted, without `repair` or `confirm-down`. */
-export const UNATTENDED = 'recovered unattended'
-
 export async function runCase(
   code: ShippedCode,
   name: string,
   tell?: (line: string) => void,
-): Promise<ReadonlySet<string>> {
+): Promise<ReadonlySet<Note>> {
   const plan = parseCase(name)
   const world = new World(code, plan.type, plan.fencing, tell)
   const events = [plan.first, plan.second?.event]
   await world.run(events.includes('upgrade') ? GATE_LEVEL - 1 : FEATURE_LEVEL, async () => {
     await injectFaults(world, plan)
     const isAttended = events.includes('repair') || events.includes('confirm-down')
-    if (world.active !== undefined && !isAttended) world.checker.notes.add(UNATTENDED)
+    if (world.active !== undefined && !isAttended) world.checker.notes.add('recovered unattended')
     await endFaults(world)
     await recover(world)
     await checkCopies(world)
   })
-  return world.checker.notes
+  const { notes } = world.checker
+  const expected = Object.values(NAMED_CASES).find(each => each.name === name)?.notes
+  if (expected !== undefined && !isDeepStrictEqual(notes, new Set(expected)))
+    throw new Error(`unexpected result: [${[...notes].join('; ')}] instead of [${expected.join('; ')}]`)
+  return notes
 }
 
 async function inject(world: World, event: EventName): Promise<void> {
@@ -103,7 +106,9 @@ async function recover(world: World): Promise<void> {
 
 /** Makes true what a command states, and runs it. Returns false if the advice names none. */
 function follow(world: World, advice: string): boolean {
-  const commands = [...advice.matchAll(/corosync-amf (repair|confirm-down|unlock|maintenance off) (\S+)/g)]
+  const named = [...advice.matchAll(/corosync-amf (repair|confirm-down|unlock|maintenance off) (\S+)/g)]
+  // A fence agent must make `confirm-down` unnecessary.
+  const commands = named.filter(([, verb]) => verb !== 'confirm-down' || world.fencing !== 'fence')
   for (const [, verb, name] of commands) {
     const host = world.hosts.find(each => name!.includes(each.name))
     if (host === undefined) resume(world)
@@ -113,9 +118,13 @@ function follow(world: World, advice: string): boolean {
       else confirmDown(host)
     }
   }
-  const isAddressTaken = advice.includes('until you remove it there')
-  for (const { workload } of isAddressTaken ? world.hosts : []) workload.copies.get('address')?.process.kill()
-  return commands.length > 0 || isAddressTaken
+  const holders = world.hosts.filter(({ name }) =>
+    new RegExp(`${name} (may have a copy|cannot be active: its host has)`).test(advice),
+  )
+  const copies = holders.flatMap(({ workload }) => workload.copy ?? [])
+  for (const { process } of copies) process.kill()
+  if (copies.length > 0) world.checker.notes.add('advised a stop by hand')
+  return commands.length > 0 || copies.length > 0
 }
 
 /** A copy beside the active one must be stopped, or `check` must report a problem. */

@@ -38,7 +38,7 @@ export class Copy {
   /** A stop command has not ended it. */
   hasSurvivedStop = false
   hasStopLied = false
-  /** The monitor has failed, or was missing, while it ran. */
+  /** The monitor has failed while it ran. */
   hasMonitorLied = false
   /** Its guard was killed, and has no successor. */
   isUnguarded = false
@@ -53,6 +53,7 @@ export class Workload {
   readonly copies = new Map<Resource, Copy>()
   outcomes: Outcomes = { ...HEALTHY }
   isEngineDead = false
+  /** The manager has ordered a start since the boot. */
   wasStarted = false
   readonly #host: Host
   readonly #type: ComponentType
@@ -86,10 +87,6 @@ export class Workload {
     if (this.copy === undefined) this.#launch(this.main, origin, new HostProcess(this.#host.kernel, [this.main]))
   }
 
-  stopByHand(): void {
-    for (const { process } of [...this.copies.values()]) process.kill()
-  }
-
   #launch(resource: Resource, origin: Copy['origin'], process: HostProcess): Copy {
     const copy = new Copy(process, origin)
     const { world } = this.#host
@@ -110,7 +107,12 @@ export class Workload {
     if (this.main === 'address' && this.outcomes.start !== 'ok') throw new Error('EPERM')
     let copy = this.copies.get('address')
     if (copy === undefined) {
-      this.#starting('address')
+      const { world } = this.#host
+      // The refresh of the active node is no start, even if the address was deleted meanwhile.
+      const isRefresh =
+        this.main === 'address' && world.presenceOn(this.#host) === 'instantiated' && world.maintenance === undefined
+      if (isRefresh) world.checker.notes.add('deleted address refreshed')
+      else this.#starting('address')
       copy = this.#launch('address', 'manager', new HostProcess(this.#host.kernel, ['address']))
     }
     const { process } = Object.assign(copy, { origin: 'manager' })
@@ -127,7 +129,6 @@ export class Workload {
   }
 
   #starting(resource: Resource): void {
-    this.wasStarted = true
     this.#host.world.reacted()
     this.#host.world.checker.starting(this.#host, resource)
   }
@@ -136,6 +137,7 @@ export class Workload {
     const action = actionOf(command.argv)
     command.exitListeners.push(() => this.#host.tell(`${action}: ${command.signal ?? command.exitCode}`))
     if (action !== 'monitor') this.#host.world.reacted()
+    if (action === 'stop') this.#host.world.checker.stopping(this.#host)
     if (action === 'start') this.#start(command)
     else {
       command.after(action === 'stop' ? COMMAND_MS : MONITOR_MS, () => {
@@ -150,7 +152,7 @@ export class Workload {
     const { hasEngine, monitor } = this.#type
     const isForeground = hasKey(this.#type, 'run')
     const exit = (code: number): void => void command.after(COMMAND_MS, () => command.exit(code))
-    this.wasStarted = true
+
     if (this.isEngineDead || start === 'missing' || (isForeground && this.copy !== undefined)) return void exit(1)
     // A script that finds a server starts no second one.
     if (this.copy === undefined) {

@@ -1,0 +1,76 @@
+// Cases that must do more than keep the guarantees, or that once had two actives. The campaign includes them.
+
+import type { Note } from './checker.js'
+
+export interface NamedCase {
+  readonly title: string
+  readonly name: string
+  /** All that the checker notes, so no assumption, fence or command beyond these is allowed. */
+  readonly notes: readonly Note[]
+}
+
+const UP = 'recovered unattended'
+const STOP = 'stop on a standby'
+
+function named(title: string, name: string, ...notes: readonly Note[]): NamedCase {
+  return { title, name, notes }
+}
+
+export const NAMED_CASES = {
+  stopSucceeded: named('a successful stop and a failed monitor allow a move', 'container/fence/swap-n2', UP),
+  stoppedCode: named('a stopped code excuses a failed stop', 'container-codes/fence/crash-n1,after,crash-n1', UP),
+  notStarted: named('a standby without its monitor blocks nothing', 'daemon/fence/lock/n2:ok,missing,missing', UP),
+  processesExited: named('a crashed daemon moves although its stop fails', 'daemon/fence/crash-n1,after,crash-n1', UP),
+  noMonitor: named('a stop counts by itself without a monitor', 'no-monitor/fence/swap-n2', UP),
+  noProbe: named('a monitor with probe = no does not run on standbys', 'no-probe/fence/swap-n2', UP),
+  ocf: named('a resource agent answers for a crashed daemon', 'ocf/fence/crash-n1,after,crash-n1/n1:ok,fail,ok', UP),
+  systemd: named('systemd answers for a crashed unit', 'systemd/fence/crash-n1,after,crash-n1/n1:ok,fail,ok', UP),
+  address: named('an address expires with the lease', 'address/none/freeze-n1/n1:ok,fail,ok', UP),
+  remoteMonitor: named(
+    'a monitor that reaches the active node allows a takeover',
+    'remote-monitor/none/restart,after,power-n1',
+    UP,
+  ),
+  deadEngine: named('a node whose engine has died is fenced', 'container/fence/engine-n1', 'fenced', UP),
+  deadClient: named(
+    'with stopped codes, the exit of a client proves nothing',
+    'client-codes/fence/engine-n1',
+    'fenced',
+    UP,
+  ),
+  earlyStop: named('a start waits for a stop that returns early', 'daemon/fence/maintenance-move/n2:ok,early,ok', UP),
+  hungMonitor: named('a timeout does not confirm a stop', 'container/fence/swap-n2/n1:ok,early,hang', 'fenced', UP),
+  hungProbe: named('a probe that times out blocks a start', 'daemon/fence/lock-copy/n2:ok,fail,hang'),
+  hungPeriodicProbe: named('a periodic probe that times out blocks nothing', 'daemon/none/power-n1/n2:ok,ok,hang', UP),
+  hungCopy: named(
+    'a timeout does not end a copy',
+    'address-daemon/fence/boot-copy-n2,after,swap-n3/n2:ok,fail,hang',
+    STOP,
+  ),
+  refusedStop: named(
+    'a server that refuses its commands is fenced',
+    'daemon/fence/maintenance-restart/n1:ok,fail,fail',
+    'fenced',
+    UP,
+  ),
+  hungAdopted: named('an adopted daemon is killed when it hangs', 'ocf/fence/adopt,after,hang-n1', UP),
+  unlock: named('unlock waits for the probes', 'daemon/fence/lock-copy,before,resume', UP),
+  leave: named('a node stops its copy before it leaves', 'daemon/fence/lock-copy,before,leave-n2', UP),
+  lostCopy: named(
+    'a lost node with a copy is fenced',
+    'daemon/fence/lock-copy,after,partition-n2/n2:ok,fail,ok',
+    'fenced',
+    UP,
+  ),
+  periodicFinding: named(
+    'a plain finding is not stopped beside the active node',
+    'daemon/fence/copy-n2',
+    'reported copy',
+    UP,
+  ),
+  staleAddress: named(
+    'a rejoin does not clear a foreign address',
+    'address/none/lock-copy,after,partition-n2',
+    'advised a stop by hand',
+  ),
+} as const

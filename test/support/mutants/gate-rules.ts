@@ -1,0 +1,64 @@
+// Each condition of the start gate and each row of evidence is needed: without it, a case on simulated hosts fails.
+
+import { NAMED_CASES as CASES, type NamedCase } from '../availability/hosts/named-cases.js'
+import type { BrokenRule } from './broken-rules.js'
+import { type Change, force, set, skip } from './edits.js'
+
+export interface GateRule extends BrokenRule {
+  readonly caughtBy: NamedCase
+}
+
+const TWICE = /^two actives/
+const OTHER_RESULT = /^unexpected result/
+
+function rule(words: string, change: Change, caughtBy: NamedCase, fault: RegExp): GateRule {
+  return { words, change, caughtBy, fault }
+}
+
+export const GATE_RULES: readonly GateRule[] = [
+  rule('a start does not wait for the active unit', skip('one-active-unit'), CASES.stopSucceeded, TWICE),
+  rule('a copy counts as stopped', skip('gate-copy-is-not-stopped'), CASES.hungCopy, TWICE),
+  rule('a start does not wait for probes', skip('gate-awaits-probe'), CASES.unlock, TWICE),
+  rule('a lost node with a copy is not fenced', force('gate-fences-lost-copy', false), CASES.lostCopy, OTHER_RESULT),
+  rule('a node leaves without a probe', skip('leave-follows-probe'), CASES.leave, TWICE),
+  rule(
+    'no monitor confirms a stop',
+    set('evidence-confirms-stop', 'judgeWithoutMonitor({ ...$1, monitor: undefined })'),
+    CASES.earlyStop,
+    TWICE,
+  ),
+  rule('a timeout is evidence', skip('evidence-needs-ordinary-failure'), CASES.hungMonitor, TWICE),
+  rule('a successful stop is no evidence', skip('evidence-stop-succeeded'), CASES.stopSucceeded, OTHER_RESULT),
+  rule('a failed stop is evidence', force('evidence-stop-succeeded', true), CASES.deadEngine, TWICE),
+  rule('a stopped code is no evidence', skip('evidence-stopped-code'), CASES.stoppedCode, OTHER_RESULT),
+  rule('every exit code means stopped', force('evidence-stopped-code', true), CASES.deadClient, TWICE),
+  rule('a standby needs a successful stop', skip('evidence-not-started'), CASES.notStarted, /^no first start/),
+  rule('a standby is stopped whatever its probe says', set('evidence-not-started', '$1'), CASES.hungProbe, TWICE),
+  rule(
+    'the exit of the processes is no evidence',
+    force('evidence-processes-exited', false),
+    CASES.processesExited,
+    OTHER_RESULT,
+  ),
+  rule('every workload counts as tracked', force('evidence-processes-exited', true), CASES.deadEngine, TWICE),
+  rule('processes count beside stopped codes', skip('evidence-codes-replace-processes'), CASES.deadClient, TWICE),
+  rule(
+    'processes count after maintenance mode',
+    force('evidence-maintenance-voids-processes', true),
+    CASES.refusedStop,
+    TWICE,
+  ),
+  rule('a periodic timeout is a finding', skip('periodic-probe-needs-success'), CASES.hungPeriodicProbe, OTHER_RESULT),
+  rule(
+    'a plain finding is stopped at once',
+    force('periodic-finding-spares-active', false),
+    CASES.periodicFinding,
+    OTHER_RESULT,
+  ),
+  rule(
+    'a plain finding gets a node fenced',
+    force('remote-reply-proves-nothing', true),
+    CASES.hungCopy,
+    /^needless fence/,
+  ),
+]
