@@ -16,7 +16,12 @@ function rule(words: string, change: Change, caughtBy: NamedCase, fault: RegExp)
 }
 
 export const GATE_RULES: readonly GateRule[] = [
-  rule('a start does not wait for the active unit', skip('one-active-unit'), CASES.stopSucceeded, TWICE),
+  rule(
+    'a start does not wait for the active unit',
+    skip('one-active-unit'),
+    CASES.stopSucceeded,
+    /^an invariant is violated/,
+  ),
   rule('a copy counts as stopped', skip('gate-copy-is-not-stopped'), CASES.hungCopy, TWICE),
   rule('a start does not wait for probes', skip('gate-awaits-probe'), CASES.unlock, TWICE),
   rule('a lost node with a copy is not fenced', force('gate-fences-lost-copy', false), CASES.lostCopy, OTHER_RESULT),

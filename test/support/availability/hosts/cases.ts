@@ -75,7 +75,7 @@ function eventsOf(type: ComponentType, earlier?: EventName): readonly EventName[
 /** Omits `during` if the event causes no start or stop, and `before` if it causes them at once. */
 function timingsOf(first: EventName): readonly string[] {
   if (/^(maintenance|upgrade)/.test(first)) return ['after']
-  if (/^(power|partition|kill-agent|leave)-n2$/.test(first)) return ['before', 'after']
+  if (/^(power|partition|kill-agent|leave)-n2$|^kill-both/.test(first)) return ['before', 'after']
   return /^(swap|restart|load|lock$|adopt|leave|kill)/.test(first) ? ['during', 'after'] : TIMINGS
 }
 

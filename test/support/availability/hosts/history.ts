@@ -72,6 +72,9 @@ async function endFaults(world: World): Promise<void> {
     const { workload } = host
     Object.assign(workload, { outcomes: { ...HEALTHY }, isEngineDead: false })
     if (workload.copy !== undefined) workload.copy.isHung = false
+    // An undiscovered copy would hide the crash of the active server from a monitor that reaches it.
+    if (world.type.monitor === 'remote' && world.type.isUnprobed && workload.copy?.origin === 'hand')
+      workload.copy.process.kill()
     const isAway = host.isOn && !host.isConnected && (!host.isLeaving || host.daemon !== undefined)
     if (isAway) host.restore()
     if (isAway || world.active === undefined || (workload.copy !== undefined && host !== world.active)) world.progress()

@@ -38,14 +38,19 @@ export const NAMED_CASES = {
     'fenced',
     UP,
   ),
-  earlyStop: named('a start waits for a stop that returns early', 'daemon/fence/maintenance-move/n2:ok,early,ok', UP),
+  earlyStop: named(
+    'a start waits for a stop that returns early',
+    'container/fence/maintenance-move/n2:ok,early,ok',
+    UP,
+  ),
   hungMonitor: named('a timeout does not confirm a stop', 'container/fence/swap-n2/n1:ok,early,hang', 'fenced', UP),
   hungProbe: named('a probe that times out blocks a start', 'daemon/fence/lock-copy/n2:ok,fail,hang'),
-  hungPeriodicProbe: named('a periodic probe that times out blocks nothing', 'daemon/none/power-n1/n2:ok,ok,hang', UP),
+  hungPeriodicProbe: named('a periodic probe that times out blocks nothing', 'daemon/none/hang-n1/n2:ok,ok,hang', UP),
   hungCopy: named(
     'a timeout does not end a copy',
     'address-daemon/fence/boot-copy-n2,after,swap-n3/n2:ok,fail,hang',
     STOP,
+    'advised a stop by hand',
   ),
   refusedStop: named(
     'a server that refuses its commands is fenced',

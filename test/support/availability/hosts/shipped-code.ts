@@ -19,6 +19,7 @@ const COMPILED = fileURLToPath(new URL('../../../../src/', import.meta.url))
 const PURE_BUILT_INS = ['node:path', 'node:util', 'node:util/types', 'node:url', 'node:events', 'node:buffer']
 /** A variable, an object, or the identity of the host, at the top level of a module. */
 const STATE = /^(export )?(let |const \w+ = \[?new (?!FeatureKey)|const BOOT_ID)/m
+const EXPORT = /^export (?:async )?\S+ (\w+)/gm
 /** By source text, because mutants differ in one module. */
 const converted = new Map<string, string>()
 
@@ -63,7 +64,8 @@ export class ShippedCode {
   }
 
   #perProcess(path: string): Exports {
-    const getters = Object.keys(this.evaluate(path)).map(name => [name, { get: () => this.evaluate(path)[name] }])
+    const names = Array.from(this.#sourceOf(path).matchAll(EXPORT), match => match[1]!)
+    const getters = names.map(name => [name, { get: () => this.evaluate(path)[name] }])
     return Object.defineProperties({}, Object.fromEntries(getters))
   }
 
