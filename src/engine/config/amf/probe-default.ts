@@ -23,8 +23,8 @@ export function reasonNotToProbe(monitor: ComponentCommand, unit: ServiceUnit): 
 }
 
 /** The floating addresses of a unit that are among the arguments of a command. */
-export function addressesUsedBy(command: ComponentCommand | undefined, { components }: ServiceUnit): readonly string[] {
-  const text = command?.arguments.join(' ') ?? ''
+function addressesUsedBy(command: ComponentCommand, { components }: ServiceUnit): readonly string[] {
+  const text = command.arguments.join(' ')
   return components
     .flatMap(({ address, environment }) => address?.ip ?? environment[`${OCF_PARAMETER}ip`] ?? [])
     .filter(ip => text.split(ip.includes(':') ? /[^\w.:]+/ : /[^\w.]+/).includes(ip))

@@ -10,6 +10,7 @@ import { assignWork } from '../registration/component-calls.js'
 import type { ComponentRegistry } from '../registration/component-registry.js'
 import { commandOf, endGroup, KILL_MS, startCommand } from './component-commands.js'
 import type { ComponentProgram, WorkAssignment } from './component-program.js'
+import { withKillNotice } from './kill-notice.js'
 
 /** The grace period between a terminate request and the first signal. */
 const ENDING_MS = 1000
@@ -54,7 +55,7 @@ export class AwareProgram implements ComponentProgram {
     try {
       await program?.call(this.#dn, { call: 'terminate' }, timeoutMs)
     } catch (error) {
-      if (this.#group?.isAlive !== false) throw error
+      if (this.#group?.isAlive !== false) throw withKillNotice(error)
     }
     await Promise.race([this.#group?.gone, pause(ENDING_MS, undefined, { ref: false })])
     await endGroup(this.#group, 'SIGTERM', timeoutMs)
@@ -68,6 +69,9 @@ export class AwareProgram implements ComponentProgram {
   }
 
   assign(assignment: WorkAssignment): Promise<void> {
-    return assignWork(this.#registry, this.#dn, this.#component, assignment)
+    return assignWork(this.#registry, this.#dn, this.#component, assignment).catch(error => {
+      const isRelease = assignment.to === 'quiesced' || assignment.to === 'none'
+      throw isRelease && this.#group?.isAlive === true ? withKillNotice(error) : error
+    })
   }
 }

@@ -8,10 +8,13 @@ import { join } from 'node:path'
 import { after, afterEach, describe, it, type TestContext } from 'node:test'
 import timers from 'node:timers/promises'
 import type { Component } from '../../../../../../src/engine/config/amf/model.js'
+import { AwareProgram } from '../../../../../../src/library/availability/agent/components/aware-program.js'
 import { StartedByCommand } from '../../../../../../src/library/availability/agent/components/component-commands.js'
 import { MonitoredProgram } from '../../../../../../src/library/availability/agent/components/component-monitor.js'
+import type { WorkAssignment } from '../../../../../../src/library/availability/agent/components/component-program.js'
 import { LocalProgram } from '../../../../../../src/library/availability/agent/components/local-program.js'
 import { PolledProgram } from '../../../../../../src/library/availability/agent/components/polled-program.js'
+import { ComponentRegistry } from '../../../../../../src/library/availability/agent/registration/component-registry.js'
 import { amfModel } from '../../../../../support/availability/amf-models.js'
 import { eventually, WAIT_MS } from '../../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../../support/processes/is-alive.js'
@@ -288,5 +291,21 @@ describe('a periodic monitor', { timeout: 240_000 }, () => {
       program.instantiate([]),
       /start_timeout .* has expired: it is not running 1 ms after its start/,
     )
+  })
+})
+
+describe('an SA-aware component whose callbacks fail', { timeout: 240_000 }, () => {
+  it('has SIGKILL in the reason only if it was to stop or to release its work', async t => {
+    const registry = new ComponentRegistry(() => {})
+    t.mock.method(registry, 'expect', () => read('aware'))
+    const program = new AwareProgram(DN, componentWith({ Instantiate: 'echo > aware; exec sleep 1000' }), registry)
+    t.after(() => program.cleanUp())
+    await program.instantiate()
+    const client = { call: () => Promise.reject(new Error('no reply')) }
+    for (const method of ['programOf', 'demand'] as const) t.mock.method(registry, method, () => client)
+    const work = { instance: 'i', part: 'p', attributes: {} }
+    await assert.rejects(program.assign({ work, to: 'active' } as WorkAssignment), /no reply$/)
+    await assert.rejects(program.assign({ work, to: 'quiesced' } as WorkAssignment), /no reply; .*SIGKILL/)
+    await assert.rejects(program.terminate(), /no reply; .*SIGKILL/)
   })
 })
