@@ -234,6 +234,15 @@ groups:
           summary: A component on {{ $labels.node_name }} cannot be stopped.
           description: It blocks a takeover, or runs twice. See `corosync-amf check`.
 
+      - alert: CorosyncStrayCopy
+        expr: max by (job, namespace, cluster_name, node_name) (corosync_amf_node_copies) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The node {{ $labels.node_name }} may have a copy of a service or its address.
+          description: The service may run twice, and no other node can take over. See `corosync-amf check`.
+
       - alert: CorosyncFenceDeviceFailing
         expr: min by (job, namespace, cluster_name, node_name) (corosync_amf_fence_device_up) == 0
         for: 5m

@@ -15,7 +15,7 @@ const WORDS: Readonly<Record<ProblemKind, string>> = {
   standby_missing: 'lacks a standby',
   unit_unfit: 'cannot be active',
   address_conflict: 'has the address of the active unit',
-  possible_copy: 'may have a copy that it cannot stop',
+  possible_copy: 'may have a copy',
   disk_full: 'has a full disk',
   cleanup_failed: 'could not be stopped',
   fence_test_failed: 'has a fence device that fails its test',

@@ -136,7 +136,7 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
       const web = { name: 'web', application: 'web', active: 1, standby: 1, missing: 0, failures: 0, activeOn: [] }
       return scrapesOf({
         services: [{ ...web, isLocked: false, isMaintained: false, ...service }],
-        nodes: [{ name: 'n1', isUp: true, isLost: false, failedCleanups: 0, fences: 0, ...node }],
+        nodes: [{ name: 'n1', isUp: true, isLost: false, failedCleanups: 0, copies: 0, fences: 0, ...node }],
         fenceTests: [{ node: 'n1', from: 'n2', isOk }],
       })
     }
@@ -165,8 +165,8 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
       .expect('CorosyncStandbyMissing')
       .hold(62, services({ missing: 1, isMaintained: true }))
       .expect('CorosyncMaintenanceLeftOn')
-      .hold(7, services({}, { failedCleanups: 1 }, false))
-      .expect('CorosyncCleanupFailed', 'CorosyncFenceDeviceFailing')
+      .hold(7, services({}, { failedCleanups: 1, copies: 1 }, false))
+      .expect('CorosyncCleanupFailed', 'CorosyncFenceDeviceFailing', 'CorosyncStrayCopy')
       .hold(7, scrapesOf('unknown'))
       .expect('CorosyncServicesUnknown instance="a"')
       .hold(2, services({ failures: 4 }))

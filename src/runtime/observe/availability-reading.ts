@@ -18,6 +18,8 @@ interface NodeReading {
   readonly isUp: boolean
   readonly isLost: boolean
   readonly failedCleanups: number
+  /** Agents of older releases do not report it. */
+  readonly copies?: number
   readonly fences: number
 }
 
@@ -42,7 +44,7 @@ export function availabilityFamilies(reading: AvailabilityReading, cluster_name:
   const labelsOf = ({ application, name }: ServiceReading): Sample[0] => ({ cluster_name, application, name })
   const ofServices = (key: keyof ServiceReading): Sample[] => services.map(each => [labelsOf(each), Number(each[key])])
   const ofNodes = (key: keyof NodeReading): Sample[] =>
-    nodes.map(each => [{ cluster_name, node_name: each.name }, Number(each[key])])
+    nodes.filter(each => key in each).map(each => [{ cluster_name, node_name: each.name }, Number(each[key])])
   const places = services.flatMap(each =>
     each.activeOn.map((node_name): Sample => [{ ...labelsOf(each), node_name }, 1]),
   )
@@ -63,6 +65,7 @@ export function availabilityFamilies(reading: AvailabilityReading, cluster_name:
     ['corosync_amf_node_up', 'gauge', '1 when the agent of the node has joined.', ofNodes('isUp')],
     ['corosync_amf_node_lost', 'gauge', '1 when the node is absent, and may still run components.', ofNodes('isLost')],
     ['corosync_amf_node_failed_cleanups', 'gauge', 'Components that could not be stopped.', ofNodes('failedCleanups')],
+    ['corosync_amf_node_copies', 'gauge', 'Units that may have a stray copy or address.', ofNodes('copies')],
     ['corosync_amf_node_fences', 'counter', 'Times that the node was fenced.', ofNodes('fences')],
     ['corosync_amf_fence_device_up', 'gauge', '1 when the fence device of the node passes its test.', tests],
     ['corosync_amf_invariant_violations', 'counter', 'Violated invariants, each of which is a bug.', violations],

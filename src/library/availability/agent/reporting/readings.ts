@@ -2,12 +2,14 @@
 // counters start with this process.
 
 import type { AvailabilityReading } from '../../../../runtime/observe/availability-reading.js'
+import type { ManagerContext } from '../../manager/context.js'
+import { possibleCopiesOf } from '../../manager/copies/run-state.js'
 import { nameInDn, unitsWith } from '../../manager/explanations/overview.js'
 import { applicationDnOf, serviceHealthOf } from '../../manager/explanations/problems.js'
 import { fenceTestsOf } from '../../manager/fence-tests.js'
 import { isLost } from '../../manager/fencing.js'
 import { AmfManager } from '../../manager/manager.js'
-import { unitDnOf } from '../../manager/model/catalog.js'
+import { type CatalogUnit, unitDnOf } from '../../manager/model/catalog.js'
 import type { AmfService } from '../manager-service.js'
 
 type ObservedService = Pick<AmfService, 'manager' | 'isActive' | 'listen'> & {
@@ -58,9 +60,14 @@ function readingOf(service: ObservedService, counts: ReadonlyMap<string, number>
         .unitsOn(dn)
         .flatMap(({ components }) => components)
         .filter(each => context.component(each).presence === 'termination_failed').length,
+      copies: context.unitsOn(dn).filter(unit => hasCopy(context, unit)).length,
       fences: counts.get(dn) ?? 0,
     })),
     violations: service.replica.violations.count,
     fenceTests: fenceTestsOf(context).map(({ node, from, problem }) => ({ node, from, isOk: problem === undefined })),
   }
+}
+
+function hasCopy(context: ManagerContext, unit: CatalogUnit): boolean {
+  return possibleCopiesOf(context, unit.components).length > 0 || context.copies.hasForeignAddress(unit)
 }

@@ -16,7 +16,7 @@ import type { ManagerContext } from '../../../../../../src/library/availability/
 import { checkAmf } from '../../../../../../src/library/availability/manager/explanations/problems.js'
 import { AmfManager } from '../../../../../../src/library/availability/manager/manager.js'
 import { newerKeysOf } from '../../../../../../src/library/availability/manager/model/model-level.js'
-import { V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
@@ -83,6 +83,37 @@ describe('the monitoring of services', { timeout: 240_000 }, () => {
     assert.match(JSON.stringify(read()), /"activeOn":\["n1"\],"failures":1}/)
     service.isActive = false
     assert.equal(read(), 'unknown')
+  })
+
+  it('counts the units that have a copy or a foreign address', () => {
+    const text = SERVICE.replace(
+      'run = /a',
+      'start = /a\nstop = /b\nmonitor = /c\n}\ncomponent = ip {\naddress = 10.0.0.9/24',
+    )
+    const side = new ManagerSide(text, {}, FEATURE_LEVEL).start()
+    const read = followReadings({
+      manager: side.manager,
+      isActive: true,
+      listen() {},
+      replica: { violations: { count: 0 } },
+    })
+    const copies = () =>
+      JSON.stringify(read())
+        .match(/(?<="copies":)\d+/g)!
+        .join()
+    for (const [state, expected] of [
+      ['running', '0,1'],
+      ['stopped', '0,0'],
+    ] as const) {
+      side.submit(2, {
+        do: 'copies',
+        copies: [],
+        observed: { [side.component('a', 2)]: { state, evidence: 'a probe' } },
+      })
+      assert.equal(copies(), expected)
+    }
+    side.submit(2, { do: 'fitness', unit: 'safSu=s-n2,safSg=s,safApp=s', link: 'taken', isTaken: true })
+    assert.equal(copies(), '0,1')
   })
 
   it('notifies from one node, and from the next when that is lost', () => {
