@@ -3,6 +3,7 @@
 
 import type { PlannedAssignment } from './assignment.js'
 import type { ManagerContext } from './context.js'
+import { possibleCopiesOf } from './copies/run-state.js'
 import { fitnessProblemOf, holdsAddresses } from './fitness.js'
 import type { Catalog, CatalogComponent, CatalogUnit } from './model/catalog.js'
 import { groupsOf } from './progress.js'
@@ -131,12 +132,21 @@ export class Administration {
     return this.#unitsOf(this.#context.catalog, dn).flatMap(unit => unit.components)
   }
 
+  /** Re-enables a unit after `retry_after`. Unlike an administrator, the timer cannot vouch for a copy. */
+  retry(unitDn: string): void {
+    this.#repaired(unitDn, true)
+  }
+
   /** Re-enables the entity. Components that may still be running are cleaned up again. */
-  #repaired(dn: string): AmfRefusal | undefined {
+  #repaired(dn: string, isAutomatic = false): AmfRefusal | undefined {
     const units = this.#unitsOf(this.#context.catalog, dn)
     const node = this.#context.state.nodes.get(dn)
+    const copies = units
+      .filter(unit => !isAutomatic && this.#context.has('runStates') && this.#context.isReachable(unit))
+      .flatMap(unit => possibleCopiesOf(this.#context, unit.components))
+    for (const component of copies) this.#cleanUpRepaired(component)
     const broken = units.filter(unit => !this.#context.unit(unit).isEnabled)
-    if (broken.length === 0 && node?.isEnabled !== false) return 'bad_operation'
+    if (broken.length + copies.length === 0 && node?.isEnabled !== false) return 'bad_operation'
     if (node !== undefined) Object.assign(node, { isEnabled: true, isRepairing: false, unitFailovers: 0 })
     for (const unit of broken) {
       Object.assign(this.#context.unit(unit), { isEnabled: true, isRepairing: false, failovers: 0 })
@@ -146,12 +156,17 @@ export class Administration {
         else if (state.presence === 'termination_failed') {
           if (this.#context.has('cleanupRetries')) state.attempts = 0
           this.#context.stopTimer(`cleanup ${component.dn}`)
-          this.#context.stop(component, 'terminating')
-          if (state.order !== undefined && this.#context.has('runStates')) state.order.isRepair = true
+          this.#cleanUpRepaired(component)
         }
       }
     }
     return undefined
+  }
+
+  #cleanUpRepaired(component: CatalogComponent): void {
+    this.#context.stop(component, 'terminating')
+    const { order } = this.#context.component(component)
+    if (order !== undefined && this.#context.has('runStates')) order.isRepair = true
   }
 
   /** Swaps the active unit of a service instance with its first standby. */

@@ -155,7 +155,7 @@ function timePassed(context: ManagerContext, { number, isSilent }: AmfCommand & 
   else if (what === 'fence' && nodes.get(dn)!.fencer) fenceFailed(context, dn, 'the agent that ran it has not reported')
   else if (what === 'strays') context.copies.timedOut(dn)
   else if (what === 'cleanup') lifecycleOf(context).retryCleanup(context.catalog.components.get(dn)!)
-  else if (what === 'retry') new Administration(context).perform('repaired', dn)
+  else if (what === 'retry') new Administration(context).retry(dn)
   else if (what === 'attempt') components.get(dn)!.isDelayed = false
   else if (what === 'adjust') context.state.plans.delete(dn)
   else if (what === 'missing') instances.get(dn)!.isSuspended = true

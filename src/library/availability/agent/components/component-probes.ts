@@ -10,6 +10,8 @@ import { FOREIGN_ADDRESS, isCopy } from '../../manager/copies/run-state.js'
 import { backoffMs } from '../../manager/fencing.js'
 import { AmfManager } from '../../manager/manager.js'
 import type { CatalogComponent, CatalogUnit } from '../../manager/model/catalog.js'
+import type { Observation } from '../../manager/state.js'
+import type { MonitorCommand } from '../guard/guard-messages.js'
 import { BOOT_ID } from '../guard/run-records.js'
 import { hostClock } from '../processes/host-clock.js'
 import { startLongTimer } from '../processes/long-timer.js'
@@ -17,6 +19,7 @@ import { type ComponentCleanups, createOcfFolder, evidenceMonitorOf } from './co
 import { runMonitor } from './component-commands.js'
 import { isMissing, isPlainMonitor, judge } from './evidence.js'
 import type { Findings } from './findings.js'
+import type { CommandEnd, MonitorResult } from './monitor-results.js'
 import type { ManagerAccess } from './node-components.js'
 
 /** The interval while a copy is known. It is short, because a takeover may wait for the result. */
@@ -47,11 +50,24 @@ interface ProbeState {
   stopAt: number
 }
 
+interface FoundCopy {
+  readonly component: Component
+  readonly end: MonitorResult
+  readonly isPlain: boolean
+  readonly isNew: boolean
+  /** False if nothing shows that it has ever run here. */
+  readonly hasRun: boolean
+  /** During the probe, another node has run it, or could have started it. */
+  readonly mayBeActiveElsewhere: boolean
+}
+
 export class ComponentProbes {
   readonly #nodeDn: string
   readonly #host: ProbeHost
   /** By component. */
   readonly #states = new Map<string, ProbeState>()
+  /** The copies that are known to have run on this host. A failing monitor alone does not end them. */
+  readonly #adopted = new Set<string>()
   /** The units whose periodic probe is running. */
   readonly #busy = new Set<string>()
   #requests = 0
@@ -74,6 +90,12 @@ export class ComponentProbes {
   /** Discards a running probe of the component, and includes it in the next request. */
   forget(dn: string): void {
     this.#states.delete(dn)
+  }
+
+  /** An administrator has stopped the copy by hand. */
+  repaired(dn: string): void {
+    this.#adopted.delete(dn)
+    this.#stateOf(dn).mayBeRemote = false
   }
 
   /** Includes all components in the next request. The findings on addresses, which no periodic probe renews, end. */
@@ -173,77 +195,106 @@ export class ComponentProbes {
     let hasGap = false
     for (const each of components) {
       if (each.component.address === undefined && !hasProbe(catalog, each)) continue
-      if (!cleanups.has(each.dn) && isDue(each) && (await this.#probeOne(each, isPeriodic, hasGap))) found.push(each.dn)
+      const copy = !cleanups.has(each.dn) && isDue(each) ? await this.#observe(each, isPeriodic) : undefined
+      if (copy !== undefined && this.#registerCleanup(each, copy, isPeriodic, hasGap)) found.push(each.dn)
       hasGap ||= findings.of(each.dn)?.state === 'stopped'
     }
     // The manager may have started a component meanwhile.
     return found.filter(dn => isCopy(findings.of(dn)))
   }
 
-  /** Resolves with true if it has registered a cleanup. `hasGap`: an earlier component of the unit is stopped. */
-  async #probeOne(each: CatalogComponent, isPeriodic: boolean, hasGap: boolean): Promise<boolean> {
-    const { cleanups, findings, access } = this.#host
+  /** Runs the monitor, and records the finding. Resolves with undefined unless there is a copy to stop. */
+  async #observe(each: CatalogComponent, isPeriodic: boolean): Promise<FoundCopy | undefined> {
+    const { cleanups, findings } = this.#host
     const { dn } = each
     const state = this.#stateOf(dn)
     const number = ++state.number
     if (!isPeriodic) state.probed = each.component
     const component = this.#host.runnable(each)
     const monitor = evidenceMonitorOf(dn, component)!
-    const isPlain = isPlainMonitor(monitor)
     const ranElsewhere = runsElsewhere(this.#context, dn)
     const wasBlocking = this.#isBlocking(dn)
-    // An earlier agent may have found it.
-    const isSameBoot = this.#context?.state.nodes.get(this.#nodeDn)?.bootId === BOOT_ID
-    const wasCopy = findings.of(dn) === undefined ? wasBlocking && isSameBoot : isCopy(findings.of(dn))
     const wasShared = this.#isShared(each)
-    // With stopped codes, any other failure may come from a dead engine whose workload continues.
-    const facts = {
-      monitor,
-      wasStarted: wasCopy && monitor.stoppedCodes !== undefined,
-      stop: 'none',
-      isTracked: false,
-    } as const
-    const runs = wasCopy && !facts.wasStarted && !(state.mayBeRemote && !ranElsewhere) ? STOPPED_RESULTS : 1
+    const wasCopy = this.#recallCopy(dn, monitor)
+    const hasEndedRemotely = state.mayBeRemote && !ranElsewhere
     createOcfFolder(component)
-    let end = await runMonitor(monitor)
-    for (let run = 1; run < runs && judge(facts, end.outcome).state === 'stopped'; run++) {
-      await pause(COPY_INTERVAL_MS)
-      end = await runMonitor(monitor)
-    }
+    const end = await this.#runMonitor(dn, monitor, wasCopy && !hasEndedRemotely ? STOPPED_RESULTS : 1)
     state.endedAt = hostClock()
-    if (this.#states.get(dn) !== state || (isPeriodic && state.number !== number) || cleanups.has(dn)) return false
-    const observation = judge(facts, end.outcome)
+    if (this.#states.get(dn) !== state || (isPeriodic && state.number !== number) || cleanups.has(dn)) return undefined
+    // A monitor that has only reached the active node does not disappear when that node stops.
+    if (wasCopy && state.mayBeRemote && isMissing(end.outcome)) this.#adopted.add(dn)
+    const observation = this.#judge(dn, monitor, end)
     const isRunning = observation.state === 'running'
-    const isBesideActive = ranElsewhere || runsElsewhere(this.#context, dn)
-    state.mayBeRemote = isBesideActive && (isRunning || state.mayBeRemote)
     if (component.address !== undefined) {
       // An address without a run record is not ours to remove.
-      findings.set(dn, isRunning ? FOREIGN_ADDRESS : observation.state === 'stopped' ? observation : undefined)
-      return false
+      findings.set(dn, isRunning ? FOREIGN_ADDRESS : isCopy(observation) ? undefined : observation)
+      return undefined
     }
     // rule: periodic-probe-needs-success
-    if (isPeriodic && !wasCopy && (!isRunning || wasShared || this.#isShared(each))) return false
+    if (isPeriodic && !wasCopy && (!isRunning || wasShared || this.#isShared(each))) return undefined
+    const isBesideActive = ranElsewhere || runsElsewhere(this.#context, dn)
+    state.mayBeRemote = isBesideActive && isCopy(observation) && (isRunning || state.mayBeRemote)
+    if (isRunning && (!isBesideActive || monitor.stoppedCodes !== undefined)) this.#adopted.add(dn)
+    if (!wasCopy) Object.assign(state, { stops: 0, stopAt: 0 })
     const isRefusal = cleanups.probed(dn, component, end.outcome)
     findings.set(dn, observation)
-    if (!isCopy(observation)) Object.assign(state, { stops: 0, stopAt: 0, mayBeRemote: false })
-    if (!isCopy(observation)) return false
-    const subject = `${dn}, which ${isRunning && !(isPlain && hasGap) ? 'is running' : `may be running (monitor ${end.text})`}, although the manager has not started it here`
+    if (!isCopy(observation)) return undefined
+    const isPlain = isPlainMonitor(monitor)
+    const hasRun = isRunning || this.#isAdopted(dn) || !(isPlain || isRefusal || isMissing(end.outcome))
+    return { component, end, isPlain, isNew: !wasCopy, hasRun, mayBeActiveElsewhere: isBesideActive || !wasBlocking }
+  }
+
+  /** True if this agent, or an earlier one since the boot, has found a copy. */
+  #recallCopy(dn: string, { stoppedCodes }: MonitorCommand): boolean {
+    const own = this.#host.findings.of(dn)
+    const isInherited =
+      own === undefined && this.#isBlocking(dn) && this.#context!.state.nodes.get(this.#nodeDn)?.bootId === BOOT_ID
+    if (isInherited && (!runsElsewhere(this.#context, dn) || stoppedCodes !== undefined)) this.#adopted.add(dn)
+    else if (!isCopy(own)) this.#adopted.delete(dn)
+    return isInherited || isCopy(own)
+  }
+
+  /** Below level 6, `repair` could not end such a copy. */
+  #isAdopted(dn: string): boolean {
+    // rule: evidence-copy-counts-as-started
+    return this.#adopted.has(dn) && this.#context?.has('runStates') === true
+  }
+
+  #judge(dn: string, monitor: MonitorCommand, { outcome }: CommandEnd): Observation {
+    return judge({ monitor, wasStarted: this.#isAdopted(dn), stop: 'none', isTracked: false }, outcome)
+  }
+
+  /** Repeats a monitor without stopped codes while it fails, up to `runs` runs in all. */
+  async #runMonitor(dn: string, monitor: MonitorCommand, runs: number): Promise<MonitorResult> {
+    const end = await runMonitor(monitor)
+    if (runs === 1 || monitor.stoppedCodes !== undefined || isCopy(this.#judge(dn, monitor, end))) return end
+    await pause(COPY_INTERVAL_MS)
+    return this.#runMonitor(dn, monitor, runs - 1)
+  }
+
+  /** Returns false if the stop must wait. `hasGap`: an earlier component of the unit is stopped. */
+  #registerCleanup({ dn, unitDn }: CatalogComponent, copy: FoundCopy, isPeriodic: boolean, hasGap: boolean): boolean {
+    const { cleanups, access } = this.#host
+    const { component, end, isPlain } = copy
+    const context = this.#context
+    const state = this.#states.get(dn)
+    if (state === undefined || cleanups.has(dn)) return false
+    const isCertain = end.verdict === 'running' && !(isPlain && hasGap)
+    const subject = `${dn}, which ${isCertain ? 'is running' : `may be running (monitor ${end.text})`}, although the manager has not started it here`
     if (isPeriodic) {
-      const context = this.#context
-      const isManaged = context?.catalog.components.has(dn) && !context.isMaintained(context.groupOf(each.unitDn).dn)
+      const isManaged = context?.catalog.components.has(dn) && !context.isMaintained(context.groupOf(unitDn).dn)
       // Plain commands may reach the active node, so they wait until none is active, and none can become active.
       // rule: periodic-finding-spares-active
-      const mayReachActive = isPlain && state.stops === 0 && (isBesideActive || !wasBlocking)
-      if (mayReachActive && !wasCopy) access.warn(`it has found ${subject}. It stops it once no other node runs it`)
+      const mayReachActive = isPlain && state.stops === 0 && copy.mayBeActiveElsewhere
+      if (mayReachActive && copy.isNew) access.warn(`it has found ${subject}. It stops it once no other node runs it`)
       if (!isManaged || !access.mayReport || mayReachActive || hostClock() < state.stopAt) return false
     }
     if (state.stops === 0) access.warn(`it stops ${subject}`)
     state.stopAt = hostClock() + backoffMs(state.stops++)
     // Below level 6, a lost node's copy is remembered only as a failed cleanup.
     // rule: remote-reply-proves-nothing
-    const mayFence = !isPlain || (!this.#context?.has('runStates') && !hasGap && !isPeriodic)
-    const hasRun = isRunning || !(isPlain || isRefusal || isMissing(end.outcome))
-    cleanups.found(dn, component, { state: hasRun ? 'running' : 'unknown', isPossibleCopy: !mayFence })
+    const mayFence = !isPlain || (!context?.has('runStates') && !hasGap && !isPeriodic)
+    cleanups.found(dn, component, { state: copy.hasRun ? 'running' : 'unknown', isPossibleCopy: !mayFence })
     return true
   }
 

@@ -287,6 +287,7 @@ export class NodeComponents {
     const isMarked = AmfManager.contextOf(this.#access.manager)?.has('runStates')
     // rule: retry-is-no-repair
     const isRepair = isMarked ? order.isRepair : !isRetry && (this.#failedOrders.get(dn) ?? number) !== number
+    if (isRepair) this.probes.repaired(dn)
     // A retry that is still running does not know of the repair, so its failure must not be the result.
     if (isRepair) await Promise.allSettled(names.map(name => this.#cleaning.get(name)))
     for (const name of isRepair ? names : []) this.#cleanups.move(name, ['starting', 'running'], 'unknown')

@@ -15,11 +15,13 @@ export function copyLines(context: ManagerContext, blockers: Blockers, unit: Cat
   const probes = unit.components
     .filter(each => context.copies.of(each)?.isProbeDue)
     .map(({ dn }) => `${node} must probe ${blockers.words(dn)}, and stop any copy, before another node starts it.`)
+  const repair = `If it has stopped, and its stop command still fails: ${blockers.command('repair', unit.dn)}`
+  const remedies = context.isReachable(unit)
+    ? [COPY_REMEDY, ...(context.state.observations === undefined ? [] : [repair])]
+    : [`Start corosync on ${node}. Or stop the copy by hand, then: ${blockers.command('confirm-down', unit.nodeDn)}`]
   const copies = possibleCopiesOf(context, unit.components).flatMap(each => [
     `${node} may have a copy of ${blockers.words(each.dn)}: ${context.copies.of(each)!.evidence}. No other node starts it until it has stopped there.`,
-    context.isReachable(unit)
-      ? COPY_REMEDY
-      : `Start corosync on ${node}. Or stop the copy by hand, then: ${blockers.command('confirm-down', unit.nodeDn)}`,
+    ...remedies,
   ])
   return [...probes, ...copies]
 }
