@@ -1,9 +1,17 @@
 #!/usr/bin/env bash
-# Builds the previous release from the git history, for the upgrade tests, and prints the path of the build. The build
+# Builds an earlier release from the git history, for the upgrade tests, and prints the path of the build. The build
 # is kept in node_modules, so only the first call takes time.
+# usage: build-previous-release.sh [VERSION]    (default: the latest)
 set -euo pipefail
 
-commit=c581636920ba093d1e17e7fde6992e6d2e13f9c9
+case ${1:-0.2.0} in
+  0.1.0) commit=c581636920ba093d1e17e7fde6992e6d2e13f9c9 ;;
+  0.2.0) commit=e2eb3bbbb29250cda55bf54bb3209818a7d840d2 ;;
+  *)
+    echo "cannot build release '$1': the releases are 0.1.0 and 0.2.0" >&2
+    exit 2
+    ;;
+esac
 root=$(cd "$(dirname "$0")/.." && pwd)
 folder=$root/node_modules/.releases/$commit
 
@@ -19,8 +27,8 @@ if [ ! -d "$folder" ]; then
   # The compiler writes wrong declarations for sources below a node_modules folder.
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
-  git -C "$root" archive --prefix=release/ "$commit" bin conf scripts src package{,-lock}.json tsconfig.json |
-    tar -x -C "$work"
+  git -C "$root" archive --prefix=release/ "$commit" \
+    bin conf examples/languages scripts src package{,-lock}.json tsconfig.json | tar -x -C "$work"
   npm_config_prefer_offline=true node "$work/release/scripts/build.mjs" >&2
   rm -rf "$folder.new"
   mv "$work/release" "$folder.new"

@@ -1,22 +1,31 @@
-// Lets the previous release write its archive in test/data/releases. Needs the git history, and a build.
-// usage: node scripts/generate-release-fixture.mjs
+// Lets an earlier release write its archive in test/data/releases. Needs the git history, and a build.
+// usage: node scripts/generate-release-fixture.mjs VERSION
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { loadRelease, previousBuild, THIS_BUILD } from '../dist/test/support/releases/release.js'
+import { writeHostFiles } from '../dist/test/support/releases/host-files.js'
+import { isReleased, loadRelease, previousBuild, RELEASES, THIS_BUILD } from '../dist/test/support/releases/release.js'
 import { writeLevelOne, writeState } from '../dist/test/support/releases/write-state.js'
 
-const release = await loadRelease(previousBuild())
-const { version } = JSON.parse(readFileSync(join(release.build, 'package.json'), 'utf8'))
+const [version] = process.argv.slice(2)
+if (!isReleased(version)) {
+  console.error(`usage: node scripts/generate-release-fixture.mjs ${Object.keys(RELEASES).join('|')}`)
+  process.exit(2)
+}
+const release = await loadRelease(previousBuild(version))
 const archive = join(THIS_BUILD, 'test/data/releases', `${version}.tar.gz`)
 const folder = mkdtempSync(join(tmpdir(), 'corosync-fixture-'))
 try {
-  await writeLevelOne(release, folder)
-  await writeState(release, folder)
+  if (version === '0.1.0') await writeLevelOne(release, folder)
+  else await writeHostFiles(release.build, folder)
+  await writeState(release, folder, version)
   // The copies of a file compress better next to each other.
   const kindOf = path => path.split('/').slice(2).join('/')
-  const paths = readdirSync(folder, { recursive: true }).sort((a, b) => kindOf(a).localeCompare(kindOf(b)))
+  // A reserve file only occupies space, and a node creates it again.
+  const paths = readdirSync(folder, { recursive: true })
+    .filter(path => !path.endsWith('/reserve'))
+    .sort((a, b) => kindOf(a).localeCompare(kindOf(b)))
   const options = ['--no-recursion', '--owner=0', '--group=0', '--numeric-owner']
   execFileSync('tar', [...options, '-czf', archive, '-C', folder, ...paths])
   console.log(archive)

@@ -11,7 +11,7 @@ export interface NodeSetup {
   /** The URL of the entry point of the release that this node runs. */
   readonly library: string
   /** Undefined for a client of the host's daemon. */
-  readonly embedded: Pick<StartOptions, 'config' | 'stateDir'> | undefined
+  readonly embedded: Pick<StartOptions, 'config' | 'stateDir' | 'listen'> | undefined
   readonly hasCounter: boolean
   /** The pause of each writer between two calls. */
   readonly pauseMs: number
@@ -24,7 +24,7 @@ export type NodeRequest =
   | { readonly kind: 'fill'; readonly entries: number; readonly bytes: number }
   | { readonly kind: 'read'; readonly bytes: number }
   /** `quiet` stops the load, and `working` continues it. `durable` waits until all services are on disk. */
-  | { readonly kind: 'quiet' | 'working' | 'ready' | 'durable' | 'finalize' | 'levels' | 'close' }
+  | { readonly kind: 'quiet' | 'working' | 'ready' | 'durable' | 'finalize' | 'levels' | 'locks' | 'close' }
 
 /**
  * `started`: `startNode` or `connect` has resolved. `working`: every kind of write was acknowledged since the start, or
@@ -35,6 +35,8 @@ export interface NodeEvent {
   readonly state?: FinalState
   /** The feature level of each service. */
   readonly levels?: readonly number[]
+  /** The fencing token of each lock that is held. */
+  readonly fences?: Readonly<Record<string, number | undefined>>
 }
 
 const MAP_WRITERS = 4
@@ -162,6 +164,10 @@ async function perform(request: NodeRequest): Promise<void> {
       break
     case 'levels':
       return void emit({ kind: 'levels', levels: (await cluster.upgradeStatus()).map(each => each.featureLevel) })
+    case 'locks': {
+      const fences = Object.fromEntries((await cluster.locks()).map(lock => [lock.name, lock.holders[0]?.fence]))
+      return void emit({ kind: 'locks', fences })
+    }
     case 'close':
       await cluster.close()
       process.exit(0)

@@ -114,7 +114,14 @@ export async function writeAvailability(cluster: Cluster, lockedNode: string): P
   await availability.close()
 }
 
-export async function checkAvailability(cluster: Cluster): Promise<void> {
+/** Needs feature level 5. */
+export async function writeMaintenance(cluster: Cluster): Promise<void> {
+  const availability = await cluster.availability()
+  assert.ok(await availability.beginMaintenance('web'))
+  await availability.close()
+}
+
+export async function checkAvailability(cluster: Cluster, isInMaintenance: boolean): Promise<void> {
   const availability = await cluster.availability()
   const { nodes, applications } = await availability.state()
   await availability.close()
@@ -123,8 +130,8 @@ export async function checkAvailability(cluster: Cluster): Promise<void> {
     ['early locked', 'late locked', 'spare unlocked'],
   )
   assert.deepEqual(
-    applications.flatMap(({ groups }) => groups.map(({ name }) => name)),
-    ['web'],
+    applications.flatMap(({ groups }) => groups.map(({ name, maintenance }) => [name, maintenance !== undefined])),
+    [['web', isInMaintenance]],
   )
 }
 

@@ -1,10 +1,12 @@
 // Embedded nodes of one release on loopback, in this process, with one state directory.
 
 import assert from 'node:assert/strict'
-import { mkdirSync, readdirSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import type { Cluster, NodeDescription, StartOptions } from '../../../src/index.js'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
-import { DAMAGED_PREFIX } from '../../../src/library/replication/storage/file-names.js'
+import { DAMAGED_PREFIX, fileNumber } from '../../../src/library/replication/storage/file-names.js'
 import { eventually } from '../processes/eventually.js'
 import { freePort } from '../processes/free-port.js'
 import { type Release, THIS_BUILD } from './release.js'
@@ -17,6 +19,20 @@ export function assertNothingSetAside(folder: string): void {
   assert.deepEqual(
     files.filter(file => file.includes(DAMAGED_PREFIX)),
     [],
+  )
+}
+
+/** The names and digests of all snapshots and logs below this folder. */
+export function storedFiles(folder: string): string[] {
+  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
+    file => fileNumber(basename(file)) !== undefined,
+  )
+  assert.notDeepEqual(files, [])
+  return files.sort().map(
+    file =>
+      `${file} ${createHash('sha256')
+        .update(readFileSync(join(folder, file)))
+        .digest('hex')}`,
   )
 }
 
@@ -51,24 +67,33 @@ export class Nodes {
     }
   }
 
-  async start(nodeId: number, listed?: readonly number[]): Promise<Cluster> {
-    const cluster = await this.release.library.startNode(this.options(nodeId, listed))
+  async start(nodeId: number, listed?: readonly number[], more: Pick<StartOptions, 'listen'> = {}): Promise<Cluster> {
+    const cluster = await this.release.library.startNode({ ...this.options(nodeId, listed), ...more })
     this.#running.push(cluster)
     return cluster
+  }
+
+  startAll(): Promise<Cluster[]> {
+    return Promise.all([1, 2, 3].map(nodeId => this.start(nodeId)))
   }
 
   async ready(): Promise<void> {
     await Promise.all(this.#running.map(cluster => cluster.ready(WAIT)))
   }
 
-  /** Restarts all three nodes, so that they read files to which two releases have written. */
-  async restart(): Promise<Cluster[]> {
-    for (const cluster of this.release.build === THIS_BUILD ? this.#running : []) {
+  /** Waits until all services have the feature level of this checkout. */
+  async switched(): Promise<void> {
+    for (const cluster of this.#running) {
       const isUpgraded = async () => (await cluster.upgradeStatus()).every(each => each.featureLevel === FEATURE_LEVEL)
       await eventually('the switch of the feature level', isUpgraded)
     }
+  }
+
+  /** Restarts all three nodes, so that they read files to which two releases have written. */
+  async restart(): Promise<Cluster[]> {
+    if (this.release.build === THIS_BUILD) await this.switched()
     await this.close()
-    const clusters = await Promise.all([1, 2, 3].map(nodeId => this.start(nodeId)))
+    const clusters = await this.startAll()
     await this.ready()
     return clusters
   }

@@ -11,6 +11,7 @@ import { checkAvailability, checkContent, checkDeadlines, checkOwnersDropped, op
 import { assertNothingSetAside, Nodes } from './nodes.js'
 import type { Release } from './release.js'
 import { checkSaContent, trySaLock } from './sa-content.js'
+import { checkSessionContent, checkSessionsExpired } from './session-content.js'
 import type { Written } from './write-state.js'
 
 const MINUTE_MS = 60_000
@@ -48,7 +49,8 @@ export function testStoredState(folder: string, reader: () => Promise<Release>):
       await checkSaContent(release, cluster, receipt.name)
       if (downMs === MINUTE_MS) await checkDeadlines(cluster, receipt.name)
     }
-    await checkAvailability(cluster)
+    for (const receipt of writtenIn(folder).sessions ?? []) await checkSessionContent(cluster, receipt)
+    await checkAvailability(cluster, writtenIn(folder).isInMaintenance ?? false)
     assertNothingSetAside(stateDir)
   }
 
@@ -58,6 +60,7 @@ export function testStoredState(folder: string, reader: () => Promise<Release>):
       const isAsExpected = async () => (await trySaLock(release, cluster, receipt.name)) === saStatus
       await eventually(`the SA lock status ${saStatus}`, isAsExpected)
     }
+    for (const receipt of writtenIn(folder).sessions ?? []) await checkSessionsExpired(cluster, receipt)
   }
 
   for (const [downtime, downMs] of Object.entries(DOWNTIMES)) {

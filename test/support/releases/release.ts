@@ -1,4 +1,4 @@
-// The builds that the upgrade tests run: this checkout, and the previous release. Both are used through their public
+// The builds that the upgrade tests run: this checkout, and the earlier releases. All are used through their public
 // entry points only.
 
 import { execFileSync } from 'node:child_process'
@@ -6,6 +6,22 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
 export const THIS_BUILD = fileURLToPath(new URL('../../../../', import.meta.url))
+
+/** `level` is the highest feature level of a release, and `refusal` its error for the files of a higher one. */
+export const RELEASES = {
+  '0.1.0': { level: 4, hasSessions: false, refusal: /the stored log is malformed/ },
+  '0.2.0': {
+    level: 5,
+    hasSessions: true,
+    refusal: /features of a later release\. Upgrade this process, which runs version 0\.2\.0/,
+  },
+} as const
+
+export type ReleasedVersion = keyof typeof RELEASES
+
+export function isReleased(version: string): version is ReleasedVersion {
+  return Object.hasOwn(RELEASES, version)
+}
 
 export interface Release {
   /** The path of the built checkout. */
@@ -15,11 +31,11 @@ export interface Release {
 }
 
 /** Needs the git history, so `npm test` must not call it. */
-export function previousBuild(): string {
-  return execFileSync(join(THIS_BUILD, 'scripts/build-previous-release.sh'), { encoding: 'utf8' }).trimEnd()
+export function previousBuild(version: ReleasedVersion): string {
+  return execFileSync(join(THIS_BUILD, 'scripts/build-previous-release.sh'), [version], { encoding: 'utf8' }).trimEnd()
 }
 
-export function entryPoint(build: string, name: 'index' | 'sa'): string {
+export function entryPoint(build: string, name: 'index' | 'sa' | 'client'): string {
   return pathToFileURL(join(build, `dist/exports/${name}.js`)).href
 }
 

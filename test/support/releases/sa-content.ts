@@ -19,6 +19,9 @@ async function ok<Result extends { rc: number }>(call: Promise<Result>): Promise
 
 export async function writeSaContent(release: Release, cluster: Cluster, name: string): Promise<void> {
   const { sa } = release
+  // From feature level 5 on, a checkpoint write under a lock selects version 2 of the snapshots of both services.
+  assert.equal(await trySaLock(release, cluster, name), sa.SA_LCK_LOCK_GRANTED)
+
   sa.saUseCluster(cluster)
   const { ckptHandle } = await ok(sa.saCkptInitialize({}, B1))
   const sizes = { checkpointSize: 200, maxSections: 2, maxSectionSize: 100, maxSectionIdSize: 10 }
@@ -41,8 +44,6 @@ export async function writeSaContent(release: Release, cluster: Cluster, name: s
   const message = { type: 7, version: 1, priority: 2, data: Buffer.from(`${name} message`) }
   await ok(sa.saMsgMessageSend(msgHandle, name, message, TIMEOUT))
   await ok(sa.saMsgQueueClose(queueHandle))
-
-  assert.equal(await trySaLock(release, cluster, name), sa.SA_LCK_LOCK_GRANTED)
 }
 
 /** Returns the status of the request. The lock becomes an orphan when its node stops. */

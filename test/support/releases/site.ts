@@ -1,6 +1,6 @@
 // Three hosts under load, each of which can run either release. In: starts and stops. Out: failed assertions if an
 // acknowledged write is missing. A host has an embedded node, or a daemon, a coordination server and two clients: one
-// of each release, which keep running while the others restart.
+// of each release, which keep running while the others restart. So do the network clients of the previous release.
 
 import assert from 'node:assert/strict'
 import { appendFileSync, closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
@@ -12,17 +12,19 @@ import { NodeProcess } from '../deploys/node-process.js'
 import { eventually } from '../processes/eventually.js'
 import { printed } from '../testbed/shell-site.js'
 import { type Host, type HostProcess, Testbed } from '../testbed/testbed.js'
-import { assertNothingSetAside } from './nodes.js'
-import { entryPoint, previousBuild, THIS_BUILD } from './release.js'
+import { NetworkClient } from './network-clients.js'
+import { assertNothingSetAside, storedFiles } from './nodes.js'
+import { Programs } from './programs.js'
+import { entryPoint, previousBuild, RELEASES, type ReleasedVersion, THIS_BUILD } from './release.js'
 
 export type SiteKind = 'embedded nodes' | 'daemons'
 export type Version = 'previous' | 'current'
 
-/** The highest feature level of the previous release. */
-export const HELD_LEVEL = 4
 const STALL_MS = 120_000
 /** No node fails alone, so no step waits for this timeout. */
 const TOKEN_MS = 10_000
+/** The lease of the network clients. No lock is granted for this long after each start of all nodes. */
+const LEASE_MS = TOKEN_MS
 /** Leaves processor time for the test file that runs beside this one. */
 const WRITE_PAUSE_MS = 100
 const BALLAST = { entries: 200, bytes: 4000 }
@@ -38,17 +40,24 @@ export class UpgradeSite {
   /** The embedded node or the clients of each host. */
   readonly #applications = new Map<Host, readonly NodeProcess[]>()
   readonly #servers = new Map<Host, HostProcess>()
+  readonly #previous: (typeof RELEASES)[ReleasedVersion]
+  #clients: readonly NetworkClient[] = []
   #starts = 0
 
-  /** The feature level is held from the start. The previous release ignores that setting. */
-  static async create(kind: SiteKind): Promise<UpgradeSite> {
-    const builds = { previous: previousBuild(), current: THIS_BUILD }
+  /** The feature level is held from the start. Version 0.1.0 ignores that setting. */
+  static async create(kind: SiteKind, from: ReleasedVersion): Promise<UpgradeSite> {
+    const builds = { previous: previousBuild(from), current: THIS_BUILD }
     const testbed = await Testbed.create({ hosts: 3 })
-    testbed.configure({ transport: 'udpu', totem: `token: ${TOKEN_MS}`, quorum: `max_feature_level: ${HELD_LEVEL}` })
-    return new UpgradeSite(kind, testbed, builds)
+    testbed.configure({
+      transport: 'udpu',
+      totem: `token: ${TOKEN_MS}`,
+      quorum: `max_feature_level: ${RELEASES[from].level}`,
+    })
+    return new UpgradeSite(kind, testbed, builds, from)
   }
 
-  private constructor(kind: SiteKind, testbed: Testbed, builds: Record<Version, string>) {
+  private constructor(kind: SiteKind, testbed: Testbed, builds: Record<Version, string>, from: ReleasedVersion) {
+    this.#previous = RELEASES[from]
     this.#kind = kind
     this.#testbed = testbed
     this.#builds = builds
@@ -59,11 +68,19 @@ export class UpgradeSite {
 
   /** The end of the log of all applications and servers. */
   get logTail(): string {
-    return readFileSync(this.#logFile, 'utf8').slice(-LOG_TAIL_CHARS)
+    return this.#logText.slice(-LOG_TAIL_CHARS)
   }
 
   async found(): Promise<void> {
+    const { directory, hosts } = this.#testbed
+    const { previous } = this.#builds
+    const { hasSessions } = this.#previous
+    if (hasSessions)
+      await new Programs(previous, directory).services(`init secrets --host ${hosts.map(host => host.address())}`)
     await this.#startAll('previous')
+    if (hasSessions) this.#clients = NetworkClient.startAll(hosts[0]!, previous, join(directory, 'secrets/app.json'))
+    await Promise.all(this.#clients.map(client => client.working()))
+    await this.#working()
     await this.#all(each => each.call({ kind: 'durable' }))
     await this.#first.call({ kind: 'fill', ...BALLAST })
   }
@@ -87,7 +104,25 @@ export class UpgradeSite {
     const processes = [...daemons, ...this.#servers.values(), ...[...this.#applications.values()].flat()]
     await Promise.all(processes.map(each => each.stop('SIGKILL')))
     this.#applications.clear()
+    const fences = this.#clients.map(({ fence }) => fence)
     await this.#startAll('current')
+    await Promise.all(this.#clients.map((client, i) => client.recovered(fences[i]!)))
+    await this.#working()
+  }
+
+  /** After the switch, the previous release must refuse the files of a host, and leave them unchanged. */
+  async attemptRollback(): Promise<void> {
+    const host = this.#testbed.host(3)
+    await this.#stop(host)
+    const files = storedFiles(host.directory)
+    const logged = this.#logText.length
+    await this.#start(host, 'previous')
+    await eventually('the refusal', () => this.#previous.refusal.test(this.#logText.slice(logged)))
+    await Promise.all(this.#clients.map(client => client.working()))
+    await this.#stop(host)
+    assert.deepEqual(storedFiles(host.directory), files)
+    await this.#start(host, 'current')
+    await this.#working()
   }
 
   async finalize(): Promise<void> {
@@ -122,13 +157,27 @@ export class UpgradeSite {
     }
     assertNothingSetAside(this.#testbed.directory)
     await this.#working()
-    return summaryOf(journal)
+    const { fences } = await this.#first.call({ kind: 'locks' })
+    for (const { name, fence } of this.#clients) assert.equal(fences![name], fence, `the lock of the ${name} client`)
+    return [
+      summaryOf(journal),
+      ...this.#clients.map(client => `${client.checkWrites()} writes by ${client.name}`),
+    ].join(', ')
   }
 
   async down(): Promise<void> {
     for (const server of this.#servers.values()) await server.stop('SIGKILL')
     await this.#testbed.down()
     closeSync(this.#log)
+  }
+
+  get #logText(): string {
+    return readFileSync(this.#logFile, 'utf8')
+  }
+
+  #listenOptions(host: Host) {
+    const secretsDir = join(this.#testbed.directory, 'secrets/node')
+    return this.#previous.hasSessions ? { address: host.address(), secretsDir, maxLeaseMs: LEASE_MS } : undefined
   }
 
   get #first(): NodeProcess {
@@ -141,14 +190,15 @@ export class UpgradeSite {
 
   async #working(): Promise<void> {
     await this.#all(each => each.call({ kind: 'ready' }))
-    await this.#all(each => each.call({ kind: 'working' }))
+    await Promise.all([this.#all(each => each.call({ kind: 'working' })), ...this.#clients.map(each => each.working())])
   }
 
   async #startAll(version: Version): Promise<void> {
     const { hosts } = this.#testbed
     await Promise.all(hosts.map(host => this.#start(host, version)))
     if (this.#kind === 'daemons') await Promise.all(hosts.map(host => this.#launch(host, ['current', 'previous'])))
-    await this.#working()
+    // The load would only use processor time while no lock is granted.
+    if (this.#previous.hasSessions) await this.#all(each => each.call({ kind: 'quiet' }))
   }
 
   async #start(host: Host, version: Version): Promise<void> {
@@ -161,7 +211,11 @@ export class UpgradeSite {
       () => READY.test(host.log().slice(logged)),
       () => daemon.stderr,
     )
-    const server = host.spawn(process.execPath, [join(bin, 'corosync-services'), 'serve'])
+    const listen = this.#listenOptions(host)
+    const options = listen
+      ? ['--listen', listen.address, '--secrets-dir', listen.secretsDir, `--max-lease=${LEASE_MS / 1000}`]
+      : []
+    const server = host.spawn(process.execPath, [join(bin, 'corosync-services'), 'serve', ...options])
     for (const output of [server.child.stdout!, server.child.stderr!]) {
       output.on('data', text => appendFileSync(this.#log, `${version} server ${host.index}: ${text}`))
     }
@@ -171,9 +225,14 @@ export class UpgradeSite {
 
   async #launch(host: Host, versions: readonly Version[]): Promise<void> {
     const nodes = this.#testbed.hosts.map(each => ({ nodeId: each.index, address: each.address() }))
-    const node = { config: { nodeId: host.index, nodes, token: TOKEN_MS }, stateDir: host.directory }
+    const listen = this.#listenOptions(host)
+    const node = {
+      config: { nodeId: host.index, nodes, token: TOKEN_MS },
+      stateDir: host.directory,
+      ...(listen && { listen }),
+    }
     const embedded = this.#kind === 'embedded nodes' ? node : undefined
-    const env = { PATH: process.env.PATH, ...(embedded && { COROSYNC_MAX_FEATURE_LEVEL: `${HELD_LEVEL}` }) }
+    const env = { PATH: process.env.PATH, ...(embedded && { COROSYNC_MAX_FEATURE_LEVEL: `${this.#previous.level}` }) }
     const applications = versions.map(version => {
       const [library, name] = [entryPoint(this.#builds[version], 'index'), `${version}-${host.index}.${++this.#starts}`]
       const setup = { library, embedded, hasCounter: true, pauseMs: WRITE_PAUSE_MS, journal: this.#journal, name }

@@ -2,25 +2,35 @@
 // test/data/releases/README.md describes.
 
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { ClusterClient } from '../../../src/client.js'
 import type { Cluster } from '../../../src/index.js'
-import { configurationText } from '../../../src/library/embedded/node-description.js'
-import { READY } from '../daemon/single-daemon.js'
-import { Child } from '../processes/child.js'
 import { eventually } from '../processes/eventually.js'
-import { openLedger, type Receipt, writeAvailability, writeBasics, writeContent } from './content.js'
-import { Nodes, WAIT } from './nodes.js'
-import type { Release } from './release.js'
+import { openLedger, type Receipt, writeAvailability, writeBasics, writeContent, writeMaintenance } from './content.js'
+import { Nodes } from './nodes.js'
+import { Programs } from './programs.js'
+import { entryPoint, RELEASES, type Release, type ReleasedVersion } from './release.js'
 import { trySaLock, writeSaContent } from './sa-content.js'
+import { type SessionReceipt, writeSessionContent } from './session-content.js'
 
 /** The content of written.json. */
 export interface Written {
   readonly at: number
   readonly receipts: readonly Receipt[]
+  readonly sessions?: readonly SessionReceipt[]
+  readonly isInMaintenance?: boolean
 }
 
 const LAST_LOCK = 'the last lock'
+/** Each reader waits this long for the sessions to expire. */
+const LEASE_MS = 5000
+
+async function connectClient({ build }: Release, socket: string): Promise<ClusterClient> {
+  const { connect } = (await import(entryPoint(build, 'client'))) as typeof import('../../../src/client.js')
+  // The default label has the name of the host.
+  return connect({ servers: socket, label: 'shop' })
+}
 
 async function writeAllServices(release: Release, cluster: Cluster, name: string): Promise<Receipt> {
   await writeSaContent(release, cluster, name)
@@ -40,25 +50,43 @@ async function flushLocks({ release, stateDir }: Nodes, cluster: Cluster): Promi
   await eventually('the locks on all disks', () => folders.every(hasLock))
 }
 
-export async function writeState(release: Release, folder: string): Promise<void> {
+/** Uses the features of `version`. */
+export async function writeState(release: Release, folder: string, version: ReleasedVersion): Promise<void> {
   const nodes = await Nodes.create(release, join(folder, 'closed'))
+  const { hasSessions } = RELEASES[version]
+  const listen = { socket: join(folder, 'socket'), maxLeaseMs: LEASE_MS }
+  let client: ClusterClient | undefined
   try {
-    const [one, two] = await Promise.all([nodes.start(1, [1, 2]), nodes.start(2, [1, 2])])
+    const [one, two] = await Promise.all([
+      nodes.start(1, [1, 2], hasSessions ? { listen } : {}),
+      nodes.start(2, [1, 2]),
+    ])
     await nodes.ready()
     const receipts = [await writeAllServices(release, one, 'early')]
+    if (hasSessions) client = await connectClient(release, listen.socket)
+    const sessions = client ? [await writeSessionContent(client, 'early session')] : []
     await one.addNode({ nodeId: 3, address: '127.0.0.3', name: 'added' })
     const three = await nodes.start(3)
     await nodes.ready()
     receipts.push(await writeAllServices(release, two, 'late'))
+    if (client) sessions.push(await writeSessionContent(client, 'late session'))
+    const isInMaintenance = version !== '0.1.0'
+    if (isInMaintenance) await writeMaintenance(one)
     const ledgers = await Promise.all([one, two, three].map(cluster => openLedger(release, cluster, nodes.stateDir)))
     for (const [i, ledger] of ledgers.entries()) await ledger.submit(Buffer.from(`${i + 1}`))
     await one.backup(join(folder, 'shop.backup'))
     await flushLocks(nodes, one)
     cpSync(nodes.stateDir, join(folder, 'killed'), { recursive: true, filter: path => !statSync(path).isSocket() })
-    writeFileSync(join(folder, 'written.json'), JSON.stringify({ at: Date.now(), receipts } satisfies Written))
+    writeFileSync(
+      join(folder, 'written.json'),
+      JSON.stringify({ at: Date.now(), receipts, sessions, isInMaintenance } satisfies Written),
+    )
     assert.deepEqual(nodes.errors, [])
   } finally {
     await nodes.close()
+    // Closed last, so that its sessions stay in the files.
+    await client?.close()
+    rmSync(`${listen.socket}.sessions`, { force: true })
   }
 }
 
@@ -66,13 +94,9 @@ export async function writeState(release: Release, folder: string): Promise<void
 export async function writeLevelOne(release: Release, folder: string): Promise<void> {
   const nodes = await Nodes.create(release, join(folder, 'level-1'))
   const host = join(folder, 'tie-breaker')
-  mkdirSync(host)
-  const sections = `system {\nstate_dir: ${host}\nsched_rr: no\n}\nlogging {\nto_syslog: no\n}\n`
-  writeFileSync(join(host, 'conf'), configurationText(nodes.options(1).config) + sections)
-  const command = [join(release.build, 'bin/corosync'), '-f', '-c', join(host, 'conf'), '-l', join(host, 'pid')]
-  const daemon = new Child(process.execPath, command, { env: { COROSYNC_IPC_PREFIX: `fixture-${process.pid}-` } })
+  const programs = new Programs(release.build, host)
   try {
-    await daemon.until(READY, WAIT.waitMs)
+    await programs.startDaemon(nodes.options(1).config)
     const [two] = await Promise.all([nodes.start(2), nodes.start(3)])
     const receipt = await writeBasics(two, 'basic')
     await writeSaContent(release, two, 'basic')
@@ -80,8 +104,7 @@ export async function writeLevelOne(release: Release, folder: string): Promise<v
     writeFileSync(join(folder, 'level-1.json'), JSON.stringify(receipt))
   } finally {
     await nodes.close()
-    daemon.kill('SIGTERM')
-    await daemon.ended
+    await programs.stop()
     rmSync(host, { recursive: true })
   }
 }

@@ -1,0 +1,104 @@
+// The files of a host whose coordination server listens with TLS, and keeps its state on a volume: the secrets of
+// `init`, added credentials, and the host's marker. One release writes them, and the tests open a copy.
+
+import assert from 'node:assert/strict'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { it, type TestContext } from 'node:test'
+import { freePort } from '../processes/free-port.js'
+import { assertNothingSetAside } from './nodes.js'
+import { Programs } from './programs.js'
+import { THIS_BUILD } from './release.js'
+
+const MARKER = 'marker-services-shop-1'
+const KEPT = [MARKER, 'secrets', 'volume']
+/** Replaces the temporary folder in the marker, which has absolute paths. */
+const NEUTRAL_FOLDER = '/var/lib/corosync'
+const SERVING = /serves programs/
+/** Makes `init` certify the years 2000 to 9999, because a test cannot set the clock by which OpenSSL verifies. */
+const LASTING_DATES = `globalThis.Date = new Proxy(Date, {
+  construct: (Date, args) =>
+    args.length === 1 && typeof args[0] === 'number'
+      ? new Date(args[0] < Date.now() ? '2000-01-01' : '9999-01-01')
+      : new Date(...args),
+})`
+
+async function startDaemon(programs: Programs): Promise<void> {
+  const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
+  await programs.startDaemon({ nodeId: 1, nodes, port: await freePort(), clusterName: 'shop' })
+}
+
+/** Returns a function that runs corosync-services over TLS, with one of the credential files. */
+async function listen(programs: Programs, line: string, ready: RegExp) {
+  const server = `127.0.0.1:${await freePort()}`
+  await programs.start(`${line} --listen ${server} --secrets-dir secrets/node`, ready)
+  return (credential: string, command: string, status = 0) =>
+    programs.services(`--server ${server} --credential-file secrets/${credential}.json ${command}`, status)
+}
+
+function moveMarker(host: string, from: string, to: string): void {
+  const marker = JSON.parse(readFileSync(join(host, MARKER), 'utf8').replaceAll(from, to))
+  for (const folder of marker.folders) marker.mounts[folder] = '/'
+  writeFileSync(join(host, MARKER), `${JSON.stringify(marker)}\n`)
+}
+
+export async function writeHostFiles(build: string, folder: string): Promise<void> {
+  const host = join(folder, 'host')
+  const programs = new Programs(build, host)
+  try {
+    const preload = `--import=data:text/javascript,${encodeURIComponent(LASTING_DATES)}`
+    assert.match(await programs.services('init secrets --host n1.example.org', 0, [preload]), /valid until 9999/)
+    await startDaemon(programs)
+    const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)
+    await programs.services('--ready')
+    // Not over TLS, where the label of the session would have the name of this machine.
+    await programs.services('set shop/orders 4711 nail')
+    await as('admin', 'credential add reader secrets/reader.json --role read --prefix shop/ --hosts n1.example.org')
+    await as('admin', 'credential add former secrets/former.json --hosts n1.example.org')
+    await as('admin', 'credential revoke former')
+  } finally {
+    await programs.stop()
+  }
+  for (const name of readdirSync(host)) if (!KEPT.includes(name)) rmSync(join(host, name), { recursive: true })
+  moveMarker(host, host, NEUTRAL_FOLDER)
+}
+
+export function testHostFiles(folder: string): void {
+  function programsOnCopy(t: TestContext): { programs: Programs; host: string } {
+    const host = mkdtempSync(join(folder, 'host-'))
+    cpSync(join(folder, 'host'), host, { recursive: true })
+    moveMarker(host, NEUTRAL_FOLDER, host)
+    const programs = new Programs(THIS_BUILD, host)
+    t.after(() => programs.stop())
+    return { programs, host }
+  }
+
+  it('accepts the credential files over TLS, with their roles, prefixes and revocations', async t => {
+    const { programs, host } = programsOnCopy(t)
+    await startDaemon(programs)
+    const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)
+    assert.equal(await as('reader', 'get shop/orders 4711'), 'nail\n')
+    assert.match(await as('admin', 'credential list'), /^reader +read +cluster +shop\/$/m)
+    assert.match(await as('former', 'get shop/orders 4711', 1), /revoked/)
+    assertNothingSetAside(host)
+  })
+
+  it('starts no empty state on a host whose marker names another directory', async t => {
+    const { programs, host } = programsOnCopy(t)
+    await startDaemon(programs)
+    const server = await programs.start('corosync-services serve', SERVING)
+    await server.until(new RegExp(`has also stored state in ${host}/volume/services-shop-1`))
+    assert.match(
+      await programs.services('set shop/orders 4711 screw', 1),
+      /node 1 has a state directory that has not been read/,
+    )
+  })
+
+  it('renews the certificate, which the old credential files then accept from a standalone node', async t => {
+    const { programs } = programsOnCopy(t)
+    assert.match(await programs.services('init secrets --renew'), /for n1\.example\.org, localhost/)
+    const ring = `--node-id 1 --nodes 127.0.0.1 --ring-port ${await freePort()}`
+    const as = await listen(programs, `corosync-node ${ring} --state-dir node`, /^ready: /m)
+    assert.match(await as('app', 'put mail ada'), /^\d+\n$/)
+  })
+}

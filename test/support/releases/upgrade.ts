@@ -1,0 +1,84 @@
+// Defines the tests of an upgrade from an earlier release, which scripts/build-previous-release.sh builds, and of the
+// rollback to it.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { Nodes, storedFiles } from './nodes.js'
+import { nodesOnCopy, testStoredState } from './read-state.js'
+import { loadRelease, previousBuild, RELEASES, type ReleasedVersion, THIS_BUILD } from './release.js'
+import { UpgradeSite } from './site.js'
+import { writeState } from './write-state.js'
+
+/** `level` is the feature level after the step. Version 0.1.0 does not report it. */
+type Step = readonly [name: string, step: (site: UpgradeSite) => Promise<void>, level?: number]
+
+function stepsOf(heldLevel: number): readonly Step[] {
+  return [
+    ['previous release', site => site.found()],
+    ['upgrade with the hold', site => site.roll('current'), heldLevel],
+    ['crash of all nodes with the hold', site => site.crash(), heldLevel],
+    ['rollback', site => site.roll('previous', true)],
+    ['second upgrade', site => site.roll('current', true), heldLevel],
+    ['finalize', site => site.finalize(), FEATURE_LEVEL],
+    ['refused rollback', site => site.attemptRollback(), FEATURE_LEVEL],
+    ['crash of all nodes', site => site.crash(), FEATURE_LEVEL],
+  ]
+}
+
+export function testUpgradeFrom(version: ReleasedVersion): void {
+  const released = RELEASES[version]
+
+  describe(`an upgrade from ${version} under load, with a rollback`, () => {
+    for (const kind of ['embedded nodes', 'daemons'] as const) {
+      it(`loses no acknowledged write on ${kind}`, async t => {
+        const site = await UpgradeSite.create(kind, version)
+        t.after(() => site.down())
+        for (const [name, step, level] of stepsOf(released.level)) {
+          const began = performance.now()
+          try {
+            await step(site)
+            const verified = await site.verify()
+            if (level !== undefined) await site.reached(level)
+            t.diagnostic(`${name} (${Math.round(performance.now() - began)} ms): verified ${verified}`)
+          } catch (cause) {
+            throw new Error(`the step '${name}' has failed. The log ends with:\n${site.logTail}`, { cause })
+          }
+        }
+      })
+    }
+  })
+
+  describe(`${version}, on files that were written with the hold`, { timeout: 300_000 }, () => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-stored-'))
+    const reader = () => loadRelease(previousBuild(version))
+    before(async () => {
+      process.env.COROSYNC_MAX_FEATURE_LEVEL = `${released.level}`
+      await writeState(await loadRelease(THIS_BUILD), folder, version)
+      delete process.env.COROSYNC_MAX_FEATURE_LEVEL
+    })
+    after(() => rmSync(folder, { recursive: true }))
+
+    testStoredState(folder, reader)
+
+    it('refuses them on all nodes after the switch, and leaves them unchanged', async t => {
+      const upgraded = await nodesOnCopy(t, await loadRelease(THIS_BUILD), folder, { part: 'closed' })
+      await upgraded.startAll()
+      await upgraded.ready()
+      await upgraded.switched()
+      await upgraded.close()
+      const files = storedFiles(upgraded.stateDir)
+      const old = await Nodes.create(await reader(), upgraded.stateDir)
+      t.after(() => old.close())
+      for (const cluster of await old.startAll()) {
+        await assert.rejects(cluster.map('early').set('order', 'lost'), released.refusal)
+        await assert.rejects(cluster.lock('early'), released.refusal)
+      }
+      await old.close()
+      assert.deepEqual(storedFiles(upgraded.stateDir), files)
+    })
+  })
+}
