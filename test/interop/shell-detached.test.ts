@@ -6,10 +6,16 @@ import { eventually } from '../support/processes/eventually.js'
 import { finished, printed, ShellSite } from '../support/testbed/shell-site.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-/** Starts a daemon whose child locks the file `name` for as long as it runs. Both inherit the input and descriptor 19. */
+/** Starts a daemon whose child locks the file `name` while it runs. Both inherit the input and descriptor 19. */
 const daemon = (name: string) =>
   `setsid -f sh -c "(flock 9; touch ${name}.up; exec sleep 1000) 9>${name} & wait" >/dev/null 2>&1
    until [ -e ${name}.up ]; do sleep 0.05; done`
+
+/** Leaves a process in the session that causes the fault at its first SIGTERM, and stays until the wrapper reacts. */
+const duringCleanup = (name: string, fault: string) =>
+  `(trap "isLate=1" TERM; touch ${name}.trap; until [ "$isLate" ]; do sleep 0.05; done
+    trap - TERM; ${fault}; exec sleep 1000) &
+   until [ -e ${name}.trap ]; do sleep 0.05; done`
 
 describe('a daemon that a wrapped command has started', { skip: interopSkip() }, () => {
   let site: ShellSite
@@ -68,19 +74,25 @@ describe('a daemon that a wrapped command has started', { skip: interopSkip() },
     })
   }
 
-  for (const [name, fault, reason] of [
-    ['late-signal', 'kill -HUP $PPID', 'SIGHUP was forwarded'],
-    ['late-loss', 'kill -KILL $(pgrep -o -P $PPID)', 'the guard process exited'],
+  for (const [name, fault, status, reason] of [
+    ['late-signal', 'kill -HUP $PPID', 0, 'SIGHUP was forwarded'],
+    ['late-loss', 'kill -KILL $(pgrep -o -P $PPID)', 124, 'the guard process exited'],
   ] as const) {
     it(`is stopped if ${reason} during the cleanup of the session`, async () => {
-      // The first SIGTERM starts the cleanup. The process then stays until the wrapper reacts to the fault.
-      const leftover = `trap "isLate=1" TERM; touch ${name}.trap; until [ "$isLate" ]; do sleep 0.05; done
-        trap - TERM; ${fault}; exec sleep 1000`
-      const script = `${daemon(name)}; (${leftover}) & until [ -e ${name}.trap ]; do sleep 0.05; done`
-      await site.fails(`$cs lock -k 60 ${name} -- sh -c '${script}'`, 0, new RegExp(`detached ones: ${reason}`))
+      const script = `${daemon(name)}; ${duringCleanup(name, fault)}`
+      await site.fails(
+        `$cs lock -k 60 ${name} -- sh -c '${script}'`,
+        status,
+        new RegExp(`detached (ones|processes): ${reason}`),
+      )
       assert.equal(await isRunning(name), false)
     })
   }
+
+  it('is the only reason for which a loss during the cleanup replaces the exit status', async () => {
+    const script = `${duringCleanup('none', 'kill -KILL $(pgrep -o -P $PPID)')}; exit 7`
+    await site.fails(`$cs lock -k 60 none -- sh -c '${script}'`, 7, /background processes/)
+  })
 
   it('outlives two nested locks', async () => {
     await site.output(`$cs lock outer -- $cs lock inner -- sh -c '${daemon('nested')}'`)

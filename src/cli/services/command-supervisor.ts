@@ -25,7 +25,6 @@ const RENEW_MS = 1000
 const NOTICE_MS = 1000
 /** Time after the command for a `tee` to write its last output, or for a daemon that has forked to call setsid. */
 const LINGER_MS = 1000
-const STOPPING_LEFTOVERS = 'the command has exited; stopping its background processes'
 const LEASE_EXPIRED =
   'the lease was not renewed: this node is partitioned, or the daemon, the coordination server or this process stalled'
 /** Processes that survive SIGKILL for this long are named. */
@@ -50,13 +49,14 @@ export class CommandSupervisor {
   #noticeMs = NOTICE_MS
   #killAt = Number.POSITIVE_INFINITY
   #stopReason: string | undefined
+  #hadDetached = false
   readonly #forwarded = new Set<NodeJS.Signals>()
 
   constructor(options: SupervisorOptions) {
     this.#options = options
   }
 
-  /** Throws a ShellOutcome with STOPPED_STATUS if the command had to be stopped. */
+  /** Throws a ShellOutcome with STOPPED_STATUS if a loss stopped the command, or daemons that would have continued. */
   async run(command: WrappedCommand): Promise<CommandExit> {
     const { backend, guard, warn } = this.#options
     const processes = new ProcessSupervisor(warn)
@@ -78,12 +78,14 @@ export class CommandSupervisor {
     const exit = commandExitOf(reaped)
     if (exit === 'SIGKILL') await this.#confirmOwnership()
     const reason = this.#stopReason
-    await this.#cleanUp(family, reaped)
+    const lateLoss = await this.#cleanUp(family, reaped)
     this.#family = undefined
     closeInput()
     clearInterval(timer)
     stopForwarding()
     if (reason !== undefined) throw new ShellOutcome(`stopped the command: ${reason}`, STOPPED_STATUS)
+    if (lateLoss !== undefined)
+      throw new ShellOutcome(`stopped the command's detached processes: ${lateLoss}`, STOPPED_STATUS)
     return exit
   }
 
@@ -135,6 +137,7 @@ export class CommandSupervisor {
     if (this.#family === undefined) return
     if (graceMs === 0) this.#family.signal('SIGKILL')
     else if (this.#stopReason === undefined) this.#family.signal('SIGTERM')
+    this.#hadDetached ||= this.#family.hasDetached
     // After a stall of this process, the expiry is the cause of whatever it notices first.
     this.#stopReason ??= this.#hasExpired ? LEASE_EXPIRED : reason
     this.#killAt = Math.min(this.#killAt, hostClock() + graceMs)
@@ -148,30 +151,35 @@ export class CommandSupervisor {
     await backend.unlessFrozen(held.leaseEnd()).catch(error => this.#stop(error.message, 0))
   }
 
-  async #cleanUp(family: ProcessFamily, exit: ReapedChild): Promise<void> {
-    const { kind, stopsDetached, guard, warn } = this.#options
+  /** Returns the loss, if one during the cleanup has stopped detached processes. */
+  async #cleanUp(family: ProcessFamily, exit: ReapedChild): Promise<string | undefined> {
+    const { kind, stopsDetached, guard } = this.#options
     // Evaluated again after each wait, during which a signal or a loss may arrive.
     const reasonToStop = (): string | undefined =>
       reasonToStopDetached({ kind, stopsDetached, exit, forwarded: this.#forwarded, loss: this.#stopReason })
-    if (reasonToStop() === undefined) {
+    const hasFinished = reasonToStop() === undefined
+    if (hasFinished) {
+      // After a loss, the guard may kill them before this process looks again.
+      this.#hadDetached = family.isAlive && family.hasDetached
       await this.#stopLeftovers(family, 'session')
-      if (family.isAlive) await this.#confirmOwnership()
-      if (this.#stopReason !== undefined) warn(`${STOPPING_LEFTOVERS}${detachedNote(this.#stopReason)}`)
+      this.#hadDetached ||= family.isAlive
+      if (this.#hadDetached) await this.#confirmOwnership()
     }
     const reason = reasonToStop()
-    if (reason !== undefined) await this.#stopLeftovers(family, 'all', detachedNote(reason))
+    if (reason !== undefined) await this.#stopLeftovers(family, 'all', `, including detached ones: ${reason}`)
     else if (family.isAlive) {
       family.disown()
       this.#family = undefined
       guard.watch({ family: undefined, leaseEnd: this.#leaseEnd })
     }
+    return hasFinished && this.#hadDetached ? this.#stopReason : undefined
   }
 
   async #stopLeftovers(family: ProcessFamily, reach: FamilyReach, note = ''): Promise<void> {
     const { killAfterMs, warn } = this.#options
     if (this.#stopReason === undefined && !(await family.exits(LINGER_MS, reach))) {
       family.signal('SIGTERM', reach)
-      warn(`${STOPPING_LEFTOVERS}${note}`)
+      warn(`the command has exited; stopping its background processes${note}`)
     }
     if (!(await family.exits(killAfterMs, reach))) warn('sending SIGKILL to the remaining processes; see --kill-after')
     if (await family.kill(KILL_REPORT_MS, reach)) return
@@ -179,8 +187,4 @@ export class CommandSupervisor {
     warn(`cannot kill process ${pids}, which may belong to another user; nothing is released until it exits`)
     await family.kill(Number.POSITIVE_INFINITY, reach)
   }
-}
-
-function detachedNote(reason: string): string {
-  return `, including detached ones: ${reason}`
 }

@@ -161,6 +161,11 @@ export class ProcessFamily {
     return !this.#isGone
   }
 
+  /** True if the last scan has found a member outside the first session. */
+  get hasDetached(): boolean {
+    return [...this.#members.values()].some(({ session }) => session !== undefined && session !== this.pid)
+  }
+
   /** Signals every member once, or only those in the first session. */
   signal(signal: NodeJS.Signals, reach: FamilyReach = 'all'): void {
     if (this.#isGone) return
