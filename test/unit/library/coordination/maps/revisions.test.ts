@@ -191,7 +191,8 @@ describe('the history', () => {
     const versions = Array.from({ length: 2 * HISTORY_CHANGES_MAX + 5 }, () => maps.increment('n').version)
     assert.equal(maps.table.changesAfter('m', versions.at(-HISTORY_CHANGES_MAX - 1)!)?.length, HISTORY_CHANGES_MAX)
     assert.equal(maps.table.changesAfter('m', versions.at(-HISTORY_CHANGES_MAX - 2)!)?.length, undefined)
-    assert.equal(maps.table.changesAfter('m', 0), undefined)
+    // A failed comparison of the list itself would need gigabytes for its message.
+    assert.equal(maps.table.changesAfter('m', 0)?.length, undefined)
   })
 
   it('keeps a bounded number of bytes', () => {

@@ -65,6 +65,11 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
       await cleanups.spawn('c', { ...shell(''), path }).ended
       assert.equal((await cleanups.run('c', false)) === undefined, isExcused, path)
     }
+    // The agent reports a start of which the guard sees no exit code.
+    const cleanups = new GuardCleanups()
+    cleanups.keep('c', stopWith('exit 2', { state: 'starting' }), [], true)
+    cleanups.keep('c', stopWith('exit 2', { state: 'starting' }))
+    assert.match(`${await cleanups.run('c', false)}`, /exit code 2$/)
     assert.equal(await run(stopWith('exit 2', { state: 'unknown' })), undefined)
     assert.match((await run(stopWith('exit 2')))!, /exit 2': exit code 2$/)
     assert.match((await run(stopWith('exit 2', { state: 'unknown', isStopCommand: false })))!, /exit code 2$/)
