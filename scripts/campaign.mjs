@@ -11,6 +11,8 @@ const RING = {
   args: ['run', '--seeds', '1..1000000', '--nodes', '3..9', '--resume'],
 }
 
+process.env.COROSYNC_STRICT_INVARIANTS ??= '1'
+
 await runNamed(
   'campaign',
   [

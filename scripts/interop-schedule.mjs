@@ -50,6 +50,7 @@ const COSTS = {
   'private-node': [15, 1],
   operations: [25, 0.8],
   qdevice: [25, 0.2],
+  'shell-detached': [23, 0.3],
   managers: [20, 0.5],
   nodelists: [20, 0.15],
   udp: [20, 0.75],

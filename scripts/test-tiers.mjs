@@ -1,7 +1,7 @@
 // The folder of a test file decides its tier, and whether it shares a process. Most files would otherwise spend more
 // time on loading and compiling src/ than on their tests.
 
-/** The folders of test/ by tier, in the order in which the tiers run. */
+/** The folders of test/ by tier, in the order in which the tiers run. .ci/run names those of the slow one. */
 export const TIERS = {
   fast: ['unit', 'isolated'],
   slow: ['sim', 'integration', 'mutations'],

@@ -103,6 +103,7 @@ async function runBatch({ tests, concurrency, isOrdered }, print) {
   )
   const isInterop = interop.includes(tests[0])
   const env = {
+    COROSYNC_STRICT_INVARIANTS: '1',
     ...(process.stdout.isTTY && { FORCE_COLOR: '1' }),
     // The hosts of interoperation tests have their own /run.
     ...(!isInterop && { COROSYNC_AMF_RUN_DIR: join(folder, 'amf') }),

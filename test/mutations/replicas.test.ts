@@ -13,8 +13,8 @@ import type { ReplicaMutantAnswer } from '../support/replication/replica-mutant-
 
 const WORKER = fileURLToPath(new URL('../support/replication/replica-mutant-worker.js', import.meta.url))
 
-/** Far longer than the slowest rule needs on a busy machine. */
-const TIMEOUT_MS = 300_000
+/** Far longer than the slowest rule needs on a slow machine. */
+const CPU_LIMIT_MS = 300_000
 
 describe('it shows when', { concurrency: 2 }, () => {
   for (const { words, shown, deliveries, isScript, firstSeed, change } of [
@@ -28,7 +28,7 @@ describe('it shows when', { concurrency: 2 }, () => {
       const { fault } = await askMutant<ReplicaMutantAnswer>(
         WORKER,
         { mutation, shown, deliveries, isScript, firstSeed },
-        TIMEOUT_MS,
+        CPU_LIMIT_MS,
       )
       assert.notEqual(fault, undefined, `nothing is wrong in: ${shown}`)
     })

@@ -21,7 +21,7 @@ const FIRST_SEED = 810_001
 const SEEDS = Number(process.env.REPLICA_SEEDS ?? 4)
 const COMMITTED_SEEDS = Math.max(SEEDS, 6)
 /** A slow machine needs some seconds. */
-const MUTANT_TIMEOUT_MS = 120_000
+const MUTANT_CPU_LIMIT_MS = 120_000
 
 function scenarioOf(seed: number, part: Partial<ReplicaPlan>): Scenario {
   const generated = generateScenario(seed, { engine: 'node', nodes: 2 + (seed % 4), mixedByteOrder: false })
@@ -191,7 +191,7 @@ describe('the laboratory notices replicas', () => {
       ...generateScenario(1, { engine: 'node', nodes: 3, faults: [], mixedByteOrder: false }),
       workload,
     }
-    const [finding] = await runMutant({ scenarios: [scenario], mutation }, MUTANT_TIMEOUT_MS)
+    const [finding] = await runMutant({ scenarios: [scenario], mutation }, MUTANT_CPU_LIMIT_MS)
     assert.equal(finding?.violations[0]?.property, 'R3')
     assert.deepEqual(run(scenario).result.violations, [])
   })

@@ -1,8 +1,12 @@
 // The mutation campaign counts a mutant as caught only if its test notices the changed behaviour.
 
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { it } from 'node:test'
 import { type Change, rewrite } from '../../support/mutants/edits.js'
+import { askMutant } from '../../support/mutants/mutant.js'
 import { TESTED_MUTATIONS } from '../../support/mutants/selection.js'
 import { verdictOf } from '../../support/mutants/verdicts.js'
 
@@ -20,6 +24,13 @@ for (const [name, change, expected] of CASES) {
     assert.equal(result, expected, detail)
   })
 }
+
+it('a mutant in an endless loop is stopped at its CPU limit', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'corosync-mutant-'))
+  t.after(() => rmSync(folder, { recursive: true }))
+  writeFileSync(join(folder, 'worker.js'), 'for (;;);')
+  await assert.rejects(askMutant(join(folder, 'worker.js'), {}, 1000), /SIG(KILL|XCPU); its CPU limit is 1000 ms/)
+})
 
 it('a mutant whose test does not run is reported as BROKEN', async () => {
   const { result, detail } = await verdictOf({ ...MUTATION, test: { ...MUTATION.test, name: 'no such test' } })

@@ -15,7 +15,7 @@ import { TABLE } from './table.js'
 
 const DOCUMENT = fileURLToPath(new URL('../../../../docs/internals/verification.md', import.meta.url))
 /** A mutant that runs for longer counts as hung. */
-const TIMEOUT_MS = 120_000
+const CPU_LIMIT_MS = 120_000
 /** The number of seeds that must violate a property, if `within` allows. */
 const SEEDS_CAUGHT = 2
 
@@ -54,7 +54,7 @@ describe('a node that is broken on purpose is caught:', { concurrency: 2 }, () =
     it(`${property}: ${words}`, async () => {
       const until = { property, seeds: Math.min(SEEDS_CAUGHT, within) }
       const task = { mutation: mutate(change), scenarios: scenariosOf(mutation), until }
-      const findings = await runMutant(task, TIMEOUT_MS)
+      const findings = await runMutant(task, CPU_LIMIT_MS)
       used.set(on, Math.max(used.get(on) ?? 0, findings.length))
       const caught = findings.filter(({ violations }) => violations.some(violation => violation.property === property))
       assert.ok(caught.length >= until.seeds, `${property} in ${caught.length}:\n${describeFindings(findings)}`)
@@ -65,7 +65,7 @@ describe('a node that is broken on purpose is caught:', { concurrency: 2 }, () =
 describe('a node that is not broken is not caught', { concurrency: 2 }, () => {
   it('when its source is changed and does the same', async () => {
     const task = { mutation: mutate(SAME_ENGINE.change), scenarios: scenariosOf(SAME_ENGINE) }
-    const findings = await runMutant(task, TIMEOUT_MS)
+    const findings = await runMutant(task, CPU_LIMIT_MS)
     assert.ok(
       findings.every(({ violations }) => violations.length === 0),
       describeFindings(findings),
@@ -77,7 +77,7 @@ describe('a node that is not broken is not caught', { concurrency: 2 }, () => {
       const last = used.get(on) ?? 0
       assert.ok(last > 0, 'no mutant has run on it')
       const seeds = Array.from({ length: last }, (_, index) => SCENARIOS[on](index + 1))
-      const findings = await runMutant({ scenarios: seeds }, TIMEOUT_MS)
+      const findings = await runMutant({ scenarios: seeds }, CPU_LIMIT_MS)
       assert.equal(findings.length, last)
       assert.ok(
         findings.every(({ violations }) => violations.length === 0),

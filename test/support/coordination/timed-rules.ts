@@ -12,14 +12,22 @@ const SLOW_CALL = /takes .* ms, not at most/
 const EARLY = /ms early/
 const LATE = /ms late/
 
-type Row = readonly [words: string, change: Change, fault: RegExp, faults: readonly FaultName[], focus?: Focus]
+type Row = readonly [
+  words: string,
+  change: Change,
+  fault: RegExp,
+  faults: readonly FaultName[],
+  focus?: Focus,
+  firstSeed?: number,
+]
 
 function rulesOf(service: 'locks' | 'maps' | 'queues', rows: readonly Row[]): readonly BrokenRule[] {
   const common = { services: [service], nodes: [1, 2, 3], tokenMs: 1000 }
-  return rows.map(([words, change, fault, faults, focus]) => ({
+  return rows.map(([words, change, fault, faults, focus, firstSeed = 1]) => ({
     words,
     change,
     fault,
+    firstSeed,
     focus: { ...common, faults, ...focus },
   }))
 }
@@ -92,6 +100,7 @@ export const TIMED_RULES: readonly BrokenRule[] = [
       OVERLAP,
       ['stopMajority'],
       { ...SERVER, isDurable: true },
+      73,
     ],
     [
       'an eviction takes any absence',
@@ -99,6 +108,7 @@ export const TIMED_RULES: readonly BrokenRule[] = [
       /without a cause|before the signal/,
       ['blockInRingChange', 'kill'],
       { nodes: [1, 2, 3, 4, 5], changesVoters: false },
+      33,
     ],
   ]),
   ...rulesOf('maps', [

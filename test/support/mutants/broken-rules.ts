@@ -20,8 +20,8 @@ export interface BrokenRule {
 }
 
 const WORKER = fileURLToPath(new URL('./history-mutant-worker.js', import.meta.url))
-/** Far longer than the slowest rule needs on a busy machine. */
-const TIMEOUT_MS = 300_000
+/** Far longer than the slowest rule needs on a slow machine. */
+const CPU_LIMIT_MS = 300_000
 /** Most mutants are caught by the first few seeds; one needs about a hundred. */
 const SEEDS = 500
 
@@ -30,7 +30,7 @@ export function testBrokenRules(histories: HistoryMutantTask['histories'], rules
     for (const { words, change, fault: expected, focus, firstSeed } of rules) {
       it(words, async t => {
         const task: HistoryMutantTask = { histories, mutation: mutate(change), seeds: SEEDS, focus, firstSeed }
-        const { fault, seed } = await askMutant<HistoryMutantAnswer>(WORKER, task, TIMEOUT_MS)
+        const { fault, seed } = await askMutant<HistoryMutantAnswer>(WORKER, task, CPU_LIMIT_MS)
         assert.match(fault ?? 'nothing', expected)
         t.diagnostic(`seed ${seed}`)
       })

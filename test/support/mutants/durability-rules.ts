@@ -182,7 +182,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('sim/library/codecs/record-tree', {
     'its views like copies': [['a view sees later changes', skip('views-keep-old-records')]],
   }),
-  ...caughtIn('sim/library/coordination/maps/large', {
+  ...caughtIn('integration/library/coordination/maps/large', {
     'equal single deletes': [
       ['ephemeral entries are visible until they are freed', skip('departure-hides-entries')],
       ['a snapshot includes a cleared map', set('clear-hides-entries', 'true')],

@@ -12,7 +12,7 @@ import type { CampaignMutation } from './selection.js'
 
 /** Longer than the timeouts of the tests themselves. */
 const TEST_TIMEOUT_MS = 300_000
-const SEARCH_TIMEOUT_MS = 1_800_000
+const SEARCH_CPU_LIMIT_MS = 1_800_000
 const SEEDS = Number(process.env.SEEDS ?? 2000)
 const HOOK = new URL('./mutated-import.js', import.meta.url).href
 const FAIL_FAST = fileURLToPath(new URL('./fail-fast.js', import.meta.url))
@@ -57,10 +57,10 @@ async function verdictOfTest({ change, test }: TestedMutation): Promise<Verdict>
 
 async function verdictOfHistories({ change, focus, firstSeed, fault: expected }: BrokenRule): Promise<Verdict> {
   const task: HistoryMutantTask = { histories: 'sharing', mutation: mutate(change), seeds: SEEDS, focus, firstSeed }
-  const { fault, seed } = await askMutant<HistoryMutantAnswer>(HISTORY_WORKER, task, SEARCH_TIMEOUT_MS)
+  const { fault, seed } = await askMutant<HistoryMutantAnswer>(HISTORY_WORKER, task, SEARCH_CPU_LIMIT_MS)
   if (fault === undefined) return { result: 'MISSED', detail: `${SEEDS} histories` }
   const control: HistoryMutantTask = { histories: 'sharing', seeds: 0, focus, firstSeed: seed }
-  const { fault: ownFault } = await askMutant<HistoryMutantAnswer>(HISTORY_WORKER, control, SEARCH_TIMEOUT_MS)
+  const { fault: ownFault } = await askMutant<HistoryMutantAnswer>(HISTORY_WORKER, control, SEARCH_CPU_LIMIT_MS)
   if (ownFault !== undefined) throw new Error(`a history fails without the mutation: ${ownFault}`)
   return { result: expected.test(fault) ? 'caught' : 'OTHER FAULT', detail: fault.split('\n')[0]! }
 }
