@@ -32,6 +32,7 @@ export const GATE_RULES: readonly GateRule[] = [
     CASES.earlyStop,
     TWICE,
   ),
+  rule('a copy counts as never started', force('evidence-copy-counts-as-started', false), CASES.silentCopy, TWICE),
   rule('a timeout is evidence', skip('evidence-needs-ordinary-failure'), CASES.hungMonitor, TWICE),
   rule('a successful stop is no evidence', skip('evidence-stop-succeeded'), CASES.stopSucceeded, OTHER_RESULT),
   rule('a failed stop is evidence', force('evidence-stop-succeeded', true), CASES.deadEngine, TWICE),

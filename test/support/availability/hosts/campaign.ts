@@ -13,6 +13,8 @@ import { ShippedCode } from './shipped-code.js'
 
 type Totals = Record<string, number>
 
+const PROGRESS_CASES = 1000
+
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
@@ -49,6 +51,7 @@ async function work(index: number): Promise<void> {
   for (name of shareOf(cases, index * every, jobs * every, new RegExp(positionals[0] ?? ''))) {
     count('cases')
     for (const note of (await runCase(code, name).catch(failed)) ?? []) count(note)
+    if (totals.cases! % PROGRESS_CASES === 0) console.error(`worker ${index}: ${totals.cases} cases`)
     await nextTurn()
   }
   count('CPU seconds', Math.round(process.cpuUsage().user / 1e6))

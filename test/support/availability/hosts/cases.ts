@@ -7,8 +7,8 @@ import { type ClusterEvent, EVENTS, type EventName } from './events.js'
 import { NAMED_CASES } from './named-cases.js'
 import { type Action, OUTCOMES, type Outcomes } from './workload.js'
 
-/** When the second event happens, relative to the reaction to the first. */
-const TIMINGS = ['before', 'during', 'after'] as const
+/** When the second event happens, relative to the reaction to the first. `at-start`: during its start command. */
+const TIMINGS = ['before', 'during', 'at-start', 'after'] as const
 const ALL_OK = 'n1:ok,ok,ok'
 
 export interface Case {
@@ -74,9 +74,11 @@ function eventsOf(type: ComponentType, earlier?: EventName): readonly EventName[
 
 /** Omits `during` if the event causes no start or stop, and `before` if it causes them at once. */
 function timingsOf(first: EventName): readonly string[] {
+  if (/^(crash|engine|power)-n1$/.test(first)) return TIMINGS
+  if (first === 'swap-n2') return ['during', 'at-start', 'after']
   if (/^(maintenance|upgrade)/.test(first)) return ['after']
   if (/^(power|partition|kill-agent|leave)-n2$|^kill-both/.test(first)) return ['before', 'after']
-  return /^(swap|restart|load|lock$|adopt|leave|kill)/.test(first) ? ['during', 'after'] : TIMINGS
+  return /^(swap|restart|load|lock$|adopt|leave|kill)/.test(first) ? ['during', 'after'] : ['before', 'during', 'after']
 }
 
 /** Each event and each ordered pair, for each type. A pair has one history for each timing. */
@@ -115,12 +117,11 @@ export function* coveringCases(seed: number): Generator<string> {
     // A broken start or monitor often ends a history early, so most draws leave them intact.
     const pools = [outcomes, common, outcomes.filter(each => /:ok.*ok$/.test(each))]
     const node = /n2|copy|move/.test(histories[0]!) ? 'n2' : 'n1'
-    const tails =
-      histories.length === 1
-        ? common
-            .filter(outcome => outcome === ALL_OK || outcome.startsWith(node))
-            .map(outcome => `${histories[0]}/${outcome}`)
-        : histories.map(history => `${history}/${prng.pick(prng.pick(pools))}`)
+    const tails = !histories[0]!.includes(',')
+      ? common
+          .filter(outcome => outcome === ALL_OK || outcome.startsWith(node))
+          .map(outcome => `${histories[0]}/${outcome}`)
+      : histories.map(history => `${history}/${prng.pick(prng.pick(pools))}`)
     const offset = prng.int(fencings.length)
     yield* tails.map((tail, i) => `${name}/${fencings[(offset + i) % fencings.length]}/${tail}`)
   }

@@ -19,9 +19,17 @@ export type Note =
   | 'recovered unattended'
   | `advised ${string}`
   | 'fenced'
+  | 'start over a local copy'
   | 'reported copy'
   | 'stop on a standby'
   | 'deleted address refreshed'
+
+interface CommandFields {
+  readonly do: string
+  readonly operation?: string
+  readonly isOn?: boolean
+  readonly isInconclusive?: boolean
+}
 
 export class Checker {
   /** What has happened in this case, for the campaign's totals. */
@@ -60,10 +68,14 @@ export class Checker {
 
   /** A monitor has found the copy. */
   seen(host: Host, copy: Copy): void {
-    if (copy.origin === 'manager' || copy.isReported || !this.#world.log.canCommit(host.nodeId)) return
+    if (copy.origin === 'manager' || copy.isReportedAlone || !this.#world.log.canCommit(host.nodeId)) return
     const { daemon } = host
+    const { hosts, log } = this.#world
+    const isAlone = log.level >= GATE_LEVEL && hosts.every(each => this.#world.presenceOn(each) === 'uninstantiated')
     copy.process.after(REPORT_MS, () => {
-      copy.isReported ||= daemon?.isAlive === true && this.#world.log.canCommit(host.nodeId)
+      if (!daemon?.isAlive || !log.canCommit(host.nodeId)) return
+      copy.isReported = true
+      copy.isReportedAlone ||= isAlone
     })
   }
 
@@ -87,10 +99,7 @@ export class Checker {
     })
   }
 
-  committed(
-    sender: Host,
-    command: { readonly do: string; readonly operation?: string; readonly isOn?: boolean },
-  ): void {
+  committed(sender: Host, command: CommandFields): void {
     const { hosts } = this.#world
     if (command.do === 'join' || command.do === 'leave') {
       const { copy } = sender.workload
@@ -103,7 +112,9 @@ export class Checker {
       const { copy } = host.workload
       const presence = this.#world.presenceOn(host)
       if (presence === 'instantiating') host.workload.wasStarted = true
-      if (copy !== undefined && presence === 'termination_failed') this.#stuck.add(copy)
+      const hasFailed = presence === 'termination_failed' || (host === sender && command.isInconclusive)
+      if (copy !== undefined && hasFailed) this.#stuck.add(copy)
+      else if (copy !== undefined && presence === 'instantiated') this.#stuck.delete(copy)
     }
   }
 
@@ -136,7 +147,7 @@ export class Checker {
   }
 
   #hasFallenSilent({ workload }: Host, copy: Copy): boolean {
-    const isSilent = copy.hasMonitorLied || workload.outcomes.monitor === 'missing'
+    const isSilent = copy.hasMonitorLied && !copy.isReportedAlone
     return (
       copy.origin === 'hand' && workload.main === 'server' && this.#world.type.stoppedCode === undefined && isSilent
     )

@@ -52,11 +52,11 @@ async function injectFaults(world: World, { first, second, nodeId, outcomes }: C
   await inject(world, first)
   if (second !== undefined) {
     let hasReacted = false
-    world.onReaction = () => {
-      hasReacted = true
+    world.onReaction = isStart => {
+      hasReacted ||= isStart || second.timing === 'during'
     }
     if (second.timing === 'before') await world.scheduler.sleep(1)
-    else await world.settle(second.timing === 'during' ? () => hasReacted : undefined)
+    else await world.settle(second.timing === 'after' ? undefined : () => hasReacted)
     workload.outcomes.monitor = outcomes.monitor
     await inject(world, second.event)
   }

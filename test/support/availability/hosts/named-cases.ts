@@ -32,6 +32,16 @@ export const NAMED_CASES = {
     UP,
   ),
   deadEngine: named('a node whose engine has died is fenced', 'container/fence/engine-n1', 'fenced', UP),
+  lostDuringRestart: named(
+    'no lease covers a workload whose stop has failed',
+    'container/none/engine-n1,at-start,partition-n1',
+  ),
+  silentCopy: named(
+    'a failing monitor does not end a confirmed copy',
+    'daemon/none/lock-copy,after,resume/n2:ok,fail,fail',
+    'advised repair',
+  ),
+  localCopy: named('a node stops its copy before it starts', 'daemon/fence/copy-n2,after,swap-n2', UP),
   deadClient: named(
     'with stopped codes, the exit of a client proves nothing',
     'client-codes/fence/engine-n1',
@@ -50,7 +60,7 @@ export const NAMED_CASES = {
     'a timeout does not end a copy',
     'address-daemon/fence/boot-copy-n2,after,swap-n3/n2:ok,fail,hang',
     STOP,
-    'advised a stop by hand',
+    'advised repair',
   ),
   refusedStop: named(
     'a server that refuses its commands is fenced',

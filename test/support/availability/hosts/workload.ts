@@ -33,6 +33,8 @@ export class Copy {
   isHung = false
   /** A monitor or the address keeper has seen it, and the node could report that. */
   isReported = false
+  /** That has happened while no other node had the service, which the monitor might have reached. */
+  isReportedAlone = false
   /** It ran before an occasion at which its node must probe. */
   isProbeOwed = false
   /** A stop command has not ended it. */
@@ -129,14 +131,14 @@ export class Workload {
   }
 
   #starting(resource: Resource): void {
-    this.#host.world.reacted()
+    this.#host.world.reacted(true)
     this.#host.world.checker.starting(this.#host, resource)
   }
 
   execute(command: HostProcess): void {
     const action = actionOf(command.argv)
     command.exitListeners.push(() => this.#host.tell(`${action}: ${command.signal ?? command.exitCode}`))
-    if (action !== 'monitor') this.#host.world.reacted()
+    if (action !== 'monitor') this.#host.world.reacted(action === 'start')
     if (action === 'stop') this.#host.world.checker.stopping(this.#host)
     if (action === 'start') this.#start(command)
     else {
@@ -163,7 +165,10 @@ export class Workload {
       if (monitor === 'none') server.group = command.group
       this.#launch('server', 'manager', server).isHung = isForeground && start === 'hang'
       if (isForeground && hasEngine) this.#attach(command, server)
-    } else if (this.copy.origin === 'hand') this.copy.origin = 'replacement'
+    } else if (this.copy.origin === 'hand') {
+      this.#host.world.checker.notes.add('start over a local copy')
+      this.copy.origin = 'replacement'
+    }
     if (start === 'fail') exit(1)
     else if (start === 'ok' && !isForeground) exit(0)
   }

@@ -38,7 +38,7 @@ export class World {
   /** The number of events so far. */
   faults = 0
   /** Called when an agent or a guard starts, stops or fences. */
-  onReaction: (() => void) | undefined
+  onReaction: ((isStart: boolean) => void) | undefined
   #progressAt = 0
   #edition = 0
 
@@ -138,9 +138,9 @@ export class World {
     if (line !== undefined) this.tell?.(line)
   }
 
-  reacted(): void {
+  reacted(isStart = false): void {
     this.progress()
-    this.onReaction?.()
+    this.onReaction?.(isStart)
   }
 
   /** Resolves with false if the condition does not hold within that time. */
