@@ -221,8 +221,9 @@ export class ComponentProbes {
     const end = await this.#runMonitor(dn, monitor, wasCopy && !hasEndedRemotely ? STOPPED_RESULTS : 1)
     state.endedAt = hostClock()
     if (this.#states.get(dn) !== state || (isPeriodic && state.number !== number) || cleanups.has(dn)) return undefined
+    const hasSucceeded = state.mayBeRemote || (findings.of(dn) ?? this.#context?.copies.of(each))?.state === 'running'
     // A monitor that has only reached the active node does not disappear when that node stops.
-    if (wasCopy && state.mayBeRemote && isMissing(end.outcome)) this.#adopted.add(dn)
+    if (wasCopy && hasSucceeded && isMissing(end.outcome)) this.#adopted.add(dn)
     const observation = this.#judge(dn, monitor, end)
     const isRunning = observation.state === 'running'
     if (component.address !== undefined) {
