@@ -46,6 +46,8 @@ describe('the fitness of a unit', () => {
   it('is awaited before the preferred unit starts', () => {
     const world = worldWith(3, 2)
     assert.equal(world.activeUnits('web'), '')
+    report(world, 1, { isChecking: true })
+    assert.equal(world.activeUnits('web'), '')
     report(world, 1)
     assert.equal(world.activeUnits('web'), 'web-n1')
   })

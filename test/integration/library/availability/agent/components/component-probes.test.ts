@@ -227,6 +227,19 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
     })
   }
 
+  it('keeps a copy that ran while no node was active until a repair, if its stop and its monitor fail', async t => {
+    const { side, node, probe, lock, observed, hasCopy, touch } = standby(t)
+    lock()
+    await probe()
+    touch('gone')
+    await eventually(() => observed()?.state === 'unknown')
+    side.submit(1, { do: 'administer', operation: 'repaired', name: 'safAmfNode=n2' })
+    await node.perform(side.manager.ordersOf({ nodeId: 2, pid: 2 })[0]!)
+    assert.deepEqual(side.obey(), ['n2 cleanup c'])
+    node.review()
+    await eventually(() => !hasCopy())
+  })
+
   it('ignores an unclear periodic probe', async t => {
     const { probe, hasCopy, count } = standby(t, { monitor: `${THEN_UNCLEAR}; false` })
     await probe()
