@@ -120,7 +120,7 @@ export class Checker {
 
   excuseOf(host: Host, copy: Copy): Excuse | undefined {
     if (this.#hasOutlivedLease(host, copy)) return 'assumption 1'
-    if (this.#isUndiscovered(host, copy)) return 'assumption 2'
+    if (this.#isUndiscovered(copy)) return 'assumption 2'
     if (this.#hasFallenSilent(host, copy)) return 'assumption 2, after a report'
     if (this.#haveCommandsLied(host, copy)) return 'assumption 3'
     if (this.#hasEscapedStart(copy)) return 'assumption 4'
@@ -131,18 +131,15 @@ export class Checker {
     const isLost = this.#world.fencing === 'none' && !this.#world.hasJoined(host)
     if (!isLost || copy.origin === 'hand' || this.#stuck.has(copy)) return false
     const isKillable = copy.process.parent !== undefined
-    return copy.isUnguarded || (!isKillable && (copy.hasSurvivedStop || host.workload.outcomes.stop === 'missing'))
+    return copy.isUnguarded || (!isKillable && copy.hasSurvivedStop)
   }
 
-  #isUndiscovered({ workload }: Host, copy: Copy): boolean {
+  #isUndiscovered(copy: Copy): boolean {
     const { type } = this.#world
     if (copy.origin === 'manager') return false
     if (type.isUnprobed) return copy.origin === 'hand' || hasKey(type, 'run')
     if (copy.origin === 'replacement' || copy.isReported) return false
-    const isHidden =
-      type.monitor === 'built-in'
-        ? !workload.hasProgram('/ocf/')
-        : copy.hasMonitorLied || workload.outcomes.monitor === 'missing'
+    const isHidden = copy.wasMonitorMissing || (type.monitor !== 'built-in' && copy.hasMonitorLied)
     return isHidden || !copy.isProbeOwed
   }
 

@@ -131,6 +131,11 @@ export class Host implements Machine {
     return this.workload.hasProgram(path)
   }
 
+  spawnFailed(argv: readonly string[]): void {
+    this.tell(`${argv[0]} is missing`)
+    this.workload.spawnFailed(argv)
+  }
+
   execute(process: HostProcess): void {
     const { argv } = process
     const { code, hosts } = this.world

@@ -85,6 +85,7 @@ export class HostProcess extends SimulatedProcess {
 export interface Machine {
   readonly name: string
   hasProgram(path: string): boolean
+  spawnFailed(argv: readonly string[]): void
   execute(process: HostProcess): void
   readonly hasAddress: boolean
   setAddress(lifetimeSeconds: number): void

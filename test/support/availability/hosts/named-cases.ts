@@ -41,6 +41,11 @@ export const NAMED_CASES = {
     'daemon/none/lock-copy,after,resume/n2:ok,fail,fail',
     'advised repair',
   ),
+  missingMonitor: named(
+    'a missing monitor does not end a copy',
+    'daemon/none/copy-n2,after,maintenance-restart/n2:ok,fail,missing',
+    STOP,
+  ),
   localCopy: named('a node stops its copy before it starts', 'daemon/fence/copy-n2,after,swap-n2', UP),
   deadClient: named(
     'with stopped codes, the exit of a client proves nothing',

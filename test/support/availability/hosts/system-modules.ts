@@ -105,7 +105,7 @@ class Child extends EventEmitter {
     super()
     const { kernel } = parent
     if (!kernel.machine.hasProgram(path)) {
-      kernel.machine.tell(`${path} is missing`)
+      kernel.machine.spawnFailed([path, ...words])
       parent.after(0, () => this.emit('error', { message: `spawn ${path} ENOENT`, code: 'ENOENT' }))
       return
     }

@@ -42,6 +42,7 @@ export class Copy {
   hasStopLied = false
   /** The monitor has failed while it ran. */
   hasMonitorLied = false
+  wasMonitorMissing = false
   /** Its guard was killed, and has no successor. */
   isUnguarded = false
 
@@ -83,6 +84,13 @@ export class Workload {
     // A resource agent is one file.
     if (path.includes('/ocf/')) return !Object.values(this.outcomes).includes('missing')
     return !path.startsWith('/app/') || path === '/app/fence' || this.outcomes[actionOf([path])] !== 'missing'
+  }
+
+  spawnFailed(argv: readonly string[]): void {
+    const { copy } = this
+    if (copy === undefined) return
+    copy.hasSurvivedStop ||= actionOf(argv) === 'stop'
+    copy.wasMonitorMissing ||= actionOf(argv) === 'monitor'
   }
 
   startByHand(origin: Copy['origin'] = 'hand'): void {
