@@ -2,12 +2,9 @@
 // orders to instantiate, terminate and clean up.
 
 import type { ManagerContext } from './context.js'
-import { hasDependencies } from './dependencies.js'
 import { backoffMs } from './fencing.js'
 import { fitnessProblemOf } from './fitness.js'
 import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
-import { mayStart } from './start-gate.js'
-import type { PartState } from './state.js'
 
 export class Lifecycle {
   readonly #context: ManagerContext
@@ -43,6 +40,13 @@ export class Lifecycle {
 
   #stepComponent(component: CatalogComponent, unit: CatalogUnit, isUnitWanted: boolean): void {
     const state = this.#context.component(component)
+    // Its restart in place is no longer due, so its stop must be confirmed after all.
+    if (
+      this.#context.isIdle(component) &&
+      this.#context.copies.of(component)?.isUnconfirmed &&
+      !this.#staysActive(component)
+    )
+      this.#context.stop(component, 'terminating')
     if (state.order !== undefined || state.isDelayed) return
     if (state.presence === 'termination_failed' && this.#context.has('cleanupRetries')) {
       this.#context.startTimer(`cleanup ${component.dn}`, backoffMs(state.attempts))
@@ -119,36 +123,32 @@ export class Lifecycle {
     state.order = undefined
     this.#context.isChanged = true
     if (isDone && (kind === 'instantiate' || kind === 'cleanup')) this.#context.copies.answered(component, kind)
-    if (kind === 'cleanup' && isInconclusive && this.#restartInPlace(component)) return
+    const restartsInPlace = kind === 'cleanup' && isInconclusive && this.#mayRestartInPlace(component)
+    if (restartsInPlace) this.#context.copies.unconfirmed(component)
     if (kind === 'instantiate' && isDone) {
       Object.assign(state, { presence: 'instantiated', attempts: 0 })
       if (component.isPreinstantiable) return
       for (const part of this.#context.partsOf({ component: component.dn }))
         if (part.mayBeActive && part.state === 'none') part.state = 'active'
-    } else if (kind === 'cleanup') this.#cleanedUp(component, isDone)
+    } else if (kind === 'cleanup') this.#cleanedUp(component, isDone || restartsInPlace)
     else if (isDone) this.#ended(component)
     // The start or stop has failed, so the component's state is unknown.
     else this.#context.orderComponent(component, 'cleanup')
   }
 
-  /**
-   * The state "unknown" forbids starts elsewhere, but no restart on this node. The component keeps its active work
-   * meanwhile, so it never counts as stopped. Returns false if no restart is due.
-   */
-  #restartInPlace(component: CatalogComponent): boolean {
+  /** The state "unknown" forbids starts elsewhere, but no restart on this node. */
+  #mayRestartInPlace(component: CatalogComponent): boolean {
+    const { presence, attempts } = this.#context.component(component)
+    const isDue = (presence === 'restarting' || presence === 'instantiating') && !component.isPreinstantiable
+    return isDue && attempts < component.component.attempts.atOnce && this.#staysActive(component)
+  }
+
+  #staysActive({ dn, unitDn }: CatalogComponent): boolean {
     const context = this.#context
-    const state = context.component(component)
-    const parts = context.partsOf({ component: component.dn }).filter(({ mayBeActive }) => mayBeActive)
-    const isDue = state.presence === 'restarting' || state.presence === 'instantiating'
-    if (!isDue || component.isPreinstantiable || state.attempts >= component.component.attempts.atOnce) return false
-    const isWanted = (part: PartState): boolean =>
-      context.isPlannedActive(part.instance, part.unit) && hasDependencies(context, part) && mayStart(context, part)
-    if (parts.length === 0 || context.isOutdated(component.dn) || !parts.every(isWanted)) return false
-    context.copies.unconfirmed(component)
-    for (const part of parts) part.state = 'none'
-    state.attempts++
-    context.orderComponent(component, 'instantiate')
-    return true
+    return (
+      !context.isOutdated(dn) &&
+      context.groupOf(unitDn).instances.some(each => context.isPlannedActive(each.dn, unitDn))
+    )
   }
 
   #ended(component: CatalogComponent): void {

@@ -132,9 +132,6 @@ export class HeldComponents {
         const works = await adoption
         if (works && !isReplaced) return
         if (works) cleanups.warn(`it restarts ${dn}, which was started by hand, so that its processes are tracked`)
-        // Without a monitor, the exit of its processes shows that an administrator has stopped it.
-        else if (running.has(dn) && statusMonitorOf(dn, component) === undefined)
-          cleanups.move(dn, ['running'], 'unknown')
       } catch (error) {
         // An address may still be permanent, so the lease does not cover it.
         cleanups.warn(`it stops ${dn}, which it cannot adopt: ${(error as Error).message}`)

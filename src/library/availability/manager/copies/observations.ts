@@ -116,12 +116,17 @@ export class Observations implements CopyRecords {
   }
 
   unconfirmed(component: CatalogComponent): void {
-    this.#set(component, { state: 'unknown', evidence: 'its stop and its monitor have failed' })
+    this.#all.set(component.dn, {
+      state: 'unknown',
+      evidence: 'its stop and its monitor have failed',
+      isUnconfirmed: true,
+    })
   }
 
   answered(component: CatalogComponent, kind: 'instantiate' | 'cleanup'): void {
     // The cleanup after a start that was refused does not stop a copy.
-    if (kind === 'instantiate' || this.of(component)?.isStuck) this.#all.delete(component.dn)
+    const { isStuck, isUnconfirmed } = this.of(component) ?? {}
+    if (kind === 'instantiate' || isStuck || isUnconfirmed) this.#all.delete(component.dn)
   }
 
   left(nodeDn: string, report: CopyReport): void {
@@ -162,14 +167,15 @@ export class Observations implements CopyRecords {
 
   modelChanged({ catalog: before }: ManagerContext, isNew: (dn: string) => boolean): void {
     const { catalog } = this.#context
-    for (const [dn, { isStuck }] of this.#all) {
+    for (const [dn, { isStuck, isUnconfirmed }] of this.#all) {
       const [old, next] = [before.components.get(dn)!, catalog.components.get(dn)]
       const isSame =
         next !== undefined &&
         isDeepStrictEqual(old.component.address, next.component.address) &&
         before.units.get(old.unitDn)!.nodeDn === catalog.units.get(next.unitDn)!.nodeDn
       // With `probe = no`, the administrator declares that the finding means nothing.
-      if (!isSame || (!isStuck && hasProbe(before, old) && !hasProbe(catalog, next))) this.#all.delete(dn)
+      if (!isSame || (!isStuck && !isUnconfirmed && hasProbe(before, old) && !hasProbe(catalog, next)))
+        this.#all.delete(dn)
     }
     this.#requireProbes(isNew)
   }
@@ -204,7 +210,7 @@ export class Observations implements CopyRecords {
   /** A failed cleanup ends only with a successful one. */
   #set({ dn }: CatalogComponent, { state, evidence }: Observation): void {
     const known = this.#all.get(dn)
-    if (!known?.isStuck) this.#all.set(dn, { ...known, state, evidence })
+    if (!known?.isStuck) this.#all.set(dn, { state, evidence, ...(known?.isProbeDue && { isProbeDue: true }) })
   }
 
   #requireProbes(isDue: (dn: string) => boolean): void {

@@ -28,11 +28,11 @@ export function copyLines(context: ManagerContext, blockers: Blockers, unit: Cat
 
 /** One line for each pair of node and component in the groups that the name refers to. */
 export function runStateLines(context: ManagerContext, dn: string): readonly string[] {
-  return groupsOf(context.catalog, dn).flatMap(({ group, units }) =>
+  return groupsOf(context.catalog, dn).flatMap(({ units }) =>
     units.flatMap(({ unit, components }) =>
       components.map(each => {
         const { state, evidence } = runStateOf(context, each)
-        return `On ${unit.node}, ${each.component.name} of ${group.name} is ${state}: ${evidence}.`
+        return `On ${unit.node}, ${each.component.name} of ${unit.name} is ${state}: ${evidence}.`
       }),
     ),
   )
