@@ -1,8 +1,7 @@
-// Starts a program of this folder from the chunks that it shares with the library (scripts/bundle.mjs). It uses V8's code
-// cache if compile.cjs has made one. The cache is read only from this package, so it is as trustworthy as the code.
+// Starts a program of this folder from the chunks that it shares with the library (scripts/bundle.mjs). It uses V8's
+// code cache if compile.cjs has made one. That is read only from this package, so it is as trustworthy as the code.
 
-const { existsSync, readFileSync } = require('node:fs')
-const { SourceMap } = require('node:module')
+const { closeSync, existsSync, openSync, readFileSync, readSync } = require('node:fs')
 const { basename, join, sep } = require('node:path')
 const { pathToFileURL } = require('node:url')
 const { Script } = require('node:vm')
@@ -25,6 +24,25 @@ const sourceMaps = new Map()
 /** Chunks that run on demand are read at the start, because an upgrade replaces the files of a running program. */
 const readAhead = new Map()
 
+let scratch = Buffer.allocUnsafeSlow(256 * 1024)
+
+/**
+ * Reads a file into a buffer that is valid until the next call. Fresh memory for each chunk would slow the start.
+ * @type {(path: string) => Buffer}
+ */
+function readBriefly(path) {
+  const fd = openSync(path, 'r')
+  try {
+    for (;;) {
+      const length = readSync(fd, scratch, 0, scratch.length, 0)
+      if (length < scratch.length) return scratch.subarray(0, length)
+      scratch = Buffer.allocUnsafeSlow(4 * length)
+    }
+  } finally {
+    closeSync(fd)
+  }
+}
+
 /** The mark at the end of a code cache. V8 accepts the cache of any source of the same length, and then crashes. */
 function markOf(text) {
   return Buffer.from(text.slice(-MARK_LENGTH) + process.version)
@@ -33,7 +51,7 @@ function markOf(text) {
 /** Returns the code cache, or undefined if there is none for this source and this version of Node.js. */
 function compiledCode(path, text) {
   try {
-    const code = readFileSync(path)
+    const code = readBriefly(path)
     const mark = markOf(text)
     const end = code.length - mark.length
     return mark.equals(code.subarray(end)) ? code.subarray(0, end) : undefined
@@ -45,6 +63,7 @@ function compiledCode(path, text) {
 /** Returns the source map of a chunk, or undefined if it has none. */
 function positionsOf(file) {
   try {
+    const { SourceMap } = require('node:module')
     return new SourceMap(JSON.parse(readFileSync(`${file}.map`, 'utf8')))
   } catch {
     return undefined
@@ -98,10 +117,9 @@ function scriptOf(chunk, text, cachedData) {
   return new Script(`(function (module, exports, require, __filename) {${text}\n})`, { filename: chunk, cachedData })
 }
 
-/** @type {(chunk: string) => [text: string, cachedData: Buffer | undefined]} */
+/** @type {(chunk: string) => string} */
 function read(chunk) {
-  const text = readFileSync(CHUNKS + sep + chunk, 'utf8')
-  return [text, hasCache ? compiledCode(`${CACHE}${sep}${chunk}.code`, text) : undefined]
+  return readAhead.get(chunk) ?? readFileSync(CHUNKS + sep + chunk, 'utf8')
 }
 
 /**
@@ -113,7 +131,8 @@ function load(specifier) {
   const chunk = specifier.slice(2)
   if (!loaded.has(chunk)) {
     const module = { exports: {}, reachable: [] }
-    const script = scriptOf(chunk, ...(readAhead.get(chunk) ?? read(chunk)))
+    const text = read(chunk)
+    const script = scriptOf(chunk, text, hasCache ? compiledCode(`${CACHE}${sep}${chunk}.code`, text) : undefined)
     readAhead.delete(chunk)
     script.runInThisContext()(module, module.exports, load, CHUNKS + sep + chunk)
     loaded.set(chunk, module.exports)

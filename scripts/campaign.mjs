@@ -160,7 +160,7 @@ await runNamed(
     },
     {
       name: 'bundlers',
-      what: 'a stateDir in builds of webpack and Next.js, which it installs with npm',
+      what: 'a stateDir in builds of webpack, Rollup, Vite and Next.js, which it installs with npm',
       file: 'dist/test/support/packages/bundlers-campaign.js',
       usage: '',
     },

@@ -1,5 +1,5 @@
 // Converts a chunk of esbuild from an ES module to CommonJS. Imports become constants, where esbuild's own conversion
-// would call a getter at each use. That is correct because chunks have no import cycles, and no module has `export let`.
+// would call a getter at each use. This needs chunks to have no import cycles, and modules no `export let`.
 import { decode, encode } from '@jridgewell/sourcemap-codec'
 import { parse } from 'acorn'
 import { recursive, simple } from 'acorn-walk'

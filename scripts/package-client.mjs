@@ -1,4 +1,4 @@
-// Makes the npm archive corosync-ts-client, which is `corosync-ts/client` alone, from the built project. Prints its path.
+// Makes the npm archive corosync-ts-client, which is `corosync-ts/client` alone, from the build. Prints its path.
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

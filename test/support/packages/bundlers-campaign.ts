@@ -1,5 +1,5 @@
-// `npm run campaign bundlers`: builds an application with webpack and with Next.js, which it installs with npm. Each
-// build must keep its stateDir across a crash, deployed without the project that it was built in.
+// `npm run campaign bundlers`: builds an application with webpack, Rollup, Vite and Next.js, which it installs with
+// npm. Each build must keep its stateDir across a crash, deployed without the project that it was built in.
 
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -12,7 +12,17 @@ import { freePort } from '../processes/free-port.js'
 import { COUNTER_SOURCE, checkCounter } from './bundled-counter.js'
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
-const TOOLS = ['webpack@5', 'webpack-cli@6', 'next@16', 'react@19', 'react-dom@19']
+const TOOLS = [
+  'webpack@5',
+  'webpack-cli@6',
+  'rollup@4',
+  '@rollup/plugin-node-resolve@16',
+  '@rollup/plugin-commonjs@28',
+  'vite@7',
+  'next@16',
+  'react@19',
+  'react-dom@19',
+]
 const ROUTE = `${COUNTER_SOURCE}
 export async function POST() {
   await countStart()
@@ -54,6 +64,7 @@ async function callRoute(server: Child): Promise<void> {
 describe('a stateDir survives a crash', () => {
   before(async () => {
     write('package.json', '{ "private": true }')
+    write('main.mjs', `${COUNTER_SOURCE}countStart()`)
     const packed = (await run('npm', 'pack', '--silent', '--ignore-scripts', ROOT)).trim().split('\n').at(-1)
     await run('npm', 'install', '--no-audit', '--no-fund', `./${packed}`, ...TOOLS)
     Object.assign(process.env, { HOSTNAME: '127.0.0.1', PORT: String(await freePort()) })
@@ -61,9 +72,19 @@ describe('a stateDir survives a crash', () => {
   after(() => rmSync(top, { recursive: true }))
 
   it('in a bundle of webpack', async t => {
-    write('main.mjs', `${COUNTER_SOURCE}countStart()`)
     await run('npx', 'webpack', './main.mjs', '--target=node', '--mode=production')
     t.diagnostic(await deploy('dist', 'main.js'))
+  })
+
+  it('in a bundle of Rollup', async t => {
+    await run('npx', 'rollup', 'main.mjs', '--plugin=node-resolve,commonjs', '--file=rollup/main.mjs')
+    t.diagnostic(await deploy('rollup', 'main.mjs'))
+  })
+
+  it('in a server bundle of Vite', async t => {
+    write('vite.config.mjs', 'export default { ssr: { noExternal: true } }')
+    await run('npx', 'vite', 'build', '--ssr', 'main.mjs', '--outDir', 'vite')
+    t.diagnostic(await deploy('vite', 'main.mjs'))
   })
 
   for (const [where, serverExternalPackages] of Object.entries({ inside: [], outside: ['corosync-ts'] })) {
