@@ -69,15 +69,18 @@ describe('a failed node', () => {
   })
 
   it('costs no other member and no timeout if only some members remember its last failure', () => {
-    for (const downMs of [1000, 4500]) {
-      const faults = [powerOff(0, 500), at(2000, leave(1, 200)), at(4000, powerOff(0, downMs))]
-      const seen = watch({ nodes: 3, links: 1, seed: 1 }, faults, 5500 + downMs)
-      const changes = eventsOf(seen, 'membershipFormed').filter(({ ms, nodeId }) => ms > 4000 && nodeId !== 1)
-      assert.deepEqual(
-        changes.map(({ left }) => left),
-        [[1], [1]],
-      )
-    }
+    // Only a few seeds have a member in COMMIT when the other one rejects the node.
+    for (let seed = 1; seed <= 12; seed++)
+      for (const downMs of [1000, 4500]) {
+        const faults = [powerOff(0, 500), at(2000, leave(1, 200)), at(4000, powerOff(0, downMs))]
+        const seen = watch({ nodes: 3, links: 1, seed }, faults, 5500 + downMs)
+        const changes = eventsOf(seen, 'membershipFormed').filter(({ ms, nodeId }) => ms > 4000 && nodeId !== 1)
+        assert.deepEqual(
+          changes.map(({ left }) => left),
+          [[1], [1]],
+          `seed ${seed}`,
+        )
+      }
   })
 
   it('is readmitted despite pauses that would not remove a member', () => {

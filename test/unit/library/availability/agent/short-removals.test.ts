@@ -53,10 +53,16 @@ async function removedAgent(t: TestContext) {
 
 describe('an agent whose node is removed as slow', { timeout: 240_000 }, () => {
   it('keeps its component running', async t => {
-    const { cpg, until, service, agent } = await removedAgent(t)
+    // An agent that only waits for a majority would then stop at once.
+    t.mock.getter(NodeLease.prototype, 'remainingMs', () => 0)
+    const { cpg, until, service, agent } = await activeAgent(t)
+    const endAll = t.mock.method(NodeComponents.prototype, 'endAll')
+    cpg.reconfigure([[1], [2, 3]])
+    await until(() => !service.isActive)
     const { mock } = t.mock.method(agent, 'submit')
     cpg.reconfigure([[1, 2, 3]])
     await until(() => service.isActive && mock.callCount() > 0)
+    assert.equal(endAll.mock.callCount(), 0)
     // An agent that has stopped its components joins again, and sends no heartbeat before that.
     assert.equal(mock.calls[0]!.arguments[0].do, 'alive')
     assert.ok(agent.manager.hasJoined(service.self))
