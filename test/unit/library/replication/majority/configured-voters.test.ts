@@ -86,6 +86,9 @@ describe('voters that follow the configuration', () => {
   it('change with the file, when the new ones have the state', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined })
     await site.run(1, 2, 3)
+    // A voter that does not hold the state yet would be removed at once.
+    await site.does(site.replicas.get(3)!.active())
+    await site.rests(3)
     const files = { 1: undefined, 2: undefined, 3: 'no', 4: undefined, 5: undefined } as const
     site.reload(files)
     // A node that is to go stays until another one is there.
