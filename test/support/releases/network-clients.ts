@@ -18,7 +18,7 @@ export class NetworkClient {
   static startAll(host: Host, build: string, credentialFile: string): NetworkClient[] {
     const script = [fileURLToPath(new URL('./holder.js', import.meta.url)), entryPoint(build, 'client')]
     const python = ['-B', join(THIS_BUILD, 'test/support/releases/holder.py')]
-    const env = { PYTHONPATH: join(build, 'examples/languages') }
+    const env = { PATH: process.env.PATH, PYTHONPATH: join(build, 'examples/languages') }
     return [
       new NetworkClient('node', host.spawn(process.execPath, [...script, credentialFile, 'node'])),
       new NetworkClient('python', host.spawn('python3', [...python, credentialFile, 'python'], env)),

@@ -26,6 +26,7 @@ export class Programs {
     const cwd = this.#folder
     const env = {
       HOME: cwd,
+      COROSYNC_STRICT_INVARIANTS: process.env.COROSYNC_STRICT_INVARIANTS,
       COROSYNC_IPC_PREFIX: `fixture-${process.pid}-`,
       COROSYNC_SERVICES_SOCKET: join(cwd, 'socket'),
     }

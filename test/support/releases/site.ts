@@ -232,7 +232,12 @@ export class UpgradeSite {
       ...(listen && { listen }),
     }
     const embedded = this.#kind === 'embedded nodes' ? node : undefined
-    const env = { PATH: process.env.PATH, ...(embedded && { COROSYNC_MAX_FEATURE_LEVEL: `${this.#previous.level}` }) }
+    const { PATH, COROSYNC_STRICT_INVARIANTS } = process.env
+    const env = {
+      PATH,
+      COROSYNC_STRICT_INVARIANTS,
+      ...(embedded && { COROSYNC_MAX_FEATURE_LEVEL: `${this.#previous.level}` }),
+    }
     const applications = versions.map(version => {
       const [library, name] = [entryPoint(this.#builds[version], 'index'), `${version}-${host.index}.${++this.#starts}`]
       const setup = { library, embedded, hasCounter: true, pauseMs: WRITE_PAUSE_MS, journal: this.#journal, name }
