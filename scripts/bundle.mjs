@@ -1,5 +1,5 @@
 // Bundles the compiled modules into the code that is shipped. The library, the programs and their threads share chunks,
-// so each module exists once. Chunks are CommonJS, which Jest, bundlers and V8's code cache all accept. They keep their
+// so each module exists once. Chunks are CommonJS, which Jest and V8's code cache accept. They keep their
 // names and line breaks, because stack traces point into them.
 import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -11,6 +11,21 @@ import { toCommonJs } from './commonjs.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
+
+/** @type {import('esbuild').BuildOptions} */
+const SPLIT_BUNDLE = {
+  absWorkingDir: dist,
+  outdir: 'exports',
+  write: false,
+  bundle: true,
+  // esbuild splits only ES modules.
+  splitting: true,
+  format: 'esm',
+  packages: 'external',
+  platform: 'node',
+  target: 'node20',
+  logLevel: 'warning',
+}
 
 /** Provides `import.meta.url`. An application's bundle has either that or `__filename`, depending on its format. */
 const LOCATION = {
@@ -65,6 +80,24 @@ function reachableChunks(name, { outputs }) {
 }
 
 /**
+ * A compact copy of the library as ES modules, for bundlers. Rollup and Vite's development server read no CommonJS.
+ * @param {string[]} entryPoints each gets NAME.mjs
+ * @returns {Promise<Record<string, string>>} the texts by file name
+ */
+async function forBundlers(entryPoints) {
+  const { outputFiles } = await build({
+    ...SPLIT_BUNDLE,
+    entryPoints: entryPoints.map(name => `src/${name}.js`),
+    outExtension: { '.js': '.mjs' },
+    minify: true,
+    keepNames: true,
+    lineLimit: 200,
+  })
+  // rpmlint reports empty files.
+  return Object.fromEntries(outputFiles.map(({ path, text }) => [basename(path), text || 'export {}\n']))
+}
+
+/**
  * Replaces `folder` with the chunks of some modules, which are named by their paths below src/.
  * @param {string} folder
  * @param {string[]} entryPoints modules that applications import. Each gets NAME.cjs, and the ES module NAME.js
@@ -73,22 +106,13 @@ function reachableChunks(name, { outputs }) {
  */
 export async function bundle(folder, entryPoints, programs) {
   const { outputFiles, metafile } = await build({
-    absWorkingDir: dist,
+    ...SPLIT_BUNDLE,
     entryPoints: [...entryPoints, ...programs].map(name => ({
       in: `src/${name}.js`,
       out: basename(start.chunkOf(name), '.cjs'),
     })),
-    outdir: 'exports',
     outExtension: { '.js': '.cjs' },
-    write: false,
     metafile: true,
-    bundle: true,
-    // esbuild splits only ES modules.
-    splitting: true,
-    format: 'esm',
-    packages: 'external',
-    platform: 'node',
-    target: 'node20',
     // Constants of other modules become plain numbers.
     minifySyntax: true,
     // Until V8 has optimised a function, this constant costs two property lookups.
@@ -104,10 +128,9 @@ export async function bundle(folder, entryPoints, programs) {
           })),
       },
     ],
-    logLevel: 'warning',
   })
   const texts = new Map(outputFiles.map(({ path, text }) => [basename(path), text]))
-  const files = { ...LOCATION }
+  const files = { ...LOCATION, ...(await forBundlers(entryPoints)) }
   for (const name of [...texts.keys()].filter(each => each.endsWith('.cjs'))) {
     const { code, map } = toCommonJs(texts.get(name), texts.get(`${name}.map`))
     let text = code + originalNames(code, Object.keys(metafile.outputs[`exports/${name}`].inputs))

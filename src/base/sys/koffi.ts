@@ -37,6 +37,7 @@ function usualBinary(load: NodeJS.Require): unknown {
 
 /** Loads koffi. Throws if it is missing or does not work. */
 export function loadKoffi(): unknown {
-  const load = createRequire(import.meta.url)
+  // A CommonJS bundle has no `import.meta.url`, but has `__filename`.
+  const load = createRequire(import.meta.url ?? __filename)
   return usualBinary(load) ?? load('koffi')
 }

@@ -17,7 +17,6 @@ const TOOLS = [
   'webpack-cli@6',
   'rollup@4',
   '@rollup/plugin-node-resolve@16',
-  '@rollup/plugin-commonjs@28',
   'vite@7',
   'next@16',
   'react@19',
@@ -77,7 +76,7 @@ describe('a stateDir survives a crash', () => {
   })
 
   it('in a bundle of Rollup', async t => {
-    await run('npx', 'rollup', 'main.mjs', '--plugin=node-resolve,commonjs', '--file=rollup/main.mjs')
+    await run('npx', 'rollup', 'main.mjs', '--plugin=node-resolve', '--file=rollup/main.mjs')
     t.diagnostic(await deploy('rollup', 'main.mjs'))
   })
 
