@@ -23,7 +23,7 @@ const NOT_FOUND = 127
 
 export function factsOf({ monitor, state, hasStopSucceeded, isTracked }: Cleanup, stop: StopFacts['stop']): StopFacts {
   const wasStarted = state !== 'unknown' || hasStopSucceeded === true
-  // The monitor has not confirmed that earlier success. If it has stopped codes, only those end the doubt.
+  // The monitor has not confirmed that earlier success, so a resource agent must answer again.
   const counts = hasStopSucceeded && monitor?.stoppedCodes === undefined
   return { monitor, wasStarted, stop: counts ? 'succeeded' : stop, isTracked: isTracked === true }
 }
@@ -61,10 +61,11 @@ function plainEvidence(
   if (!wasStarted && (isOrdinaryFailure(outcome) || isMissing(outcome))) return 'it was not started'
   // rule: evidence-needs-ordinary-failure
   if (!isOrdinaryFailure(outcome)) return undefined
-  // rule: evidence-stop-succeeded
-  if (stop === 'succeeded') return 'its stop has succeeded'
+  // `docker stop || true` also succeeds if the engine is dead.
   // rule: evidence-codes-replace-processes
   if (monitor!.stoppedCodes !== undefined) return undefined
+  // rule: evidence-stop-succeeded
+  if (stop === 'succeeded') return 'its stop has succeeded'
   // rule: evidence-processes-exited
   return isTracked || stop === 'signalled' ? 'its processes have exited' : undefined
 }

@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../context.js'
+import { isCopy } from '../copies/run-state.js'
 import { doubtfulUnit } from '../fencing.js'
 import { addressesOfUnit, reportsFitness } from '../fitness.js'
 import { type AmfState, createAmfState } from '../state.js'
@@ -34,6 +35,9 @@ export function changeBlocker(context: ManagerContext, diff: ModelDiff): string 
       return `component ${component.component.name} of ${name} has failed to stop (corosync-amf explain ${name})`
     if (!context.isReachable(unit) && !hasStopped(context, component))
       return `node ${node} is lost, and may still run ${name} (corosync-amf explain ${node})`
+    // The manager would forget the copy of a unit that is removed.
+    if (context.state.observations !== undefined && diff.units.has(unit.dn) && isCopy(context.copies.of(component)))
+      return `node ${node} may have a copy of ${component.component.name} (corosync-amf explain ${name})`
     // A unit that gives up its work also loses the right to restart it beside a node in doubt.
     const doubtful = diff.units.has(unit.dn)
       ? doubtfulUnit(context, catalog.groups.get(unit.groupDn)!)?.unit

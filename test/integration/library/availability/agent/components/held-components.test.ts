@@ -49,7 +49,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     rmSync(FOLDER, { recursive: true })
   })
 
-  it('may still run after a failed adoption and a failed stop, unless it has a stopped code or no monitor', async () => {
+  it('may still run after a failed adoption and a failed stop, unless it has a stopped code', async () => {
     const outcomes = []
     for (const monitor of [UNCLEAR, 'monitor = /bin/false', 'monitor = /bin/false\nmonitor_stopped_codes = 1', '']) {
       const { dn, units, cleanups, held } = leftBehind(monitor)
@@ -58,7 +58,7 @@ describe('a held component', { timeout: 240_000 }, () => {
       cleanups.stopped(dn)
     }
     const failure = "'/bin/false': exit code 1"
-    assert.deepEqual(outcomes, [failure, failure, undefined, undefined])
+    assert.deepEqual(outcomes, [failure, failure, undefined, failure])
   })
 
   it('has stopped only when its monitor says so, if it was restarted by hand', async () => {

@@ -25,7 +25,7 @@ const ROWS: readonly (readonly [string, Partial<StopFacts>, typeof FAILURES])[] 
   ['a failed stop', {}, []],
   ['a start without a stop', { stop: 'none' }, []],
   ['a successful stop (row 1)', { stop: 'succeeded' }, ORDINARY],
-  ['a successful stop with stopped codes (rows 1 and 2)', { monitor: CODES, stop: 'succeeded' }, [...ORDINARY, 125]],
+  ['a successful stop with stopped codes (row 2)', { monitor: CODES, stop: 'succeeded' }, [7, 125]],
   ['a failed stop with stopped codes (row 2)', { monitor: CODES }, [7, 125]],
   ['tracked processes with stopped codes (row 2)', { monitor: CODES, isTracked: true }, [7, 125]],
   ['a signalled program with stopped codes (row 2)', { monitor: CODES, stop: 'signalled', isTracked: true }, [7, 125]],

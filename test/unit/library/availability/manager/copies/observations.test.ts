@@ -54,7 +54,41 @@ function failOver(side: ManagerSide): readonly string[] {
   return side.obey()
 }
 
+describe('a component in the state unknown, whose engine has crashed', () => {
+  function crashed(): ManagerSide {
+    const side = started(SERVICE.replace('component = a', 'component = engine {\nrun = /e\n}\ncomponent = a'))
+    side.crash('engine', 1)
+    for (const isInconclusive of [false, true]) {
+      const [{ number }] = side.manager.ordersOf({ nodeId: 1, pid: 1 }) as [never]
+      side.submit(1, { do: 'answer', number, isDone: false, isInconclusive })
+    }
+    return side
+  }
+
+  it('restarts in place after the engine', () => {
+    assert.deepEqual(crashed().obey(), ['n1 cleanup engine', 'n1 instantiate engine', 'n1 instantiate a'])
+  })
+
+  it('needs a successful cleanup before it moves', () => {
+    const side = crashed()
+    side.fails = order => order === 'n1 instantiate engine' || order === 'n1 cleanup a'
+    assert.doesNotMatch(side.obey().join(), /n[23]/)
+    side.fails = () => false
+    side.expire('cleanup')
+    assert.deepEqual(side.obey(), ['n1 cleanup a', 'n2 instantiate engine', 'n2 instantiate a'])
+  })
+})
+
 describe('a copy on a standby', () => {
+  it('delays a load that removes its node from the service', () => {
+    const side = started()
+    report(side, RUNNING)
+    side.submit(1, { do: 'replace', model: readModel(SERVICE.replace(' n3', '')) })
+    assert.ok(side.manager.catalog!.components.has(COPY))
+    report(side, STOPPED)
+    assert.ok(!side.manager.catalog!.components.has(COPY))
+  })
+
   for (const observation of [RUNNING, UNKNOWN]) {
     it(`blocks a takeover while it is ${observation.state}, and gets no node fenced`, () => {
       const side = started(FENCED)
