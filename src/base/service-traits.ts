@@ -16,7 +16,7 @@ interface ServiceTraits {
   readonly isTransient: boolean
   /** A holder must have stopped before another node may take its place. */
   readonly isExclusive: boolean
-  /** Who renews the lease under which owners act on their own: their `replica`, or each `owner` by commands. */
+  /** The source of renewals of the lease under which owners act: their `replica`, or each `owner` by commands. */
   readonly leaseRenewal: 'none' | 'replica' | 'owner'
   /** Clients use it by calls and sessions, without a copy of the state. Only these are served over the network. */
   readonly hasSessions: boolean

@@ -48,7 +48,7 @@ export interface TakeoverParts {
 
 export type RunState = 'stopped' | 'running' | 'unknown'
 
-/** What is known of a component on its node. */
+/** The known state of a component on its node. */
 export interface Observation {
   readonly state: RunState
   /** Why, as a clause: `its monitor succeeds`. */
@@ -69,7 +69,7 @@ interface Level5NodeFields {
   copies?: readonly string[]
   /** The components of which the node has yet to find and stop any copy. Unset if its agent does not report that. */
   unprobed?: readonly string[]
-  /** Those of them whose monitor still succeeds after a successful stop. */
+  /** The components whose monitor still succeeds after a successful stop. */
   lingering?: readonly string[]
 }
 

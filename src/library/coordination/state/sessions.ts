@@ -209,7 +209,7 @@ export class SessionTable {
   }
 
   #leftoverOf(owner: Owner): string | undefined {
-    return this.#output.owns?.(owner) ? `session ${owner.pid} has ended, but still owns resources` : undefined
+    return this.#output.owns?.(owner) ? `session ${owner.pid} is closed, but still owns resources` : undefined
   }
 
   #require(violation: string | undefined, fate: CommandFate): void {

@@ -41,7 +41,7 @@ interface ProbeState {
   probed?: Component | undefined
   /** Identifies the latest probe. The result of an earlier periodic one is discarded. */
   number: number
-  /** When the last probe has ended. */
+  /** When the last probe has finished. */
   endedAt: number
   /** The monitor last succeeded while the component ran on another node, which it may have reached. */
   mayBeRemote: boolean

@@ -1,6 +1,6 @@
 // Decides whether a component has stopped on this host: the table in docs/reference/availability.md. Probes, planned
 // stops and the guard's cleanups all ask here, once all tracked processes have exited. In: what was done to the
-// component, and how its monitor has ended. Out: its state, with the evidence.
+// component, and how its monitor has exited. Out: its state, with the evidence.
 
 import type { Observation } from '../../manager/state.js'
 import type { Cleanup, MonitorCommand } from '../guard/guard-messages.js'

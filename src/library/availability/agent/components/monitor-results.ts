@@ -69,7 +69,7 @@ export async function confirmStop(
   }
 }
 
-/** The failure of a stop that has ended without an error. */
+/** The failure of a stop that has finished without an error. */
 export function unconfirmedText({ evidence }: StopVerdict): string {
   return `its monitor does not confirm that it has stopped (${evidence})`
 }

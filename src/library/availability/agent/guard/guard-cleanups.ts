@@ -46,7 +46,7 @@ interface KeptCleanup {
   cleanup: Cleanup
   readonly groups: Set<ProcessFamily>
   running: Promise<CleanupResult> | undefined
-  /** Resolves when the cleanup has ended or used up its time, so that earlier components may stop. */
+  /** Resolves when the cleanup has finished or used up its time, so that earlier components may stop. */
   yielded?: Promise<unknown>
   /** The stop command that the agent has already started for this component. Cleared if it fails. */
   stop?: SpawnedGroup | undefined

@@ -150,7 +150,7 @@ describe('the invariants of sessions', () => {
     table.state = { ...table.state, sessions: [...table.values(), ...table.values()] }
     owning.add(1)
     table.apply({ kind: 'close', id: 1, epoch: 0 }, 1)
-    assert.deepEqual(violations, ['session 1 exists twice', 'session 1 has ended, but still owns resources'])
+    assert.deepEqual(violations, ['session 1 exists twice', 'session 1 is closed, but still owns resources'])
   })
 })
 
