@@ -550,10 +550,11 @@ export class AmfAgent {
     const { number } = order
     const answer = await this.#components.perform(order).then(
       () => ({ isDone: true }),
-      ({ message, isInconclusive }: Error & Partial<StopVerdict>) => ({
+      ({ message, isInconclusive, hasNotRun }: Error & Partial<StopVerdict>) => ({
         isDone: false,
         reason: message,
         ...(isInconclusive && { isInconclusive }),
+        ...(hasNotRun && { hasNotRun }),
       }),
     )
     // Repeat the result, not the order: a component that has started must keep running while nothing is committed.

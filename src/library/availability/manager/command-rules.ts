@@ -21,7 +21,7 @@ const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['swap', 'swapTargets'],
 ])
 
-const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive', FeatureRule>([
+const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive' | 'hasNotRun', FeatureRule>([
   ['leaseMs', 'absentAgents'],
   ['renewsInMemory', 'absentAgents'],
   ['takeover', 'hostFacts'],
@@ -32,6 +32,7 @@ const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive', FeatureRule>([
   ['copies', 'possibleCopies'],
   ['probed', 'possibleCopies'],
   ['isInconclusive', 'runStates'],
+  ['hasNotRun', 'runStates'],
 ])
 
 /** Throws if the level lacks the command, and deletes the fields that it lacks. */

@@ -67,6 +67,12 @@ function hasFailedCleanup(context: ManagerContext, nodeDn: string): boolean {
   return components.some(component => context.component(component).presence === 'termination_failed')
 }
 
+/** A failed cleanup of a component that has never come up only blocks, because each node in turn would be fenced. */
+function cannotStopWork(context: ManagerContext, nodeDn: string): boolean {
+  const states = context.unitsOn(nodeDn).flatMap(unit => unit.components.map(each => context.component(each)))
+  return states.some(({ presence, hasNotRun }) => presence === 'termination_failed' && !hasNotRun)
+}
+
 function mayRunSomething(context: ManagerContext, nodeDn: string): boolean {
   return !context.unitsOn(nodeDn).every(unit => context.hasEnded(unit) || context.isHeld(unit))
 }
@@ -124,7 +130,7 @@ export function needsFence(context: ManagerContext, nodeDn: string): boolean {
   if (missesProbe(context, nodeDn)) return true
   // Where both sides can be quorate, even an idle node would be fenced.
   if (context.state.maintenance !== undefined && context.managedUnitsOn(nodeDn).length === 0) return false
-  if (hasFailedCleanup(context, nodeDn) || context.copies.needsFence(nodeDn)) return true
+  if (cannotStopWork(context, nodeDn) || context.copies.needsFence(nodeDn)) return true
   return isLost(context, nodeDn) && (mayRunSomething(context, nodeDn) || needsConfirmation(context, nodeDn))
 }
 

@@ -80,6 +80,8 @@ export type AmfCommand =
       readonly isDone: boolean
       readonly reason?: string
       readonly isInconclusive?: boolean
+      /** No start has succeeded since the component was last stopped. */
+      readonly hasNotRun?: boolean
     }
   /** Reports a component failure. `reason` is human-readable text. */
   | {

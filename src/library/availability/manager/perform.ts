@@ -119,10 +119,12 @@ function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
 
 function answered(
   context: ManagerContext,
-  { number, isDone, isInconclusive }: AmfCommand & { do: 'answer' },
+  { number, isDone, isInconclusive, hasNotRun }: AmfCommand & { do: 'answer' },
 ): AmfAnswer {
   for (const component of context.catalog.components.values()) {
     if (context.component(component).order?.number !== number) continue
+    if (hasNotRun) context.component(component).hasNotRun = true
+    else delete context.component(component).hasNotRun
     lifecycleOf(context).answered(component, isDone, isInconclusive)
     return DONE
   }

@@ -164,6 +164,11 @@ export interface ComponentState {
   /** True while the component waits for its next start attempt. */
   isDelayed: boolean
   /**
+   * Set if its last cleanup has failed although nothing shows that it has run.
+   * @internal
+   */
+  hasNotRun?: true
+  /**
    * Set if the node has joined with a failed cleanup, and it is unknown which work the component may still be doing.
    */
   isStray?: true

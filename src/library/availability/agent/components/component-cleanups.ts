@@ -194,13 +194,14 @@ export class ComponentCleanups {
     createOcfFolder(component)
     // Beside a possible copy, the exit of the new processes proves nothing until the start has succeeded.
     const wasStopped = !this.has(dn) && !isCopy(this.#findings?.of(dn))
+    const hasNotRun = wasStopped || this.#known.get(dn)?.cleanup.hasNotRun === true
     const { instantiate, terminate } = component.commands
     const leavesProcesses = terminate === undefined || isDeepStrictEqual(this.#trackedStarts.get(dn), instantiate)
     const isStopCommand = cleanupCommandName(component) === 'terminate'
     this.#keep(
       dn,
       component,
-      { isStopCommand, state: 'starting', isTracked: wasStopped && leavesProcesses },
+      { isStopCommand, state: 'starting', isTracked: wasStopped && leavesProcesses, hasNotRun },
       [],
       wasStopped,
     )
@@ -219,7 +220,7 @@ export class ComponentCleanups {
     if (known?.cleanup.state !== 'starting') return
     const isTracked = commands.terminate === undefined || hasProcesses(pid)
     this.#trackedStarts.set(dn, isTracked ? commands.instantiate : undefined)
-    this.#change(known, { state: 'running', isTracked })
+    this.#change(known, { state: 'running', isTracked, hasNotRun: false })
   }
 
   #change(known: KnownCleanup, change: Partial<Cleanup>, isBeforeStart = false): void {
@@ -246,7 +247,7 @@ export class ComponentCleanups {
   #keep(
     dn: string,
     component: Component,
-    how: Pick<Cleanup, 'isStopCommand' | 'state' | 'isPossibleCopy' | 'isTracked'>,
+    how: Pick<Cleanup, 'isStopCommand' | 'state' | 'isPossibleCopy' | 'isTracked' | 'hasNotRun'>,
     groups: Leftover['groups'] = [],
     wasStopped = false,
   ): void {
@@ -350,7 +351,10 @@ export class ComponentCleanups {
     const finding = this.#findings?.of(dn)
     if (hasFailed && !isPossibleCopy) {
       if (isCopy(finding)) this.#findings!.set(dn, { ...finding!, isStuck: true })
-      throw Object.assign(new Error(reason), { isInconclusive: verdict?.isInconclusive === true })
+      throw Object.assign(new Error(reason), {
+        isInconclusive: verdict?.isInconclusive === true,
+        hasNotRun: verdict?.hasNotRun === true,
+      })
     }
     if (hasFailed) this.warn(`it may have a copy of ${dn}, whose stop has failed: ${reason}. ${COPY_REMEDY}`)
     // The guard forgets a possible copy even if its stop fails, so only a verdict ends one.

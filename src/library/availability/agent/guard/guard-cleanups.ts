@@ -56,6 +56,8 @@ interface KeptCleanup {
   /** Why the latest write of the run record has failed. */
   recordFailure?: string | undefined
   hasFailed: boolean
+  /** The verdict of the last cleanup. */
+  verdict?: StopVerdict | undefined
 }
 
 export class GuardCleanups {
@@ -75,8 +77,9 @@ export class GuardCleanups {
     return this.#kept.size === 0
   }
 
+  /** True if a failed cleanup calls for a reset of this host, even under a valid lease. */
   get hasFailure(): boolean {
-    return [...this.#kept.values()].some(({ hasFailed }) => hasFailed)
+    return [...this.#kept.values()].some(({ hasFailed, verdict }) => hasFailed && !verdict?.hasNotRun)
   }
 
   keep(key: string, cleanup: Cleanup, groups: readonly FamilyIdentity[] = [], isBeforeStart = false): void {
@@ -222,9 +225,9 @@ export class GuardCleanups {
     const isConfirmed = kept.hasFailed && kept.isRecorded && !findRecordFile(kept.cleanup.file!)
     const stopping = stopComponent(kept, isConfirmed, isInOrder ? this.#runLater(key) : undefined, deadline)
     const running = stopping.then(async ({ failure, command }) => {
-      const result = failure !== undefined || isConfirmed ? { failure } : await confirm(kept, command)
+      const result: CleanupResult = failure !== undefined || isConfirmed ? { failure } : await confirm(kept, command)
       const hasFailed = result.failure !== undefined && !kept.cleanup.isPossibleCopy
-      Object.assign(kept, { running: undefined, hasFailed })
+      Object.assign(kept, { running: undefined, hasFailed, verdict: result.verdict })
       if (!hasFailed && this.#kept.get(key) === kept) this.drop(key)
       return result
     })
@@ -321,8 +324,9 @@ async function confirm(kept: KeptCleanup, command: CommandResult | undefined): P
   if (stop === 'succeeded') Object.assign(kept, { stop: undefined, cleanup: afterStop(cleanup) })
   // rule: monitor-judges-failed-stop
   const verdict = await confirmStop(facts, deadline, each => runWithin(groups, each))
+  const hasNotRun = verdict.isInconclusive === true && cleanup.hasNotRun === true
   if (verdict.state !== 'stopped')
-    return { failure: stop === 'failed' ? command!.text : unconfirmedText(verdict), verdict }
+    return { failure: stop === 'failed' ? command!.text : unconfirmedText(verdict), verdict: { ...verdict, hasNotRun } }
   if (stop === 'failed')
     logFromGuard(
       `${cleanup.component} has stopped (${verdict.evidence}), so its failed stop is ignored: ${command!.text}`,

@@ -58,6 +58,8 @@ export interface LaunchedCommand {
 export interface StopVerdict extends Observation {
   /** Its processes have exited and its plain monitor has failed ordinarily, but that proves nothing. */
   readonly isInconclusive?: boolean
+  /** Nor has any start succeeded since it was stopped. The cause may be a typo, which would get every node fenced. */
+  readonly hasNotRun?: boolean
 }
 
 /** The steps to stop a component that may be running. */
@@ -86,6 +88,8 @@ export interface Cleanup {
   readonly hadProcesses?: boolean
   /** The start has left processes, and no administrator can have replaced them since. */
   readonly isTracked?: boolean
+  /** No start has succeeded since the component was last known to be stopped. */
+  readonly hasNotRun?: boolean
   /** Set beside the state `unknown` if the stop command is the reason for it. */
   readonly hasStopSucceeded?: boolean
   /** The path of the component's run record (run-records.ts). */

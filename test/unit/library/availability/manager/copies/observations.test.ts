@@ -79,6 +79,28 @@ describe('a component in the state unknown, whose engine has crashed', () => {
   })
 })
 
+describe('a failed cleanup of a component that has never come up', () => {
+  it('blocks the service, and gets its node fenced only when that is lost', () => {
+    const side = started(FENCED)
+    side.submit(1, { do: 'leave' })
+    const orders = () => side.manager.ordersOf({ nodeId: 2, pid: 2 })
+    for (let [order] = orders(); order !== undefined; [order] = orders()) {
+      const isCleanup = order.kind === 'cleanup'
+      side.submit(2, {
+        do: 'answer',
+        number: order.number,
+        isDone: false,
+        isInconclusive: isCleanup,
+        hasNotRun: isCleanup,
+      })
+    }
+    assert.deepEqual([side.obey(), side.submit(3, { do: 'fence', node: 'n2' }).isDone], [[], false])
+    assert.match(side.explain(INSTANCE), /corosync-amf repair s-n2/)
+    side.lose(2)
+    assert.ok(side.submit(3, { do: 'fence', node: 'n2' }).isDone)
+  })
+})
+
 describe('a copy on a standby', () => {
   it('delays a load that removes its node from the service', () => {
     const side = started()
