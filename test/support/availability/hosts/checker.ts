@@ -19,6 +19,7 @@ export type Note =
   | 'recovered unattended'
   | `advised ${string}`
   | 'fenced'
+  | 'unmonitored exit'
   | 'start over a local copy'
   | 'reported copy'
   | 'stop on a standby'
@@ -37,6 +38,8 @@ export class Checker {
   readonly #world: World
   /** The copies whose failed cleanup the manager has known of. No lease covers them. */
   readonly #stuck = new Set<Copy>()
+  /** The hosts that have begun a stop at level 5, where a plain finding may get them fenced. */
+  readonly #earlyStops = new Set<Host>()
 
   constructor(world: World) {
     this.#world = world
@@ -55,14 +58,16 @@ export class Checker {
   }
 
   stopping(host: Host): void {
+    if (this.#world.log.level < GATE_LEVEL) this.#earlyStops.add(host)
     if ((this.#world.active ?? host) !== host) this.notes.add('stop on a standby')
   }
 
   fencing(host: Host): void {
     const { type, log } = this.#world
     this.notes.add('fenced')
+    const isOldPolicy = log.level < GATE_LEVEL || this.#earlyStops.has(host)
     const isAnswering = host.isConnected && this.#world.hasJoined(host)
-    if (isAnswering && type.monitor !== 'built-in' && !host.workload.wasStarted && log.level >= GATE_LEVEL)
+    if (isAnswering && type.monitor !== 'built-in' && !host.workload.wasStarted && !isOldPolicy)
       this.#world.fail(`needless fence: the standby ${host.name} answers, and has only a plain monitor`)
   }
 
@@ -105,7 +110,9 @@ export class Checker {
       const { copy } = sender.workload
       if (copy !== undefined && copy.process.startedAt <= sender.probesSince) this.expectProbe(sender)
     }
-    if (command.operation === 'unlock' || (command.do === 'maintenance' && !command.isOn)) {
+    // Addresses are watched all the time, so `unlock` does not probe them.
+    const isUnlock = command.operation === 'unlock' && sender.workload.main === 'server'
+    if (isUnlock || (command.do === 'maintenance' && !command.isOn)) {
       for (const host of hosts) if (this.#world.hasJoined(host) || command.do === 'maintenance') this.expectProbe(host)
     }
     for (const host of hosts) {

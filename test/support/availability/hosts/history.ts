@@ -6,6 +6,7 @@ import type { explainAmf } from '../../../../src/library/availability/manager/ex
 import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { type Case, parseCase } from './cases.js'
 import { GATE_LEVEL, type Note } from './checker.js'
+import { hasKey } from './component-types.js'
 import { confirmDown, EVENTS, type EventName, repair, resume } from './events.js'
 import { NAMED_CASES } from './named-cases.js'
 import type { ShippedCode } from './shipped-code.js'
@@ -72,9 +73,9 @@ async function endFaults(world: World): Promise<void> {
     const { workload } = host
     Object.assign(workload, { outcomes: { ...HEALTHY }, isEngineDead: false })
     if (workload.copy !== undefined) workload.copy.isHung = false
-    // An undiscovered copy would hide the crash of the active server from a monitor that reaches it.
-    if (world.type.monitor === 'remote' && world.type.isUnprobed && workload.copy?.origin === 'hand')
-      workload.copy.process.kill()
+    // A copy that breaks an assumption is a fault too, if it misleads the monitors of other nodes.
+    const stray = world.type.monitor === 'remote' && host !== world.active ? workload.copy : undefined
+    if (stray !== undefined && world.checker.excuseOf(host, stray) !== undefined) stray.process.kill()
     const isAway = host.isOn && !host.isConnected && (!host.isLeaving || host.daemon !== undefined)
     if (isAway) host.restore()
     if (isAway || world.active === undefined || (workload.copy !== undefined && host !== world.active)) world.progress()
@@ -102,9 +103,18 @@ async function recover(world: World): Promise<void> {
     const advice = explain(world)
     if (round === ADVICE_ROUNDS) throw new Error(`no recovery: ${advice}`)
     world.tell?.(`== explain: ${advice}`)
-    if (!follow(world, advice)) await world.until(isBack, RETRY_MS)
+    if (!follow(world, advice) && !restartUnmonitored(world)) await world.until(isBack, RETRY_MS)
     await settleWithMajority(world)
   }
+}
+
+/** Without a monitor, nothing notices the exit of a server that a start script has not left behind. */
+function restartUnmonitored(world: World): boolean {
+  const host = world.hosts.find(each => world.presenceOn(each) === 'instantiated' && each.workload.copy === undefined)
+  if (host === undefined || world.type.monitor !== 'none' || hasKey(world.type, 'run')) return false
+  world.checker.notes.add('unmonitored exit')
+  world.administer(amf => amf.restart(`web-${host.name}`))
+  return true
 }
 
 /** Makes true what a command states, and runs it. Returns false if the advice names none. */

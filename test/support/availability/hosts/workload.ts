@@ -175,7 +175,8 @@ export class Workload {
       if (isForeground && hasEngine) this.#attach(command, server)
     } else if (this.copy.origin === 'hand') {
       this.#host.world.checker.notes.add('start over a local copy')
-      this.copy.origin = 'replacement'
+      // Only the success of the monitor makes it the manager's own.
+      if (this.outcomes.monitor === 'ok') this.copy.origin = 'replacement'
     }
     if (start === 'fail') exit(1)
     else if (start === 'ok' && !isForeground) exit(0)

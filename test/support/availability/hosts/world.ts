@@ -25,6 +25,8 @@ const QUIET_MS = MONITOR_INTERVAL_MS + MONITOR_TIMEOUT_MS + 300
 /** A ring change, a lease, and the wait for an absent node. */
 const SETTLE_MAX_MS = 60_000
 const STEP_MS = 100
+/** Apart from heartbeats. Only agents that retry without a pause need more. */
+const COMMITS_MAX = 2000
 
 export class World {
   readonly scheduler = new Scheduler()
@@ -41,6 +43,7 @@ export class World {
   onReaction: ((isStart: boolean) => void) | undefined
   #progressAt = 0
   #edition = 0
+  #commits = 0
 
   constructor(code: ShippedCode, type: ComponentType, fencing: Fencing, tell?: (line: string) => void) {
     this.code = code
@@ -84,6 +87,7 @@ export class World {
 
   #committed(host: Host, text: string, { isDone, reason }: AmfAnswer): void {
     if (text.startsWith('{"do":"alive"')) return
+    if (++this.#commits > COMMITS_MAX) this.fail(`busy loop: ${host.name} keeps submitting ${text.slice(0, 40)}`)
     if (this.tell !== undefined) {
       const brief = text.replace(/"model":.*|"endsWithinMs".*"stopMs":\d+},|,"at":\d+|,safSg=web,safApp=web|"/g, '')
       host.tell(`commits ${brief}${isDone ? '' : `, refused: ${reason}`}`)
