@@ -12,6 +12,7 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { probeIdOf } from '../manager/copies/probe-rounds.js'
 import type { EarlyReport } from '../manager/copies/records.js'
+import { FAILED_CLEANUP } from '../manager/copies/run-state.js'
 import { seconds } from '../manager/explanations/words.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { addressesOfUnit } from '../manager/fitness.js'
@@ -43,6 +44,7 @@ import { CoordinationSocket } from './registration/coordination-socket.js'
 import { EventLog } from './reporting/event-log.js'
 import { startMonitoring } from './reporting/monitoring.js'
 
+const REFUSED_MS = 200
 const AGAIN_MS = 1000
 const LOOK_MS = 20
 /** The kernel feeds a watchdog once more when the process that holds it is killed. */
@@ -187,8 +189,16 @@ export class AmfAgent {
     if (hasEnded) await this.#watchdog.use(undefined)
     if (hasEnded && this.#hasJoined)
       await this.submit({ do: 'leave', ...this.#components.findings.fields }).catch(() => {})
+    else if (this.#hasJoined && this.#service.isActive) await this.#reportFailures()
     this.#hasJoined = false
     await this.#components.close()
+  }
+
+  /** Without this last report, the end of the lease would count as a stop. */
+  async #reportFailures(): Promise<void> {
+    if (!hasRule(this.#service.replica.level, 'runStates')) return
+    const observed = Object.fromEntries(this.#failures.map(({ component }) => [component, FAILED_CLEANUP]))
+    await this.submit({ do: 'copies', observed }).catch(() => {})
   }
 
   async #withdraw(): Promise<void> {
@@ -518,6 +528,8 @@ export class AmfAgent {
       return start
     }
     this.#logRefusal(reason)
+    // Each commit causes another attempt, so two agents that are refused would keep each other busy.
+    await pause(REFUSED_MS)
     return undefined
   }
 

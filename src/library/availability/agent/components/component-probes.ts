@@ -294,7 +294,7 @@ export class ComponentProbes {
     state.stopAt = hostClock() + backoffMs(state.stops++)
     // Below level 6, a lost node's copy is remembered only as a failed cleanup.
     // rule: remote-reply-proves-nothing
-    const mayFence = !isPlain || (!context?.has('runStates') && !hasGap && !isPeriodic)
+    const mayFence = !isPlain || (!context?.has('runStates') && !hasGap && !isPeriodic && !runsElsewhere(context, dn))
     cleanups.found(dn, component, { state: copy.hasRun ? 'running' : 'unknown', isPossibleCopy: !mayFence })
     return true
   }
