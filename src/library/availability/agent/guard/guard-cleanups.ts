@@ -42,6 +42,13 @@ interface CleanupResult {
   readonly verdict?: StopVerdict
 }
 
+/** The cleanups of the components that a unit has started after this one. */
+interface LaterCleanups {
+  readonly done: Promise<unknown>
+  /** The sum of the timeouts of their commands. */
+  readonly commandMs: number
+}
+
 interface KeptCleanup {
   cleanup: Cleanup
   readonly groups: Set<ProcessFamily>
@@ -239,13 +246,16 @@ export class GuardCleanups {
     return running
   }
 
-  #runLater(key: string): Promise<unknown> {
+  #runLater(key: string): LaterCleanups {
     const all = [...this.#kept].filter(([, { cleanup }]) => cleanup.unit === this.#kept.get(key)!.cleanup.unit)
     // rule: cleanups-reverse-the-starts
     const later = all.slice(all.findIndex(([each]) => each === key) + 1)
     const awaited = later.filter(([, { cleanup }]) => !cleanup.expires)
     for (const [each] of awaited) this.cleanUp(each, true)
-    return Promise.all(awaited.map(([, { yielded }]) => yielded))
+    return {
+      done: Promise.all(awaited.map(([, { yielded }]) => yielded)),
+      commandMs: awaited.reduce((sum, [, { cleanup }]) => sum + (cleanup.command?.timeoutMs ?? 0), 0),
+    }
   }
 }
 
@@ -281,27 +291,29 @@ async function terminate({ cleanup: { graceMs }, groups }: KeptCleanup, deadline
 async function stopComponent(
   kept: KeptCleanup,
   isConfirmed: boolean,
-  turn: Promise<unknown> | undefined,
+  later: LaterCleanups | undefined,
   deadline: () => number,
 ): Promise<{ readonly failure: string | undefined; readonly command: CommandResult | undefined }> {
   const { cleanup, groups } = kept
   if (!stopsBeforeKill(cleanup)) {
     if (!cleanup.isStopCommand && cleanup.graceMs !== undefined) {
-      // Later components stop first, but may use only half of this one's time.
+      // Later components stop first, and their commands may need this one. Beyond that they get half of its time.
       const since = hostClock()
-      await awaitUntil(turn, () => (since + deadline()) / 2)
+      await awaitUntil(later?.done, () =>
+        Math.max(Math.min(since + (later?.commandMs ?? 0), deadline()), (since + deadline()) / 2),
+      )
       await terminate(kept, deadline)
     }
     await killFamilies(groups)
   }
-  await turn
+  await later?.done
   // rule: stop-runs-once
   const begun = kept.stop
   const { command } = cleanup
   let result = isConfirmed || command === undefined ? undefined : await runWithin(groups, command, begun)
   // A stop command may hang on a frozen process, so kill it and retry. Ordered cleanups have no time for a retry.
   // rule: hung-stop-is-repeated
-  if (result !== undefined && result.outcome === undefined && stopsBeforeKill(cleanup) && turn === undefined) {
+  if (result !== undefined && result.outcome === undefined && stopsBeforeKill(cleanup) && later === undefined) {
     await killFamilies(groups)
     result = await runWithin(groups, command!)
   }

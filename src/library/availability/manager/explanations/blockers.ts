@@ -163,10 +163,13 @@ export class Blockers {
         .find(each => each !== unit)
       const isTwice = this.#context.copies.of(stuck)?.isStuck && elsewhere !== undefined
       const twice = isTwice ? `, beside the active unit on ${this.words(elsewhere.nodeDn)}` : ''
+      const load = this.#context.component(stuck).hasNotRun
+        ? ' If amf.conf is wrong, load the right file with --force before a repair.'
+        : ''
       const fencing = needsFence(this.#context, unit.nodeDn) ? this.#fencingOf(unit.nodeDn) : ''
       return {
         cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run${twice}${fencing}`,
-        step: `The cleanup is retried, and no unit takes over until it succeeds. Or stop it on ${this.words(unit.nodeDn)}, then: ${repair}`,
+        step: `The cleanup is retried, and no unit takes over until it succeeds.${load} Or stop it on ${this.words(unit.nodeDn)}, then: ${repair}`,
       }
     }
     const { retryAfterMs } = this.#context.catalog.groups.get(unit.groupDn)!.group

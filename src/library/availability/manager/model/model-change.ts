@@ -35,8 +35,9 @@ export function changeBlocker(context: ManagerContext, diff: ModelDiff): string 
       return `component ${component.component.name} of ${name} has failed to stop (corosync-amf explain ${name})`
     if (!context.isReachable(unit) && !hasStopped(context, component))
       return `node ${node} is lost, and may still run ${name} (corosync-amf explain ${node})`
-    // The manager would forget the copy of a unit that is removed.
-    if (context.state.observations !== undefined && diff.units.has(unit.dn) && isCopy(context.copies.of(component)))
+    // The manager would forget the copy of a component that is removed or renamed.
+    const isRemoved = diff.units.has(unit.dn) || diff.removed.has(component.dn)
+    if (context.state.observations !== undefined && isRemoved && isCopy(context.copies.of(component)))
       return `node ${node} may have a copy of ${component.component.name} (corosync-amf explain ${name})`
     // A unit that gives up its work also loses the right to restart it beside a node in doubt.
     const doubtful = diff.units.has(unit.dn)

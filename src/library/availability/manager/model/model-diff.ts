@@ -12,6 +12,8 @@ export interface ModelDiff {
   readonly units: ReadonlySet<string>
   /** The components that stop while their unit keeps its role. */
   readonly components: ReadonlySet<string>
+  /** The components that the next model lacks, or has under another name. */
+  readonly removed: ReadonlySet<string>
 }
 
 /** A lower value may leave no room for the current assignments. */
@@ -47,7 +49,7 @@ export function diffModels(old: Catalog, next: Catalog): ModelDiff {
       else for (const { dn } of changed) components.add(dn)
     }
   }
-  return { units, components }
+  return { units, components, removed: new Set([...old.components.keys()].filter(dn => !next.components.has(dn))) }
 }
 
 function keepsRoles(old: CatalogGroup, next: CatalogGroup): boolean {

@@ -130,7 +130,11 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
     const alone = (text: string): string => text.replace(DISK, '')
     assert.deepEqual(await standby(t, { level: V0_2_LEVEL }).probe(), [])
     assert.deepEqual(await standby(t, { edit: alone }).probe(), [])
-    assert.match(`${await standby(t, { level: V0_2_LEVEL, edit: alone }).probe()}`, /stop': exit code 1$/)
+    assert.deepEqual(await standby(t, { level: V0_2_LEVEL, edit: alone }).probe(), [])
+    const { side, probe } = standby(t, { level: V0_2_LEVEL, edit: alone })
+    side.submit(1, { do: 'administer', operation: 'lock', name: 'safSi=s,safApp=s' })
+    side.obey()
+    assert.match(`${await probe()}`, /stop': exit code 1$/)
   })
 
   it('reports a copy until three failures in a row, of which an unclear result is none', async t => {

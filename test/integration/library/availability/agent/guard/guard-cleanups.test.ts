@@ -20,6 +20,7 @@ import type { Cleanup } from '../../../../../../src/library/availability/agent/g
 import { killFamilies, spawnGroup } from '../../../../../../src/library/availability/agent/guard/guard-processes.js'
 import { findRecordFile, writeRecordFile } from '../../../../../../src/library/availability/agent/guard/record-files.js'
 import { openRunFolder, readLeftovers } from '../../../../../../src/library/availability/agent/guard/run-records.js'
+import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
@@ -47,6 +48,18 @@ function run(cleanup: Cleanup, groups: number[] = []): Promise<string | undefine
 }
 
 after(() => rmSync(FOLDER, { recursive: true }))
+
+describe('a foreground program', { timeout: 240_000 }, () => {
+  it('runs until the stop command of a later component has finished, which may need it', async () => {
+    // The deadline stays a little ahead, so half of the time has passed almost at once.
+    const cleanups = new GuardCleanups(() => hostClock() + 50)
+    cleanups.keep('engine', { component: 'e', unit: 'u', isStopCommand: false, state: 'running', graceMs: 1000 })
+    const { family } = cleanups.spawn('engine', shell('exec sleep 1000'))
+    cleanups.keep('c', stopWith(`sleep 0.5; kill -0 ${family!.pid}`))
+    await cleanups.runAll()
+    assert.deepEqual([cleanups.isEmpty, family!.isAlive], [true, false])
+  })
+})
 
 describe('the cleanups of a guard', { timeout: 240_000 }, () => {
   it('reverse the starts, and run once', async () => {

@@ -102,13 +102,17 @@ describe('a failed cleanup of a component that has never come up', () => {
 })
 
 describe('a copy on a standby', () => {
-  it('delays a load that removes its node from the service', () => {
-    const side = started()
-    report(side, RUNNING)
-    side.submit(1, { do: 'replace', model: readModel(SERVICE.replace(' n3', '')) })
-    assert.ok(side.manager.catalog!.components.has(COPY))
-    report(side, STOPPED)
-    assert.ok(!side.manager.catalog!.components.has(COPY))
+  it('delays a load that removes its node from the service, or renames it', () => {
+    for (const text of [SERVICE.replace(' n3', ''), SERVICE.replace('= a', '= b')]) {
+      const side = started()
+      report(side, RUNNING)
+      side.submit(1, { do: 'replace', model: readModel(text) })
+      assert.deepEqual(side.obey(), [])
+      assert.ok(side.manager.catalog!.components.has(COPY))
+      report(side, STOPPED)
+      side.obey()
+      assert.ok(!side.manager.catalog!.components.has(COPY))
+    }
   })
 
   for (const observation of [RUNNING, UNKNOWN]) {
