@@ -10,7 +10,8 @@ export function startViolations(context: ManagerContext): ReadonlyMap<string, st
     const active = parts.filter(part => part.mayBeActive || part.state === 'active' || part.order?.to === 'active')
     const units = new Set(active.map(({ unit }) => unit))
     if (units.size > 1 && context.catalog.groups.get(groupDn)!.group.redundancy !== 'nwayactive')
-      for (const { component } of active) violations.set(component, `${[...units].sort().join(' and ')} are active for ${dn}`)
+      for (const { component } of active)
+        violations.set(component, `${[...units].sort().join(' and ')} are active for ${dn}`)
     for (const { component, mayBeActive } of active)
       if (!mayBeActive) violations.set(component, `${component} has active work of ${dn}, but counts as stopped`)
   }
