@@ -46,6 +46,24 @@ export const NAMED_CASES = {
     'daemon/none/copy-n2,after,maintenance-restart/n2:ok,fail,missing',
     STOP,
   ),
+  neverUp: named('a component that never comes up gets no node fenced', 'container/fence/swap-n2/n2:fail,fail,fail'),
+  neverUpWatchdog: named(
+    'a component that never comes up resets no node',
+    'container/watchdog/swap-n2/n2:fail,fail,fail',
+  ),
+  failedShutdown: named(
+    'a node reports a failed cleanup before it exits',
+    'remote-monitor/none/adopt,during,leave-n1/n1:ok,fail,ok',
+    STOP,
+    'advised confirm-down',
+    'advised repair',
+  ),
+  joinAtLevel5: named(
+    'a monitor that reaches the active node fences no standby at level 5',
+    'remote-monitor/fence/boot-copy-n2,after,upgrade',
+    STOP,
+    UP,
+  ),
   localCopy: named('a node stops its copy before it starts', 'daemon/fence/copy-n2,after,swap-n2', UP),
   deadClient: named(
     'with stopped codes, the exit of a client proves nothing',
