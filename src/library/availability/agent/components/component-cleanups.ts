@@ -48,6 +48,8 @@ interface KnownCleanup {
   needsProbe?: boolean
   /** True if the component was known to be stopped when this agent started it. */
   readonly wasStopped?: boolean
+  /** The verdict of its last cleanup. With one, all its tracked processes have exited. */
+  verdict?: StopVerdict | undefined
 }
 
 export interface CleanupFailure {
@@ -195,6 +197,8 @@ export class ComponentCleanups {
     // Beside a possible copy, the exit of the new processes proves nothing until the start has succeeded.
     const wasStopped = !this.has(dn) && !isCopy(this.#findings?.of(dn))
     const hasNotRun = wasStopped || this.#known.get(dn)?.cleanup.hasNotRun === true
+    // Cleanups run in the reverse order of their registration, so a restart in place must register again.
+    if (this.#known.get(dn)?.verdict !== undefined) this.#drop(dn)
     const { instantiate, terminate } = component.commands
     const leavesProcesses = terminate === undefined || isDeepStrictEqual(this.#trackedStarts.get(dn), instantiate)
     const isStopCommand = cleanupCommandName(component) === 'terminate'
@@ -301,11 +305,15 @@ export class ComponentCleanups {
     return verdict
   }
 
+  #drop(name: string): void {
+    dropCleanup(this.#known.get(name)!.key)
+    this.#known.delete(name)
+  }
+
   stopped(name: string, observation: Observation = CLEANED_UP): void {
     const known = this.#known.get(name)
     if (known === undefined) return
-    dropCleanup(known.key)
-    this.#known.delete(name)
+    this.#drop(name)
     if (!this.has(known.cleanup.component)) this.#findings?.set(known.cleanup.component, observation)
   }
 
@@ -349,6 +357,7 @@ export class ComponentCleanups {
     const reason = `${outcome ?? 'the guard does not respond'}`
     const { component: dn, isPossibleCopy } = cleanup
     const finding = this.#findings?.of(dn)
+    known.verdict = verdict
     if (hasFailed && !isPossibleCopy) {
       if (isCopy(finding)) this.#findings!.set(dn, { ...finding!, isStuck: true })
       throw Object.assign(new Error(reason), {

@@ -162,8 +162,6 @@ export class GuardCleanups {
   spawn(key: string | undefined, command: GuardedCommand): SpawnedGroup {
     const kept = this.#kept.get(key ?? '')
     if (kept?.running !== undefined) return notStarted('it is being cleaned up')
-    // A restart in place follows a failed cleanup.
-    if (kept?.hasFailed && kept.cleanup.state === 'starting') Object.assign(kept, { hasFailed: false, stop: undefined })
     const isStart = kept?.isBeforeStart === true
     if (isStart && kept.recordFailure !== undefined) return notStarted(kept.recordFailure)
     const spawned = spawnGroup(command)

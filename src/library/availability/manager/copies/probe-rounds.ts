@@ -25,11 +25,13 @@ export function isReportable(catalog: Catalog, each: CatalogComponent, { state, 
 /** The components of these groups that may start, and run on no node. */
 export function startableComponents(context: ManagerContext, groups: readonly CatalogGroup[]): readonly string[] {
   const { state, catalog } = context
+  const isOff = (each: CatalogComponent): boolean =>
+    state.observations === undefined ? context.component(each).presence === 'uninstantiated' : context.isIdle(each)
   return groups
     .filter(({ dn, instances }) => !context.isMaintained(dn) && instances.some(each => !state.admin.has(each.dn)))
     .filter(({ units }) => units.some(({ around }) => around.every(dn => !state.admin.has(dn))))
     .flatMap(({ units }) => units.flatMap(({ components }) => components.map(({ dn }) => dn)))
-    .filter(dn => peersOf(catalog, dn).every(each => context.component(each).presence === 'uninstantiated'))
+    .filter(dn => peersOf(catalog, dn).every(isOff))
 }
 
 /** The components of the same name in all units of the group. */

@@ -49,6 +49,29 @@ function run(cleanup: Cleanup, groups: number[] = []): Promise<string | undefine
 
 after(() => rmSync(FOLDER, { recursive: true }))
 
+describe('a component that restarts in place after its engine', { timeout: 240_000 }, () => {
+  it('is still cleaned up before that engine', async () => {
+    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'restarts')
+    const stops = join(FOLDER, 'stop-order')
+    const block = (name: string) =>
+      `component = ${name} {\nstart = /bin/true\nstop = /bin/sh -c 'echo ${name} >>${stops}; exit 1'\nmonitor = /bin/false\n}\n`
+    const model = readModel(`service = s {\nnodes = n1\n${block('engine')}${block('box')}}`)
+    const [engine, box] = model.applications[0]!.groups[0]!.units[0]!.components
+    const cleanups = new ComponentCleanups(() => {})
+    cleanups.starting('box,u', box!)
+    cleanups.started('box,u', box!, undefined)
+    await assert.rejects(
+      cleanups.run('box,u', false, () => undefined),
+      { isInconclusive: true },
+    )
+    cleanups.starting('engine,u', engine!)
+    cleanups.starting('box,u', box!)
+    await cleanups.run('engine,u', true, () => undefined)
+    cleanups.stopped('box,u')
+    assert.equal(readFileSync(stops, 'utf8'), 'box\nbox\nengine\n')
+  })
+})
+
 describe('a foreground program', { timeout: 240_000 }, () => {
   it('runs until the stop command of a later component has finished, which may need it', async () => {
     // The deadline stays a little ahead, so half of the time has passed almost at once.
