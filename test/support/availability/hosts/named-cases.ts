@@ -20,6 +20,10 @@ export const NAMED_CASES = {
   stopSucceeded: named('a successful stop and a failed monitor allow a move', 'container/fence/swap-n2', UP),
   stoppedCode: named('a stopped code excuses a failed stop', 'container-codes/fence/crash-n1,after,crash-n1', UP),
   notStarted: named('a standby without its monitor blocks nothing', 'daemon/fence/lock/n2:ok,missing,missing', UP),
+  unlockAfterFailure: named(
+    'an unlock probes although a start has failed',
+    'daemon/none/swap-n2,after,lock-copy/n2:fail,ok,hang',
+  ),
   processesExited: named('a crashed daemon moves although its stop fails', 'daemon/fence/crash-n1,after,crash-n1', UP),
   noMonitor: named('a stop counts by itself without a monitor', 'no-monitor/fence/swap-n2', UP),
   noProbe: named('a monitor with probe = no does not run on standbys', 'no-probe/fence/swap-n2', UP),
