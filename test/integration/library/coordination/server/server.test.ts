@@ -245,6 +245,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
       cluster: fakeCluster(new FakeCpg(), 1).cluster,
       level: 1,
       stateTime: 0,
+      violations: { count: 0 },
       now: () => undefined,
       open: async () => {},
       clients: {
