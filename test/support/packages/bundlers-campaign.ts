@@ -76,7 +76,7 @@ describe('a stateDir survives a crash', () => {
   })
 
   it('in a bundle of Rollup', async t => {
-    await run('npx', 'rollup', 'main.mjs', '--plugin=node-resolve', '--file=rollup/main.mjs')
+    await run('npx', 'rollup', 'main.mjs', '--plugin=node-resolve', '--inlineDynamicImports', '--file=rollup/main.mjs')
     t.diagnostic(await deploy('rollup', 'main.mjs'))
   })
 
