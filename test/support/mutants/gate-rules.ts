@@ -92,6 +92,12 @@ export const GATE_RULES: readonly GateRule[] = [
     CASES.refusedStop,
     TWICE,
   ),
+  rule(
+    'a standby needs no stopped code after maintenance mode',
+    skip('evidence-maintenance-needs-stopped-code'),
+    CASES.movedContainer,
+    TWICE,
+  ),
   rule('a timeout before a leave is a finding', set('leave-probe-needs-success', '$1'), CASES.hungLeave, OTHER_RESULT),
   rule('a periodic timeout is a finding', skip('periodic-probe-needs-success'), CASES.hungPeriodicProbe, OTHER_RESULT),
   rule(

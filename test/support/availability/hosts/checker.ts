@@ -164,7 +164,8 @@ export class Checker {
     if (copy.origin === 'manager') return false
     if (type.isUnprobed) return copy.origin === 'hand' || hasKey(type, 'run')
     if (copy.origin === 'replacement' || copy.isReported) return false
-    const isHidden = copy.wasMonitorMissing || (type.monitor !== 'built-in' && copy.hasMonitorLied)
+    const needsCode = type.monitor === 'built-in' || (type.stoppedCode !== undefined && copy.isPermitted)
+    const isHidden = copy.wasMonitorMissing || (!needsCode && copy.hasMonitorLied)
     return isHidden || !copy.isProbeOwed
   }
 

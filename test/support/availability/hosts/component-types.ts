@@ -64,6 +64,7 @@ export const TYPES = {
   address: { keys: [], monitor: 'built-in', hasAddress: true },
   'address-daemon': { keys: SCRIPTS, monitor: 'local', isStopStrict: true, hasAddress: true },
   'engine-container': { keys: SCRIPTS, monitor: 'local', hasEngine: true, managesEngine: true },
+  'engine-codes': { keys: [...SCRIPTS, CODES], monitor: 'local', hasEngine: true, managesEngine: true, stoppedCode: 3 },
   'two-services': { keys: SCRIPTS, monitor: 'local', hasEngine: true, hasNeighbour: true },
 } as const satisfies Record<string, ComponentType>
 

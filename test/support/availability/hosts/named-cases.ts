@@ -95,6 +95,16 @@ export const NAMED_CASES = {
     'fenced',
     UP,
   ),
+  movedContainer: named(
+    'a container that was moved in maintenance mode needs a stopped code',
+    'container-codes/fence/maintenance-move/n2:ok,fail,fail',
+  ),
+  standbyWithoutEngine: named(
+    'a standby whose engine is a stopped component needs no stopped code',
+    'engine-codes/fence/adopt,after,power-n1',
+    'fenced',
+    UP,
+  ),
   hungAdopted: named('an adopted daemon is killed when it hangs', 'ocf/fence/adopt,after,hang-n1', UP),
   unlock: named('unlock waits for the probes', 'daemon/fence/lock-copy,before,resume', UP),
   leave: named('a node stops its copy before it leaves', 'daemon/fence/lock-copy,before,leave-n2', UP),

@@ -2,6 +2,7 @@
 // their outcomes, and an administrator's actions. Out: exit codes, and each start for the checker.
 
 import type { Task } from '../../simulation/scheduler.js'
+import { GATE_LEVEL } from './checker.js'
 import { type ComponentType, hasKey } from './component-types.js'
 import type { Host } from './host.js'
 import { HostProcess } from './kernel.js'
@@ -30,6 +31,8 @@ export class Copy {
   isReportedAlone = false
   /** It ran before an occasion at which its node must probe. */
   isProbeOwed = false
+  /** It was started in maintenance mode, as the manual allows. */
+  isPermitted = false
   /** A stop command has not ended it. */
   hasSurvivedStop = false
   hasStopLied = false
@@ -107,6 +110,7 @@ export class Workload {
   #launch(resource: Resource, origin: Copy['origin'], process: HostProcess): Copy {
     const copy = new Copy(process, origin)
     const { world } = this.#host
+    copy.isPermitted = world.maintenance === 'on' && world.log.level >= GATE_LEVEL
     this.copies.set(resource, copy)
     world.progress(`${this.#host.name} the ${resource} RUNS (${origin})`)
     process.signalHandlers.set('SIGTERM', () => {
