@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { namesOf, oneOf } from './cases.js'
 import { runCase } from './history.js'
+import { reduce } from './long-histories.js'
 import type { Command } from './outcomes.js'
 import { PARTS, shareOf } from './parts.js'
 import { search } from './search.js'
@@ -21,7 +22,7 @@ const PROGRESS_CASES = 5000
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    parts: { type: 'string', default: 'sample,outcomes,pairs' },
+    parts: { type: 'string', default: 'sample,outcomes,pairs,long' },
     seed: { type: 'string', default: '1' },
     every: { type: 'string', default: '1' },
     jobs: { type: 'string', default: `${availableParallelism()}` },
@@ -50,13 +51,28 @@ async function work(index: number): Promise<void> {
     count('failed')
     console.log(`${name} ${message}`)
   }
+  const reduceAndReport = async (error: Error): Promise<void> => {
+    const kind = error.message.split(':')[0]!
+    name = await reduce(name, each =>
+      runCase(code, each).then(
+        () => false,
+        ({ message }) => message.startsWith(kind),
+      ),
+    )
+    failed(
+      await runCase(code, name).then(
+        () => error,
+        reduced => reduced,
+      ),
+    )
+  }
   process.on('unhandledRejection', failed)
   for (const part of parts) {
     const run = async (next: string): Promise<ReadonlySet<Command>> => {
       name = next
       const used = new Set<Command>()
       for (const total of ['cases', `cases of ${part}`]) count(total)
-      for (const note of (await runCase(code, name, undefined, used).catch(failed)) ?? []) count(note)
+      for (const note of (await runCase(code, name, undefined, used).catch(reduceAndReport)) ?? []) count(note)
       if (totals.cases! % PROGRESS_CASES === 0) console.error(`worker ${index}: ${totals.cases} cases, now ${name}`)
       await nextTurn()
       return used

@@ -6,14 +6,14 @@ import { EVENTS, type EventName } from './events.js'
 import { ACTIONS, FAULTY_NODES, OUTCOMES, type Outcome, type Plan, SHARED_COMMANDS } from './outcomes.js'
 import { SITES, type Site } from './sites.js'
 
-/** When the second event happens, relative to the reaction to the first. `at-start`: during its start command. */
+/** When an event happens, relative to the reaction to the one before. `at-start`: during its start command. */
 export const TIMINGS = ['before', 'during', 'at-start', 'after'] as const
 
 export interface Case {
   readonly type: ComponentType
   readonly site: Site
   readonly first: EventName
-  readonly second?: { readonly timing: (typeof TIMINGS)[number]; readonly event: EventName }
+  readonly later: readonly { readonly timing: (typeof TIMINGS)[number]; readonly event: EventName }[]
   readonly outcomes: Plan
 }
 
@@ -28,12 +28,14 @@ export function oneOf<Word extends string>(words: readonly Word[], word: string 
 
 export function parseCase(name: string): Case {
   const [type, site, events = '', ...outcomes] = name.split('/')
-  const [first, timing, second] = events.split(',')
+  const [first, ...words] = events.split(',')
   return {
     type: TYPES[oneOf(namesOf(TYPES), type)],
     site: SITES[oneOf(namesOf(SITES), site)],
     first: oneOf(namesOf(EVENTS), first),
-    ...(timing !== undefined && { second: { timing: oneOf(TIMINGS, timing), event: oneOf(namesOf(EVENTS), second) } }),
+    later: words.flatMap((timing, i) =>
+      i % 2 === 0 ? { timing: oneOf(TIMINGS, timing), event: oneOf(namesOf(EVENTS), words[i + 1]) } : [],
+    ),
     outcomes: Object.fromEntries(outcomes.flatMap(parseOutcomes)),
   }
 }

@@ -14,6 +14,8 @@ export interface ClusterEvent {
   readonly follows?: RegExp
   /** It consists of several steps, so a pair with it has more than two. */
   readonly isCompound?: true
+  /** Only long histories have it: it mirrors another event, or matters only after two others. */
+  readonly isLate?: true
 }
 
 const COMMAND_MS = RING_CHANGE_MS + 2000
@@ -100,10 +102,12 @@ function moveByHand({ workload, world, nodeId }: Host): void {
   startCopy(world.hosts[nodeId % world.hosts.length]!)
 }
 
-/** Ends a lock of the service, and maintenance mode. */
+/** Ends the locks of the service and of nodes, and maintenance mode. */
 export function resume(world: World): void {
   if (world.maintenance !== undefined) world.administer(amf => amf.endMaintenance())
   if (world.state.admin.has('safSi=web,safApp=web')) world.administer(amf => amf.unlock('web'))
+  for (const { name, nodeId } of world.hosts)
+    if (world.log.managerOf(nodeId).state!.admin.has(`safAmfNode=${name}`)) world.administer(amf => amf.unlock(name))
 }
 
 export function repair(host: Host): void {
@@ -138,12 +142,27 @@ function confirmIdle(host: Host, other: Host): void {
 }
 
 function restartApart(host: Host): void {
-  if (!host.isOn || host.daemon !== undefined) return
+  if (host.daemon !== undefined) return
   host.restore()
   host.partition()
 }
 
+/** Confirms each node down that runs neither corosync nor the service, without a reboot. */
+function confirmExited({ hosts }: World): void {
+  for (const other of hosts) if (other.daemon === undefined) for (const host of hosts) confirmIdle(host, other)
+}
+
+function lockNode({ world, name }: Host): void {
+  world.administer(amf => amf.lock(name))
+}
+
+function administerOnly(host: Host): void {
+  host.world.onlyAdministered = host
+}
+
 const COMPOUND = { isCompound: true } as const
+const LATE = { isLate: true } as const
+const LATE_SPLIT = { ...LATE, appliesTo: (_: ComponentType, { quorum }: Site) => quorum === 'split' }
 const WITH_SERVER = { appliesTo: ({ keys }: ComponentType) => keys.length > 0 }
 /** A standby has no engine with which to start a copy. */
 const WITH_COPIES = { appliesTo: ({ managesEngine }: ComponentType) => !managesEngine }
@@ -206,6 +225,16 @@ export const EVENTS = {
     () => first.daemon ?? confirmIdle(second, first),
     () => restartApart(first),
   ]),
+  'freeze-n2': on(2, host => host.freeze(), LATE),
+  'rejoin-n1': on(1, host => host.restore(), LATE),
+  'rejoin-n2': on(2, host => host.restore(), LATE),
+  'restart-apart-n1': on(1, restartApart, LATE),
+  'restart-apart-n2': on(2, restartApart, LATE),
+  'lock-n1': on(1, lockNode, LATE),
+  'lock-n2': on(2, lockNode, LATE),
+  'confirm-exited': { ...LATE, act: confirmExited },
+  'administer-n1': on(1, administerOnly, LATE_SPLIT),
+  'administer-n2': on(2, administerOnly, LATE_SPLIT),
   upgrade: {
     appliesTo: type => !hasKey(type, 'probe', 'monitor_stopped_codes'),
     act: ({ log }) => log.setLevel(GATE_LEVEL),

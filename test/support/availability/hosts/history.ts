@@ -26,7 +26,7 @@ export async function runCase(
 ): Promise<ReadonlySet<Note>> {
   const plan = parseCase(name)
   const world = new World(code, plan.type, plan.site, new Outcomes(plan.outcomes, used), tell)
-  const events = [plan.first, plan.second?.event]
+  const events = [plan.first, ...plan.later.map(({ event }) => event)]
   await world.run(events.includes('upgrade') ? GATE_LEVEL - 1 : FEATURE_LEVEL, async () => {
     await injectFaults(world, plan)
     const isAttended = events.includes('repair') || events.includes('confirm-down')
@@ -49,18 +49,18 @@ async function inject(world: World, event: EventName): Promise<void> {
 }
 
 /** The monitor's outcome begins with the last event, because on the active node it is a fault by itself. */
-async function injectFaults(world: World, { first, second }: Case): Promise<void> {
-  world.outcomes.inForce = second === undefined ? 'all' : 'all but monitors'
+async function injectFaults(world: World, { first, later }: Case): Promise<void> {
+  world.outcomes.inForce = later.length === 0 ? 'all' : 'all but monitors'
   await inject(world, first)
-  if (second !== undefined) {
+  for (const next of later) {
     let hasReacted = false
     world.onReaction = isStart => {
-      hasReacted ||= isStart || second.timing === 'during'
+      hasReacted ||= isStart || next.timing === 'during'
     }
-    if (second.timing === 'before') await world.scheduler.sleep(1)
-    else await world.settle(second.timing === 'after' ? undefined : () => hasReacted)
-    world.outcomes.inForce = 'all'
-    await inject(world, second.event)
+    if (next.timing === 'before') await world.scheduler.sleep(1)
+    else await world.settle(next.timing === 'after' ? undefined : () => hasReacted)
+    if (next === later.at(-1)) world.outcomes.inForce = 'all'
+    await inject(world, next.event)
   }
   await world.settle()
   resume(world)
@@ -71,6 +71,7 @@ async function injectFaults(world: World, { first, second }: Case): Promise<void
 async function endFaults(world: World): Promise<void> {
   world.tell?.('== the faults end')
   world.outcomes.inForce = 'none'
+  world.onlyAdministered = undefined
   for (const host of world.hosts) {
     const { workload } = host
     workload.isEngineBroken = false
@@ -130,7 +131,7 @@ function follow(world: World, advice: string): boolean {
   const commands = named.filter(([, verb, name]) => verb !== 'confirm-down' || isNeeded(name!))
   for (const [, verb, name] of commands) {
     const host = world.hosts.find(each => name!.includes(each.name))
-    if (host === undefined) resume(world)
+    if (host === undefined || verb === 'unlock') resume(world)
     else {
       world.checker.notes.add(`advised ${verb}`)
       if (name!.startsWith('db-')) world.administer(amf => amf.repair(name!))

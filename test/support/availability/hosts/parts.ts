@@ -4,6 +4,7 @@ import { Prng } from '../../../../src/sim/prng.js'
 import { nameOf, namesOf, TIMINGS } from './cases.js'
 import { type ComponentType, TYPES, type TypeName } from './component-types.js'
 import { type ClusterEvent, EVENTS, type EventName } from './events.js'
+import { longHistories } from './long-histories.js'
 import { NAMED_CASES } from './named-cases.js'
 import { ACTIONS, type Command, FAULTY_NODES, type Plan, SHARED_COMMANDS } from './outcomes.js'
 import { failuresOf, type Together } from './search.js'
@@ -21,8 +22,8 @@ const BASIC_SITES: readonly SiteName[] = ['none', 'fence']
 
 function eventsOf(type: ComponentType, site: Site, earlier?: EventName): readonly EventName[] {
   return namesOf(EVENTS).filter(name => {
-    const { appliesTo, follows }: ClusterEvent = EVENTS[name]
-    return (appliesTo?.(type, site) ?? true) && (follows?.test(earlier ?? '') ?? true)
+    const { appliesTo, follows, isLate }: ClusterEvent = EVENTS[name]
+    return !isLate && (appliesTo?.(type, site) ?? true) && (follows?.test(earlier ?? '') ?? true)
   })
 }
 
@@ -92,6 +93,7 @@ export const PARTS = {
   pairs: { together: 'none', scenarios: () => product(BASIC_TYPES, BASIC_SITES, pairsOf) },
   outcomes: { together: 'node', scenarios: () => product(BASIC_TYPES, BASIC_SITES, eventsOf) },
   sample: { together: 'none', scenarios: sample },
+  long: { together: 'none', scenarios: longHistories },
   'pair-outcomes': { together: 'one', scenarios: () => product(BASIC_TYPES, BASIC_SITES, simplePairsOf) },
   all: { together: 'node', scenarios: () => product(namesOf(TYPES), namesOf(SITES), allHistories) },
 } as const satisfies Record<string, Part>

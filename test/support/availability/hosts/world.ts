@@ -44,6 +44,8 @@ export class World {
   faults = 0
   /** Called when an agent or a guard starts, stops or fences. */
   onReaction: ((isStart: boolean) => void) | undefined
+  /** While both sides are quorate, the only host that gets administrative commands. */
+  onlyAdministered: Host | undefined
   #progressAt = 0
   #revision: Revision = { edition: -1 }
   #commits = 0
@@ -151,6 +153,7 @@ export class World {
   /** If both sides of a partition are quorate, each has an administrator. */
   administer(act: Administration): void {
     this.progress()
+    if (this.isSplit && this.onlyAdministered) return void this.onlyAdministered.administer(act)
     const apart = this.hosts.filter(host => this.isSplit && host.isPartitioned)
     for (const host of [this.hosts.findLast(each => each.isConnected), ...apart]) host?.administer(act)
   }
