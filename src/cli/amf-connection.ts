@@ -16,6 +16,8 @@ const WAITS_FOR_ALL = 'runtime.votequorum.wait_for_all_status'
 const WAIT_FOR_ALL_ADVICE =
   'Since its start, this node waits for all others (wait_for_all, which two_node implies). If they are powered off: ' +
   'corosync-cmapctl -s quorum.cancel_wait_for_all u8 1'
+const RECOVERY_ADVICE =
+  'If the missing nodes are powered off, and will not return with their state: corosync-services --force-recovery'
 
 /** A failure that is normal while the cluster starts. */
 class NotReady extends Failure {}
@@ -26,9 +28,10 @@ export async function withManager<Result>(use: (cluster: Cluster) => Promise<Res
     await checkRunning(cluster)
     return await use(cluster)
   } catch (error) {
-    const isWaiting =
-      error instanceof NoQuorumError && (await cluster.cmap.get(WAITS_FOR_ALL).catch(() => undefined))?.value
-    throw isWaiting ? new NotReady(`${PROGRAM}: ${error.message}\n${WAIT_FOR_ALL_ADVICE}`) : error
+    if (!(error instanceof NoQuorumError)) throw error
+    if ((await cluster.cmap.get(WAITS_FOR_ALL).catch(() => undefined))?.value)
+      throw new NotReady(`${PROGRAM}: ${error.message}\n${WAIT_FOR_ALL_ADVICE}`)
+    throw error.message.includes('--force-recovery') ? error : new NotReady(`${error.message}\n${RECOVERY_ADVICE}`)
   } finally {
     await cluster.close()
   }
