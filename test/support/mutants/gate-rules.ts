@@ -24,12 +24,7 @@ export const GATE_RULES: readonly GateRule[] = [
   ),
   rule('a copy counts as stopped', skip('gate-copy-is-not-stopped'), CASES.hungCopy, TWICE),
   rule('a start does not wait for probes', skip('gate-awaits-probe'), CASES.unlock, TWICE),
-  rule(
-    'a start does not wait for the checks of addresses',
-    skip('gate-awaits-address-check'),
-    CASES.addressAfterLoad,
-    TWICE,
-  ),
+  rule('a start does not wait for the checks of addresses', skip('gate-awaits-address-check'), CASES.newAddress, TWICE),
   rule('a node starts over its own copy', skip('gate-own-copy-stops-first'), CASES.localCopy, OTHER_RESULT),
   rule(
     'the copy of a running component blocks the others',
@@ -58,6 +53,13 @@ export const GATE_RULES: readonly GateRule[] = [
     CASES.oldConfirmation,
     TWICE,
   ),
+  rule(
+    'a lost node runs only what the own model gives it',
+    force('lost-node-may-run-anything', false),
+    CASES.oldPlacement,
+    TWICE,
+  ),
+  rule('the hosts change while one is down', skip('hosts-change-with-all-present'), CASES.oldHosts, TWICE),
   rule('a lease replaces the fence', force('fenced-node-needs-confirmation', false), CASES.unguarded, TWICE),
   rule('a failed fence counts', force('only-success-releases', true), CASES.failedFence, TWICE),
   rule('the watchdog is always fed', force('unsafe-host-is-not-fed', true), CASES.watchdog, TWICE),

@@ -99,10 +99,20 @@ export function needsConfirmation(context: ManagerContext, nodeDn: string): bool
   return hasFailedCleanup(context, nodeDn) || (hasFence && mayRunSomething(context, nodeDn))
 }
 
-/** Returns a unit of the group that may be active without the replicated state recording it, if there is one. */
-export function doubtfulUnit(context: ManagerContext, { units }: CatalogGroup): CatalogUnit | undefined {
+/** Returns a unit whose node may do the group's work without the replicated state recording it, if there is one. */
+export function doubtfulUnit(context: ManagerContext, group: CatalogGroup): CatalogUnit | undefined {
   if (!context.has('nodeFencing')) return undefined
-  return units.find(unit => mayHaveDecided(context, unit) || context.copies.isInDoubt(unit))
+  return (
+    group.units.find(unit => mayHaveDecided(context, unit) || context.copies.isInDoubt(unit)) ??
+    lostRival(context, group)
+  )
+}
+
+/** A unit on a lost node that may have taken the group's work. A quorate side may have loaded any model for that. */
+export function lostRival(context: ManagerContext, { units }: CatalogGroup): CatalogUnit | undefined {
+  // rule: lost-node-may-run-anything
+  const isAnyHost = context.has('runStates') && mayBeSplit(context)
+  return (isAnyHost ? [...context.catalog.units.values()] : units).find(unit => mayHaveDecided(context, unit))
 }
 
 /**

@@ -6,7 +6,7 @@ import type { ServiceGroup } from '../../../engine/config/amf/model.js'
 import { type PlannedAssignment, planAssignments } from './assignment.js'
 import { type ManagerContext, partKey } from './context.js'
 import { dependentParts, hasDependencies } from './dependencies.js'
-import { doubtfulUnit, mayHaveDecided } from './fencing.js'
+import { doubtfulUnit, lostRival } from './fencing.js'
 import { awaitsFitness, fitnessProblemOf, hasActiveRole } from './fitness.js'
 import type { CatalogGroup, CatalogInstance, CatalogUnit } from './model/catalog.js'
 import { mayStart } from './start-gate.js'
@@ -59,9 +59,10 @@ export class Handover {
   }
 
   /** A unit that is out of service runs nothing, so an administrator may let the other side take over. */
-  #endPrecedence({ instances, units }: CatalogGroup): void {
+  #endPrecedence(group: CatalogGroup): void {
     const context = this.#context
-    if (!context.has('runStates') || !units.some(unit => mayHaveDecided(context, unit))) return
+    const { instances, units } = group
+    if (!context.has('runStates') || lostRival(context, group) === undefined) return
     for (const { dn } of instances) {
       const state = context.state.instances.get(dn)!
       const unit = units.find(each => each.dn === state.lastUnit)

@@ -125,6 +125,7 @@ export class NodeAgents {
   #note(node: AmfNodeState, facts: AgentFacts): void {
     const { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover, recordPath, host } = facts
     delete node.isAbsent
+    delete node.mayReturnAlone
     node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
     if (!this.#context.has('nodeFencing')) return
     const optional = {
@@ -227,6 +228,7 @@ export class NodeAgents {
   #vacate(nodeDn: string): void {
     const node = this.#context.state.nodes.get(nodeDn)!
     this.#dropOwner(nodeDn)
+    if (node.quorum === 'split' && this.#context.has('runStates')) node.mayReturnAlone = true
     delete node.quorum
     this.#release(nodeDn)
     if (node.lastNodeId === undefined) node.isConfirmed = true

@@ -4,7 +4,7 @@
 
 import type { ManagerContext } from './context.js'
 import { observedStateOf } from './copies/run-state.js'
-import { mayHaveDecided } from './fencing.js'
+import { lostRival } from './fencing.js'
 import type { PartState } from './state.js'
 
 export function mayStart(context: ManagerContext, part: PartState): boolean {
@@ -12,11 +12,11 @@ export function mayStart(context: ManagerContext, part: PartState): boolean {
   const others = context.partsOf({ instance }).filter(other => other.unit !== unit)
   // rule: one-active-unit
   if (others.some(other => other.mayBeActive && !context.isPlannedActive(instance, other.unit))) return false
-  const { group, units } = context.groupOf(unit)
+  const { group } = context.groupOf(unit)
   // rule: gate-spares-last-unit
   const isTakeover = group.redundancy !== 'nwayactive' && context.state.instances.get(instance)!.lastUnit !== unit
   // rule: doubt-blocks-activation
-  if (isTakeover && units.some(each => mayHaveDecided(context, each))) return false
+  if (isTakeover && lostRival(context, context.groupOf(unit)) !== undefined) return false
   return !context.copies.blocks(part)
 }
 

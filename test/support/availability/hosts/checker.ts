@@ -38,6 +38,8 @@ export class Checker {
   readonly #world: World
   /** The copies whose failed cleanup the manager has known of. No lease covers them. */
   readonly #stuck = new Set<Copy>()
+  /** The copies on nodes that had no such component in their model, or that left before they got one. */
+  readonly #unprobeable = new Set<Copy>()
   /** The hosts that have begun a stop at level 5, where a plain finding may get them fenced. */
   readonly #earlyStops = new Set<Host>()
 
@@ -62,11 +64,16 @@ export class Checker {
     if ((this.#world.active ?? host) !== host) this.notes.add('stop on a standby')
   }
 
-  fencing(host: Host): void {
-    const { type, log, isSplit } = this.#world
+  isAnswering(host: Host): boolean {
+    return !this.#world.isSplit && host.isConnected && this.#world.hasJoined(host)
+  }
+
+  /** `wasAnswering`: when the fence agent started. A node that returns later cannot stop it. */
+  fencing(host: Host, wasAnswering = true): void {
+    const { type, log } = this.#world
     this.notes.add('fenced')
     const isOldPolicy = log.level < GATE_LEVEL || this.#earlyStops.has(host)
-    const isAnswering = !isSplit && host.isConnected && this.#world.hasJoined(host)
+    const isAnswering = wasAnswering && this.isAnswering(host)
     if (isAnswering && type.monitor !== 'built-in' && !host.workload.wasStarted && !isOldPolicy)
       this.#world.fail(`needless fence: the standby ${host.name} answers, and has only a plain monitor`)
   }
@@ -133,6 +140,7 @@ export class Checker {
       for (const host of hosts) if (this.#world.hasJoined(host) || command.do === 'maintenance') this.expectProbe(host)
     }
     for (const host of hosts) {
+      this.#noteUnprobeable(host)
       const { copy } = host.workload
       const presence = this.#world.presenceOn(host)
       if (presence === 'instantiating') host.workload.wasStarted = true
@@ -142,9 +150,17 @@ export class Checker {
     }
   }
 
+  #noteUnprobeable(host: Host): void {
+    for (const [resource, copy] of host.workload.copies) {
+      if (copy.origin !== 'hand' || copy.isReported) this.#unprobeable.delete(copy)
+      else if (this.#world.presenceOn(host, resource) === undefined) this.#unprobeable.add(copy)
+      else if (this.#world.hasJoined(host) && this.#world.canReport(host)) this.#unprobeable.delete(copy)
+    }
+  }
+
   excuseOf(host: Host, copy: Copy): Excuse | undefined {
     if (this.#hasOutlivedLease(host, copy)) return 'assumption 1'
-    if (this.#isUndiscovered(copy)) return 'assumption 2'
+    if (this.#isUndiscovered(copy) || this.#unprobeable.has(copy)) return 'assumption 2'
     if (this.#hasFallenSilent(host, copy)) return 'assumption 2, after a report'
     if (this.#haveCommandsLied(host, copy)) return 'assumption 3'
     if (this.#hasEscapedStart(copy)) return 'assumption 4'

@@ -83,13 +83,15 @@ export interface Revision {
   readonly edition: number
   /** Renames the last component. */
   readonly suffix?: string
+  /** The only node of `web`. */
+  readonly onlyNode?: string | undefined
   readonly hasAddress?: true
 }
 
 export function modelOf(
   type: ComponentType,
   { nodes, fencing }: Site,
-  { edition, suffix = '', hasAddress }: Revision,
+  { edition, suffix = '', hasAddress, onlyNode }: Revision,
   read: (text: string) => AmfModel,
 ): AmfModel {
   const stop = `stop_timeout = ${COMMAND_TIMEOUT_MS}`
@@ -101,17 +103,17 @@ export function modelOf(
     `env = EDITION=${edition}`,
     ...(type.monitor === 'none' ? [] : polling),
   ]
-  const placement = [`nodes = ${nodes.join(' ')}`, 'restarts = 1', 'retry_after = 8000']
+  const placement = (names = nodes.join(' ')): string[] => [`nodes = ${names}`, 'restarts = 1', 'retry_after = 8000']
   const address = `address = ${FLOATING_IP.join('.')}/${type.keys.length > 0 ? 24 : 24 - edition}`
   const service = block('service', 'web', [
-    ...placement,
+    ...placement(onlyNode),
     (type.hasAddress ?? hasAddress)
       ? block('component', type.keys.length > 0 ? 'address' : `address${suffix}`, [address, stop])
       : '',
     type.managesEngine ? block('component', 'engine', ['run = /app/engine', stop]) : '',
     type.keys.length > 0 ? block('component', `server${suffix}`, server) : '',
   ])
-  const neighbour = block('service', 'db', [...placement, block('component', 'db', ['run = /app/db', stop])])
+  const neighbour = block('service', 'db', [...placement(), block('component', 'db', ['run = /app/db', stop])])
   const hosts = nodes.map(node => block('node', node, FENCING_KEYS[fencing]))
   const model = read([...hosts, service, type.hasNeighbour ? neighbour : '', 'fence_delay = 1000'].join('\n'))
   for (const { components } of model.applications[0]!.groups[0]!.units) {

@@ -156,6 +156,10 @@ function lockNode({ world, name }: Host): void {
   world.administer(amf => amf.lock(name))
 }
 
+function placeOn(onlyNode: string | undefined): ClusterEvent {
+  return { ...LATE, act: world => world.administer((_, service) => service.replace(world.nextModel({ onlyNode }))) }
+}
+
 function administerOnly(host: Host): void {
   host.world.onlyAdministered = host
 }
@@ -232,6 +236,9 @@ export const EVENTS = {
   'restart-apart-n2': on(2, restartApart, LATE),
   'lock-n1': on(1, lockNode, LATE),
   'lock-n2': on(2, lockNode, LATE),
+  'only-n1': placeOn('n1'),
+  'only-n2': placeOn('n2'),
+  'all-nodes': placeOn(undefined),
   'confirm-exited': { ...LATE, act: confirmExited },
   'administer-n1': on(1, administerOnly, LATE_SPLIT),
   'administer-n2': on(2, administerOnly, LATE_SPLIT),

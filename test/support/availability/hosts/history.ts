@@ -67,7 +67,7 @@ async function injectFaults(world: World, { first, later }: Case): Promise<void>
   await world.settle()
 }
 
-/** Nodes that are powered off or have left stay away, unless the quorum needs them. */
+/** Nodes that are powered off or have left stay away, unless the quorum or the placement of the service needs them. */
 async function endFaults(world: World): Promise<void> {
   world.tell?.('== the faults end')
   world.outcomes.inForce = 'none'
@@ -88,7 +88,8 @@ async function endFaults(world: World): Promise<void> {
 
 async function settleWithQuorum(world: World): Promise<void> {
   if (world.hosts.filter(host => !host.isConnected).length < 2) await world.settle()
-  if (world.hosts.some(host => host.isConnected && world.log.canCommit(host.nodeId))) return
+  const needsAll = world.wasRestricted && world.hosts.some(host => !host.isConnected)
+  if (!needsAll && world.hosts.some(host => host.isConnected && world.log.canCommit(host.nodeId))) return
   world.progress('== all nodes return')
   for (const host of world.hosts) host.restore()
   await world.settle()

@@ -122,7 +122,7 @@ export class Host implements Machine {
 
   powerOff(cause: string): void {
     this.world.progress(`${this.name} is powered off by ${cause}`)
-    if (cause === 'its watchdog' || cause === 'a fence') this.world.checker.fencing(this)
+    if (cause === 'its watchdog') this.world.checker.fencing(this)
     this.isOn = false
     this.world.log.setLink(this.nodeId, 'down')
     this.kernel.halt()
@@ -149,15 +149,22 @@ export class Host implements Machine {
       if (!argv.includes('keep')) process.after(1, () => process.kill())
     } else if (argv[0] === FENCE_AGENT) {
       this.world.reacted()
-      process.stdin.on('line', (input: string) => process.after(FENCE_MS, () => this.#fence(process, input)))
+      process.stdin.on('line', (input: string) => this.#fence(process, input))
     } else this.workload.execute(process)
   }
 
   #fence(agent: HostProcess, input: string): void {
-    const { hosts, outcomes } = this.world
-    const outcome = outcomes.of('fence')
-    if (outcome === 'ok') hosts.find(({ name }) => input.includes(`plug=${name}`))!.powerOff('a fence')
-    if (outcome !== 'hang') agent.exit(outcome === 'ok' ? 0 : 1)
+    const { hosts, outcomes, checker } = this.world
+    const target = hosts.find(({ name }) => input.includes(`plug=${name}`))!
+    const wasAnswering = checker.isAnswering(target)
+    agent.after(FENCE_MS, () => {
+      const outcome = outcomes.of('fence')
+      if (outcome === 'ok') {
+        checker.fencing(target, wasAnswering)
+        target.powerOff('a fence')
+      }
+      if (outcome !== 'hang') agent.exit(outcome === 'ok' ? 0 : 1)
+    })
   }
 
   get hasAddress(): boolean {

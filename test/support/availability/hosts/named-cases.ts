@@ -157,6 +157,25 @@ export const NAMED_CASES = {
     'daemon/two/partition-n1,after,confirm-stopped',
     UP,
   ),
+  oldPlacement: named(
+    'a restarted node waits for a lost one, although the service was only its own',
+    'two-services/two/only-n1,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,restart-apart-n1',
+    UP,
+  ),
+  oldHosts: named(
+    'no node gets its first unit while another is down',
+    'daemon/two/only-n1,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,restart-apart-n1',
+  ),
+  newAddress: named(
+    'a new address waits for the checks of all nodes',
+    'address/none/only-n1,after,copy-n2,after,all-nodes',
+    'advised a stop by hand',
+  ),
+  newPrefix: named(
+    'a new prefix length does not clear the address of a lost node',
+    'address/none/copy-n2,after,partition-n2,after,load',
+    'advised a stop by hand',
+  ),
   lastUnit: named('one of two nodes restarts its own service', 'daemon/two/power-n2,after,crash-n1', UP),
   engineRestart: named('a container survives a restart of its engine', 'engine-container/fence/engine-crash-n1', UP),
   refusedShutdown: named(

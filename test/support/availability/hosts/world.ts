@@ -46,6 +46,8 @@ export class World {
   onReaction: ((isStart: boolean) => void) | undefined
   /** While both sides are quorate, the only host that gets administrative commands. */
   onlyAdministered: Host | undefined
+  /** A model has had the service on one node only. */
+  wasRestricted = false
   #progressAt = 0
   #revision: Revision = { edition: -1 }
   #commits = 0
@@ -107,6 +109,7 @@ export class World {
 
   nextModel(change: Partial<Revision> = {}): AmfModel {
     this.#revision = { ...this.#revision, ...change, edition: this.#revision.edition + 1 }
+    this.wasRestricted ||= change.onlyNode !== undefined
     const source = this.code.import<{ loadAmfModel(text: string): AmfModel }>(
       'library/availability/agent/model-source.js',
     )

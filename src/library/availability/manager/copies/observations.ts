@@ -2,7 +2,6 @@
 // of agents, and the fate of their nodes. Out: the observations. Only evidence ends a copy; a lease or a leave does
 // not.
 
-import { isDeepStrictEqual } from 'node:util'
 import type { ManagerContext } from '../context.js'
 import { PROBE_WAIT_MS, straysTimer } from '../fencing.js'
 import { type CatalogComponent, type CatalogGroup, type CatalogUnit, nodeDnOf } from '../model/catalog.js'
@@ -171,7 +170,7 @@ export class Observations implements CopyRecords {
       const [old, next] = [before.components.get(dn)!, catalog.components.get(dn)]
       const isSame =
         next !== undefined &&
-        isDeepStrictEqual(old.component.address, next.component.address) &&
+        old.component.address?.ip === next.component.address?.ip &&
         before.units.get(old.unitDn)!.nodeDn === catalog.units.get(next.unitDn)!.nodeDn
       // With `probe = no`, the administrator declares that the finding means nothing.
       if (!isSame || (!isStuck && !isUnconfirmed && hasProbe(before, old) && !hasProbe(catalog, next)))

@@ -2,6 +2,7 @@
 // evidence that agents have reported. Out: the state with its evidence.
 
 import type { ManagerContext } from '../context.js'
+import { mayHaveDecided } from '../fencing.js'
 import type { CatalogComponent } from '../model/catalog.js'
 import type { Observation } from '../state.js'
 
@@ -9,6 +10,7 @@ export const FOREIGN_ADDRESS: Observation = { state: 'running', evidence: 'the h
 export const FAILED_CLEANUP: Observation = { state: 'unknown', evidence: 'its cleanup has failed', isStuck: true }
 export const REPORTED_COPY: Observation = { state: 'unknown', evidence: 'its agent has reported a possible copy' }
 export const NEVER_STARTED: Observation = { state: 'stopped', evidence: 'no start or copy is known' }
+const LOST: Observation = { state: 'unknown', evidence: 'the node is lost' }
 const NOT_PROBED: Observation = { state: 'unknown', evidence: 'the node must probe it, and stop any copy' }
 
 export function isCopy(observation: Observation | undefined): boolean {
@@ -32,10 +34,11 @@ export function observedStateOf(context: ManagerContext, component: CatalogCompo
 export function runStateOf(context: ManagerContext, component: CatalogComponent): Observation {
   const unit = context.catalog.units.get(component.unitDn)!
   if (context.isHeld(unit)) return { state: 'unknown', evidence: 'it is in maintenance mode' }
+  if (context.isIdle(component) && mayHaveDecided(context, unit)) return LOST
   if (context.isIdle(component)) return observedStateOf(context, component)
   const { presence, order } = context.component(component)
   if (presence === 'termination_failed') return FAILED_CLEANUP
-  if (!context.isReachable(unit)) return { state: 'unknown', evidence: 'the node is lost' }
+  if (!context.isReachable(unit)) return LOST
   if (presence === 'instantiated' && order === undefined)
     return { state: 'running', evidence: 'its start has succeeded' }
   return {

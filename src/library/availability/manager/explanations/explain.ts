@@ -263,6 +263,8 @@ class Explainer {
       const busy = this.#busyComponent(this.#context.catalog.units.get(next)!)
       const doubtful =
         active.length > 0 && busy ? undefined : doubtfulUnit(this.#context, this.#context.catalog.groups.get(groupDn)!)
+      if (doubtful !== undefined && doubtful.groupDn !== groupDn)
+        return linesOf(this.#blockers.ofNode(doubtful.nodeDn)!)
       const before = active.find(part => part.unit !== next)?.unit ?? doubtful?.dn
       if (before === undefined) return [`${this.#words(next)} is becoming active${busy ? `: ${busy.cause}` : ''}.`]
       return [`${this.#words(next)} takes over when ${this.#words(before)} is confirmed to have stopped.`]

@@ -188,6 +188,17 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual(first.obey(), ['n1 instantiate a'])
   })
 
+  it('replace a node that is down only after a confirmation for that load', () => {
+    const [first] = partition(SERVICE, FEATURE_LEVEL)
+    first.submit(1, { do: 'confirm-down', node: 'n2' })
+    first.submit(1, { do: 'confirm-down', node: 'n2' })
+    first.submit(1, { do: 'replace', model: readModel(SERVICE.replace(' n2', ' n3')) })
+    assert.ok(first.manager.state!.nodes.has('safAmfNode=n2'))
+    first.submit(1, { do: 'confirm-down', node: 'n2' })
+    assert.deepEqual([...first.manager.state!.nodes.keys()], ['safAmfNode=n1', 'safAmfNode=n3'])
+    assert.deepEqual(first.obey(), [])
+  })
+
   it('trust neither their right to restart nor a confirmation after a restart of their agent', () => {
     for (const isConfirmed of [false, true]) {
       const side = new ManagerSide(SERVICE, { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
