@@ -215,7 +215,9 @@ async function give(cluster: Cluster, availability: Availability, request: Reque
   const last = lastEvent(before)
   const isChanged = await ORDERS[command!]!(availability, name, request.target)
   if (!isChanged) terminal.out(`${command} ${name}: already in that state`)
-  const subject = subjectOf(cluster, command!, name)
+  // The confirmation may complete a load that removes the node.
+  const isWholeCluster = command === 'confirm-down' && before.pendingModel !== undefined
+  const subject = subjectOf(cluster, command!, isWholeCluster ? before.dn : name)
   const explain = async () => (await availability.explain(subject)).map(withLocalTimes).map(escapeControls)
   if (command === 'unlock' && isChanged) {
     const { state, catalog } = await amfServiceOf(cluster).sync()

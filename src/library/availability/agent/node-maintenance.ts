@@ -15,7 +15,7 @@ const AGAIN_MS = 1000
 /** The pause between checks of held components while the end of the mode waits for another node. */
 const INSPECT_MS = 5000
 
-type Findings = Pick<MaintenanceReport, 'running' | 'stuck' | 'records'>
+type Findings = Pick<MaintenanceReport, 'running' | 'replaced' | 'stuck' | 'records'>
 
 export interface MaintenanceEnvironment {
   /** True if this agent has joined and commands can be committed. */

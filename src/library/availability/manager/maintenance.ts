@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { AmfOperation } from './administration.js'
 import type { ManagerContext } from './context.js'
+import { possibleMoves } from './copies/probe-rounds.js'
 import type { CopyReport } from './copies/records.js'
 import { awaitsProbe, PROBE_WAIT_MS, probeTimer, quorumRuleOf } from './fencing.js'
 import type { AmfAnswer } from './manager.js'
@@ -24,6 +25,7 @@ export interface MaintenanceReport extends Pick<CopyReport, 'copies' | 'observed
   readonly running: readonly string[]
   /** The components that run on the wrong node at the end, and whose cleanup has failed. */
   readonly stuck?: readonly string[]
+  readonly replaced?: MaintenanceState['replaced']
   readonly records?: MaintenanceState['records']
   /** The node has only checked what still runs, because the mode cannot end yet. */
   readonly isInterim?: true
@@ -70,12 +72,16 @@ export class Maintenance {
     for (const group of groups) {
       const modes = context.state.maintenance!
       const isKnownToAll = modes.get(group.dn)!.phase !== 'announced'
-      const nodes = nodesOf(group)
-      for (const node of nodes) if (!awaitsProbe(context, node)) context.startTimer(probeTimer(node), PROBE_WAIT_MS)
-      this.#enter(group, 'ending', nodes)
+      this.#requestProbes(group, nodesOf(group))
       if (isKnownToAll) modes.get(group.dn)!.isReversible = true
     }
     return groups.length > 0 ? DONE : NO_OP
+  }
+
+  #requestProbes(group: CatalogGroup, nodes: readonly string[]): void {
+    const context = this.#context
+    for (const node of nodes) if (!awaitsProbe(context, node)) context.startTimer(probeTimer(node), PROBE_WAIT_MS)
+    this.#enter(group, 'ending', nodes)
   }
 
   #isWanted({ dn }: CatalogGroup): boolean {
@@ -120,7 +126,18 @@ export class Maintenance {
   }
 
   reported(
-    { group, number, running, stuck = [], records, copies, observed, isInterim, failure }: MaintenanceReport,
+    {
+      group,
+      number,
+      running,
+      replaced = [],
+      stuck = [],
+      records,
+      copies,
+      observed,
+      isInterim,
+      failure,
+    }: MaintenanceReport,
     owner: AmfOwner,
   ): AmfAnswer {
     const context = this.#context
@@ -136,6 +153,7 @@ export class Maintenance {
     if (copies !== undefined) context.copies.reported({ copies, observed }, owner)
     if (!isInterim) mode.waiting = mode.waiting.filter(dn => dn !== nodeDn)
     if (mode.phase === 'announced') return DONE
+    if (replaced.length > 0 && context.has('runStates')) mode.replaced = [...(mode.replaced ?? []), ...replaced]
     mode.records = { ...mode.records, ...records }
     for (const unit of context.unitsOn(nodeDn).filter(({ groupDn }) => groupDn === group)) {
       this.#noteRunning(unit, running)
@@ -228,6 +246,13 @@ export class Maintenance {
   #finish(groupDn: string): void {
     const context = this.#context
     const { state, catalog } = context
+    const group = catalog.groups.get(groupDn)!
+    const moves = state.maintenance!.get(groupDn)!.mayHaveMoved ? [] : possibleMoves(context, group)
+    if (moves.length > 0) {
+      this.#requestProbes(group, [...new Set(moves.map(({ unitDn }) => catalog.units.get(unitDn)!.nodeDn))])
+      state.maintenance!.get(groupDn)!.mayHaveMoved = moves.map(({ dn }) => dn)
+      return
+    }
     const stopped = state
       .maintenance!.get(groupDn)!
       .stopped.filter(dn => state.components.get(dn)!.presence === 'instantiated')

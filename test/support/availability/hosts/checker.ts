@@ -159,6 +159,7 @@ export class Checker {
   }
 
   excuseOf(host: Host, copy: Copy): Excuse | undefined {
+    this.#noteUnprobeable(host)
     if (this.#hasOutlivedLease(host, copy)) return 'assumption 1'
     if (this.#isUndiscovered(copy) || this.#unprobeable.has(copy)) return 'assumption 2'
     if (this.#hasFallenSilent(host, copy)) return 'assumption 2, after a report'

@@ -45,6 +45,7 @@ export const TYPES = {
   run: { keys: [RUN], monitor: 'none', isUnprobed: true },
   'run-monitor': { keys: [RUN, MONITOR], monitor: 'local', isUnprobed: true },
   daemon: { keys: SCRIPTS, monitor: 'local', isStopStrict: true },
+  'daemon-codes': { keys: [...SCRIPTS, CODES], monitor: 'local', stoppedCode: 3, isStopStrict: true },
   container: { keys: SCRIPTS, monitor: 'local', hasEngine: true },
   'container-codes': {
     keys: [...SCRIPTS, CODES],

@@ -100,9 +100,19 @@ export const NAMED_CASES = {
     'container-codes/fence/maintenance-move/n2:ok,fail,fail',
   ),
   standbyWithoutEngine: named(
-    'a standby whose engine is a stopped component needs no stopped code',
-    'engine-codes/fence/adopt,after,power-n1',
+    'a standby without an engine needs no stopped code if the container has not moved',
+    'engine-codes/fence/maintenance,after,resume,after,power-n1',
     'fenced',
+    UP,
+  ),
+  stoppedWithoutEngine: named(
+    'a standby without an engine needs a repair if the container may have moved',
+    'engine-codes/fence/maintenance,after,crash-n1',
+    'advised repair',
+  ),
+  restartedInPlace: named(
+    'a daemon that was restarted by hand has not moved',
+    'daemon-codes/fence/adopt/n2:ok,fail,fail',
     UP,
   ),
   hungAdopted: named('an adopted daemon is killed when it hangs', 'ocf/fence/adopt,after,hang-n1', UP),

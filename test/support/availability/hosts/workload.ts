@@ -31,7 +31,7 @@ export class Copy {
   isReportedAlone = false
   /** It ran before an occasion at which its node must probe. */
   isProbeOwed = false
-  /** It was started in maintenance mode, as the manual allows. */
+  /** It was moved there in maintenance mode, as the manual allows. */
   isPermitted = false
   /** A stop command has not ended it. */
   hasSurvivedStop = false
@@ -110,7 +110,8 @@ export class Workload {
   #launch(resource: Resource, origin: Copy['origin'], process: HostProcess): Copy {
     const copy = new Copy(process, origin)
     const { world } = this.#host
-    copy.isPermitted = world.maintenance === 'on' && world.log.level >= GATE_LEVEL
+    const isOnly = world.hosts.every(({ workload }) => !workload.copies.has(resource))
+    copy.isPermitted = isOnly && world.maintenance === 'on' && world.log.level >= GATE_LEVEL
     this.copies.set(resource, copy)
     world.progress(`${this.#host.name} the ${resource} RUNS (${origin})`)
     process.signalHandlers.set('SIGTERM', () => {

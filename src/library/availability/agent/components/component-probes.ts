@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import type { Component } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../../manager/context.js'
-import { hasProbe, peersOf } from '../../manager/copies/probe-rounds.js'
+import { awaitsStoppedCode, hasProbe, peersOf } from '../../manager/copies/probe-rounds.js'
 import { FOREIGN_ADDRESS, isCopy } from '../../manager/copies/run-state.js'
 import { backoffMs } from '../../manager/fencing.js'
 import { AmfManager } from '../../manager/manager.js'
@@ -36,11 +36,8 @@ export interface ProbeHost {
   endAll(names: readonly string[]): Promise<unknown>
 }
 
-/**
- * Before a leave, as between requests, only a monitor's success ends the state "stopped". `maintenance`: that mode
- * ends, in which an administrator may have started the component on any node.
- */
-type Occasion = 'request' | 'maintenance' | 'leave' | 'period'
+/** Before a leave, as between requests, only a monitor's success ends the state "stopped". */
+type Occasion = 'request' | 'leave' | 'period'
 
 interface ProbeState {
   /** The configuration of the last requested probe. */
@@ -112,10 +109,7 @@ export class ComponentProbes {
   }
 
   /** Probes the components that are new, changed or awaited. Resolves with those that need a cleanup. */
-  async probe(
-    units?: readonly CatalogUnit[],
-    occasion: Exclude<Occasion, 'period'> = 'request',
-  ): Promise<readonly string[]> {
+  async probe(units?: readonly CatalogUnit[], occasion: 'request' | 'leave' = 'request'): Promise<readonly string[]> {
     const context = this.#context
     if (context === undefined) return []
     const isDue = (each: CatalogComponent): boolean =>
@@ -234,8 +228,9 @@ export class ComponentProbes {
     const hasSucceeded = state.mayBeRemote || (findings.of(dn) ?? this.#context?.copies.of(each))?.state === 'running'
     // A monitor that has only reached the active node does not disappear when that node stops.
     if (wasCopy && hasSucceeded && isMissing(end.outcome)) this.#adopted.add(dn)
+    const mayHaveMoved = this.#context !== undefined && awaitsStoppedCode(this.#context, each)
     // rule: evidence-maintenance-needs-stopped-code
-    if (occasion === 'maintenance' && !isMissing(end.outcome) && this.#expectsStoppedCode(each)) this.#adopted.add(dn)
+    if (mayHaveMoved && !isMissing(end.outcome)) this.#adopted.add(dn)
     const observation = this.#judge(dn, monitor, end)
     const isRunning = observation.state === 'running'
     if (component.address !== undefined) {
@@ -257,19 +252,6 @@ export class ComponentProbes {
     const isPlain = isPlainMonitor(monitor)
     const hasRun = isRunning || this.#isAdopted(dn) || !(isPlain || isRefusal || isMissing(end.outcome))
     return { component, end, isPlain, isNew: !wasCopy, hasRun, mayBeActiveElsewhere: isBesideActive || !wasBlocking }
-  }
-
-  /** False if the monitor may need an earlier component that is not running here, such as an engine or a disk. */
-  #expectsStoppedCode({ dn, unitDn, component }: CatalogComponent): boolean {
-    const components = this.#context?.catalog.units.get(unitDn)?.components ?? []
-    const earlier = components.slice(
-      0,
-      components.findIndex(each => each.dn === dn),
-    )
-    return (
-      component.monitorStoppedCodes !== undefined &&
-      earlier.every(each => each.component.address !== undefined || isCopy(this.#host.findings.of(each.dn)))
-    )
   }
 
   /** True if this agent, or an earlier one since the boot, has found a copy. */

@@ -109,13 +109,14 @@ export class HeldComponents {
   async adopt(
     units: readonly CatalogUnit[],
     isExpected: (dn: string) => boolean,
-  ): Promise<Readonly<Record<'running' | 'stuck', readonly string[]>>> {
+  ): Promise<Readonly<Record<'running' | 'replaced' | 'stuck', readonly string[]>>> {
     const host = this.#host
     const { cleanups, running } = host
     const own = componentsOf(units)
     const records = cleanups.heldRecords().filter(({ cleanup }) => own.includes(cleanup.component))
     for (const dn of own) if (!cleanups.names.includes(dn)) host.forget(dn)
     const unwanted = own.filter(dn => !isExpected(dn))
+    const replaced: string[] = []
     const addresses: Promise<boolean>[] = []
     const adoptions = records.map(async record => {
       const { component: dn, held, expires } = record.cleanup
@@ -131,7 +132,10 @@ export class HeldComponents {
         if (expires) addresses.push(adoption)
         const works = await adoption
         if (works && !isReplaced) return
-        if (works) cleanups.warn(`it restarts ${dn}, which was started by hand, so that its processes are tracked`)
+        if (works) {
+          cleanups.warn(`it restarts ${dn}, which was started by hand, so that its processes are tracked`)
+          replaced.push(dn)
+        }
       } catch (error) {
         // An address may still be permanent, so the lease does not cover it.
         cleanups.warn(`it stops ${dn}, which it cannot adopt: ${(error as Error).message}`)
@@ -144,7 +148,7 @@ export class HeldComponents {
     const leftovers = own.flatMap(dn => cleanups.namesOf(dn).filter(name => name !== dn))
     const failures = await host.endAll([...new Set([...unwanted, ...leftovers, ...(await host.probe(units))])])
     await confirmLease()
-    return { running: own.filter(dn => running.has(dn)), stuck: failures.map(({ component }) => component) }
+    return { running: own.filter(dn => running.has(dn)), replaced, stuck: failures.map(({ component }) => component) }
   }
 
   /** Rejects if the host may have an address of this idle unit that its fitness, which lags, does not show yet. */

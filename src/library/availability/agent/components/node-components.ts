@@ -120,7 +120,7 @@ export class NodeComponents {
         for (const each of [this.#running, this.#programs]) each.delete(dn)
         this.probes.forget(dn)
       },
-      probe: units => this.probes.probe(units, 'maintenance'),
+      probe: units => this.probes.probe(units),
       endAll: names => this.endAll(names),
     })
     this.#registry = new ComponentRegistry(component => this.#requests.forget(component))

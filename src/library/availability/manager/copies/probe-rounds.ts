@@ -41,3 +41,23 @@ export function peersOf({ components, units, groups }: Catalog, dn: string): rea
   const all = groups.get(units.get(own.unitDn)!.groupDn)!.units.flatMap(unit => unit.components)
   return all.filter(({ component }) => component.name === own.component.name)
 }
+
+/**
+ * The idle components with stopped codes whose work runs on no node at the end of maintenance mode. An administrator
+ * may have moved it to any of them.
+ */
+export function possibleMoves(context: ManagerContext, { dn, units }: CatalogGroup): readonly CatalogComponent[] {
+  const { catalog, state } = context
+  const { stopped, replaced, down } = state.maintenance!.get(dn)!
+  const isInPlace = (peer: CatalogComponent): boolean =>
+    replaced?.includes(peer.dn) || (context.component(peer).presence === 'instantiated' && !stopped.includes(peer.dn))
+  return units
+    .flatMap(({ nodeDn, components }) => (down.includes(nodeDn) ? [] : components))
+    .filter(each => each.component.monitorStoppedCodes !== undefined && context.isIdle(each) && hasProbe(catalog, each))
+    .filter(each => !peersOf(catalog, each.dn).some(isInPlace))
+}
+
+export function awaitsStoppedCode(context: ManagerContext, { dn }: CatalogComponent): boolean {
+  const modes = [...(context.state.maintenance?.values() ?? [])]
+  return context.isComponentHeld(dn) && modes.some(({ mayHaveMoved }) => mayHaveMoved?.includes(dn))
+}

@@ -13,6 +13,7 @@ import {
   type CatalogInstance,
   type CatalogUnit,
 } from '../model/catalog.js'
+import { pendingReason } from '../model/model-preview.js'
 import { AmfNames } from '../model/names.js'
 import { awaitsCopy } from '../start-gate.js'
 import type { AmfState, PartState } from '../state.js'
@@ -212,7 +213,7 @@ class Explainer {
         ? `${this.#words(dn)} is active on ${active.map(unit => this.#unitSince(unit, dn)).join(' and ')}.`
         : `${this.#words(dn)} has no active unit${this.#blockers.since(dn)}.`,
     ]
-    if (active.length === 0) lines.push(...this.#reasonsToWait(instance))
+    if (active.length === 0) lines.push(...this.#pendingLoad(), ...this.#reasonsToWait(instance))
     else if (!this.#context.isMaintained(groupDn))
       for (const { dn, nodeDn } of standby)
         lines.push(`${this.#words(dn)} on ${this.#words(nodeDn)} is ready to take over.`)
@@ -233,6 +234,11 @@ class Explainer {
   #blockerLines(unit: CatalogUnit): readonly string[] {
     const blocker = this.#blockers.ofUnit(unit)
     return blocker === undefined ? [] : linesOf(blocker)
+  }
+
+  #pendingLoad(): readonly string[] {
+    const isBlocked = this.#context.state.isNextInPlace && this.#context.stopping === undefined
+    return isBlocked ? [`A loaded configuration is not in force yet: ${pendingReason(this.#context)}`] : []
   }
 
   /** Explains why an instance has no active unit. */

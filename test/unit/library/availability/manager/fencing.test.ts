@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { explainAmf } from '../../../../../src/library/availability/manager/explanations/explain.js'
 import { fenceDelayMs, needsFence } from '../../../../../src/library/availability/manager/fencing.js'
 import { AmfManager, amfCommand } from '../../../../../src/library/availability/manager/manager.js'
 import { BASE_LEVEL, FEATURE_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
@@ -197,6 +198,13 @@ describe('two nodes that can both be quorate', () => {
     first.submit(1, { do: 'confirm-down', node: 'n2' })
     assert.deepEqual([...first.manager.state!.nodes.keys()], ['safAmfNode=n1', 'safAmfNode=n3'])
     assert.deepEqual(first.obey(), [])
+  })
+
+  it('explain what a load waits for while no unit is active', () => {
+    const [, second] = partition(SERVICE, FEATURE_LEVEL)
+    second.submit(2, { do: 'confirm-down', node: 'n1' })
+    second.submit(2, { do: 'replace', model: readModel(SERVICE.replace('n1 ', '')) })
+    assert.match(`${explainAmf(second.manager.state!, 'safSi=s,safApp=s')}`, /not in force yet: .* confirm-down n1/)
   })
 
   it('trust neither their right to restart nor a confirmation after a restart of their agent', () => {
