@@ -32,6 +32,7 @@ const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive' | 'hasNotRun', 
   ['copies', 'possibleCopies'],
   ['probed', 'possibleCopies'],
   ['isInconclusive', 'runStates'],
+  ['absentVoters', 'runStates'],
   ['hasNotRun', 'runStates'],
 ])
 

@@ -54,12 +54,13 @@ export function isLost(context: ManagerContext, nodeDn: string): boolean {
   // rule: unseen-node-may-be-active
   const isUnseen = lastNodeId === undefined && isConfirmed !== true && mayBeSplit(context)
   return (
-    context.state.timers.has(lostTimer(nodeDn)) || isUnconfirmed === true || (isUnseen && hasUnits(context, nodeDn))
+    context.state.timers.has(lostTimer(nodeDn)) || isUnconfirmed === true || (isUnseen && mayHaveUnits(context, nodeDn))
   )
 }
 
-function hasUnits(context: ManagerContext, nodeDn: string): boolean {
-  return context.unitsOn(nodeDn).length > 0
+/** The other side of a partition may have loaded a model that gives the node some. */
+function mayHaveUnits(context: ManagerContext, nodeDn: string): boolean {
+  return context.has('runStates') || context.unitsOn(nodeDn).length > 0
 }
 
 function hasFailedCleanup(context: ManagerContext, nodeDn: string): boolean {
@@ -92,27 +93,17 @@ function missesProbe(context: ManagerContext, nodeDn: string): boolean {
 export function needsConfirmation(context: ManagerContext, nodeDn: string): boolean {
   if (!context.has('nodeFencing')) return false
   // rule: split-needs-confirmation
-  if (mayBeSplit(context) && hasUnits(context, nodeDn)) return true
+  if (mayBeSplit(context) && mayHaveUnits(context, nodeDn)) return true
   if (context.state.nodes.get(nodeDn)!.hasWatchdog) return false
   const hasFence = context.catalog.nodes.get(nodeDn)!.fence !== undefined
   // rule: fenced-node-needs-confirmation
   return hasFailedCleanup(context, nodeDn) || (hasFence && mayRunSomething(context, nodeDn))
 }
 
-/** Returns a unit whose node may do the group's work without the replicated state recording it, if there is one. */
-export function doubtfulUnit(context: ManagerContext, group: CatalogGroup): CatalogUnit | undefined {
+/** Returns a unit of the group that may be active without the replicated state recording it, if there is one. */
+export function doubtfulUnit(context: ManagerContext, { units }: CatalogGroup): CatalogUnit | undefined {
   if (!context.has('nodeFencing')) return undefined
-  return (
-    group.units.find(unit => mayHaveDecided(context, unit) || context.copies.isInDoubt(unit)) ??
-    lostRival(context, group)
-  )
-}
-
-/** A unit on a lost node that may have taken the group's work. A quorate side may have loaded any model for that. */
-export function lostRival(context: ManagerContext, { units }: CatalogGroup): CatalogUnit | undefined {
-  // rule: lost-node-may-run-anything
-  const isAnyHost = context.has('runStates') && mayBeSplit(context)
-  return (isAnyHost ? [...context.catalog.units.values()] : units).find(unit => mayHaveDecided(context, unit))
+  return units.find(unit => mayHaveDecided(context, unit) || context.copies.isInDoubt(unit))
 }
 
 /**
@@ -121,6 +112,18 @@ export function lostRival(context: ManagerContext, { units }: CatalogGroup): Cat
 export function mayHaveDecided(context: ManagerContext, unit: CatalogUnit): boolean {
   if (!context.has('nodeFencing') || quorumRuleOf(context) === 'majority') return false
   return isLost(context, unit.nodeDn) || context.node(unit).isAbsent === true
+}
+
+/** A lost node that may have taken the group's work. A quorate side may have loaded any model for that. */
+export function lostRival(context: ManagerContext, { units }: CatalogGroup): string | undefined {
+  const own = units.find(unit => mayHaveDecided(context, unit))?.nodeDn
+  // rule: lost-node-may-run-anything
+  const isAnyNode = context.has('runStates') && mayBeSplit(context)
+  return own ?? (isAnyNode ? [...context.state.nodes.keys()].find(dn => isLost(context, dn)) : undefined)
+}
+
+export function unnamedVotersText(ids: readonly number[]): string {
+  return `node id ${ids.join(' and ')} is absent and not in amf.conf, and may be active on the other side of a partition`
 }
 
 /** The reason for fencing the node, as a clause for the log and the history. */

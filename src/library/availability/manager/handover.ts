@@ -46,7 +46,8 @@ export class Handover {
    */
   #notePrecedence(group: CatalogGroup): void {
     this.#endPrecedence(group)
-    if (!this.#context.has('nodeFencing') || doubtfulUnit(this.#context, group) !== undefined) return
+    if (!this.#context.has('nodeFencing') || doubtfulUnit(this.#context, group) || lostRival(this.#context, group))
+      return
     for (const { dn } of group.instances) {
       const state = this.#context.state.instances.get(dn)!
       const started = this.#context.partsOf({ instance: dn }).filter(({ mayBeActive }) => mayBeActive)

@@ -3,7 +3,7 @@
 
 import type { ManagerContext } from './context.js'
 import type { CopyReport } from './copies/records.js'
-import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf } from './fencing.js'
+import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf, unnamedVotersText } from './fencing.js'
 import { Maintenance } from './maintenance.js'
 import { nodeDnOf } from './model/catalog.js'
 import {
@@ -48,6 +48,8 @@ export interface JoinRequest extends AgentFacts, CopyReport {
    * exited.
    */
   readonly guard?: string
+  /** The node ids of the voters outside the ring, in an agent's first join where both sides can be quorate. */
+  readonly absentVoters?: readonly number[]
   /** Components that the node has left running in maintenance mode. */
   readonly held?: readonly string[]
   /** Components whose cleanup has failed. All others have stopped. */
@@ -77,6 +79,13 @@ export class NodeAgents {
     // Refuse the join during a fence, because the fence's result would release the work that this agent starts.
     // rule: no-join-during-fence
     if (node.fencer !== undefined) return `${nodeDn} is being fenced`
+    const awaited = this.#unnamedVoters(node, request)
+    delete node.awaitedVoters
+    // rule: join-awaits-unnamed-voters
+    if (awaited.length > 0) {
+      node.awaitedVoters = awaited
+      return unnamedVotersText(awaited)
+    }
     const isSure = request.isUnsure !== true && node.lastNodeId === owner.nodeId
     if ((context.state.timers.has(lostTimer(nodeDn)) || node.isUnconfirmed) && !isSure) {
       return `what the last agent of ${nodeDn} has started may still run`
@@ -89,7 +98,7 @@ export class NodeAgents {
     // The other side of a partition may have fenced a node that has rebooted, or confirmed one down that had no agent.
     const hasRebooted = node.bootId !== undefined && node.bootId !== request.bootId
     // rule: new-agent-may-have-been-confirmed-down
-    const isNewAgent = context.has('runStates') && node.lastGuard !== undefined && node.lastGuard !== request.guard
+    const isNewAgent = context.has('runStates') && node.lastGuard !== request.guard
     const isAlone = [...context.state.nodes.values()].every(each => each === node || each.owner === undefined)
     const keepsPrecedence =
       mayBeSplit(context) && isSure && request.bootId !== undefined && request.bootId === node.bootId && !isNewAgent
@@ -106,13 +115,23 @@ export class NodeAgents {
     return undefined
   }
 
+  /** Such a voter may run any service under another model, and could be neither fenced nor confirmed down. */
+  #unnamedVoters(joining: AmfNodeState, { absentVoters = [] }: JoinRequest): readonly number[] {
+    const { nodes, model } = this.#context.state
+    const ids = [...nodes.values()].filter(node => node !== joining).map(({ lastNodeId }) => lastNodeId)
+    const unknown = absentVoters.filter(id => !ids.includes(id))
+    // The id of a node that has never joined is unknown, and that node counts as lost.
+    return model.acceptSplitBrain || unknown.length <= ids.filter(id => id === undefined).length ? [] : unknown
+  }
+
   /**
    * Treats absent nodes as lost again: one that was known to be down may have returned on the other side of a
    * partition, and taken over from the node that joins.
    */
   #doubtAbsentNodes(): void {
     for (const [nodeDn, node] of this.#context.state.nodes) {
-      if (node.owner === undefined && !node.isUnconfirmed)
+      if (node.lastNodeId === undefined && this.#context.has('runStates')) delete node.isConfirmed
+      else if (node.owner === undefined && !node.isUnconfirmed)
         this.#context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     }
   }
@@ -125,7 +144,6 @@ export class NodeAgents {
   #note(node: AmfNodeState, facts: AgentFacts): void {
     const { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover, recordPath, host } = facts
     delete node.isAbsent
-    delete node.mayReturnAlone
     node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
     if (!this.#context.has('nodeFencing')) return
     const optional = {
@@ -228,7 +246,6 @@ export class NodeAgents {
   #vacate(nodeDn: string): void {
     const node = this.#context.state.nodes.get(nodeDn)!
     this.#dropOwner(nodeDn)
-    if (node.quorum === 'split' && this.#context.has('runStates')) node.mayReturnAlone = true
     delete node.quorum
     this.#release(nodeDn)
     if (node.lastNodeId === undefined) node.isConfirmed = true
@@ -242,6 +259,7 @@ export class NodeAgents {
     delete node.isAbsent
     delete node.isUnconfirmed
     delete node.fenceFailure
+    delete node.awaitedVoters
     context.copies.releasing(nodeDn)
     dropClaim(context, nodeDn)
     context.stopTimer(lostTimer(nodeDn))

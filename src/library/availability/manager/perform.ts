@@ -112,11 +112,6 @@ function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
   if (node.owner !== undefined) return { ...amfRefused('it is up, and its agent is running'), refusal: 'bad_operation' }
   const mayHaveCopy = context.copies.awaitsNode(nodeDn)
   const isInDoubt = mayHaveCopy || isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
-  // The administrator confirms what the pending model waits for: the node will not return with its state.
-  if (!isInDoubt && node.mayReturnAlone && context.state.next !== undefined) {
-    delete node.mayReturnAlone
-    return DONE
-  }
   if (!isInDoubt) return { ...amfRefused('it is known to be down'), refusal: 'no_op' }
   new NodeAgents(context).stopped(nodeDn)
   return DONE

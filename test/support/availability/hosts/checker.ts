@@ -81,6 +81,8 @@ export class Checker {
   /** A monitor has found the copy. */
   seen(host: Host, copy: Copy): void {
     if (copy.origin === 'manager' || copy.isReportedAlone || !this.#world.canReport(host)) return
+    // A node outside the model may still watch its former address.
+    if (this.#world.presenceOn(host) === undefined) return
     const { daemon } = host
     const { hosts, log } = this.#world
     const isAlone = log.level >= GATE_LEVEL && hosts.every(each => this.#world.presenceOn(each) === 'uninstantiated')

@@ -115,7 +115,8 @@ export function modelOf(
     type.keys.length > 0 ? block('component', `server${suffix}`, server) : '',
   ])
   const neighbour = block('service', 'db', [...placement(), block('component', 'db', ['run = /app/db', stop])])
-  const hosts = nodes.map(node => block('node', node, FENCING_KEYS[fencing]))
+  // Without fencing, a file need not name a node that has no service.
+  const hosts = (fencing === 'none' ? [] : nodes).map(node => block('node', node, FENCING_KEYS[fencing]))
   const model = read([...hosts, service, type.hasNeighbour ? neighbour : '', 'fence_delay = 1000'].join('\n'))
   for (const { components } of model.applications[0]!.groups[0]!.units) {
     Object.assign(components.at(-1)!, ...type.keys.map(line => NEWER_KEYS[line]))

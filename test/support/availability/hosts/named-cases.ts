@@ -172,13 +172,19 @@ export const NAMED_CASES = {
     'two-services/two/only-n1,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,restart-apart-n1',
     UP,
   ),
-  oldHosts: named(
-    'no node gets its first unit while another is down',
-    'daemon/two/only-n1,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,restart-apart-n1',
+  unnamedVoter: named(
+    'a restarted node waits for a voter that its model does not name',
+    'daemon/two/only-n1,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,confirm-exited,after,restart-apart-n1',
+    UP,
+  ),
+  idleNode: named(
+    'a restarted node waits for a node without a service',
+    'daemon/two-fence/only-n1,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,confirm-exited,after,restart-apart-n1/fence:fail',
+    UP,
   ),
   newAddress: named(
     'a new address waits for the checks of all nodes',
-    'address/none/only-n1,after,copy-n2,after,all-nodes',
+    'address/fence/only-n1,after,copy-n2,after,all-nodes',
     'advised a stop by hand',
   ),
   newPrefix: named(

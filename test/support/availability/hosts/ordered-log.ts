@@ -141,6 +141,7 @@ export class OrderedLog {
   readonly quorum: Site['quorum']
   /** The nodes that reach each other, as of the last ring change. */
   ring: readonly number[]
+  readonly voters: readonly number[]
   level: number
   isChanging = false
   /** The senders and kinds of the commands whose first attempt has failed. */
@@ -160,6 +161,7 @@ export class OrderedLog {
     this.quorum = environment.site.quorum
     this.level = level
     this.ring = environment.site.nodes.map((_, i) => i + 1)
+    this.voters = this.ring
     this.#main = this.#createSide()
     for (const nodeId of this.ring) this.#sides.set(nodeId, this.#main)
   }
@@ -323,6 +325,7 @@ export const LOG_MODULES = {
   'library/coordination/replica/disk/service-space.js': { spaceOf: () => ({ volume: {} }) },
   'library/coordination/replica/service-voters.js': {
     serviceVoters: async ({ log }: NodeHandle) => ({
+      configured: { lists: { voters: log.voters } },
       followsQuorum: log.quorum !== 'majority',
       canSplit: log.quorum === 'split',
     }),

@@ -135,7 +135,7 @@ export class World {
   }
 
   hasJoined({ name }: Host): boolean {
-    return this.state.nodes.get(`safAmfNode=${name}`)!.owner !== undefined
+    return this.state.nodes.get(`safAmfNode=${name}`)?.owner !== undefined
   }
 
   /** On the host's side of a partition. */

@@ -6,7 +6,7 @@
 // three nodes (token 3650 ms, consensus 4380 ms), components stop 10.9 s after the last heartbeat, and other nodes take
 // over after 11.5 s.
 
-import { serviceVoters } from '../../../coordination/replica/service-voters.js'
+import { type ServiceVoters, serviceVoters } from '../../../coordination/replica/service-voters.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import {
   DEFAULT_RING_CHANGE_MS,
@@ -70,10 +70,17 @@ export class RingChangeTime {
   decisionMs: number | undefined
   quorum: QuorumRule = 'majority'
   removesSlowNodes = false
+  #voters: ServiceVoters['configured'] | undefined
   #following: Promise<void> | undefined
 
   constructor(cluster: ClusterHandle) {
     this.#cluster = cluster
+  }
+
+  /** The voters that may be quorate outside this ring. */
+  get absentVoters(): readonly number[] {
+    const voters = this.quorum === 'split' ? (this.#voters?.lists?.voters ?? []) : []
+    return voters.filter(id => !this.#cluster.members.includes(id))
   }
 
   /** The time after which an agent that hangs is killed. */
@@ -107,7 +114,8 @@ export class RingChangeTime {
     const cluster = this.#cluster
     this.ms = (await readRingChangeMs(cluster)) ?? this.ms
     this.removesSlowNodes = await readRemovesSlowNodes(cluster)
-    const { followsQuorum, canSplit } = await serviceVoters(cluster, 'amf')
+    const { followsQuorum, canSplit, configured } = await serviceVoters(cluster, 'amf')
+    this.#voters = configured
     // A replica that follows the quorum keeps doing so until it restarts.
     if (followsQuorum || this.quorum !== 'majority') this.quorum = canSplit ? 'split' : 'follow'
     if (this.quorum === 'majority') return

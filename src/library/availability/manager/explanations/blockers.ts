@@ -10,6 +10,7 @@ import {
   needsConfirmation,
   needsFence,
   straysTimer,
+  unnamedVotersText,
 } from '../fencing.js'
 import { awaitsFitness, fitnessProblemOf } from '../fitness.js'
 import { Lifecycle } from '../lifecycle.js'
@@ -68,6 +69,12 @@ export class Blockers {
 
   /** The reason why a node is blocked: its agent is missing or shutting down, or it was disabled after failures. */
   ofNode(nodeDn: string): UnitBlocker | undefined {
+    const { awaitedVoters } = this.#context.state.nodes.get(nodeDn)!
+    if (awaitedVoters !== undefined) {
+      const step =
+        "Start that node. If it is powered off, add an empty block 'node = NAME' for it to amf.conf, load that, and confirm it down."
+      return { cause: `${this.words(nodeDn)} does not join, because ${unnamedVotersText(awaitedVoters)}`, step }
+    }
     const { owner, isEnabled, isRepairing, isLeaving } = this.#context.state.nodes.get(nodeDn)!
     const node = this.words(nodeDn)
     if (owner === undefined) {

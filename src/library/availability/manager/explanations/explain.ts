@@ -4,7 +4,7 @@
 import type { RedundancyModel } from '../../../../engine/config/amf/model.js'
 import { ManagerContext } from '../context.js'
 import { fenceTestLines } from '../fence-tests.js'
-import { doubtfulUnit } from '../fencing.js'
+import { doubtfulUnit, lostRival } from '../fencing.js'
 import { addressRival, holdsAddresses } from '../fitness.js'
 import {
   Catalog,
@@ -269,8 +269,9 @@ class Explainer {
       const busy = this.#busyComponent(this.#context.catalog.units.get(next)!)
       const doubtful =
         active.length > 0 && busy ? undefined : doubtfulUnit(this.#context, this.#context.catalog.groups.get(groupDn)!)
-      if (doubtful !== undefined && doubtful.groupDn !== groupDn)
-        return linesOf(this.#blockers.ofNode(doubtful.nodeDn)!)
+      const lost = lostRival(this.#context, this.#context.catalog.groups.get(groupDn)!)
+      if (lost !== undefined && doubtful === undefined && active.length === 0)
+        return linesOf(this.#blockers.ofNode(lost)!)
       const before = active.find(part => part.unit !== next)?.unit ?? doubtful?.dn
       if (before === undefined) return [`${this.#words(next)} is becoming active${busy ? `: ${busy.cause}` : ''}.`]
       return [`${this.#words(next)} takes over when ${this.#words(before)} is confirmed to have stopped.`]

@@ -46,22 +46,11 @@ export function changeBlocker(context: ManagerContext, diff: ModelDiff): string 
     if (doubtful !== undefined)
       return `${doubtful.name} may be active on node ${doubtful.node} (corosync-amf explain ${doubtful.name})`
   }
-  return context.has('runStates') ? splitBlocker(context, diff) : undefined
-}
-
-/** Where both sides can be quorate, a node waits for the hosts in its own model. So all must know the same hosts. */
-function splitBlocker(context: ManagerContext, { addsComponents, changesHosts }: ModelDiff): string | undefined {
-  const { catalog, state } = context
-  for (const [dn, { name }] of state.model.acceptSplitBrain ? [] : catalog.nodes) {
-    if ((addsComponents || changesHosts) && mayBeSplit(context) && isLost(context, dn))
-      return `node ${name} may be quorate, and start the same components (corosync-amf explain ${name})`
-    // rule: hosts-change-with-all-present
-    if (changesHosts && state.nodes.get(dn)!.mayReturnAlone) {
-      const remedy = `Start it first. Or empty its state directory, use load --force, and then: corosync-amf confirm-down ${name}`
-      return `node ${name} could return with the old list of nodes, and start a second active. ${remedy}`
-    }
-  }
-  return undefined
+  // The other side of a partition may load the same components for its own nodes, or may run those that move.
+  if (!(diff.addsComponents || diff.units.size > 0) || !context.has('runStates') || !mayBeSplit(context))
+    return undefined
+  const lost = [...catalog.nodes].find(([dn]) => isLost(context, dn))?.[1].name
+  return lost && `node ${lost} may be quorate, and start the same components (corosync-amf explain ${lost})`
 }
 
 /** Returns the state under the next model, or undefined while a component that differs may still run. */

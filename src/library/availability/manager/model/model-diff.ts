@@ -15,8 +15,6 @@ export interface ModelDiff {
   /** The components that the next model lacks, or has under another name. */
   readonly removed: ReadonlySet<string>
   readonly addsComponents: boolean
-  /** A node gains its first unit, or loses its last one. */
-  readonly changesHosts: boolean
 }
 
 /** A lower value may leave no room for the current assignments. */
@@ -53,9 +51,7 @@ export function diffModels(old: Catalog, next: Catalog): ModelDiff {
     }
   }
   const removed = new Set([...old.components.keys()].filter(dn => !next.components.has(dn)))
-  const addsComponents = [...next.components.keys()].some(dn => !old.components.has(dn))
-  const hostsIn = (catalog: Catalog): unknown => new Set([...catalog.units.values()].map(({ nodeDn }) => nodeDn))
-  return { units, components, removed, addsComponents, changesHosts: !isDeepStrictEqual(hostsIn(old), hostsIn(next)) }
+  return { units, components, removed, addsComponents: [...next.components.keys()].some(dn => !old.components.has(dn)) }
 }
 
 function keepsRoles(old: CatalogGroup, next: CatalogGroup): boolean {

@@ -189,22 +189,26 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual(first.obey(), ['n1 instantiate a'])
   })
 
-  it('replace a node that is down only after a confirmation for that load', () => {
-    const [first] = partition(SERVICE, FEATURE_LEVEL)
-    first.submit(1, { do: 'confirm-down', node: 'n2' })
-    first.submit(1, { do: 'confirm-down', node: 'n2' })
-    first.submit(1, { do: 'replace', model: readModel(SERVICE.replace(' n2', ' n3')) })
-    assert.ok(first.manager.state!.nodes.has('safAmfNode=n2'))
-    first.submit(1, { do: 'confirm-down', node: 'n2' })
-    assert.deepEqual([...first.manager.state!.nodes.keys()], ['safAmfNode=n1', 'safAmfNode=n3'])
-    assert.deepEqual(first.obey(), [])
+  it('start nothing beside an absent voter until the model names it, and it is confirmed down', () => {
+    const alone = SERVICE.replace(' n2', '')
+    const side = new ManagerSide(alone, { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
+    const explain = () => `${explainAmf(side.manager.state!, 'safSi=s,safApp=s')}`
+    side.lose(1)
+    side.join(1, { guard: 'second', absentVoters: [2] })
+    assert.match(explain(), /node id 2 is absent and not in amf.conf.*add an empty block/)
+    side.submit(1, { do: 'replace', model: readModel(`${alone}\nnode = n2 {\n}`) })
+    side.join(1, { guard: 'second', absentVoters: [2] })
+    assert.deepEqual(side.obey(), [])
+    assert.match(explain(), /confirm-down n2/)
+    side.submit(1, { do: 'confirm-down', node: 'n2' })
+    assert.deepEqual(side.obey(), ['n1 instantiate a'])
   })
 
   it('explain what a load waits for while no unit is active', () => {
-    const [, second] = partition(SERVICE, FEATURE_LEVEL)
-    second.submit(2, { do: 'confirm-down', node: 'n1' })
+    const second = new ManagerSide(SERVICE, { quorum: 'split' }, FEATURE_LEVEL).start()
+    second.lose(1)
     second.submit(2, { do: 'replace', model: readModel(SERVICE.replace('n1 ', '')) })
-    assert.match(`${explainAmf(second.manager.state!, 'safSi=s,safApp=s')}`, /not in force yet: .* confirm-down n1/)
+    assert.match(`${explainAmf(second.manager.state!, 'safSi=s,safApp=s')}`, /not in force yet: node n1 is lost/)
   })
 
   it('trust neither their right to restart nor a confirmation after a restart of their agent', () => {
