@@ -134,7 +134,7 @@ export class Checker {
 
   committed(sender: Host, command: CommandFields): void {
     const { hosts } = this.#world
-    if (command.do === 'join') this.#expectProbeOfAgent(sender)
+    if (command.do === 'join' && !this.#world.isSplit) this.#expectProbeOfAgent(sender)
     if (command.do === 'leave') this.#expectLastProbe(sender)
     // Addresses are watched all the time, so `unlock` does not probe them.
     const isUnlock = command.operation === 'unlock' && sender.workload.main === 'server'

@@ -86,13 +86,15 @@ export interface Revision {
   readonly suffix?: string
   /** The only node of `web`. */
   readonly onlyNode?: string | undefined
+  /** Each node has a block, even without fencing and services. */
+  readonly namesAll?: boolean
   readonly hasAddress?: true
 }
 
 export function modelOf(
   type: ComponentType,
   { nodes, fencing }: Site,
-  { edition, suffix = '', hasAddress, onlyNode }: Revision,
+  { edition, suffix = '', hasAddress, onlyNode, namesAll }: Revision,
   read: (text: string) => AmfModel,
 ): AmfModel {
   const stop = `stop_timeout = ${COMMAND_TIMEOUT_MS}`
@@ -115,8 +117,7 @@ export function modelOf(
     type.keys.length > 0 ? block('component', `server${suffix}`, server) : '',
   ])
   const neighbour = block('service', 'db', [...placement(), block('component', 'db', ['run = /app/db', stop])])
-  // Without fencing, a file need not name a node that has no service.
-  const hosts = (fencing === 'none' ? [] : nodes).map(node => block('node', node, FENCING_KEYS[fencing]))
+  const hosts = (fencing === 'none' && !namesAll ? [] : nodes).map(node => block('node', node, FENCING_KEYS[fencing]))
   const model = read([...hosts, service, type.hasNeighbour ? neighbour : '', 'fence_delay = 1000'].join('\n'))
   for (const { components } of model.applications[0]!.groups[0]!.units) {
     Object.assign(components.at(-1)!, ...type.keys.map(line => NEWER_KEYS[line]))

@@ -156,8 +156,11 @@ function lockNode({ world, name }: Host): void {
   world.administer(amf => amf.lock(name))
 }
 
-function placeOn(onlyNode: string | undefined): ClusterEvent {
-  return { ...LATE, act: world => world.administer((_, service) => service.replace(world.nextModel({ onlyNode }))) }
+function placeOn(onlyNode: string | undefined, namesAll = false): ClusterEvent {
+  return {
+    ...LATE,
+    act: world => world.administer((_, service) => service.replace(world.nextModel({ onlyNode, namesAll }))),
+  }
 }
 
 function administerOnly(host: Host): void {
@@ -237,6 +240,7 @@ export const EVENTS = {
   'lock-n1': on(1, lockNode, LATE),
   'lock-n2': on(2, lockNode, LATE),
   'only-n1': placeOn('n1'),
+  'only-n1-naming-all': placeOn('n1', true),
   'only-n2': placeOn('n2'),
   'all-nodes': placeOn(undefined),
   'confirm-exited': { ...LATE, act: confirmExited },

@@ -177,6 +177,16 @@ export const NAMED_CASES = {
     'daemon/two/only-n1,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,confirm-exited,after,restart-apart-n1',
     UP,
   ),
+  droppedNode: named(
+    'a load does not remove a lost node that has no service',
+    'daemon/two/only-n1-naming-all,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,restart-apart-n1,after,administer-n1,after,only-n1',
+    UP,
+  ),
+  repairedLeftover: named(
+    'a repair ends the unconfirmed stop of an earlier agent',
+    'engine-codes/two/kill-agent-n1/n1:ok,early,ok',
+    'advised repair',
+  ),
   idleNode: named(
     'a restarted node waits for a node without a service',
     'daemon/two-fence/only-n1,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,confirm-exited,after,restart-apart-n1/fence:fail',

@@ -284,6 +284,14 @@ export class ComponentCleanups {
     if (known !== undefined && from.includes(known.cleanup.state)) this.#change(known, { state: to })
   }
 
+  /** An administrator has stopped the component, so it counts as not started. */
+  repaired(name: string): void {
+    const known = this.#known.get(name)
+    if (known?.cleanup.hasStopSucceeded && known.cleanup.monitor?.stoppedCodes)
+      this.#change(known, { hasStopSucceeded: false })
+    this.move(name, ['starting', 'running'], 'unknown')
+  }
+
   /** Makes the next cleanup skip SIGTERM. */
   endGrace(dn: string): void {
     const known = this.#known.get(dn)

@@ -290,7 +290,7 @@ export class NodeComponents {
     if (isRepair) this.probes.repaired(dn)
     // A retry that is still running does not know of the repair, so its failure must not be the result.
     if (isRepair) await Promise.allSettled(names.map(name => this.#cleaning.get(name)))
-    for (const name of isRepair ? names : []) this.#cleanups.move(name, ['starting', 'running'], 'unknown')
+    for (const name of isRepair ? names : []) this.#cleanups.repaired(name)
     try {
       await Promise.all(names.map(name => this.#cleanUp(name, false)))
     } catch (error) {

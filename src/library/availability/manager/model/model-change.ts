@@ -47,8 +47,7 @@ export function changeBlocker(context: ManagerContext, diff: ModelDiff): string 
       return `${doubtful.name} may be active on node ${doubtful.node} (corosync-amf explain ${doubtful.name})`
   }
   // The other side of a partition may load the same components for its own nodes, or may run those that move.
-  if (!(diff.addsComponents || diff.units.size > 0) || !context.has('runStates') || !mayBeSplit(context))
-    return undefined
+  if (!diff.changesPlacement || !context.has('runStates') || !mayBeSplit(context)) return undefined
   const lost = [...catalog.nodes].find(([dn]) => isLost(context, dn))?.[1].name
   return lost && `node ${lost} may be quorate, and start the same components (corosync-amf explain ${lost})`
 }

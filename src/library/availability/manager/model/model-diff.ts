@@ -14,7 +14,8 @@ export interface ModelDiff {
   readonly components: ReadonlySet<string>
   /** The components that the next model lacks, or has under another name. */
   readonly removed: ReadonlySet<string>
-  readonly addsComponents: boolean
+  /** Work may start where it has not run, or a node no longer counts: a component is new, or a unit or node goes. */
+  readonly changesPlacement: boolean
 }
 
 /** A lower value may leave no room for the current assignments. */
@@ -51,7 +52,10 @@ export function diffModels(old: Catalog, next: Catalog): ModelDiff {
     }
   }
   const removed = new Set([...old.components.keys()].filter(dn => !next.components.has(dn)))
-  return { units, components, removed, addsComponents: [...next.components.keys()].some(dn => !old.components.has(dn)) }
+  const addsComponents = [...next.components.keys()].some(dn => !old.components.has(dn))
+  // rule: lost-node-stays-in-model
+  const removesNodes = [...old.nodes.keys()].some(dn => !next.nodes.has(dn))
+  return { units, components, removed, changesPlacement: addsComponents || units.size > 0 || removesNodes }
 }
 
 function keepsRoles(old: CatalogGroup, next: CatalogGroup): boolean {

@@ -63,7 +63,12 @@ export function pendingReason(context: ManagerContext): string | undefined {
 
 function wholeGroups({ catalog, state }: ManagerContext, model: AmfModel): ModelDiff {
   const units = [...endingGroups(state.model, model)].flatMap(dn => catalog.groups.get(dn)!.units)
-  return { units: new Set(units.map(({ dn }) => dn)), components: new Set(), removed: new Set(), addsComponents: false }
+  return {
+    units: new Set(units.map(({ dn }) => dn)),
+    components: new Set(),
+    removed: new Set(),
+    changesPlacement: false,
+  }
 }
 
 /** The active components of the instances that depend on one that is incomplete during the change. */
