@@ -35,6 +35,7 @@ import { CALL_VALUES, type CallValue, checkCallBytes, checkCallValue, defineCall
 import { longResult } from './long-results.js'
 import { ConnectionShare } from './share.js'
 import { CallStream } from './streams.js'
+import { WatchProgress } from './watch-progress.js'
 import { sinkOf } from './writes.js'
 
 interface InMap {
@@ -91,13 +92,13 @@ async function watch(args: WatchArguments, { session, signal }: RunningCall): Pr
   signal.throwIfAborted()
   if (replica.driver === undefined || table !== replica.machine) throw new ClosedError('the service of maps')
   if (afterRevision !== undefined) replica.checkSupport('mapRevisions', 'watch with afterRevision')
-  const passed = progress ? (revision: number): void => stream.progress(revision) : undefined
-  const request = { map, prefix, afterRevision, requireQuorum, format: CALL_VALUES, passed }
+  const request = { map, prefix, afterRevision, requireQuorum, format: CALL_VALUES }
   const { revision, changes } = watchStartOf(table, request)
-  const stream: CallStream = service.watchers.add(request, changes, CallStream.creator(session)).stream
-  const handle = session.add(stream)
+  const watcher = service.watchers.add(request, changes, CallStream.creator(session))
+  const handle = session.add(watcher.stream)
   if (requireQuorum) service.monitorQuorum()
-  if (afterRevision !== undefined) passed?.(table.revisionOf(map))
+  if (progress)
+    WatchProgress.of(session.cluster).add(watcher, afterRevision === undefined ? revision : table.revisionOf(map))
   try {
     if (!entries) return { handle, revision }
     const listed: KeyedValue[] = []

@@ -5,7 +5,6 @@ import { CsError } from '../../../base/cs-errors.js'
 import { Fifo } from '../../../base/fifo.js'
 import type { CallSession, CallTable } from '../../call-protocol/session.js'
 import { ClusterError } from '../../core/errors.js'
-import type { Timer, Timers } from '../../core/timers.js'
 import { unlessAborted } from '../../core/validation/wait-options.js'
 import type { EventBatch } from '../common/call-protocol.js'
 import type { CreateSink, EventSink } from '../common/event-sink.js'
@@ -13,16 +12,15 @@ import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
 import { listCharge, REPLY_PART_BYTES, sizeOfItem } from './long-results.js'
 import { type Backlog, CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from './share.js'
 
-/** A revision without events is reported after this delay, so that a busy map wakes a quiet watch rarely. */
-const PROGRESS_MS = 250
 /** A single event may exceed the limits, and must not make a client that reads promptly appear slow. */
 const EVENT_CHARGE_MAX = CONNECTION_UNREAD_BYTES_MAX / 4
 
 export class CallStream implements EventSink<object>, Backlog {
+  /** May be called more than once. */
+  onClose: (() => void) | undefined
   readonly #what: string
   readonly #onStop: () => Promise<void>
   readonly #share: ConnectionShare
-  readonly #timers: Timers
   readonly #events = new Fifo<{ readonly event: object; readonly bytes: number }>()
   #first: { readonly events: Iterator<object>; readonly bytes: number } | undefined
   #bytes = 0
@@ -30,7 +28,6 @@ export class CallStream implements EventSink<object>, Backlog {
   #over: { readonly error: Error | undefined } | undefined
   #wake: (() => void) | undefined
   #revision: number | undefined
-  #progressTimer: Timer | undefined
 
   static creator(session: CallSession): CreateSink<CallStream> {
     return (what, onStop) => new CallStream(session, what, onStop)
@@ -40,7 +37,6 @@ export class CallStream implements EventSink<object>, Backlog {
     this.#what = what
     this.#onStop = onStop
     this.#share = ConnectionShare.of(session)
-    this.#timers = session.cluster.context.timers
   }
 
   push(event: object, valueBytes = 0): void {
@@ -67,11 +63,7 @@ export class CallStream implements EventSink<object>, Backlog {
   progress(revision: number): void {
     if (this.#over !== undefined) return
     this.#revision = revision
-    const report = (): void => {
-      this.#progressTimer = undefined
-      if (this.#revision !== undefined) this.#wake?.()
-    }
-    this.#progressTimer ??= this.#timers.after(PROGRESS_MS, report).unref()
+    this.#wake?.()
   }
 
   /** Waits for at least one event, a revision or the end. */
@@ -84,7 +76,7 @@ export class CallStream implements EventSink<object>, Backlog {
       if (this.#over?.error !== undefined) throw this.#over.error
       if (this.#over !== undefined) return { events, done: true }
       const revision = this.#revision
-      if (revision !== undefined && this.#progressTimer === undefined) {
+      if (revision !== undefined) {
         this.#revision = undefined
         return { events, revision }
       }
@@ -128,7 +120,6 @@ export class CallStream implements EventSink<object>, Backlog {
 
   end(error: Error | undefined): void {
     this.#over ??= { error }
-    this.#progressTimer?.cancel()
     this.#wake?.()
   }
 
@@ -144,6 +135,7 @@ export class CallStream implements EventSink<object>, Backlog {
   }
 
   close(): Promise<void> {
+    this.onClose?.()
     this.#events.clear()
     this.#first = undefined
     this.#reservedBytes = 0

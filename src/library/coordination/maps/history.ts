@@ -24,6 +24,8 @@ const LAST_DROPPED = recordOf({ map: TEXT, revision: U53 })
 const DROPPED = recordOf({ origin: ORIGIN, maps: listOf(LAST_DROPPED) })
 
 export class ChangeHistory {
+  /** Grows by at least 1 while a change passes through the history. It is not replicated. */
+  turnover = 0
   readonly #changesMax: number
   #bytesMax = HISTORY_BYTES_MAX
   #changes = new ChangeQueue()
@@ -59,6 +61,7 @@ export class ChangeHistory {
   add(change: StoredChange, freeBytes: number): void {
     const changes = this.#changes
     const bytes = sizeOf(change)
+    this.turnover += Math.max(1 / this.#changesMax, bytes / Math.max(1, bytes, Math.min(this.#bytesMax, freeBytes)))
     while (changes.length > 0 && !this.fits(changes.length + 1, changes.bytes + bytes, freeBytes)) this.#dropOldest()
     if (this.fits(1, bytes, freeBytes)) changes.push(change, bytes)
     else this.#noteDropped(change.map, change.revision)

@@ -171,6 +171,10 @@ export class MapTable {
     return this.#isTimed ? (this.#history.revisionOf(map) ?? this.#version) : 0
   }
 
+  get historyTurnover(): number {
+    return this.#history.turnover
+  }
+
   /** The changes of a map after that revision. Undefined if the history does not have all of them. */
   changesAfter(map: string, revision: number): readonly StoredChange[] | undefined {
     return this.#history.ofMapAfter(map, revision)
@@ -318,12 +322,11 @@ export class MapTable {
       this.#version = Math.max(this.#version, time - 1)
       recordMassDeletes(this.#history, deletes, this.#version + 1, this.#freeBytes)
     }
-    const watched = observer?.maps
     for (const each of deletes) {
       const first = this.#version + 1
       for (const map of each.maps) {
-        if (watched?.has(map))
-          observer?.changedMany(
+        if (observer?.watches(map))
+          observer.changedMany(
             map,
             each.report(map, rank => (isTimed ? first + rank : 0)),
           )

@@ -3,8 +3,9 @@
 
 import type { ChangeListener, ChangeReport } from './catch-up.js'
 import { ENTRY_WORK_PER_STEP } from './entry-record.js'
+import type { Prefixed, PrefixIndex } from './prefix-index.js'
 
-export interface ReportRecipient extends ChangeListener {
+export interface ReportRecipient extends ChangeListener, Prefixed {
   readonly hasEnded: boolean
 }
 
@@ -15,6 +16,8 @@ const CATCH_UP_FACTOR = 8
 type Delivery = Generator<number, void>
 
 export class WatchBacklog {
+  /** Called when the watches of a map have all its changes up to this revision; with 0 at a gap. */
+  onDelivered: (map: string, revision: number) => void = () => {}
   /** By map, in the order of their next turns. */
   readonly #queues = new Map<string, Set<Delivery>>()
   #isScheduled = false
@@ -25,9 +28,12 @@ export class WatchBacklog {
     return this.#queues.has(map)
   }
 
-  add(map: string, report: ChangeReport, recipients: readonly ReportRecipient[], work: number): void {
-    this.#queues.set(map, (this.#queues.get(map) ?? new Set()).add(deliver(report, recipients)))
-    this.#workLeft -= this.#advance(map, Math.max(this.#workLeft, CATCH_UP_FACTOR * work * recipients.length))
+  /** `work` is that for all recipients together. */
+  add(map: string, report: ChangeReport, recipients: PrefixIndex<ReportRecipient>, work: number): void {
+    recipients.readers++
+    const delivery = deliver(report, recipients, revision => this.onDelivered(map, revision))
+    this.#queues.set(map, (this.#queues.get(map) ?? new Set()).add(delivery))
+    this.#workLeft -= this.#advance(map, Math.max(this.#workLeft, CATCH_UP_FACTOR * work))
     this.#schedule()
   }
 
@@ -72,29 +78,47 @@ export class WatchBacklog {
   }
 }
 
-function* deliver(report: ChangeReport, recipients: readonly ReportRecipient[]): Delivery {
+function* deliver(
+  report: ChangeReport,
+  recipients: PrefixIndex<ReportRecipient>,
+  delivered: (revision: number) => void,
+): Delivery {
+  /** The most recipients of a change in the current step. */
+  let reached = 1
+  const recipientsOf = (key: string): readonly ReportRecipient[] => {
+    const matching = recipients.matching(key)
+    reached = Math.max(reached, matching.length)
+    return matching
+  }
   const listener: ChangeListener = {
     changed(change) {
-      for (const recipient of recipients) recipient.changed(change)
+      for (const recipient of recipientsOf(change.key)) recipient.changed(change)
+      delivered(change.revision)
     },
     skipped(fromRevision, toRevision) {
-      const resyncs = recipients.map(recipient => recipient.skipped(fromRevision, toRevision))
+      const resyncs = new Map(Array.from(recipients, each => [each, each.skipped(fromRevision, toRevision)]))
+      delivered(0)
       return {
         add(difference) {
-          for (const resync of resyncs) resync.add(difference)
+          for (const recipient of recipientsOf(difference.key)) resyncs.get(recipient)!.add(difference)
         },
         end() {
-          for (const resync of resyncs) resync.end()
+          for (const resync of resyncs.values()) resync.end()
         },
       }
     },
   }
+  const candidates = recipients[Symbol.iterator]()
+  let open = candidates.next()
   try {
     for (const work of report.steps(listener)) {
-      if (recipients.every(({ hasEnded }) => hasEnded)) return
-      yield work * recipients.length
+      while (!open.done && open.value.hasEnded) open = candidates.next()
+      if (open.done) return
+      yield work * reached
+      reached = 1
     }
   } finally {
+    recipients.readers--
     report.close()
   }
 }

@@ -10,6 +10,7 @@ import { WatchDecoder, type WatchDecoding } from './decoding.js'
 import { entryWork, type PlacedEntry } from './entry-record.js'
 import { sortEntries, visitEntries } from './entry-steps.js'
 import type { StoredChange, VersionedValue } from './history.js'
+import { PrefixIndex } from './prefix-index.js'
 import type { MapObserver, MapTable } from './state.js'
 import { WatchBacklog } from './watch-backlog.js'
 import type { WatchCursor } from './watch-cursor.js'
@@ -55,8 +56,6 @@ export interface WatchRequest<Value> extends WatchDecoding<Value> {
   readonly afterRevision: number | undefined
   readonly requireQuorum?: boolean
   readonly signal?: AbortSignal | undefined
-  /** Called for each change of the map that the watch does not report. */
-  readonly passed?: ((revision: number) => void) | undefined
 }
 
 export interface KeyedValue extends VersionedValue {
@@ -131,7 +130,7 @@ export class MapWatchers implements MapObserver {
   readonly interrupted = new Set<WatchCursor>()
   /** Called after an addition to `interrupted`. */
   onInterrupted: () => void = () => {}
-  readonly #byMap = new Map<string, Set<MapWatcher<unknown>>>()
+  readonly #byMap = new Map<string, PrefixIndex<MapWatcher<unknown>>>()
   /** The watches that an outage has interrupted, by the last table that they have seen. */
   readonly #suspended = new Map<MapTable, MapWatchers>()
   /** The watches whose changes come from the coordination server, each with the function that stops them there. */
@@ -199,9 +198,11 @@ export class MapWatchers implements MapObserver {
   }
 
   changed(change: StoredChange): void {
-    const { map } = change
+    const { map, key, revision } = change
+    const matching = this.#byMap.get(map)?.matching(key) ?? []
     if (!(/* rule: changes-wait-for-backlog */ this.backlog.has(map))) {
-      for (const watcher of this.#byMap.get(map) ?? []) watcher.changed(change)
+      for (const watcher of matching) watcher.changed(change)
+      this.backlog.onDelivered(map, revision)
       return
     }
     const work = entryWork(change.before) + entryWork(change.after)
@@ -209,12 +210,12 @@ export class MapWatchers implements MapObserver {
       listener.changed(change)
       yield work
     }
-    this.changedMany(map, { steps, close: () => {} }, work)
+    this.backlog.add(map, { steps, close: () => {} }, new PrefixIndex(matching), work * Math.max(1, matching.length))
   }
 
-  changedMany(map: string, report: ChangeReport, work = 1): void {
-    const recipients = [...(this.#byMap.get(map) ?? [])]
-    this.backlog.add(map, report, recipients, work)
+  changedMany(map: string, report: ChangeReport): void {
+    const recipients = this.#byMap.get(map) ?? new PrefixIndex()
+    this.backlog.add(map, report, recipients, Math.max(1, recipients.size))
   }
 
   /** Ends the watches that require a quorum. */
@@ -272,13 +273,14 @@ export class MapWatchers implements MapObserver {
 
   #insert(watcher: MapWatcher<unknown>): void {
     const { map } = watcher.request
-    this.#byMap.set(map, (this.#byMap.get(map) ?? new Set()).add(watcher))
+    this.#byMap.set(map, (this.#byMap.get(map)?.writable() ?? new PrefixIndex()).add(watcher))
   }
 
   #delete(watcher: MapWatcher<unknown>): void {
     const { map } = watcher.request
-    const watchers = this.#byMap.get(map)
-    if (watchers?.delete(watcher) && watchers.size === 0) this.#byMap.delete(map)
+    const watchers = this.#byMap.get(map)?.writable().delete(watcher)
+    if (watchers?.size) this.#byMap.set(map, watchers)
+    else this.#byMap.delete(map)
   }
 
   #moveTo(other: MapWatchers): void {
@@ -301,6 +303,8 @@ export class MapWatchers implements MapObserver {
 
 export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = EventSink<EntryChange<Value>>> {
   hasEnded = false
+  /** The last revision that the stream has reported. */
+  revision = 0
   readonly stream: Sink
   readonly request: WatchRequest<Value>
   readonly #decoder: WatchDecoder<Value>
@@ -329,8 +333,14 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
   /** Takes any change of the watched map. */
   changed(change: StoredChange): void {
     if (change.key.startsWith(this.request.prefix)) this.#push(change, change.revision, this.#isAfterGap)
+  }
+
+  /** Takes a revision up to which all changes are delivered. Returns true if the watch should resume from it. */
+  advance(revision: number): boolean {
     // After a gap, a watch that resumed from this revision would not learn of it.
-    else if (!this.#isAfterGap) this.request.passed?.(change.revision)
+    if (this.#isAfterGap || revision <= this.revision) return false
+    this.revision = revision
+    return true
   }
 
   /** Reports a change from a watch in the coordination server. */
@@ -379,6 +389,7 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
       if (isSkipped) return
       const previous = this.#decoder.previous(before?.value)
       const bytes = (after?.value.length ?? 0) + (before?.value.length ?? 0)
+      this.revision = revision
       this.stream.push({ key, value, before: previous, revision, isResync }, bytes)
     } catch (error) {
       this.end(error as Error)
