@@ -21,6 +21,7 @@ export type {
 } from './library/coordination/maps/options.js'
 export { type EntryChange, type MapTracking, RevisionUnavailableError } from './library/coordination/maps/watchers.js'
 export type { DeadLetter, JobQueue } from './library/coordination/queues/api.js'
+export type { HolderQueue } from './library/coordination/queues/holder.js'
 export type { Job } from './library/coordination/queues/job.js'
 export type {
   DeadLetterOptions,
@@ -43,6 +44,7 @@ export {
   WaitTimeoutError,
 } from './library/core/errors.js'
 export type { Tracking } from './library/core/event-stream.js'
+export type { CallOptions } from './library/core/validation/call-options.js'
 export type { ByteOptions, JsonOptions } from './library/core/validation/values.js'
 export type { WaitOptions } from './library/core/validation/wait-options.js'
 export type { ClientChannel, ClientEvent, ClientSubscribeOptions } from './library/network-client/channel.js'

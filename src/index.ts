@@ -46,6 +46,7 @@ export type {
 } from './library/coordination/maps/options.js'
 export { type EntryChange, type MapTracking, RevisionUnavailableError } from './library/coordination/maps/watchers.js'
 export type { DeadLetter, JobQueue } from './library/coordination/queues/api.js'
+export type { HolderQueue } from './library/coordination/queues/holder.js'
 export type { Job } from './library/coordination/queues/job.js'
 export type {
   DeadLetterOptions,
@@ -106,6 +107,7 @@ export type {
 } from './library/core/quorum.js'
 export type { MissedEvents, ReconnectEvent } from './library/core/reconnect/reconnector.js'
 export type { Bytes } from './library/core/validation/arguments.js'
+export type { CallOptions } from './library/core/validation/call-options.js'
 export type { ByteOptions, JsonOptions } from './library/core/validation/values.js'
 export type { WaitOptions } from './library/core/validation/wait-options.js'
 export type {

@@ -91,7 +91,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
 const PARTS: Readonly<Record<string, string>> = {
   'engine/totem':           '. ordering membership failure-detection single-ring',
   'library/replication':    'consensus machine storage majority optimistic upgrade .',
-  'library/coordination':   `state common replica server-connection compat lifecycle locks maps queues channels
+  'library/coordination':   `state common replica server-connection compat lifecycle maps queues locks channels
                              handlers server`,
   'library/health':         'explain .',
   'library/availability':   'manager agent .',

@@ -24,6 +24,7 @@ import { listenerSourceOf } from '../coordination/server/listener-reading.js'
 import type { UpgradeStatus } from '../coordination/server-connection/server-requests.js'
 import type { Tracking } from '../core/event-stream.js'
 import { ClusterHandle } from '../core/handle.js'
+import type { CallOptions } from '../core/validation/call-options.js'
 import type { ByteOptions, JsonOptions, ValueOptions } from '../core/validation/values.js'
 import type { WaitOptions } from '../core/validation/wait-options.js'
 import { OpenGroups } from '../evs/api.js'
@@ -119,8 +120,10 @@ export class Cluster extends ClusterHandle {
   }
 
   /** Lists all locks that are held, with their waiters. */
-  locks(): Promise<readonly LockInfo[]> {
-    return locksOf(this).service.list()
+  locks(options?: CallOptions): Promise<readonly LockInfo[]>
+  locks(): Promise<readonly LockInfo[]>
+  locks(options?: CallOptions): Promise<readonly LockInfo[]> {
+    return locksOf(this).service.list(undefined, options)
   }
 
   /** Runs the callback as the leader, resigns when it ends, and resolves with its result. */
@@ -136,13 +139,17 @@ export class Cluster extends ClusterHandle {
   }
 
   /** Returns the current leader of the election with this name, or undefined if there is none. */
-  leader<Value = unknown>(name: string): Promise<Leader<Value> | undefined> {
-    return locksOf(this).service.leader(name)
+  leader<Value = unknown>(name: string, options?: CallOptions): Promise<Leader<Value> | undefined>
+  leader<Value = unknown>(name: string): Promise<Leader<Value> | undefined>
+  leader<Value = unknown>(name: string, options?: CallOptions): Promise<Leader<Value> | undefined> {
+    return locksOf(this).service.leader(name, options)
   }
 
   /** Watches an election: yields the current leader, and then every change of the leader or its value. */
-  followLeader<Value = unknown>(name: string): Promise<Tracking<LeaderEvent<Value>>> {
-    return locksOf(this).service.followLeader(name)
+  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<Tracking<LeaderEvent<Value>>>
+  followLeader<Value = unknown>(name: string): Promise<Tracking<LeaderEvent<Value>>>
+  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<Tracking<LeaderEvent<Value>>> {
+    return locksOf(this).service.followLeader(name, options)
   }
 
   /** The replicated map of that name. Values are JSON, or byte arrays with the option `bytes`. */

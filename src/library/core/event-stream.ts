@@ -2,6 +2,7 @@
 // limit; beyond it the stream ends with an error.
 
 import { CsError } from '../../base/cs-errors.js'
+import { abortable, onAbort } from './abortable.js'
 import { ClosedError, ClusterError } from './errors.js'
 import { UnreadEvents } from './unread-events.js'
 
@@ -31,6 +32,7 @@ export class EventStream<Event> implements Tracking<Event> {
   #iterating = false
   #wake: (() => void) | undefined
   #stopping: Promise<void> | undefined
+  #ignoreSignal: (() => void) | undefined
 
   /** `onStop` notifies the daemon. It is called once, even when the stream ends because the consumer is too slow. */
   constructor(what: string, onStop: () => Promise<void>) {
@@ -54,8 +56,20 @@ export class EventStream<Event> implements Tracking<Event> {
     this.#first = events[Symbol.iterator]()
   }
 
+  /** When the signal aborts, the stream stops, and its loop throws the reason. */
+  stopOnAbort(signal: AbortSignal): this {
+    const stop = (): void => {
+      this.end(signal.reason)
+      this.stop().catch(() => {})
+    }
+    if (signal.aborted) stop()
+    else if (this.#over === undefined) this.#ignoreSignal = onAbort(signal, stop)
+    return this
+  }
+
   /** Ends the stream. `error` is the reason, unless the application stopped it. */
   end(error: Error | undefined): void {
+    this.#ignoreSignal?.()
     this.#over ??= { error: error instanceof ClosedError ? undefined : error }
     this.#wake?.()
   }
@@ -88,6 +102,13 @@ export class EventStream<Event> implements Tracking<Event> {
       this.#iterating = false
     }
   }
+}
+
+export function abortableStream<Event>(
+  signal: AbortSignal | undefined,
+  open: () => Promise<EventStream<Event>>,
+): Promise<EventStream<Event>> {
+  return signal === undefined ? open() : abortable(signal, async () => (await open()).stopOnAbort(signal))
 }
 
 const UNREACHABLE = new FinalizationRegistry<Tracking<unknown>>(stream => stream.stop().catch(() => {}))

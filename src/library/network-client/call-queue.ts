@@ -3,11 +3,23 @@
 
 import { Fifo } from '../../base/fifo.js'
 import { ShortLivedMap } from '../../base/short-lived-map.js'
+import type { OwnershipPeriod } from '../coordination/common/store-access.js'
+import { SESSION_RESULT_BYTES_MAX } from '../coordination/state/session-commands.js'
+import { abortedWriteError, onAbort } from '../core/abortable.js'
 import { WAITING_COMMANDS_MAX } from '../core/command-limit.js'
 import { QueueFullError } from '../core/errors.js'
 
-/** The most calls in flight. The cluster has room for the results of that many writes. */
+/** The most calls in flight. */
 const WINDOW_CALLS = 1024
+/** An upper bound of what a session stores for an ordinary write. */
+const RESULT_BYTES = 160
+
+export interface QueueTerms {
+  readonly signal?: AbortSignal | undefined
+  readonly period?: OwnershipPeriod
+  /** Beyond that of an ordinary result. */
+  readonly resultBytes?: number | undefined
+}
 
 export interface QueuedCall {
   /** 0 for a read. */
@@ -16,8 +28,15 @@ export interface QueuedCall {
   readonly send: (call: QueuedCall) => Promise<unknown>
   readonly resolve: (result: never) => void
   readonly reject: (error: unknown) => void
+  readonly period: OwnershipPeriod | undefined
+  /** The sizes of the results of all earlier writes, without and with that of this call. */
+  readonly resultStart: number
+  readonly resultEnd: number
+  ignoreSignal: (() => void) | undefined
   /** How often it has been sent. */
   attempts: number
+  /** It was sent on the current connection. */
+  isInFlight: boolean
   isSettled: boolean
 }
 
@@ -28,6 +47,7 @@ export class CallQueue {
   readonly #unsent = new Fifo<QueuedCall>()
   readonly #writes = new Fifo<QueuedCall>()
   #lastSequence = 0
+  #resultBytes = 0
   /** The calls that the current connection has not replied to. */
   inFlight = 0
   onEmpty: () => void = () => {}
@@ -48,15 +68,47 @@ export class CallQueue {
   /** The call to send next, if the window has room for it. */
   get next(): QueuedCall | undefined {
     const call = firstUnsettled(this.#unsent)
-    return call && this.inFlight < WINDOW_CALLS && call.sequence <= this.acknowledged + WINDOW_CALLS ? call : undefined
+    return call && this.inFlight < WINDOW_CALLS && (call.sequence === 0 || this.#hasRoomFor(call)) ? call : undefined
   }
 
-  add<Result>(isWrite: boolean, calledAt: number, send: (call: QueuedCall) => Promise<Result>): Promise<Result> {
+  /** The session must keep the results of all writes from the oldest one that may be repeated. */
+  #hasRoomFor(write: QueuedCall): boolean {
+    const oldest = firstUnsettled(this.#writes)!
+    if (write.sequence >= oldest.sequence + WINDOW_CALLS) return false
+    return write === oldest || write.resultEnd - oldest.resultStart <= SESSION_RESULT_BYTES_MAX
+  }
+
+  add<Result>(
+    isWrite: boolean,
+    calledAt: number,
+    send: (call: QueuedCall) => Promise<Result>,
+    { signal, period, resultBytes = 0 }: QueueTerms = {},
+  ): Promise<Result> {
     return new Promise((resolve, reject) => {
+      if (signal?.aborted) throw isWrite ? abortedWriteError(signal, false) : signal.reason
       if (isWrite && this.#lastSequence - this.acknowledged >= WAITING_COMMANDS_MAX)
         throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
       const sequence = isWrite ? ++this.#lastSequence : 0
-      const call = { sequence, calledAt, send, resolve, reject, attempts: 0, isSettled: false }
+      const resultStart = this.#resultBytes
+      if (isWrite) this.#resultBytes += RESULT_BYTES + resultBytes
+      const call: QueuedCall = {
+        sequence,
+        calledAt,
+        send,
+        resolve,
+        reject,
+        period,
+        resultStart,
+        resultEnd: this.#resultBytes,
+        ignoreSignal:
+          signal &&
+          onAbort(signal, () =>
+            this.settle(call).reject(isWrite ? abortedWriteError(signal, call.attempts > 0) : signal.reason),
+          ),
+        attempts: 0,
+        isInFlight: false,
+        isSettled: false,
+      }
       this.#pending.set(call, call)
       this.#unsent.push(call)
       if (isWrite) this.#writes.push(call)
@@ -65,7 +117,9 @@ export class CallQueue {
 
   /** Counts `next` as sent. */
   advance(): void {
-    this.#unsent.shift()!.attempts++
+    const call = this.#unsent.shift()!
+    call.attempts++
+    call.isInFlight = true
     this.inFlight++
   }
 
@@ -73,12 +127,16 @@ export class CallQueue {
   rewind(): void {
     this.inFlight = 0
     this.#unsent.clear()
-    for (const call of this.#pending.values()) this.#unsent.push(call)
+    for (const call of this.#pending.values()) {
+      call.isInFlight = false
+      this.#unsent.push(call)
+    }
   }
 
   /** Returns the call, which the caller resolves or rejects. */
   settle(call: QueuedCall): QueuedCall {
     call.isSettled = true
+    call.ignoreSignal?.()
     if (this.#pending.delete(call) && this.#pending.size === 0) this.onEmpty()
     return call
   }

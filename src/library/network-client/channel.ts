@@ -11,10 +11,12 @@ import {
 import { isInterruption } from '../coordination/common/session-protocol.js'
 import type { ServerCaller } from '../coordination/server-connection/server-caller.js'
 import { ServerStreamReader } from '../coordination/server-connection/stream-reader.js'
+import { abortedWriteError } from '../core/abortable.js'
 import { invokeCallback } from '../core/callbacks.js'
 import { ClosedError, type ClusterError, NoQuorumError, ResultUnknownError, withFate } from '../core/errors.js'
 import { EventStream, stoppedIfUnreachable, type Tracking } from '../core/event-stream.js'
 import { checkFunction } from '../core/validation/arguments.js'
+import { type CallOptions, signalIn } from '../core/validation/call-options.js'
 import { checkOptions } from '../core/validation/options.js'
 import type { ValueFormat } from '../core/validation/values.js'
 import type { SessionAccess } from './session-access.js'
@@ -77,7 +79,11 @@ export class ClientChannel<Value> {
   async publish(value: Value, options: PublishOptions = {}): Promise<void> {
     checkOptions(options, PUBLISH_CHECKS, 'channel.publish', this.#shared.access.cluster.context)
     const retainMs = options.retainMs === Number.POSITIVE_INFINITY ? 'forever' : options.retainMs
-    await this.#callOnce('channel.publish', { value: this.#format.encode(value), retainMs })
+    await this.#callOnce(
+      'channel.publish',
+      { value: this.#format.encode(value), retainMs },
+      options.signal ?? undefined,
+    )
   }
 
   /** Subscribes to the channel. The subscription continues on the next server, without the retained events. */
@@ -86,6 +92,7 @@ export class ClientChannel<Value> {
     checkOptions(options, { ...SUBSCRIBE_CHECKS, onGap: checkFunction }, 'channel.subscribe', cluster.context)
     let reader: ServerStreamReader<ServedEvent> | undefined
     let isAfterGap = false
+    const signal = options.signal ?? undefined
     const stream: EventStream<ClientEvent<Value>> = new EventStream(`the channel '${this.name}'`, async () => {
       this.#streams.delete(stream)
       await reader?.stop()
@@ -105,7 +112,7 @@ export class ClientChannel<Value> {
         })
         if (!this.#streams.has(stream) || reader !== undefined) return server.closeHandles({ handle })
         reader = new ServerStreamReader(server, handle, ({ events }) => events.forEach(deliver))
-      })
+      }, signal)
     const follow = async (): Promise<void> => {
       for (;;) {
         await reader?.ended
@@ -121,14 +128,17 @@ export class ClientChannel<Value> {
       this.#streams.delete(stream)
       throw error
     })
+    if (signal !== undefined) stream.stopOnAbort(signal)
     follow().catch(error => stream.end(error))
     // A callback may be the only use of the subscription.
     return options.filter || options.onGap ? stream : stoppedIfUnreachable(stream)
   }
 
   /** Deletes all retained events of the channel. */
-  clear(): Promise<void> {
-    return this.#callOnce('channel.clear', {})
+  clear(options?: CallOptions): Promise<void>
+  clear(): Promise<void>
+  async clear(options?: CallOptions): Promise<void> {
+    await this.#callOnce('channel.clear', {}, signalIn(options, 'channel.clear', this.#shared.access.cluster.context))
   }
 
   /** Closes this handle, and ends its subscriptions. */
@@ -177,14 +187,16 @@ export class ClientChannel<Value> {
     }
   }
 
-  async #callOnce(name: string, args: object): Promise<void> {
+  async #callOnce(name: string, args: object, signal: AbortSignal | undefined): Promise<void> {
     const { access, unrepeatable } = this.#shared
     let sending: Promise<unknown> | undefined
     let isOver = false
+    const { period } = access
     try {
       const failure = await this.#withHandle(async (server, handle) => {
-        if (isOver) return undefined
+        if (isOver || signal?.aborted) return undefined
         if (sending === undefined) access.session.checkConnected()
+        if (sending === undefined && period.loss !== undefined) return withFate(period.loss, 'no')
         sending ??= server.call(name, { handle, ...args })
         const sent = sending
         unrepeatable.add(sent)
@@ -198,16 +210,20 @@ export class ClientChannel<Value> {
         } finally {
           unrepeatable.delete(sent)
         }
-      })
+      }, signal)
       if (failure !== undefined) throw failure
     } catch (error) {
       isOver = true
+      if (signal?.aborted && error === signal.reason) throw abortedWriteError(signal, sending !== undefined)
       if (sending === undefined || !isInterruption(error)) throw error
       throw new ResultUnknownError('unknown', error instanceof NoQuorumError ? error.reason : (error as Error).message)
     }
   }
 
-  #withHandle<Result>(action: (server: ServerCaller, handle: number) => Promise<Result>): Promise<Result> {
+  #withHandle<Result>(
+    action: (server: ServerCaller, handle: number) => Promise<Result>,
+    signal?: AbortSignal,
+  ): Promise<Result> {
     if (this.#isClosed) return Promise.reject(withFate(new ClosedError(`the channel '${this.name}'`), 'no'))
     return this.#shared.access.read(async server => {
       const shared = this.#handle
@@ -220,6 +236,6 @@ export class ClientChannel<Value> {
         })
       }
       return action(server, (await shared.opened.reply).handle)
-    })
+    }, signal)
   }
 }

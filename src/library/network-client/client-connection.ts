@@ -12,6 +12,7 @@ import { ClusterContext } from '../core/context.js'
 import { ClosedError, ClusterError, ConnectionLostError, WaitTimeoutError } from '../core/errors.js'
 import { ArgumentError } from '../core/validation/arguments.js'
 import { type ClientEnvironment, Connector } from './connector.js'
+import { OwnershipPeriods } from './ownership-periods.js'
 import { SessionAccess, type SessionAccessOptions } from './session-access.js'
 import type { ClientSettings } from './settings.js'
 
@@ -42,6 +43,7 @@ export class ClientConnection {
   emit: Emit = () => false
   readonly #settings: ClientSettings
   readonly #connector: Connector
+  readonly #periods = new OwnershipPeriods()
   readonly #services = new Map<string, SessionAccess<unknown, WriteTable>>()
   /** The latest connection, which may be closed. */
   #client: CallClient | undefined
@@ -99,6 +101,7 @@ export class ClientConnection {
       timeoutMs,
       label,
       createStore,
+      periods: this.#periods,
       reasons: () => this.#connector.reasons,
       replaced: () => {
         if (!traitsOf(service).isTransient)

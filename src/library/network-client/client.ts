@@ -22,10 +22,11 @@ import type { MapStore } from '../coordination/maps/store.js'
 import type { MAP_WRITES } from '../coordination/maps/writes.js'
 import { JobQueue } from '../coordination/queues/api.js'
 import { RemoteQueueStore } from '../coordination/queues/remote.js'
-import { Jobs } from '../coordination/queues/service.js'
+import { type DataServices, Jobs } from '../coordination/queues/service.js'
 import type { QueueStore } from '../coordination/queues/store.js'
 import type { QUEUE_WRITES } from '../coordination/queues/writes.js'
 import type { Tracking } from '../core/event-stream.js'
+import type { CallOptions } from '../core/validation/call-options.js'
 import { type ByteOptions, type JsonOptions, type ValueOptions, valueFormatOf } from '../core/validation/values.js'
 import { type ChannelAccess, ClientChannel } from './channel.js'
 import { ClientConnection, type ClientEvents } from './client-connection.js'
@@ -74,8 +75,10 @@ export class ClusterClient extends EventEmitter<ClientEvents> {
   }
 
   /** Lists the locks that are held, with their waiters. */
-  locks(): Promise<readonly LockInfo[]> {
-    return this.lockService.list()
+  locks(options?: CallOptions): Promise<readonly LockInfo[]>
+  locks(): Promise<readonly LockInfo[]>
+  locks(options?: CallOptions): Promise<readonly LockInfo[]> {
+    return this.lockService.list(undefined, options)
   }
 
   /** Runs the callback as the leader, resigns when it ends, and resolves with its result. */
@@ -88,13 +91,17 @@ export class ClusterClient extends EventEmitter<ClientEvents> {
   }
 
   /** Returns the current leader of the election with this name, or undefined if there is none. */
-  leader<Value = unknown>(name: string): Promise<Leader<Value> | undefined> {
-    return this.lockService.leader(name)
+  leader<Value = unknown>(name: string, options?: CallOptions): Promise<Leader<Value> | undefined>
+  leader<Value = unknown>(name: string): Promise<Leader<Value> | undefined>
+  leader<Value = unknown>(name: string, options?: CallOptions): Promise<Leader<Value> | undefined> {
+    return this.lockService.leader(name, options)
   }
 
   /** Watches an election: yields the current leader, and then every change of the leader or its value. */
-  followLeader<Value = unknown>(name: string): Promise<Tracking<LeaderEvent<Value>>> {
-    return this.lockService.followLeader(name)
+  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<Tracking<LeaderEvent<Value>>>
+  followLeader<Value = unknown>(name: string): Promise<Tracking<LeaderEvent<Value>>>
+  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<Tracking<LeaderEvent<Value>>> {
+    return this.lockService.followLeader(name, options)
   }
 
   /** The replicated map of that name. Values are JSON, or byte arrays with the option `bytes`. */
@@ -102,8 +109,7 @@ export class ClusterClient extends EventEmitter<ClientEvents> {
   map<Value>(name: string, options?: JsonOptions): SharedMap<Value>
   map(name: string, options?: ValueOptions): SharedMap<unknown> {
     const format = valueFormatOf(name, options, 'map', this.#connection.context)
-    this.#maps ??= mapServiceOn(this.#connection)
-    return new SharedMap(this.#maps, name, format)
+    return new SharedMap(this.#mapService, name, format)
   }
 
   /** The job queue of that name. A job is delivered to one worker at a time, until a worker marks it as done. */
@@ -138,33 +144,42 @@ export class ClusterClient extends EventEmitter<ClientEvents> {
 
   /** @internal */
   get lockService(): LockService {
-    this.#locks ??= lockServiceOn(this.#connection)
+    this.#locks ??= lockServiceOn(this.#connection, {
+      context: this.#connection.context,
+      maps: () => this.#mapService,
+      jobs: () => this.jobService,
+    })
     return this.#locks
   }
 
   /** @internal */
   get jobService(): Jobs {
-    this.#jobs ??= jobServiceOn(this.#connection)
+    this.#jobs ??= jobServiceOn(this.#connection, () => this.#mapService)
     return this.#jobs
+  }
+
+  get #mapService(): MapService {
+    this.#maps ??= mapServiceOn(this.#connection)
+    return this.#maps
   }
 }
 
-function lockServiceOn(connection: ClientConnection): LockService {
+function lockServiceOn(connection: ClientConnection, data: DataServices): LockService {
   const access = connection.use<LockStore, typeof LOCK_WRITES>(
     'locks',
     server => new RemoteLockStore(server, connection.context.timers, number => service.ticketChanged(number)),
   )
-  const service: LockService = new LockService(access)
+  const service: LockService = new LockService(access, data)
   access.listener = service
   return service
 }
 
-function jobServiceOn(connection: ClientConnection): Jobs {
+function jobServiceOn(connection: ClientConnection, maps: () => MapService): Jobs {
   const access = connection.use<QueueStore, typeof QUEUE_WRITES>(
     'queues',
     server => new RemoteQueueStore(server, number => service.ticketChanged(number)),
   )
-  const service: Jobs = new Jobs(access)
+  const service: Jobs = new Jobs(access, maps)
   access.listener = service
   return service
 }

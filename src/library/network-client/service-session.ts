@@ -7,9 +7,10 @@ import type { CallClient } from '../call-protocol/client.js'
 import { applyTicketChanges, type ClientTicket, type TicketChanges } from '../coordination/common/call-protocol.js'
 import type { StateIdentity } from '../coordination/common/service-backend.js'
 import { HEARTBEAT_BATCH_MS, heartbeatLeadMs, isInterruption } from '../coordination/common/session-protocol.js'
+import type { WriteTerms } from '../coordination/common/store-access.js'
 import {
   ClosedError,
-  type ClusterError,
+  ClusterError,
   ConnectionLostError,
   NoQuorumError,
   quorumFailureOf,
@@ -18,7 +19,8 @@ import {
   withFate,
 } from '../core/errors.js'
 import type { Timer, Timers } from '../core/timers.js'
-import { CallQueue, type QueuedCall } from './call-queue.js'
+import { CallQueue, type QueuedCall, type QueueTerms } from './call-queue.js'
+import type { OwnershipPeriods } from './ownership-periods.js'
 import { SessionLease } from './session-lease.js'
 
 /** Silence is counted in ticks, so that a blocked event loop is not mistaken for a frozen server. */
@@ -39,6 +41,7 @@ export interface ServiceSessionOptions {
   readonly leaseMs: number
   readonly timeoutMs: number
   readonly label: string
+  readonly periods: OwnershipPeriods
   /** Why no server is usable. */
   reasons(): string
 }
@@ -94,6 +97,7 @@ export class ServiceSession {
     this.#options = options
     this.#listener = listener
     this.lease = new SessionLease(options.timers, options.leaseMs, () => this.renew())
+    options.periods.sessions.push(this)
   }
 
   get isReady(): boolean {
@@ -112,14 +116,27 @@ export class ServiceSession {
   }
 
   /** Runs `action` after the earlier calls are sent, and again on each new connection until it has a result. */
-  read<Result>(action: (client: CallClient) => Promise<Result>): Promise<Result> {
-    return this.#add(false, () => action(this.#connection!.client))
+  read<Result>(action: (client: CallClient) => Promise<Result>, signal?: AbortSignal): Promise<Result> {
+    return this.#add(false, () => action(this.#connection!.client), { signal })
   }
 
-  write<Result>(name: string, args: object): Promise<Result> {
-    return this.#add(true, ({ sequence }) =>
-      this.#connection!.client.send<Result>({ call: name, args, sequence, acknowledged: this.#calls.acknowledged }),
+  write<Result>(name: string, args: object, terms?: WriteTerms): Promise<Result> {
+    const period = terms?.period ?? this.#options.periods.current
+    if (period.loss !== undefined) return Promise.reject(withFate(period.loss, 'no'))
+    return this.#add(
+      true,
+      ({ sequence }) =>
+        this.#connection!.client.send<Result>({ call: name, args, sequence, acknowledged: this.#calls.acknowledged }),
+      terms && { signal: terms.signal, period, resultBytes: terms.resultBytes?.() },
     )
+  }
+
+  /** A write that awaits its reply on a working connection may still get its result. None is sent again. */
+  rejectOutdatedWrites(): void {
+    this.#calls.reject(call => {
+      const loss = call.period?.loss
+      return loss === undefined || (this.isReady && call.isInFlight) ? undefined : failureOf(call, loss)
+    })
   }
 
   /** Resolves when a majority has confirmed the lease after the call. */
@@ -157,7 +174,7 @@ export class ServiceSession {
     this.#end = error
     this.#connection = undefined
     this.#timer?.cancel()
-    this.#calls.reject(call => withFate(error, mayBeApplied(call) ? 'unknown' : 'no'))
+    this.#calls.reject(call => failureOf(call, error))
   }
 
   // Connections and their events.
@@ -173,6 +190,7 @@ export class ServiceSession {
   disconnected(): void {
     this.leave()
     this.#connection = undefined
+    this.rejectOutdatedWrites()
     this.#watch()
   }
 
@@ -215,16 +233,17 @@ export class ServiceSession {
 
   // Calls.
 
-  #add<Result>(isWrite: boolean, send: (call: QueuedCall) => Promise<Result>): Promise<Result> {
+  #add<Result>(isWrite: boolean, send: (call: QueuedCall) => Promise<Result>, terms?: QueueTerms): Promise<Result> {
     if (this.#end !== undefined || this.#isEnding)
       return Promise.reject(withFate(this.#end ?? new ClosedError('the client'), 'no'))
-    const result = this.#calls.add(isWrite, this.#options.timers.now(), send)
+    const result = this.#calls.add(isWrite, this.#options.timers.now(), send, terms)
     this.#watch()
     this.#continue()
     return result
   }
 
   #continue(): void {
+    if (this.#calls.next !== undefined) this.#options.periods.review()
     const connection = this.#connection
     const calls = this.#calls
     if (connection === undefined || connection.state === 'leaving') return
@@ -410,9 +429,18 @@ export class ServiceSession {
 }
 
 /** A server checks the credential before it looks for the result of an earlier attempt. */
-function refusalOf({ sequence, attempts }: QueuedCall, error: Error): Error {
-  const isInDoubt = sequence > 0 && attempts > 1 && (error as ClusterError).code === 'CS_ERR_ACCESS'
-  return isInDoubt ? withFate(error, 'unknown') : error
+function refusalOf(call: QueuedCall, error: Error): Error {
+  if (call.sequence === 0 || !(error instanceof ClusterError)) return error
+  if (call.attempts > 1 && error.code === 'CS_ERR_ACCESS') return failureOf(call, error)
+  if (error.applied !== 'unknown') return error
+  return Object.assign(new ResultUnknownError(), { message: error.message, cause: error })
+}
+
+/** The error keeps the code of its cause, by which programs recognise a closed client or a revoked credential. */
+function failureOf(call: QueuedCall, cause: Error): Error {
+  if (!mayBeApplied(call)) return withFate(cause, 'no')
+  const codes = cause instanceof ClusterError && { code: cause.code, number: cause.number }
+  return Object.assign(new ResultUnknownError('unknown', cause.message), { cause }, codes)
 }
 
 function mayBeApplied({ sequence, attempts }: QueuedCall): boolean {

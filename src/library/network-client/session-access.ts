@@ -4,7 +4,14 @@
 import type { CallClient } from '../call-protocol/client.js'
 import type { HeldLease, LeaseHolder } from '../coordination/common/lease.js'
 import { GRANTS_PAUSED } from '../coordination/common/session-protocol.js'
-import type { StateListener, StoreAccess, WriteArguments, WriteTable } from '../coordination/common/store-access.js'
+import type {
+  OwnershipPeriod,
+  StateListener,
+  StoreAccess,
+  WriteArguments,
+  WriteTable,
+  WriteTerms,
+} from '../coordination/common/store-access.js'
 import type { StoreConnection } from '../coordination/server-connection/connection.js'
 import { ServerCaller } from '../coordination/server-connection/server-caller.js'
 import type { ClusterContext } from '../core/context.js'
@@ -92,18 +99,33 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
     session.connected(client)
   }
 
+  get period(): OwnershipPeriod {
+    return this.#options.periods.current
+  }
+
+  claimLost(error: Error, isAlone: boolean): void {
+    const { periods, context } = this.#options
+    if (context.departure.isClosed) periods.endWithLease(this.session.lease, error)
+    // During an outage, a time to live only anticipates the end of the lease.
+    else if (!isAlone || !this.isActive) periods.end(error)
+  }
+
   /** Ends the claims and watches of the service. */
   refuse(error: Error): void {
     this.listener?.activeChanged(false, error.message, false)
     this.listener?.closed(error, false)
   }
 
-  read<Value>(action: (store: Store) => Promise<Value>): Promise<Value> {
-    return this.session.read(() => action(this.store))
+  read<Value>(action: (store: Store) => Promise<Value>, signal?: AbortSignal): Promise<Value> {
+    return this.session.read(() => action(this.store), signal)
   }
 
-  write<Name extends keyof Writes & string>(name: Name, args: WriteArguments<Writes[Name]>): ReturnType<Writes[Name]> {
-    return this.session.write(name, args) as ReturnType<Writes[Name]>
+  write<Name extends keyof Writes & string>(
+    name: Name,
+    args: WriteArguments<Writes[Name]>,
+    terms?: WriteTerms,
+  ): ReturnType<Writes[Name]> {
+    return this.session.write(name, args, terms) as ReturnType<Writes[Name]>
   }
 
   /** The only argument of a release is a list. */

@@ -5,13 +5,15 @@
 
 import { randomInt } from 'node:crypto'
 import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { abortableWrite } from '../../core/abortable.js'
 import type { ClusterContext } from '../../core/context.js'
 import { ClosedError, ConnectionError, withFate } from '../../core/errors.js'
-import { EventStream, stoppedIfUnreachable, type Tracking } from '../../core/event-stream.js'
+import { abortableStream, EventStream, stoppedIfUnreachable, type Tracking } from '../../core/event-stream.js'
 import type { Member, MessageEvent } from '../../core/events.js'
 import type { Group, JoinOptions } from '../../core/group.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { U32_MAX } from '../../core/validation/arguments.js'
+import { type CallOptions, trailingSignal } from '../../core/validation/call-options.js'
 import { checkOptions } from '../../core/validation/options.js'
 import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
 import type { ValueFormat } from '../../core/validation/values.js'
@@ -151,8 +153,14 @@ export class EventChannel<Value> {
     checkOptions(options, PUBLISH_CHECKS, 'channel.publish', this.#channels.context)
     // Encode the value now, because the caller may modify it while this call waits.
     const event = this.#channels.next(this.#format.encode(value))
+    await abortableWrite(options.signal ?? undefined, sending =>
+      this.#send(event, options.retainMs ?? undefined, sending),
+    )
+  }
+
+  async #send(event: PublishedEvent, retainMs: number | undefined, sending: () => void): Promise<void> {
     const group = await this.#open()
-    const retainMs = options.retainMs ?? undefined
+    sending()
     const bytes = encodePublished(event)
     if (retainMs !== undefined) {
       const id = idOf(this.#channels.self, event)
@@ -173,9 +181,8 @@ export class EventChannel<Value> {
   async subscribe(options: SubscribeOptions<Value> = {}): Promise<Tracking<ReceivedEvent<Value>>> {
     checkSurplusArguments('channel.subscribe', arguments, ['options'], this.#channels.context)
     checkOptions(options, SUBSCRIBE_CHECKS, 'channel.subscribe', this.#channels.context)
-    const stream = await this.subscribeWith(
-      (what, onStop) => new EventStream<ReceivedEvent<Value>>(what, onStop),
-      options,
+    const stream = await abortableStream(options.signal ?? undefined, () =>
+      this.subscribeWith((what, onStop) => new EventStream<ReceivedEvent<Value>>(what, onStop), options),
     )
     // The application still sees the events in its filter.
     return options.filter ? stream : stoppedIfUnreachable(stream)
@@ -227,9 +234,17 @@ export class EventChannel<Value> {
   }
 
   /** Deletes all retained events of the channel. */
+  clear(options?: CallOptions): Promise<void>
+  clear(): Promise<void>
   async clear(): Promise<void> {
-    checkSurplusArguments('channel.clear', arguments, [], this.#channels.context, 'It deletes all retained events.')
-    await this.#channels.retained.write('retained.clear', { channel: this.name })
+    const signal = trailingSignal(
+      'channel.clear',
+      arguments,
+      [],
+      this.#channels.context,
+      'It deletes all retained events.',
+    )
+    await this.#channels.retained.write('retained.clear', { channel: this.name }, { signal })
   }
 
   /** Closes this handle. Closing the process's last handle of the channel ends all its subscriptions. */

@@ -2,15 +2,16 @@
 
 import type { Member } from '../../core/events.js'
 import { checkBoolean, checkFunction } from '../../core/validation/arguments.js'
+import { CALL_CHECKS, type CallOptions } from '../../core/validation/call-options.js'
 import type { OptionChecks } from '../../core/validation/options.js'
 import { checkTime } from '../../core/validation/wait-options.js'
 
-export interface PublishOptions {
+export interface PublishOptions extends CallOptions {
   /** Retains the event for this long, for clients that subscribe later. `Infinity` retains it until `clear`. */
   readonly retainMs?: number
 }
 
-export interface SubscribeOptions<Value> {
+export interface SubscribeOptions<Value> extends CallOptions {
   /** Delivers only the events for which this function returns true. */
   readonly filter?: (value: Value, event: ReceivedEvent<Value>) => boolean
   /** Delivers the retained events first, in the order in which they were published. */
@@ -26,6 +27,7 @@ export interface ReceivedEvent<Value> extends Member {
 }
 
 export const PUBLISH_CHECKS: OptionChecks<PublishOptions> = {
+  ...CALL_CHECKS,
   retainMs: (name, time) => time === Number.POSITIVE_INFINITY || checkTime(name, time),
 }
-export const SUBSCRIBE_CHECKS = { filter: checkFunction, retained: checkBoolean }
+export const SUBSCRIBE_CHECKS = { ...CALL_CHECKS, filter: checkFunction, retained: checkBoolean }

@@ -1,7 +1,7 @@
 // What servers and clients both know of sessions (spec: sessions): limits, events, and which errors end a connection.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { ClusterError, ReplicaFilesError, WriteSkippedError } from '../../core/errors.js'
+import { ClusterError, OwnershipLostError, ReplicaFilesError, WriteSkippedError } from '../../core/errors.js'
 import { checkWhole } from '../../core/validation/arguments.js'
 import { checkName } from '../../core/validation/values.js'
 import type { TicketChanges } from './call-protocol.js'
@@ -35,7 +35,8 @@ const INTERRUPTIONS: readonly number[] = [
 
 /** True if the error is caused by the state of one server, so that the call may succeed on another. */
 export function isInterruption(error: unknown): boolean {
-  if (!(error instanceof ClusterError) || error instanceof WriteSkippedError) return false
+  if (!(error instanceof ClusterError) || error instanceof WriteSkippedError || error instanceof OwnershipLostError)
+    return false
   return INTERRUPTIONS.includes(error.number) || error instanceof ReplicaFilesError
 }
 

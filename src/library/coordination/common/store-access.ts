@@ -54,6 +54,8 @@ export interface ServiceView {
   createLease(holder: LeaseHolder): HeldLease
   /** Undefined unless the error means that grants are paused. Resolves when the request may be repeated. */
   grantPauseOf(error: unknown): Promise<void> | undefined
+  /** Called before the application learns of the loss. `isAlone`: the other claims of this process are unaffected. */
+  claimLost?(error: Error, isAlone: boolean): void
 }
 
 /** Submits the command of one write, on behalf of the owner of what it creates. */
@@ -72,13 +74,33 @@ export type WriteTable<Result = never> = Readonly<
 >
 export type WriteArguments<Write extends WriteTable[string]> = Parameters<Write>[1] & object
 
+/** The time between two losses of a client's locks or jobs. The writes of a period that has ended are not sent. */
+export interface OwnershipPeriod {
+  loss?: Error
+}
+
+/** Accompanies each write of the application's data. Requests, renewals and releases have none. */
+export interface WriteTerms {
+  readonly signal: AbortSignal | undefined
+  /** That of the application's call, if it was earlier. */
+  readonly period?: OwnershipPeriod | undefined
+  /** The most room that a session needs for the result, beyond that of an ordinary one. */
+  readonly resultBytes?: () => number
+}
+
 export interface StoreAccess<Store, Writes extends WriteTable> extends ServiceView {
   /** The store of the latest connection, which may not have opened yet, or may have closed. */
   readonly store: Store
+  /** Defined for a client with a session. */
+  readonly period?: OwnershipPeriod | undefined
   /** Runs a read when the service has started. After an outage, a reconnecting client repeats it on the next store. */
-  read<Value>(action: (store: Store) => Promise<Value>): Promise<Value>
+  read<Value>(action: (store: Store) => Promise<Value>, signal?: AbortSignal): Promise<Value>
   /** Resolves when the write is committed. Writes are applied in the order of the calls, and are never repeated. */
-  write<Name extends keyof Writes & string>(name: Name, args: WriteArguments<Writes[Name]>): ReturnType<Writes[Name]>
+  write<Name extends keyof Writes & string>(
+    name: Name,
+    args: WriteArguments<Writes[Name]>,
+    terms?: WriteTerms,
+  ): ReturnType<Writes[Name]>
   /**
    * A write that releases something. A closed service holds nothing, and is not restarted for it. `placed` may be
    * called before the commit, once the write is in the total order.
@@ -89,3 +111,6 @@ export interface StoreAccess<Store, Writes extends WriteTable> extends ServiceVi
     placed: () => void,
   ): Promise<void>
 }
+
+/** The part that a holder's map or queue replaces. */
+export type DataAccess<Store, Writes extends WriteTable> = Pick<StoreAccess<Store, Writes>, 'read' | 'write'>

@@ -8,6 +8,7 @@ import { unchecked } from '../../core/validation/options.js'
 import { checkName } from '../../core/validation/values.js'
 import { checkTime } from '../../core/validation/wait-options.js'
 import type { CommandSink } from '../common/store-access.js'
+import { withMark } from '../lifecycle/mark-writes.js'
 import { CREDENTIALS_MAP } from '../maps/commands.js'
 import type { LocalMapStore } from '../maps/local.js'
 import {
@@ -33,6 +34,7 @@ import type { SwapArguments } from '../maps/writes.js'
 import { MAP_WRITES } from '../maps/writes.js'
 import { CALL_VALUES, type CallValue, checkCallBytes, checkCallValue, defineCall } from './define.js'
 import { longResult } from './long-results.js'
+import { MARK_CHECKS, type Marked, markCall } from './marks.js'
 import { ConnectionShare } from './share.js'
 import { CallStream } from './streams.js'
 import { WatchProgress } from './watch-progress.js'
@@ -60,14 +62,14 @@ function read<Value>({ cluster }: CallSession, action: (store: LocalMapStore) =>
   return mapsOf(cluster).replica.serve(action)
 }
 
-function sink(call: RunningCall, map: string, isEphemeral?: boolean): CommandSink<MapAnswer> {
+function sink(call: RunningCall, { map, mark }: InMap & Marked, isEphemeral?: boolean): CommandSink<MapAnswer> {
   const { replica } = mapsOf(call.session.cluster)
-  if (map !== CREDENTIALS_MAP) return sinkOf(call, replica, isEphemeral)
+  if (map !== CREDENTIALS_MAP) return withMark(sinkOf(call, replica, isEphemeral), mark)
   return {
     service: replica,
     async submit(command) {
       await call.session.authorize('credentials')
-      return sinkOf<MapAnswer>(call, replica, isEphemeral).submit(command)
+      return withMark(sinkOf<MapAnswer>(call, replica, isEphemeral), mark).submit(command)
     },
   }
 }
@@ -114,6 +116,7 @@ async function watch(args: WatchArguments, { session, signal }: RunningCall): Pr
 }
 
 export const MAP_CALLS: CallTable = {
+  ...markCall('map.mark', 'maps'),
   ...defineCall<AtKey & ReadOptions>('map.get', {
     required: KEY,
     optional: READ_CHECKS,
@@ -144,11 +147,11 @@ export const MAP_CALLS: CallTable = {
       return { ...entriesResult(session, entries), next }
     },
   }),
-  ...defineCall<AtKey & EntryOptions & { readonly value: CallValue }>('map.set', {
+  ...defineCall<AtKey & EntryOptions & { readonly value: CallValue } & Marked>('map.set', {
     required: { ...KEY, value: checkCallValue },
-    optional: ENTRY_CHECKS,
-    run: ({ map, key, value, ttlMs, ephemeral }, call) =>
-      MAP_WRITES['map.set'](sink(call, map, ephemeral), {
+    optional: { ...ENTRY_CHECKS, ...MARK_CHECKS },
+    run: ({ map, key, value, ttlMs, ephemeral, mark }, call) =>
+      MAP_WRITES['map.set'](sink(call, { map, mark }, ephemeral), {
         map,
         key,
         value: CALL_VALUES.encode(value),
@@ -156,38 +159,42 @@ export const MAP_CALLS: CallTable = {
         ephemeral,
       }),
   }),
-  ...defineCall<SwapArguments>('map.swap', {
+  ...defineCall<SwapArguments & Marked>('map.swap', {
     required: { ...KEY, version: checkRevision },
     optional: {
+      ...MARK_CHECKS,
       value: checkCallBytes,
       ephemeral: checkBoolean,
       ttlMs: (name, time) => time === 0 || time === 'keep' || checkTime(name, time),
     },
-    run: (args, call) => MAP_WRITES['map.swap'](sink(call, args.map, args.ephemeral), args),
+    run: (args, call) => MAP_WRITES['map.swap'](sink(call, args, args.ephemeral), args),
   }),
-  ...defineCall<AtKey>('map.delete', {
+  ...defineCall<AtKey & Marked>('map.delete', {
     required: KEY,
-    run: (args, call) => MAP_WRITES['map.delete'](sink(call, args.map), args),
+    optional: MARK_CHECKS,
+    run: (args, call) => MAP_WRITES['map.delete'](sink(call, args), args),
   }),
-  ...defineCall<InMap>('map.clear', {
+  ...defineCall<InMap & Marked>('map.clear', {
     required: MAP,
-    run: (args, call) => MAP_WRITES['map.clear'](sink(call, args.map), args),
+    optional: MARK_CHECKS,
+    run: (args, call) => MAP_WRITES['map.clear'](sink(call, args), args),
   }),
-  ...defineCall<AtKey & IncrementOptions & { readonly by?: number }>('map.increment', {
+  ...defineCall<AtKey & IncrementOptions & { readonly by?: number } & Marked>('map.increment', {
     required: KEY,
     optional: {
       ...INCREMENT_CHECKS,
+      ...MARK_CHECKS,
       by: (name, by) => checkWhole(name, by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
     },
-    run: (args, call) => MAP_WRITES['map.increment'](sink(call, args.map), { ...args, ttlMs: finiteTtlOf(args.ttlMs) }),
+    run: (args, call) => MAP_WRITES['map.increment'](sink(call, args), { ...args, ttlMs: finiteTtlOf(args.ttlMs) }),
   }),
-  ...defineCall<InMap & MapTransaction<CallValue>>('map.transaction', {
+  ...defineCall<InMap & MapTransaction<CallValue> & Marked>('map.transaction', {
     required: MAP,
-    optional: { conditions: unchecked, writes: unchecked },
-    run({ map, ...transaction }, call) {
+    optional: { conditions: unchecked, writes: unchecked, ...MARK_CHECKS },
+    run({ map, mark, ...transaction }, call) {
       const { conditions, writes } = checkedTransaction(transaction, CALL_VALUES)
       const isEphemeral = writes.some(({ ephemeral }) => ephemeral)
-      return MAP_WRITES['map.transaction'](sink(call, map, isEphemeral), { map, conditions, writes })
+      return MAP_WRITES['map.transaction'](sink(call, { map, mark }, isEphemeral), { map, conditions, writes })
     },
   }),
   ...defineCall<WatchArguments>('map.watch', {

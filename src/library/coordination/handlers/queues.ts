@@ -7,6 +7,7 @@ import { unchecked } from '../../core/validation/options.js'
 import { checkName } from '../../core/validation/values.js'
 import { checkTime } from '../../core/validation/wait-options.js'
 import type { CommandSink } from '../common/store-access.js'
+import { withMark } from '../lifecycle/mark-writes.js'
 import {
   checkedPutOptions,
   checkJobId,
@@ -37,6 +38,7 @@ import {
   type HandleArguments,
 } from './define.js'
 import { longResult } from './long-results.js'
+import { MARK_CHECKS, type Marked, markCall } from './marks.js'
 import { ServedClaim } from './ownership.js'
 import { ConnectionShare } from './share.js'
 import { sinkOf } from './writes.js'
@@ -88,12 +90,13 @@ function deadLetterCall(name: 'queue.requeueDeadLetters' | 'queue.removeDeadLett
 }
 
 export const QUEUE_CALLS: CallTable = {
-  ...defineCall<InQueue & PutOptions & { readonly value: CallValue }>('queue.put', {
+  ...markCall('queue.mark', 'queues'),
+  ...defineCall<InQueue & PutOptions & { readonly value: CallValue } & Marked>('queue.put', {
     required: { ...QUEUE, value: checkCallValue },
-    optional: PUT_CHECKS,
-    run({ queue, value, ...options }, call) {
+    optional: { ...PUT_CHECKS, ...MARK_CHECKS },
+    run({ queue, value, mark, ...options }, call) {
       const job = { queue, value: CALL_VALUES.encode(value), ...checkedPutOptions(options, STRICT) }
-      return QUEUE_WRITES['queue.put'](sink(call), job)
+      return QUEUE_WRITES['queue.put'](withMark(sink(call), mark), job)
     },
   }),
   ...defineCall<InQueue & TakeOptions>('queue.take', {

@@ -204,7 +204,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   }
 
   #loseAll(reason: string): void {
-    for (const claim of this.#claims.values()) if (claim.state === 'held') this.#lose(claim, reason)
+    for (const claim of this.#claims.values()) if (claim.state === 'held') this.#lose(claim, reason, false)
   }
 
   /**
@@ -356,8 +356,10 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     claim.expiresAtMs = this.access.timers.now() + delayMs
   }
 
-  #lose(claim: Claim<Request, Held>, reason: string): void {
-    claim.lose(new OwnershipLostError(`${this.nameOf(claim.request)} was lost: ${reason}`))
+  #lose(claim: Claim<Request, Held>, reason: string, isAlone = true): void {
+    const error = new OwnershipLostError(`${this.nameOf(claim.request)} was lost: ${reason}`)
+    this.access.claimLost?.(error, isAlone)
+    claim.lose(error)
     if (claim.request.clientPid === undefined) this.#abandon(claim.number)
   }
 

@@ -1,11 +1,13 @@
 // Claims with a time to live: locks, leaderships and jobs. The holder renews or releases its claim. If it hangs, any
 // replica expires the claim (ticket-replica.ts). In: calls. Out: renewals.
 
+import { abortable } from '../../core/abortable.js'
 import { OwnershipLostError } from '../../core/errors.js'
 import { unlessAborted } from '../../core/validation/wait-options.js'
 import type { TimedTicket } from '../state/tickets.js'
 import type { Claim, ClaimRequest } from './claim.js'
 import { Claims } from './claims.js'
+import type { HeldClaim } from './holder-access.js'
 
 export type ExpiringTicket = Pick<TimedTicket, 'expiresAt'>
 
@@ -40,6 +42,22 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
     claim.signal.throwIfAborted()
     if (claim.state === 'held')
       throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: its ttlMs or its lease has expired`)
+  }
+
+  heldClaim(claim: Claim<Request, Held>): HeldClaim {
+    const check = (): void => {
+      this.checkNotLost(claim)
+      this.checkHeld(claim)
+    }
+    // The lease proves nothing after a pause that has stopped this process's clock.
+    const confirm = async (): Promise<void> => {
+      await abortable(claim.signal, () => this.access.sync())
+      check()
+      const ticket = this.ticketOf(claim.number)
+      if (ticket === undefined || !this.isGranted(ticket))
+        throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: the other nodes have released it`)
+    }
+    return { check, confirm }
   }
 
   checkHeld(claim: Claim<Request, Held>): void {

@@ -1,12 +1,14 @@
 // A service whose clients need no copy of the state: maps, locks, queues and retained events. It chooses the local or
 // the remote store when a connection opens. In: reads and named writes. Out: their results.
 
+import { abortable, abortableWrite } from '../../core/abortable.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { CommandSource, ServiceBackend } from '../common/service-backend.js'
-import type { StateListener, StoreAccess, WriteArguments, WriteTable } from '../common/store-access.js'
+import type { StateListener, StoreAccess, WriteArguments, WriteTable, WriteTerms } from '../common/store-access.js'
 import type { SubmittingConnection } from '../compat/submitting-connection.js'
 import type { ThinConnection } from '../server-connection/connection.js'
 import type { OwnedMachine } from '../state/owned-machine.js'
+import { withMark } from './mark-writes.js'
 import type { ServerChoiceOptions } from './server-choice.js'
 import { ServiceReplica } from './service-replica.js'
 import type { StateCopy } from './state-copy.js'
@@ -59,8 +61,8 @@ export class StoreReplica<
     return this.#local
   }
 
-  read<Value>(action: (store: Store) => Promise<Value>): Promise<Value> {
-    return this.lifecycle.read(() => action(this.store))
+  read<Value>(action: (store: Store) => Promise<Value>, signal?: AbortSignal): Promise<Value> {
+    return abortable(signal, () => this.lifecycle.read(() => action(this.store)))
   }
 
   /** Like `read`, for the calls of a coordination server, whose store is always local. */
@@ -68,8 +70,19 @@ export class StoreReplica<
     return this.lifecycle.read(() => action(this.#localStore))
   }
 
-  write<Name extends keyof Writes & string>(name: Name, args: WriteArguments<Writes[Name]>): ReturnType<Writes[Name]> {
-    return this.lifecycle.write(() => this.#send(name, args)) as ReturnType<Writes[Name]>
+  write<Name extends keyof Writes & string>(
+    name: Name,
+    args: WriteArguments<Writes[Name]>,
+    terms?: WriteTerms,
+  ): ReturnType<Writes[Name]> {
+    if (terms?.signal === undefined)
+      return this.lifecycle.write(() => this.#send(name, args)) as ReturnType<Writes[Name]>
+    return abortableWrite(terms.signal, sending =>
+      this.lifecycle.write(() => {
+        sending()
+        return this.#send(name, args)
+      }),
+    ) as ReturnType<Writes[Name]>
   }
 
   async writeIfOpen<Name extends keyof Writes & string>(
@@ -80,10 +93,10 @@ export class StoreReplica<
     if (this.lifecycle.isOpen) await this.lifecycle.write(() => this.#send(name, args, placed))
   }
 
-  #send(name: string, args: object, placed?: () => void): Promise<unknown> {
+  #send(name: string, args: { readonly mark?: string }, placed?: () => void): Promise<unknown> {
     const connection = this.#remote?.connection
     if (connection?.canName(args)) return connection.write(name, args)
     const submit = (command: CommandSource): Promise<Result> => this.copy.submit(command, placed)
-    return this.#options.writes[name]!({ submit, service: this }, args as never)
+    return this.#options.writes[name]!(withMark({ submit, service: this }, args.mark), args as never)
   }
 }

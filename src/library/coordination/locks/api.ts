@@ -3,11 +3,14 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
+import { abortable, abortableWait, abortedWriteError } from '../../core/abortable.js'
 import { ArgumentError, checkBoolean } from '../../core/validation/arguments.js'
+import { type CallOptions, signalIn, trailingSignal } from '../../core/validation/call-options.js'
 import { checkOptions, unchecked } from '../../core/validation/options.js'
 import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
 import { checkName } from '../../core/validation/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/validation/wait-options.js'
+import { Holder, type HolderParts } from '../queues/holder.js'
 import { LockKind } from './kind.js'
 import { encodeLeaderValue } from './leader-value.js'
 import type { LockClaim, LockService } from './service.js'
@@ -33,12 +36,13 @@ export interface ElectionOptions extends WaitOptions {
 export type WhileHeld<Held, Result> = (held: Held) => Result | PromiseLike<Result>
 
 /** A granted lock or leadership, valid until it is released or lost. */
-class Ownership {
+class Ownership extends Holder {
   readonly name: string
   readonly #service: LockService
   readonly #claim: LockClaim
 
   constructor(service: LockService, claim: LockClaim) {
+    super()
     this.name = claim.request.name
     this.#service = service
     this.#claim = claim
@@ -54,23 +58,41 @@ class Ownership {
     return this.#service.isHeld(this.#claim)
   }
 
+  /** @internal */
+  protected parts(): HolderParts {
+    const { kind, name, isShared } = this.#claim.request
+    const holder = { kind: kind === LockKind.ELECTION ? 'election' : 'lock', name, shared: isShared } as const
+    return { services: this.#service.data, claim: this.#service.heldClaim(this.#claim), holder }
+  }
+
   protected get number(): number {
     return this.#claim.ticket!.fence
   }
 
   /** Restarts the time to live (`ttlMs`). Rejects with OwnershipLostError if the lock or leadership is lost. */
+  renew(options?: CallOptions): Promise<void>
+  renew(): Promise<void>
   async renew(): Promise<void> {
     const advice = 'It restarts the ttlMs that was passed to lock or elect.'
-    checkSurplusArguments('renew', arguments, [], this.#service.access.cluster.context, advice)
-    await this.#service.renew(this.#claim)
+    const signal = trailingSignal('renew', arguments, [], this.#service.access.cluster.context, advice)
+    await abortableWait(signal, () => this.#service.renew(this.#claim))
   }
 
-  protected setValue(value: unknown): Promise<void> {
-    return this.#service.publish(this.#claim, encodeLeaderValue(this.name, value, this.#service.access.cluster.context))
+  protected setValue(value: unknown, options?: CallOptions): Promise<void> {
+    const { context } = this.#service.data
+    const bytes = encodeLeaderValue(this.name, value, context)
+    return this.#service.publish(this.#claim, bytes, signalIn(options, 'lead.publish', context))
   }
 
-  protected free(): Promise<void> {
-    return this.#service.release(this.#claim)
+  /** The signal ends only the wait. A release in a `finally` block must happen although it has aborted. */
+  protected async free(options?: CallOptions): Promise<void> {
+    const signal = signalIn(options, 'release', this.#service.data.context)
+    const releasing = this.#service.release(this.#claim)
+    await abortable(
+      signal,
+      () => releasing,
+      aborted => abortedWriteError(aborted, true),
+    )
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -89,8 +111,10 @@ export class Lock extends Ownership {
   }
 
   /** Releases the lock. Resolves when other clients can acquire it. */
-  release(): Promise<void> {
-    return this.free()
+  release(options?: CallOptions): Promise<void>
+  release(): Promise<void>
+  release(options?: CallOptions): Promise<void> {
+    return this.free(options)
   }
 }
 
@@ -101,13 +125,17 @@ export class Lead extends Ownership {
   }
 
   /** Replaces the value that `leader` and `followLeader` show. Rejects with OwnershipLostError after the leadership. */
-  async publish(value: unknown): Promise<void> {
-    await this.setValue(value)
+  publish(value: unknown, options?: CallOptions): Promise<void>
+  publish(value: unknown): Promise<void>
+  async publish(value: unknown, options?: CallOptions): Promise<void> {
+    await this.setValue(value, options)
   }
 
   /** Gives up the leadership. Resolves when another client can become the leader. */
-  resign(): Promise<void> {
-    return this.free()
+  resign(options?: CallOptions): Promise<void>
+  resign(): Promise<void>
+  resign(options?: CallOptions): Promise<void> {
+    return this.free(options)
   }
 }
 

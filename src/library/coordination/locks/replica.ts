@@ -5,6 +5,8 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { clock } from '../common/clock.js'
 import { StoreReplica } from '../lifecycle/store-replica.js'
 import { TicketReplica } from '../lifecycle/ticket-replica.js'
+import { mapsOf } from '../maps/replica.js'
+import { queuesOf } from '../queues/replica.js'
 import { LeaderChanges, LocalLockStore } from './local.js'
 import { type PausedRequests, pausedRequestsOf } from './paused-requests.js'
 import { RemoteLockStore } from './remote.js'
@@ -40,7 +42,11 @@ export class LockReplica extends TicketReplica<LockTicket> {
         new RemoteLockStore(connection, timers, number => this.service.ticketChanged(number)),
       listener: this,
     })
-    this.service = new LockService(this.replica)
+    this.service = new LockService(this.replica, {
+      context: cluster.context,
+      maps: () => mapsOf(cluster).service,
+      jobs: () => queuesOf(cluster).service,
+    })
   }
 
   override activeChanged(isActive: boolean, reason: string, keepsOwnership: boolean): void {

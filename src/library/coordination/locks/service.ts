@@ -4,12 +4,14 @@
 import { escapeControls } from '../../../base/printable.js'
 import { OwnershipLostError, WaitTimeoutError } from '../../core/errors.js'
 import type { Tracking } from '../../core/event-stream.js'
-import { EventStream, stoppedIfUnreachable } from '../../core/event-stream.js'
+import { abortableStream, EventStream, stoppedIfUnreachable } from '../../core/event-stream.js'
+import { type CallOptions, signalIn } from '../../core/validation/call-options.js'
 import { checkName } from '../../core/validation/values.js'
 import { unlessAborted, type WaitOptions } from '../../core/validation/wait-options.js'
 import type { CreateSink, EventSink } from '../common/event-sink.js'
 import type { Claim, ClaimRequest } from '../lifecycle/claim.js'
 import { ExpiringClaims } from '../lifecycle/expiring-claims.js'
+import type { DataServices } from '../queues/service.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
 import { decodeLeader, isSameLeader } from './leader-value.js'
@@ -44,10 +46,12 @@ interface Follower {
 
 export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
   readonly access: LockAccess
+  readonly data: DataServices
   readonly #followers = new Set<Follower>()
 
-  constructor(access: LockAccess) {
+  constructor(access: LockAccess, data: DataServices) {
     super()
+    this.data = data
     this.access = access
   }
 
@@ -65,29 +69,31 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
     throw holder === undefined ? error : new WaitTimeoutError(`${error.message}: ${holder}`)
   }
 
-  list(kind: LockKindCode = LockKind.LOCK): Promise<readonly LockInfo[]> {
-    return this.access.read(store => store.list(kind))
+  async list(kind: LockKindCode = LockKind.LOCK, options?: CallOptions): Promise<readonly LockInfo[]> {
+    return this.access.read(store => store.list(kind), signalIn(options, 'locks', this.data.context))
   }
 
-  async publish(claim: LockClaim, value: Uint8Array): Promise<void> {
+  async publish(claim: LockClaim, value: Uint8Array, signal?: AbortSignal): Promise<void> {
     this.checkHeld(claim)
-    const writing = this.access.write('lock.publish', { number: claim.number, value })
+    const writing = this.access.write('lock.publish', { number: claim.number, value }, signal && { signal })
     if ((await unlessAborted(claim.signal, writing)).state === 'gone')
       throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before the value was published`)
   }
 
-  async leader<Value>(name: string): Promise<Leader<Value> | undefined> {
-    return decodeLeader(await this.storedLeader(name))
+  async leader<Value>(name: string, options?: CallOptions): Promise<Leader<Value> | undefined> {
+    return decodeLeader(await this.storedLeader(name, signalIn(options, 'leader', this.data.context)))
   }
 
-  async storedLeader(name: string): Promise<StoredLeader | undefined> {
+  async storedLeader(name: string, signal?: AbortSignal): Promise<StoredLeader | undefined> {
     checkName('name', name)
-    return this.access.read(store => store.leader(name))
+    return this.access.read(store => store.leader(name), signal)
   }
 
-  async followLeader<Value>(name: string): Promise<Tracking<LeaderEvent<Value>>> {
+  async followLeader<Value>(name: string, options?: CallOptions): Promise<Tracking<LeaderEvent<Value>>> {
     return stoppedIfUnreachable(
-      await this.follow(name, (what, onStop) => new EventStream<LeaderEvent<Value>>(what, onStop), decodeLeader),
+      await abortableStream(signalIn(options, 'followLeader', this.data.context), () =>
+        this.follow(name, (what, onStop) => new EventStream<LeaderEvent<Value>>(what, onStop), decodeLeader),
+      ),
     )
   }
 

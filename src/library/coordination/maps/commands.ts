@@ -17,6 +17,7 @@ import {
   VIEW,
   variantOf,
 } from '../../codecs/codecs.js'
+import { withoutMark } from '../state/holder-marks.js'
 import type { WriteKind } from '../state/size-limit.js'
 
 /** The precondition of a change: the entry's current version, 0 if it must be absent, or 'any' for none. */
@@ -92,7 +93,7 @@ export const NODE_LIST_MAP = 'corosync-ts/nodes'
 export const CREDENTIALS_MAP = 'corosync-ts/credentials'
 
 export function changesCredentials(bytes: Uint8Array): boolean {
-  const command = tryDecodeWith(COMMAND, bytes)
+  const command = tryDecodeWith(COMMAND, withoutMark(bytes))
   if (command?.kind === 'expire') return command.entries.some(({ map }) => map === CREDENTIALS_MAP)
   return command?.map === CREDENTIALS_MAP
 }
@@ -108,7 +109,7 @@ export function writeKindOf(bytes: Uint8Array): WriteKind | undefined {
 
 /** True if the command may make its sender the owner of an ephemeral entry. Throws a RangeError if it is malformed. */
 export function makesEphemeral(bytes: Uint8Array): boolean {
-  const command = decodeWith(COMMAND, bytes)
+  const command = decodeWith(COMMAND, withoutMark(bytes))
   if (command.kind === 'change') return (command.flags & MapFlag.EPHEMERAL) !== 0
   return command.kind === 'transact' && command.writes.some(({ flags }) => (flags & MapFlag.EPHEMERAL) !== 0)
 }

@@ -2,13 +2,15 @@
 // of the service. Out: reads and writes on the store.
 
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
+import { abortable, abortedWriteError } from '../../core/abortable.js'
 import { stoppedIfUnreachable } from '../../core/event-stream.js'
+import type { CallOptions } from '../../core/validation/call-options.js'
 import type { Strictness } from '../../core/validation/ignored-input.js'
 import type { HeldLease } from '../common/lease.js'
 import type { VersionedValue } from './history.js'
 import { KeyTurns } from './key-turns.js'
 import type { EntryOptions } from './options.js'
-import type { EntryReader, MapAccess, MapStore } from './store.js'
+import type { EntryReader, MapAccess, MapCalls, MapStore } from './store.js'
 import type { MapTracking, WatchRequest } from './watchers.js'
 import { MapWatchers } from './watchers.js'
 
@@ -58,8 +60,8 @@ export class MapService {
     return this.access.cluster.context
   }
 
-  async watch<Value>(request: WatchRequest<Value>): Promise<MapTracking<Value>> {
-    const watch = await this.access.read(store => store.watch(request))
+  async watch<Value>(request: WatchRequest<Value>, calls: MapCalls = this.access): Promise<MapTracking<Value>> {
+    const watch = await calls.read(store => store.watch(request))
     if (request.requireQuorum === true) this.monitorQuorum()
     const { entries, revision, unreadable } = watch
     return Object.assign(stoppedIfUnreachable(watch), { entries, revision, unreadable })
@@ -75,19 +77,28 @@ export class MapService {
    * Runs a compare-and-set loop, keeping the expiry and owner unless options change them. False if `decide` declines to
    * write.
    */
-  modify(map: string, key: string, decide: Decide, { ttlMs, ephemeral }: EntryOptions): Promise<boolean> {
+  modify(
+    map: string,
+    key: string,
+    decide: Decide,
+    options: EntryOptions & CallOptions,
+    calls: MapCalls = this.access,
+  ): Promise<boolean> {
     const { access } = this
+    const { ttlMs, ephemeral } = options
+    const terms = { signal: options.signal ?? undefined, period: access.period }
+    let isWriting = false
     const id = `${map.length}:${map}${key}`
     const newTtlMs = ttlMs === Number.POSITIVE_INFINITY ? 0 : ttlMs
     /** The store that was up to date after this call began. */
     let source: MapStore
     let readEntry: EntryReader
     const prepare = (): Promise<void> =>
-      access.read(async store => {
+      calls.read(async store => {
         readEntry = await store.beginUpdate(map, key, this.#turns.callsOf(id) > 1)
         source = store
       })
-    return this.#turns.run(id, prepare, async () => {
+    const attempt = async (): Promise<boolean> => {
       for (;;) {
         const entry = await access.read(async store => (store === source ? readEntry() : undefined))
         // The service has restarted in this process.
@@ -95,14 +106,20 @@ export class MapService {
           await prepare()
           continue
         }
+        terms.signal?.throwIfAborted()
         const decision = decide(entry)
         if (decision === undefined) return false
         const { value } = decision
         if (entry === undefined && value === undefined) return true
         const swap = { map, key, version: entry?.version ?? 0, value, ttlMs: newTtlMs, ephemeral }
-        if ((await access.write('map.swap', swap)).succeeded) return true
+        isWriting = true
+        if ((await calls.write('map.swap', swap, terms)).succeeded) return true
+        isWriting = false
+        if (terms.signal?.aborted) throw abortedWriteError(terms.signal, false)
       }
-    })
+    }
+    const errorOf = (signal: AbortSignal): unknown => (isWriting ? undefined : abortedWriteError(signal, false))
+    return abortable(terms.signal, () => this.#turns.run(id, prepare, attempt), errorOf)
   }
 
   activeChanged(isActive: boolean, reason: string, keepsOwnership: boolean): void {

@@ -1,7 +1,7 @@
 // The interface between maps and their state. local.ts implements it on a copy in this process, and remote.ts with
 // calls to the coordination server. Arguments are checked, values are bytes, and no read returns an expired entry.
 
-import type { StoreAccess } from '../common/store-access.js'
+import type { DataAccess, StoreAccess } from '../common/store-access.js'
 import type { VersionedValue } from './history.js'
 import type { PageOptions } from './options.js'
 import type { KeyedValue, MapTracking, WatchRequest } from './watchers.js'
@@ -38,3 +38,4 @@ export interface MapStore {
 }
 
 export type MapAccess = StoreAccess<MapStore, typeof MAP_WRITES>
+export type MapCalls = DataAccess<MapStore, typeof MAP_WRITES>

@@ -6,6 +6,7 @@ import { ClusterError } from '../../core/errors.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
+import { placeMark } from '../lifecycle/mark-writes.js'
 import { submitUpgraded } from '../lifecycle/upgraded-command.js'
 import type { Expected, MapWriteRequest, VersionCondition } from './commands.js'
 import { changeCommand, clearCommand, incrementCommand, transactCommand } from './commands.js'
@@ -31,6 +32,8 @@ export interface SwapArguments extends AtKey {
 }
 
 export const MAP_WRITES = {
+  'map.mark': placeMark,
+
   async 'map.set'(sink: Sink, args: { readonly map: string } & CheckedWrite): Promise<void> {
     const write = requestOf(args)
     if (write.ttlMs === 'keep')

@@ -3,12 +3,12 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
+import { CALL_CHECKS, type CallOptions, signalIn, trailingSignal } from '../../core/validation/call-options.js'
 import { checkOptions } from '../../core/validation/options.js'
 import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
 import type { ValueFormat } from '../../core/validation/values.js'
 import { Job } from './job.js'
 import {
-  checkedPutOptions,
   checkJobId,
   DEAD_LETTER_CHECKS,
   type DeadLetterOptions,
@@ -41,11 +41,9 @@ export class JobQueue<Value> {
   }
 
   /** Adds a job and resolves with its id when it is committed. For a duplicate, the id is that of the original job. */
-  async put(value: Value, options: PutOptions = {}): Promise<number> {
-    checkSurplusArguments('queue.put', arguments, ['value', 'options'], this.#jobs.context)
-    const checked = checkedPutOptions(options, this.#jobs.context)
-    const job = { queue: this.name, value: this.#format.encode(value), ...checked }
-    return (await this.#jobs.access.write('queue.put', job)).id
+  put(value: Value, options?: PutOptions & CallOptions): Promise<number>
+  put(...given: unknown[]): Promise<number> {
+    return this.#jobs.put(this.#jobs.access, this.name, this.#format, given)
   }
 
   /**
@@ -78,62 +76,107 @@ export class JobQueue<Value> {
   }
 
   /** The number of jobs in each state. Unlike `info`, it is fast for a queue of any length. */
+  counts(options?: CallOptions): Promise<JobCounts>
+  counts(): Promise<JobCounts>
   async counts(): Promise<JobCounts> {
-    checkSurplusArguments('queue.counts', arguments, [], this.#jobs.context, 'It counts all states.')
-    return this.#jobs.access.read(store => store.counts(this.name))
+    const signal = trailingSignal('queue.counts', arguments, [], this.#jobs.context, 'It counts all states.')
+    return this.#jobs.access.read(store => store.counts(this.name), signal)
   }
 
   /** Reads a job without taking it. Undefined if it is done or deleted. Its value is undefined if it is not JSON. */
+  get(id: number, options?: CallOptions): Promise<JobDetails<Value | undefined> | undefined>
+  get(id: number): Promise<JobDetails<Value | undefined> | undefined>
   async get(id: number): Promise<JobDetails<Value | undefined> | undefined> {
-    checkSurplusArguments('queue.get', arguments, ['id'], this.#jobs.context)
+    const signal = trailingSignal('queue.get', arguments, ['id'], this.#jobs.context)
     checkJobId('id', id)
-    const job = await this.#jobs.access.read(store => store.get(this.name, id))
+    const job = await this.#jobs.access.read(store => store.get(this.name, id), signal)
     return job && { ...job, value: this.#tryDecode(job.value) }
   }
 
   /** Deletes a pending or delayed job. Resolves with false if it is taken, a dead letter, or does not exist. */
+  cancel(id: number, options?: CallOptions): Promise<boolean>
+  cancel(id: number): Promise<boolean>
   async cancel(id: number): Promise<boolean> {
-    checkSurplusArguments('queue.cancel', arguments, ['id'], this.#jobs.context)
+    const signal = trailingSignal('queue.cancel', arguments, ['id'], this.#jobs.context)
     checkJobId('id', id)
-    return (await this.#jobs.access.write('queue.cancel', { queue: this.name, id })).cancelled
+    return (await this.#jobs.access.write('queue.cancel', { queue: this.name, id }, { signal })).cancelled
   }
 
-  async info(): Promise<QueueInfo> {
-    return this.#jobs.access.read(store => store.info(this.name))
+  info(options?: CallOptions): Promise<QueueInfo>
+  info(): Promise<QueueInfo>
+  async info(options?: CallOptions): Promise<QueueInfo> {
+    const signal = signalIn(options, 'queue.info', this.#jobs.context)
+    return this.#jobs.access.read(store => store.info(this.name), signal)
   }
 
   /** Deletes the waiting and the delayed jobs. Dead letters and jobs that workers have taken remain. */
+  clear(options?: CallOptions): Promise<void>
+  clear(): Promise<void>
   async clear(): Promise<void> {
-    checkSurplusArguments('queue.clear', arguments, [], this.#jobs.context, 'It deletes all waiting and delayed jobs.')
-    await this.#jobs.access.write('queue.clear', { queue: this.name })
+    const signal = trailingSignal(
+      'queue.clear',
+      arguments,
+      [],
+      this.#jobs.context,
+      'It deletes all waiting and delayed jobs.',
+    )
+    await this.#jobs.access.write('queue.clear', { queue: this.name }, { signal })
   }
 
   /** Forgets the deduplication ids of all jobs that are done or deleted. Resolves with their number. */
+  forgetDeduplicationIds(options?: CallOptions): Promise<number>
+  forgetDeduplicationIds(): Promise<number>
   async forgetDeduplicationIds(): Promise<number> {
-    checkSurplusArguments('queue.forgetDeduplicationIds', arguments, [], this.#jobs.context, 'It forgets all of them.')
-    return (await this.#jobs.access.write('queue.forgetDeduplicationIds', { queue: this.name })).count
+    const signal = trailingSignal(
+      'queue.forgetDeduplicationIds',
+      arguments,
+      [],
+      this.#jobs.context,
+      'It forgets all of them.',
+    )
+    return (await this.#jobs.access.write('queue.forgetDeduplicationIds', { queue: this.name }, { signal })).count
   }
 
   /** The jobs that are no longer retried, ordered by id. */
-  async deadLetters(options: DeadLetterOptions = {}): Promise<DeadLetter<Value>[]> {
+  async deadLetters(options: DeadLetterOptions & CallOptions = {}): Promise<DeadLetter<Value>[]> {
     const { access, context } = this.#jobs
-    checkOptions(options, DEAD_LETTER_CHECKS, 'queue.deadLetters', context)
+    checkOptions(options, { ...DEAD_LETTER_CHECKS, ...CALL_CHECKS }, 'queue.deadLetters', context)
     const { after, limit } = options
-    const letters = await access.read(store => store.deadLetters(this.name, after, limit ?? undefined))
+    const signal = options.signal ?? undefined
+    const letters = await access.read(store => store.deadLetters(this.name, after, limit ?? undefined), signal)
     return letters.map(letter => ({ ...letter, value: this.#tryDecode(letter.value) }))
   }
 
   /** Appends dead letters to the queue with their attempt counts reset. Resolves with the number that it found. */
+  requeueDeadLetters(ids: DeadLetterSelection, options?: CallOptions): Promise<number>
+  requeueDeadLetters(ids: DeadLetterSelection): Promise<number>
   async requeueDeadLetters(ids: DeadLetterSelection): Promise<number> {
-    checkSurplusArguments('queue.requeueDeadLetters', arguments, ['ids'], this.#jobs.context, 'Pass an array of ids.')
-    return (await this.#jobs.access.write('queue.requeueDeadLetters', { queue: this.name, ids: selectedIds(ids) }))
-      .count
+    const signal = trailingSignal(
+      'queue.requeueDeadLetters',
+      arguments,
+      ['ids'],
+      this.#jobs.context,
+      'Pass an array of ids.',
+    )
+    return (
+      await this.#jobs.access.write('queue.requeueDeadLetters', { queue: this.name, ids: selectedIds(ids) }, { signal })
+    ).count
   }
 
   /** Deletes dead letters. Resolves with the number that it found. */
+  removeDeadLetters(ids: DeadLetterSelection, options?: CallOptions): Promise<number>
+  removeDeadLetters(ids: DeadLetterSelection): Promise<number>
   async removeDeadLetters(ids: DeadLetterSelection): Promise<number> {
-    checkSurplusArguments('queue.removeDeadLetters', arguments, ['ids'], this.#jobs.context, 'Pass an array of ids.')
-    return (await this.#jobs.access.write('queue.removeDeadLetters', { queue: this.name, ids: selectedIds(ids) })).count
+    const signal = trailingSignal(
+      'queue.removeDeadLetters',
+      arguments,
+      ['ids'],
+      this.#jobs.context,
+      'Pass an array of ids.',
+    )
+    return (
+      await this.#jobs.access.write('queue.removeDeadLetters', { queue: this.name, ids: selectedIds(ids) }, { signal })
+    ).count
   }
 
   #tryDecode(value: Uint8Array): Value | undefined {

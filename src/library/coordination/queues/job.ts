@@ -2,14 +2,16 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
-import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
+import { abortableWait } from '../../core/abortable.js'
+import { type CallOptions, signalIn, trailingSignal } from '../../core/validation/call-options.js'
+import { Holder, type HolderParts } from './holder.js'
 import { type FailOptions, failureOf } from './options.js'
-import { attemptsOf, deliveryEnd, PUT_BACK } from './records.js'
+import { attemptsOf, type DeliveryEnd, deliveryEnd, PUT_BACK } from './records.js'
 import type { JobClaim, Jobs } from './service.js'
 
 const LEFT_UNFINISHED = deliveryEnd('crashed', 'the worker left its loop or block without finishing the job')
 
-export class Job<Value> {
+export class Job<Value> extends Holder {
   /** The job's id. Ids increase with every job. */
   readonly id: number
   readonly value: Value
@@ -22,6 +24,7 @@ export class Job<Value> {
 
   /** Use `queue.take()` to get a job. */
   constructor(jobs: Jobs, claim: JobClaim, value: Value) {
+    super()
     const job = claim.ticket!.job!
     this.id = job.id
     this.value = value
@@ -29,6 +32,12 @@ export class Job<Value> {
     this.lastError = job.lastError
     this.#jobs = jobs
     this.#claim = claim
+  }
+
+  /** @internal */
+  protected parts(): HolderParts {
+    const holder = { kind: 'job', name: this.#claim.request.queue, id: this.id } as const
+    return { services: this.#jobs.data, claim: this.#jobs.heldClaim(this.#claim), holder }
   }
 
   /** Aborts when the job may be redelivered; `signal.reason` says why. */
@@ -42,40 +51,51 @@ export class Job<Value> {
   }
 
   /** Acknowledges the job, which is then never redelivered. If the call rejects, it may be. */
-  done(): Promise<void> {
-    return this.#jobs.acknowledge(this.#claim)
+  done(options?: CallOptions): Promise<void>
+  done(): Promise<void>
+  async done(options?: CallOptions): Promise<void> {
+    await abortableWait(signalIn(options, 'job.done', this.#jobs.context), () => this.#jobs.acknowledge(this.#claim))
   }
 
   /**
    * Ends this attempt. The job is retried after its backoff, or becomes a dead letter if this was its last attempt.
    * Does nothing if the job is already done or lost.
    */
-  async fail(error?: unknown, options?: FailOptions): Promise<void> {
-    await this.#jobs.end(this.#claim, failureOf(error, options, this.#jobs.context))
+  async fail(error?: unknown, options?: FailOptions & CallOptions): Promise<void> {
+    const failure = failureOf(error, options, this.#jobs.context)
+    await this.#end(failure, options?.signal ?? undefined)
   }
 
   /** Returns the job to the queue without a backoff, ahead of all newer jobs. The attempt counts. */
+  putBack(options?: CallOptions): Promise<void>
+  putBack(): Promise<void>
   async putBack(): Promise<void> {
-    checkSurplusArguments(
+    const signal = trailingSignal(
       'job.putBack',
       arguments,
       [],
       this.#jobs.context,
       'For a delay, use fail(error, { delayMs }).',
     )
-    await this.#jobs.end(this.#claim, PUT_BACK)
+    await this.#end(PUT_BACK, signal)
+  }
+
+  #end(end: DeliveryEnd, signal: AbortSignal | undefined): Promise<void> {
+    return abortableWait(signal, () => this.#jobs.end(this.#claim, end))
   }
 
   /** Restarts the time to live (`ttlMs`). Rejects with OwnershipLostError if the job may have been redelivered. */
+  renew(options?: CallOptions): Promise<void>
+  renew(): Promise<void>
   async renew(): Promise<void> {
-    checkSurplusArguments(
+    const signal = trailingSignal(
       'job.renew',
       arguments,
       [],
       this.#jobs.context,
       'It restarts the ttlMs that was passed to take.',
     )
-    await this.#jobs.renew(this.#claim)
+    await abortableWait(signal, () => this.#jobs.renew(this.#claim))
   }
 
   /** Ends the attempt as a crash would, unless the job is done. */

@@ -3,6 +3,7 @@
 
 import { inspect } from 'node:util'
 import { checkBoolean, checkWhole, U32_MAX, wrongArgument } from '../../core/validation/arguments.js'
+import { CALL_CHECKS } from '../../core/validation/call-options.js'
 import { reportIgnored, type Strictness } from '../../core/validation/ignored-input.js'
 import { checkOptions } from '../../core/validation/options.js'
 import { checkName } from '../../core/validation/values.js'
@@ -67,12 +68,13 @@ export const PUT_CHECKS = {
   deduplicationId: checkDeduplicationId,
   deduplicationMs: checkDelay,
 }
+const PUT_CALL_CHECKS = { ...PUT_CHECKS, ...CALL_CHECKS }
 export const FAIL_CHECKS = { retry: checkBoolean, delayMs: checkDelay }
 export const TAKE_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime }
 export const DEAD_LETTER_CHECKS = { after: checkJobId, limit: checkCount }
 
 export function checkedPutOptions(options: PutOptions, strictness: Strictness): CheckedPutOptions {
-  checkOptions(options, PUT_CHECKS, 'queue.put', strictness)
+  checkOptions(options, PUT_CALL_CHECKS, 'queue.put', strictness)
   const maxAttempts = options.maxAttempts ?? undefined
   const backoffMs = wholeMs(options.backoffMs)
   const maxBackoffMs = wholeMs(options.maxBackoffMs)
@@ -106,7 +108,7 @@ export function failureOf(error: unknown, given: FailOptions | undefined, strict
     reportIgnored('COROSYNC_UNKNOWN_OPTION', 'job.fail', strictness, describe)
   }
   const options = given === undefined ? {} : given
-  checkOptions(options, FAIL_CHECKS, 'job.fail', strictness)
+  checkOptions(options, { ...FAIL_CHECKS, ...CALL_CHECKS }, 'job.fail', strictness)
   const delayMs = wholeMs(options.delayMs)
   if (options.retry === false && delayMs !== undefined) {
     throw wrongArgument('delayMs', 'absent if retry is false', delayMs)

@@ -8,6 +8,7 @@ import { BackgroundQueue } from '../common/background.js'
 import { clock } from '../common/clock.js'
 import { StoreReplica } from '../lifecycle/store-replica.js'
 import { TicketReplica } from '../lifecycle/ticket-replica.js'
+import { mapsOf } from '../maps/replica.js'
 import { eachOf } from '../state/steps.js'
 import { JobQueue } from './api.js'
 import { expireJobsCommand, wakeQueuesCommand } from './commands.js'
@@ -50,7 +51,7 @@ export class QueueReplica extends TicketReplica<JobTicket> {
         new RemoteQueueStore(connection, number => this.service.ticketChanged(number)),
       listener: this,
     })
-    this.service = new Jobs(this.replica)
+    this.service = new Jobs(this.replica, () => mapsOf(cluster).service)
     this.#wakeTimers = new WakeTimers(this.replica, queues =>
       this.replica.submitIfOpen(wakeQueuesCommand(queues, clock(this.replica.timers))),
     )

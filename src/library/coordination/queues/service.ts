@@ -6,11 +6,15 @@ import type { ClusterContext } from '../../core/context.js'
 import type { Requester } from '../../core/departure.js'
 import { OwnershipLostError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
+import type { CallOptions } from '../../core/validation/call-options.js'
+import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
+import type { ValueFormat } from '../../core/validation/values.js'
 import type { Claim, ClaimRequest } from '../lifecycle/claim.js'
 import { ExpiringClaims } from '../lifecycle/expiring-claims.js'
-import { jobErrorText, type TakeOptions } from './options.js'
+import type { MapService } from '../maps/service.js'
+import { checkedPutOptions, jobErrorText, type PutOptions, type TakeOptions } from './options.js'
 import { type DeliveryEnd, deliveryEnd, UNSEEN } from './records.js'
-import type { OwnJobTicket, QueueAccess } from './store.js'
+import type { OwnJobTicket, QueueAccess, QueueCalls } from './store.js'
 
 /**
  * At feature level 1, a worker holds undecodable jobs back, and requeues them once it has seen no new one for this
@@ -26,6 +30,13 @@ interface Request extends ClaimRequest {
 
 export type JobClaim = Claim<Request, OwnJobTicket>
 
+/** The services that a holder can write to. Each starts at its first use. */
+export interface DataServices {
+  readonly context: ClusterContext
+  maps(): MapService
+  jobs(): Jobs
+}
+
 interface Delivery {
   readonly claim: JobClaim
   end: DeliveryEnd | undefined
@@ -34,6 +45,7 @@ interface Delivery {
 export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Requester {
   readonly access: QueueAccess
   readonly context: ClusterContext
+  readonly data: DataServices
   /** Grants that have reached the application, by claim number, until the replicated state knows how they ended. */
   readonly #deliveries = new Map<number, Delivery>()
   /** Claims for which the application has called `done`. */
@@ -42,11 +54,26 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
   #setAsideTimer: Timer | undefined
   #warnedAt = Number.NEGATIVE_INFINITY
 
-  constructor(access: QueueAccess) {
+  constructor(access: QueueAccess, maps: () => MapService) {
     super()
+    this.data = { context: access.cluster.context, maps, jobs: () => this }
     this.access = access
     this.context = access.cluster.context
     this.context.departure.requesters.add(this)
+  }
+
+  /** `given`: the arguments of `queue.put`. */
+  async put(
+    calls: QueueCalls,
+    queue: string,
+    format: ValueFormat<unknown>,
+    given: readonly unknown[],
+  ): Promise<number> {
+    checkSurplusArguments('queue.put', given, ['value', 'options'], this.context)
+    const [value, options = {}] = given as [unknown, (PutOptions & CallOptions)?]
+    const checked = checkedPutOptions(options, this.context)
+    const job = { queue, value: format.encode(value), ...checked }
+    return (await calls.write('queue.put', job, { signal: options.signal ?? undefined })).id
   }
 
   /** The next job for which `decode` does not throw. */

@@ -2,7 +2,7 @@
 // with calls to the coordination server.
 
 import type { RequesterInfo } from '../common/requester.js'
-import type { StoreAccess } from '../common/store-access.js'
+import type { DataAccess, StoreAccess } from '../common/store-access.js'
 import type { JobCounts, JobState, JobTicket } from './records.js'
 import type { QUEUE_WRITES } from './writes.js'
 
@@ -57,3 +57,4 @@ export interface QueueStore {
 }
 
 export type QueueAccess = StoreAccess<QueueStore, typeof QUEUE_WRITES>
+export type QueueCalls = DataAccess<QueueStore, typeof QUEUE_WRITES>

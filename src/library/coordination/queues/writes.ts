@@ -6,6 +6,7 @@ import { ClusterError } from '../../core/errors.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
+import { placeMark } from '../lifecycle/mark-writes.js'
 import { submitUpgraded } from '../lifecycle/upgraded-command.js'
 import type { TakeRequest } from './commands.js'
 import {
@@ -41,6 +42,8 @@ interface SelectedLetters extends InQueue {
 }
 
 export const QUEUE_WRITES = {
+  'queue.mark': placeMark,
+
   async 'queue.put'(
     sink: Sink,
     args: InQueue & CheckedPutOptions & { readonly value: Uint8Array },

@@ -10,6 +10,7 @@ import { CLOCK_REPORTS, ClockOffsets } from './clock-offsets.js'
 import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
 import { decodeEnvelope, type EpochStamp } from './envelope.js'
 import { GATE_STATE, GrantGate, OPEN_GATE } from './grant-gate.js'
+import { concernsMark, HolderMarks, MARKS_STATE } from './holder-marks.js'
 import { Invariants, type ViolationListener } from './invariants.js'
 import type { OwnedMachine } from './owned-machine.js'
 import { RetentionStarts } from './retention-starts.js'
@@ -32,6 +33,8 @@ const CLOCKS_EXTENDED = 0xffff_fffd
 const CLOCKS_EXTENSION = recordOf({ epoch: U32, reports: CLOCK_REPORTS })
 /** Replaces `CLOCKS_EXTENDED` once the service has had a session. The sessions follow the clocks. */
 const SESSIONS_EXTENDED = 0xffff_fffc
+/** Starts a snapshot that has the marks of holders (feature level 6). Any of the layouts above follows them. */
+const WITH_MARKS = 0xffff_fffb
 
 /** Notifications for the parts of a replica that measure time or keep leases. */
 export interface MachineObserver {
@@ -75,6 +78,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   readonly absences = new AbsentReplicas()
   readonly offsets = new ClockOffsets()
   readonly sessions: SessionTable
+  readonly #marks = new HolderMarks()
   readonly observers = new Set<MachineObserver>()
   readonly #machine: OwnedMachine<Result>
   readonly #follower: MachineFollower
@@ -145,6 +149,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     if (hasRule(level, 'clockOffsets') && !hasRule(this.#level, 'clockOffsets')) this.offsets.reports = []
     this.#level = level
     this.#invariants.level = level
+    this.sessions.level = level
     if (this.gate !== undefined) this.gate.level = level
     this.#machine.featureLevelChanged?.(level)
     this.#follower.levelChanged?.(level)
@@ -249,6 +254,11 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   #applyCommand(command: Uint8Array, owner: Owner, number: number): Result {
+    if (!concernsMark(command) || !hasRule(this.#level, 'holderMarks')) return this.#applyOwn(command, owner, number)
+    return this.#marks.apply(command, own => this.#applyOwn(own, owner, number)) as Result
+  }
+
+  #applyOwn(command: Uint8Array, owner: Owner, number: number): Result {
     // rule: rules-begin-at-switch
     const admitted = hasRule(this.#level, 'admission') ? this.#admit(command, owner) : command
     try {
@@ -394,6 +404,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   recovered(): void {
+    // This state may lack the marks of later holders.
+    this.#marks.state = []
     if (this.gate === undefined) return
     this.sessions.clear()
     this.gate.recover()
@@ -405,6 +417,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
    */
   prepareRestore(floorMicros: number): void {
     this.#connections.clear()
+    this.#marks.state = []
     this.absences.state = NO_ABSENCES
     this.sessions.clear()
     this.#stopTime()
@@ -422,6 +435,11 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const parts: (Uint8Array | SnapshotView)[] = []
     if (hasRule(this.#level, 'serviceTime')) {
       const head = new FieldWriter()
+      const marks = this.#marks.state
+      if (marks.length > 0) {
+        head.u32(WITH_MARKS)
+        MARKS_STATE.write(head, marks)
+      }
       head.u32(
         this.sessions.wasUsed ? SESSIONS_EXTENDED : hasRule(this.#level, 'clockOffsets') ? CLOCKS_EXTENDED : EXTENDED,
       )
@@ -446,9 +464,11 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   *restoreInSteps(input: SnapshotInput): RestoreSteps {
-    const mark = yield* input.one(fields => fields.u32())
-    const hasClocks = mark === CLOCKS_EXTENDED || mark === SESSIONS_EXTENDED
-    const isExtended = mark === EXTENDED || hasClocks
+    const first = yield* input.one(U32.read)
+    const marks = first === WITH_MARKS ? yield* input.one(MARKS_STATE.read) : []
+    const layout = first === WITH_MARKS ? yield* input.one(U32.read) : first
+    const hasClocks = layout === CLOCKS_EXTENDED || layout === SESSIONS_EXTENDED
+    const isExtended = layout === EXTENDED || hasClocks
     const gate = isExtended ? yield* input.one(GATE_STATE.read) : OPEN_GATE
     const starts = new RetentionStarts()
     if (isExtended) yield* starts.decode(input)
@@ -456,10 +476,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const { epoch, reports } = hasClocks
       ? yield* input.one(fields => CLOCKS_EXTENSION.read(fields))
       : { epoch: 0, reports: [] }
-    const sessions = mark === SESSIONS_EXTENDED ? yield* input.one(SESSIONS_STATE.read) : NO_SESSIONS
+    const sessions = layout === SESSIONS_EXTENDED ? yield* input.one(SESSIONS_STATE.read) : NO_SESSIONS
     const connections: [string, number[]][] = []
     yield* input.each(
-      isExtended ? yield* input.one(fields => fields.u32()) : mark,
+      isExtended ? yield* input.one(fields => fields.u32()) : layout,
       (fields): [string, number[]] => [fields.text(), fields.list(4, () => fields.u32())],
       replica => connections.push(replica),
     )
@@ -471,6 +491,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       this.offsets.reports = reports
       this.absences.state = absences
       this.sessions.state = sessions
+      this.#marks.state = marks
       this.#advance(time.micros)
       this.#connections.clear()
       for (const [replica, own] of connections) this.#connections.set(replica, new Set(own))

@@ -2,6 +2,9 @@
 
 import { type Decoded, listOf, REST, recordOf, TEXT, U32, U53, variantOf } from '../../codecs/codecs.js'
 
+/** The stored results of one session. A client sends no more writes ahead than have room for theirs. */
+export const SESSION_RESULT_BYTES_MAX = 256 << 10
+
 /** Names one connection of a session. The client raises `epoch` whenever it reconnects. */
 const CONNECTION = { id: U53, epoch: U32 }
 

@@ -12,13 +12,18 @@ import {
   WriteSkippedError,
   withFate,
 } from '../../core/errors.js'
+import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import { Invariants } from './invariants.js'
-import { SESSION_SETTINGS, type SessionCommand, type SessionConnection, type SessionWrite } from './session-commands.js'
+import {
+  SESSION_RESULT_BYTES_MAX,
+  SESSION_SETTINGS,
+  type SessionCommand,
+  type SessionConnection,
+  type SessionWrite,
+} from './session-commands.js'
 import { type Owner, SESSION_NODE_ID } from './tickets.js'
 
 export const OPEN_SESSIONS_MAX = 32_768
-/** The stored results of one session. A full window of ordinary writes takes half of it. */
-export const SESSION_RESULT_BYTES_MAX = 256 << 10
 /** While all stored results exceed this, a session keeps only `RESERVED_RESULT_BYTES`. */
 export const RESULT_BYTES_MAX = 8 << 20
 const RESERVED_RESULT_BYTES = 512
@@ -62,6 +67,7 @@ export interface SessionOutput {
 export class SessionTable {
   /** The longest lease that a server has offered. After a loss of the lock state, grants pause this long. */
   maxLeaseMs = 0
+  level = BASE_LEVEL
   /** Called after a session was added or renewed. */
   onLeaseStarted: (session: StoredSession) => void = () => {}
   readonly #output: SessionOutput
@@ -245,7 +251,9 @@ export class SessionTable {
     session.results.push({ sequence, json })
     this.#count(session, json, 1)
     const limit = this.#resultBytes > RESULT_BYTES_MAX ? RESERVED_RESULT_BYTES : SESSION_RESULT_BYTES_MAX
-    while (session.resultBytes > limit) this.#forgetOldest(session)
+    // A client sends a write with a larger result alone.
+    const kept = hasRule(this.level, 'largeResults') && this.#resultBytes <= RESULT_BYTES_MAX ? 1 : 0
+    while (session.resultBytes > limit && session.results.length > kept) this.#forgetOldest(session)
     return result
   }
 

@@ -82,6 +82,10 @@ export const RULE_LEVELS = {
   queueRemovals: V0_2_LEVEL,
   /** Locks keep the service time when the level rises, like a replica that loads a snapshot at that point. */
   lockTimeAcrossLevels: V0_3_LEVEL,
+  /** Maps and queues refuse the writes of a former holder of a lock, leadership or job. */
+  holderMarks: V0_3_LEVEL,
+  /** A session stores the result of its latest write, whatever its size. */
+  largeResults: V0_3_LEVEL,
 
   // SA Forum services
 

@@ -15,6 +15,7 @@ import { Volume } from '../../../replication/storage/volume.js'
 import { SPACE_REPORT_MS, type VolumeUser } from '../../../replication/storage/volume-files.js'
 import type { ConnectedMachine } from '../../state/connections.js'
 import { quotaCommand } from '../../state/envelope.js'
+import { growthWithMark, withoutMark } from '../../state/holder-marks.js'
 import {
   AMPLIFICATION_BYTES_MAX,
   exhaustedError,
@@ -245,7 +246,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     if (this.#totalBytes + command.length + AMPLIFICATION_BYTES_MAX <= this.#limitBytes)
       return command.length + ITEM_BYTES
     try {
-      return Math.max(0, this.stored!.growthOf(command))
+      return Math.max(0, growthWithMark(this.stored!, command))
     } catch {
       // The state machine reports a malformed command.
       return 0
@@ -257,7 +258,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const { quota, room } = this
     const total = this.#totalBytes
     if (total + Math.max(growth, command.length) <= this.#limitBytes) return undefined
-    const kind = this.stored!.kindOf?.(command)
+    const kind = this.stored!.kindOf?.(withoutMark(command))
     if (kind === 'essential') return undefined
     if (growth > 0 && quota !== undefined && total + growth > quota.bytes) return quotaError(quota, growth, total)
     if (room === undefined) return undefined

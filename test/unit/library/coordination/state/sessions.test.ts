@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { decodeWith, encodeWith } from '../../../../../src/library/codecs/codecs.js'
+import { SESSION_RESULT_BYTES_MAX } from '../../../../../src/library/coordination/state/session-commands.js'
 import {
   OPEN_SESSIONS_MAX,
   RESULT_BYTES_MAX,
-  SESSION_RESULT_BYTES_MAX,
   SESSIONS_STATE,
   SessionTable,
 } from '../../../../../src/library/coordination/state/sessions.js'

@@ -1,0 +1,35 @@
+// The calls that place the mark of a holder, and the argument with which writes carry it (spec: sessions 3).
+
+import type { CallTable } from '../../call-protocol/session.js'
+import { ArgumentError, checkBoolean, checkWord, wrongArgument } from '../../core/validation/arguments.js'
+import { checkName } from '../../core/validation/values.js'
+import { HOLDER_KINDS, type HolderName, placeMark } from '../lifecycle/mark-writes.js'
+import { checkJobId } from '../queues/options.js'
+import { MARK_LENGTH } from '../state/holder-marks.js'
+import { defineCall } from './define.js'
+import { calledReplica } from './services.js'
+import { sinkOf } from './writes.js'
+
+export interface Marked {
+  readonly mark?: string | undefined
+}
+
+export const MARK_CHECKS = {
+  mark(name: string, value: unknown): void {
+    checkName(name, value)
+    if (value.length > MARK_LENGTH) throw wrongArgument(name, 'the result of map.mark or queue.mark', value)
+  },
+}
+
+export function markCall(name: string, service: string): CallTable {
+  return defineCall<HolderName>(name, {
+    required: { kind: (field, kind) => checkWord(field, kind, HOLDER_KINDS), name: checkName },
+    optional: { id: checkJobId, shared: checkBoolean },
+    run(holder, call) {
+      if ((holder.kind === 'job') !== (holder.id !== undefined))
+        throw new ArgumentError(`${name} needs the argument 'id' for a job, and only for a job`)
+      if (holder.shared && holder.kind !== 'lock') throw new ArgumentError('only a lock can be shared')
+      return placeMark(sinkOf(call, calledReplica(call.session.cluster, service)), holder)
+    },
+  })
+}

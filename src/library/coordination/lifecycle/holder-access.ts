@@ -1,0 +1,161 @@
+// The reads and writes of one holder in one service (docs/internals/replication.md, "Writes under a lock"). It places a
+// mark, and then confirms that it still holds the lock, so the mark of every later holder replaces its own. In: calls.
+// Out: the same in their order, the writes with the mark. If only the mark was lost, it repeats them with a new one.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { Fifo } from '../../../base/fifo.js'
+import { abortable, abortedWriteError } from '../../core/abortable.js'
+import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
+import {
+  ClusterError,
+  NoQuorumError,
+  OwnershipLostError,
+  QueueFullError,
+  quorumFailureOf,
+  ResultUnknownError,
+  withFate,
+} from '../../core/errors.js'
+import type { DataAccess, WriteArguments, WriteTable, WriteTerms } from '../common/store-access.js'
+import { MARK_LOST } from '../state/holder-marks.js'
+
+export interface HeldClaim {
+  /** Throws if this process knows that the claim is lost or released. */
+  check(): void
+  /** Resolves if the claim was held at some time after the call. */
+  confirm(): Promise<void>
+}
+
+interface HolderCall {
+  readonly number: number
+  readonly isWrite: boolean
+  readonly send: (mark: string) => Promise<unknown>
+  readonly resolve: (result: never) => void
+  readonly reject: (error: unknown) => void
+  isSent: boolean
+}
+
+export class HolderAccess<Store, Writes extends WriteTable> implements DataAccess<Store, Writes> {
+  readonly #access: DataAccess<Store, Writes>
+  readonly #claim: HeldClaim
+  readonly #placeMark: () => Promise<{ readonly mark: string }>
+  readonly #waiting = new Fifo<HolderCall>()
+  /** The writes whose mark was lost. They precede `#waiting`. */
+  readonly #refused: HolderCall[] = []
+  #mark: string | undefined
+  #isMarking = false
+  #writesInFlight = 0
+  #lastNumber = 0
+
+  constructor(
+    access: DataAccess<Store, Writes>,
+    claim: HeldClaim,
+    placeMark: () => Promise<{ readonly mark: string }>,
+  ) {
+    this.#access = access
+    this.#claim = claim
+    this.#placeMark = placeMark
+  }
+
+  read<Value>(action: (store: Store) => Promise<Value>, signal?: AbortSignal): Promise<Value> {
+    return this.#add(false, signal, () => this.#access.read(action, signal))
+  }
+
+  write<Name extends keyof Writes & string>(
+    name: Name,
+    args: WriteArguments<Writes[Name]>,
+    terms?: WriteTerms,
+  ): ReturnType<Writes[Name]> {
+    return this.#add(true, terms?.signal, mark =>
+      this.#access.write(name, Object.assign({ mark }, args), terms),
+    ) as ReturnType<Writes[Name]>
+  }
+
+  #add<Result>(
+    isWrite: boolean,
+    signal: AbortSignal | undefined,
+    send: (mark: string) => Promise<Result>,
+  ): Promise<Result> {
+    let call: HolderCall | undefined
+    const start = (): Promise<Result> =>
+      new Promise((resolve, reject) => {
+        if (this.#waiting.length >= WAITING_COMMANDS_MAX) throw new QueueFullError(`${WAITING_COMMANDS_MAX} calls`)
+        call = { number: ++this.#lastNumber, isWrite, send, resolve, reject, isSent: false }
+        this.#waiting.push(call)
+        this.#advance()
+      })
+    if (!isWrite) return abortable(signal, start)
+    return abortable(signal, start, aborted => (call?.isSent ? undefined : abortedWriteError(aborted, false)))
+  }
+
+  #advance(): void {
+    const waiting = this.#waiting
+    if (waiting.length + this.#refused.length === 0) return
+    try {
+      this.#claim.check()
+    } catch (error) {
+      this.#rejectWaiting(error as Error)
+      return
+    }
+    const mark = this.#mark
+    if (mark === undefined) {
+      if (this.#writesInFlight === 0 && !this.#isMarking) this.#renewMark()
+      return
+    }
+    for (const call of this.#refused.splice(0).sort((a, b) => a.number - b.number)) this.#send(call, mark)
+    // A read must not overtake a write that may be repeated.
+    while (waiting.length > 0 && (waiting.peek()!.isWrite || this.#writesInFlight === 0))
+      this.#send(waiting.shift()!, mark)
+  }
+
+  async #renewMark(): Promise<void> {
+    this.#isMarking = true
+    try {
+      // The mark of a former holder is harmless, but makes the current one repeat its writes.
+      if (this.#refused.length > 0) await this.#claim.confirm()
+      const { mark } = await this.#placeMark()
+      // rule: holder-confirms-after-mark
+      await this.#claim.confirm()
+      this.#mark = mark
+    } catch (error) {
+      this.#rejectWaiting(failureOfMark(error as Error))
+    }
+    this.#isMarking = false
+    this.#advance()
+  }
+
+  async #send(call: HolderCall, mark: string): Promise<void> {
+    call.isSent = true
+    if (call.isWrite) this.#writesInFlight++
+    try {
+      call.resolve((await call.send(mark)) as never)
+    } catch (error) {
+      if (call.isWrite && isMarkRefusal(error)) {
+        call.isSent = false
+        this.#mark = undefined
+        this.#refused.push(call)
+      } else call.reject(error)
+    }
+    if (call.isWrite) this.#writesInFlight--
+    this.#advance()
+  }
+
+  #rejectWaiting(cause: Error): void {
+    const error = withFate(cause, 'no')
+    for (const { reject } of this.#refused.splice(0)) reject(error)
+    while (this.#waiting.length > 0) this.#waiting.shift()!.reject(error)
+  }
+}
+
+function isMarkRefusal(error: unknown): boolean {
+  return error instanceof OwnershipLostError && error.message === MARK_LOST
+}
+
+/** The error for the calls that have waited for a mark, none of which was applied. */
+function failureOfMark(error: Error): Error {
+  if (error instanceof ResultUnknownError) return new NoQuorumError(0, 0, quorumFailureOf(error) ?? error.reason)
+  if (!error.message.startsWith('there is no call')) return error
+  return new ClusterError(
+    CsError.NOT_SUPPORTED,
+    'a call under a lock, leadership or job is not available until the server is upgraded',
+  )
+}

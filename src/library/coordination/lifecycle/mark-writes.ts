@@ -1,0 +1,44 @@
+// The writes that place and carry the mark of a holder (../state/holder-marks.ts). In: checked arguments. Out:
+// commands.
+
+import { createHash, randomBytes } from 'node:crypto'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
+import type { CommandSink } from '../common/store-access.js'
+import { MARK_LENGTH, markedCommand, placeMarkCommand } from '../state/holder-marks.js'
+import { submitUpgraded } from './upgraded-command.js'
+
+const OPERATION = 'a call under a lock, leadership or job'
+const ID_BYTES = 12
+
+export const HOLDER_KINDS = ['lock', 'election', 'job'] as const
+
+export interface HolderName {
+  readonly kind: (typeof HOLDER_KINDS)[number]
+  /** Of the lock, the election, or the job's queue. */
+  readonly name: string
+  /** Of the job. */
+  readonly id?: number | undefined
+  readonly shared?: boolean | undefined
+}
+
+export function placeMark(
+  sink: CommandSink<unknown>,
+  { kind, name, id = 0, shared = false }: HolderName,
+): Promise<{ readonly mark: string }> {
+  const key = createHash('sha256').update(`${kind} ${id} ${name}`).digest('base64url').slice(0, MARK_LENGTH)
+  const command = placeMarkCommand({ key, id: randomBytes(ID_BYTES).toString('base64url'), isShared: shared })
+  return submitUpgraded(sink as CommandSink<{ readonly mark: string }>, 'holderMarks', OPERATION, command)
+}
+
+export function withMark<Result>(sink: CommandSink<Result>, mark: string | undefined): CommandSink<Result> {
+  if (mark === undefined) return sink
+  const { service } = sink
+  return {
+    service,
+    submit: source =>
+      sink.submit(level => {
+        if (!hasRule(level, 'holderMarks')) throw service.unsupported(OPERATION)
+        return markedCommand(mark, typeof source === 'function' ? source(level) : source)
+      }),
+  }
+}

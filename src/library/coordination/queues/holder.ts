@@ -1,0 +1,58 @@
+// What locks, leaderships and jobs have in common: maps and queues that refuse their writes once a later holder has
+// used that service. ../lifecycle/holder-access.ts makes the calls.
+
+import type { CallOptions } from '../../core/validation/call-options.js'
+import { type ByteOptions, type JsonOptions, type ValueOptions, valueFormatOf } from '../../core/validation/values.js'
+import { type HeldClaim, HolderAccess } from '../lifecycle/holder-access.js'
+import type { HolderName } from '../lifecycle/mark-writes.js'
+import { SharedMap } from '../maps/api.js'
+import type { MapCalls } from '../maps/store.js'
+import type { PutOptions } from './options.js'
+import type { DataServices } from './service.js'
+import type { QueueCalls } from './store.js'
+
+export interface HolderQueue<Value> {
+  readonly name: string
+  /** Like `JobQueue.put`. */
+  put(value: Value, options?: PutOptions & CallOptions): Promise<number>
+}
+
+export interface HolderParts {
+  readonly services: DataServices
+  readonly claim: HeldClaim
+  readonly holder: HolderName
+}
+
+export abstract class Holder {
+  #maps: MapCalls | undefined
+  #queues: QueueCalls | undefined
+
+  /** @internal */
+  protected abstract parts(): HolderParts
+
+  /**
+   * The map of that name, for use while this is held. The cluster refuses its writes with OwnershipLostError once a
+   * later holder has used any map in this way, however long this process was paused.
+   */
+  map(name: string, options: ByteOptions): SharedMap<Uint8Array>
+  map<Value>(name: string, options?: JsonOptions): SharedMap<Value>
+  map(name: string, options?: ValueOptions): SharedMap<unknown> {
+    const { services, claim, holder } = this.parts()
+    const format = valueFormatOf(name, options, 'map', services.context)
+    const maps = services.maps()
+    this.#maps ??= new HolderAccess(maps.access, claim, () => maps.access.write('map.mark', holder))
+    return new SharedMap(maps, name, format, this.#maps)
+  }
+
+  /** The same for adding jobs to the queue of that name. */
+  queue(name: string, options: ByteOptions): HolderQueue<Uint8Array>
+  queue<Value>(name: string, options?: JsonOptions): HolderQueue<Value>
+  queue(name: string, options?: ValueOptions): HolderQueue<unknown> {
+    const { services, claim, holder } = this.parts()
+    const format = valueFormatOf(name, options, 'queue', services.context)
+    const jobs = services.jobs()
+    const calls = this.#queues ?? new HolderAccess(jobs.access, claim, () => jobs.access.write('queue.mark', holder))
+    this.#queues = calls
+    return { name, put: (...given) => jobs.put(calls, name, format, given) }
+  }
+}

@@ -1,0 +1,90 @@
+// Refuses the writes of former holders (docs/internals/replication.md, "Writes under a lock"). Each name has one mark,
+// which its latest holder has placed, and a marked write applies only while its mark exists. So dropping a mark is
+// always safe. In: commands that place a mark, or carry one. Out: the service's own command, or a refusal.
+// Must not know: the state of the locks, which have another log.
+
+import {
+  type Decoded,
+  decodeWith,
+  encodeWith,
+  FLAG,
+  listOf,
+  REST,
+  recordOf,
+  TEXT,
+  tryDecodeWith,
+  variantOf,
+} from '../../codecs/codecs.js'
+import { OwnershipLostError, withFate } from '../../core/errors.js'
+import type { StateSize } from './size-limit.js'
+
+/** Beyond this, the oldest quarter is dropped. All marks take less than 1 MiB in a snapshot. */
+export const HOLDER_MARKS_MAX = 16_384
+/** The longest key or id. */
+export const MARK_LENGTH = 22
+export const MARK_LOST = 'the mark of this write was replaced or dropped'
+
+/** `key` is a digest of what is held. `id` is random, so that no other state has it, whatever was lost or restored. */
+const MARK = recordOf({ key: TEXT, id: TEXT, isShared: FLAG })
+export const MARKS_STATE = listOf(MARK)
+export type HolderMark = Decoded<typeof MARK>
+
+/** No service has commands with these tags. */
+const COMMAND = variantOf({ place: [0x1_0001, MARK], marked: [0x1_0002, recordOf({ id: TEXT, command: REST })] })
+const isMarked = COMMAND.hasKind('marked')
+const isPlacement = COMMAND.hasKind('place')
+export const concernsMark = COMMAND.hasKind('place', 'marked')
+
+export function placeMarkCommand(mark: HolderMark): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'place', ...mark })
+}
+
+export function markedCommand(id: string, command: Uint8Array): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'marked', id, command })
+}
+
+export function withoutMark(bytes: Uint8Array): Uint8Array {
+  const command = isMarked(bytes) ? tryDecodeWith(COMMAND, bytes) : undefined
+  return command?.kind === 'marked' ? command.command : bytes
+}
+
+/** What a command adds to the data, whether or not it has a mark. Marks themselves count toward no quota. */
+export function growthWithMark(size: StateSize, command: Uint8Array): number {
+  return isPlacement(command) ? 0 : size.growthOf(withoutMark(command))
+}
+
+export class HolderMarks {
+  /** Oldest first. */
+  #byKey = new Map<string, HolderMark>()
+  #ids = new Set<string>()
+
+  get state(): readonly HolderMark[] {
+    return [...this.#byKey.values()]
+  }
+
+  set state(marks: readonly HolderMark[]) {
+    this.#byKey = new Map(marks.map(mark => [mark.key, mark]))
+    this.#ids = new Set(marks.map(({ id }) => id))
+  }
+
+  /** Throws a RangeError for a malformed command. */
+  apply<Result>(bytes: Uint8Array, write: (command: Uint8Array) => Result): Result | { readonly mark: string } {
+    const command = decodeWith(COMMAND, bytes)
+    if (command.kind === 'place') return { mark: this.#place(command) }
+    // rule: marked-write-needs-its-mark
+    if (this.#ids.has(command.id)) return write(command.command)
+    throw withFate(new OwnershipLostError(MARK_LOST), 'no')
+  }
+
+  #place({ key, id, isShared }: HolderMark): string {
+    if (Math.max(key.length, id.length) > MARK_LENGTH || this.#ids.has(id)) throw new RangeError('the mark is invalid')
+    const known = this.#byKey.get(key)
+    if (known?.isShared && isShared) return known.id
+    if (known !== undefined) this.#ids.delete(known.id)
+    this.#byKey.delete(key)
+    this.#byKey.set(key, { key, id, isShared })
+    this.#ids.add(id)
+    if (this.#byKey.size > HOLDER_MARKS_MAX) this.state = this.state.slice(HOLDER_MARKS_MAX / 4)
+    return id
+  }
+}
