@@ -159,6 +159,15 @@ groups:
           summary: The server certificate of {{ $labels.instance }} expires within a week, or has expired.
           description: Clients then cannot connect. Renew it, for example with `corosync-services init DIR --renew`.
 
+      - alert: CorosyncOverloaded
+        expr: max_over_time(corosync_listener_overloaded[1m]) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Clients overload the service {{ $labels.name }} on {{ $labels.instance }}.
+          description: Their calls wait, and may time out. The busiest credential is '{{ $labels.credential }}'; see also the node's log.
+
       - alert: CorosyncDiskSlow
         expr: histogram_quantile(0.99, sum without (name) (rate(corosync_replica_sync_seconds_bucket[5m]))) > 0.5
         for: 10m

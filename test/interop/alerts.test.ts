@@ -123,6 +123,14 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
       .verify()
   })
 
+  it('report a lasting overload', async () => {
+    const load = (value: number): string => `corosync_listener_overloaded{name="maps",credential="shop"} ${value}`
+    await new AlertTimeline()
+      .hold(7, { a: load(1), b: load(0) })
+      .expect('CorosyncOverloaded instance="a"')
+      .verify()
+  })
+
   it('warn a week before a certificate expires', async () => {
     const expiry = (days: number): string => `corosync_listener_certificate_expiry_seconds ${days * 86_400}`
     await new AlertTimeline()

@@ -72,7 +72,7 @@ export const CREDENTIAL_CALLS: CallTable = {
           'a credential cannot revoke itself: add another administrator, and use that',
         )
       }
-      await store.change(stored => {
+      const revoking = store.change(stored => {
         const named = store.validWith(stored).filter(each => each.name === name && manages(session, each))
         if (named.length === 0) throw refusal(CsError.NOT_EXIST, `this node knows no credential '${name}'`)
         const inFile = named.filter(each => !stored.credentials.includes(each))
@@ -80,6 +80,11 @@ export const CREDENTIAL_CALLS: CallTable = {
           credentials: stored.credentials.filter(each => !named.includes(each)),
           revoked: [...stored.revoked, ...inFile.map(({ sha256 }) => sha256)],
         }
+      })
+      await revoking.catch(async error => {
+        // A caller that repeats a failed revocation takes this error for a confirmation.
+        if (error.number === CsError.NOT_EXIST) await store.completeChanges()
+        throw error
       })
       logChange(session, `The credential '${name}' was revoked`)
       await store.outlastViews()

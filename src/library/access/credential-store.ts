@@ -1,55 +1,43 @@
-// The credentials that this node accepts: those of its file, plus the additions and minus the revocations in one
-// entry of the maps service. In: the file, changes. Out: credentials by hash, and whether that view is recent.
+// The credentials that this node accepts: those of its file, plus the additions and minus the revocations of
+// credential-sources.ts. In: the file, changes. Out: credentials by hash, and whether that view is recent.
 //
 // A server relies on a linearizable read for TRUST_MS from its sending, and a revocation is acknowledged only after
 // that time. From then on, no server starts a call of that credential, even if it is partitioned or was frozen.
 
-import { CsError } from '../../base/cs-errors.js'
 import {
   batchDelayMs,
   HEARTBEAT_BATCH_MS,
   isPreferredBatch,
   NO_MAJORITY,
 } from '../coordination/common/session-protocol.js'
-import { CREDENTIALS_MAP } from '../coordination/maps/commands.js'
-import type { VersionedValue } from '../coordination/maps/history.js'
-import { type MapReplica, mapsOf } from '../coordination/maps/replica.js'
-import type { MapTable } from '../coordination/maps/state.js'
 import type { StateFollower } from '../coordination/replica/served-clients.js'
 import { invokeSoon } from '../core/callbacks.js'
 import { FeatureKey } from '../core/context.js'
-import { ClusterError, CommandOutdatedError, quorumFailureOf, ResultUnknownError } from '../core/errors.js'
+import { quorumFailureOf } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { Timer, Timers } from '../core/timers.js'
-import { checkedCredentials, type HashedCredential } from './credentials.js'
+import {
+  CredentialSources,
+  isInterruptedByRing,
+  parseStoredCredentials,
+  type StoredCredentials,
+} from './credential-sources.js'
+import type { HashedCredential } from './credentials.js'
 
 const STORE = new FeatureKey<CredentialStore>()
-const KEY = 'list'
 const TRUST_MS = 2000
 /** Allows for clocks that run at different rates. */
 const TRUST_MARGIN_MS = 100
 /** Every second tick reads, even if it fires early. */
 const REFRESH_MS = 1.5 * HEARTBEAT_BATCH_MS
 
-export interface StoredCredentials {
-  readonly credentials: readonly HashedCredential[]
-  /** The hashes of revoked credentials of the file. Added ones are deleted instead. */
-  readonly revoked: readonly string[]
-}
+type Source = 'locks' | 'maps'
 
 interface Waiter {
+  /** Only a read with a higher number confirms it. */
+  readonly lastRead: number
   readonly deadline: number
   readonly settle: (problem: string | undefined) => void
-}
-
-function storedIn(entry: VersionedValue | undefined): StoredCredentials {
-  if (entry === undefined) return { credentials: [], revoked: [] }
-  try {
-    const { credentials, revoked } = JSON.parse(new TextDecoder().decode(entry.value))
-    return { credentials: checkedCredentials(credentials), revoked: revoked.map(String) }
-  } catch (cause) {
-    throw new ClusterError(CsError.LIBRARY, `the map '${CREDENTIALS_MAP}' has an invalid entry`, { cause })
-  }
 }
 
 export class CredentialStore {
@@ -57,22 +45,26 @@ export class CredentialStore {
   onChange: () => void = () => {}
   /** While this returns true, the view is confirmed in the background, so that calls need not wait. */
   isNeeded: () => boolean = () => false
-  readonly #maps: MapReplica
+  readonly #sources: CredentialSources
   readonly #timers: Timers
-  /** The callers that the read in flight will confirm, and those that have arrived since it was sent. */
-  readonly #waiters = { current: new Set<Waiter>(), next: new Set<Waiter>() }
+  /** Oldest first. */
+  readonly #waiters = new Set<Waiter>()
+  /** The reads in flight. `isOutdated`: another must follow at once. */
+  readonly #reads = new Map<Source, { isOutdated: boolean }>()
+  /** Reads are numbered when they are sent. */
+  #lastRead = 0
   #file: readonly HashedCredential[] = []
-  #view: { readonly table: MapTable; version: number; readonly stored: StoredCredentials } | undefined
+  #view: { read: number; readonly json: string; readonly stored: StoredCredentials } | undefined
   #byHash = new Map<string, HashedCredential>()
   #confirmedAt = Number.NEGATIVE_INFINITY
-  #isReading = false
+  #localVersion = 0
   #isCheckDue = false
   #timer: Timer | undefined
   readonly #follower: StateFollower = {
     applied: () => this.#checkSoon(),
     // The versions of two states are not comparable.
     replaced: () => {
-      if (this.#view !== undefined) this.#view.version = -1
+      this.#localVersion = -1
       this.#checkSoon()
     },
     activeChanged: () => this.#checkSoon(),
@@ -85,7 +77,7 @@ export class CredentialStore {
   }
 
   private constructor(cluster: ClusterHandle) {
-    this.#maps = mapsOf(cluster)
+    this.#sources = new CredentialSources(cluster)
     this.#timers = cluster.context.timers
   }
 
@@ -100,18 +92,22 @@ export class CredentialStore {
 
   /** Looks in this node's copy, which may be stale. Without a copy, nothing is found: anything may be revoked. */
   find(sha256: string): HashedCredential | undefined {
-    const { replica } = this.#maps
-    const isNotOlder = this.#view === undefined || this.#view.table === replica.machine
-    if (isNotOlder && replica.driver?.algorithm.state === 'readonly') this.#tryAdopt(replica.machine)
-    return this.#byHash.get(sha256)
+    if (this.#view !== undefined) return this.#byHash.get(sha256)
+    if (this.#sources.maps.driver?.algorithm.state !== 'readonly') return undefined
+    try {
+      return this.validWith(parseStoredCredentials(this.#sources.local)).find(each => each.sha256 === sha256)
+    } catch {
+      // The next read reports the error.
+      return undefined
+    }
   }
 
   /** Brings the view up to date with a read that starts after this call. Resolves with the reason if that fails. */
   confirm(waitMs: number): Promise<string | undefined> {
     return new Promise(settle => {
-      this.#waiters.next.add({ deadline: this.#timers.now() + waitMs, settle })
+      this.#waiters.add({ lastRead: this.#lastRead, deadline: this.#timers.now() + waitMs, settle })
       this.#timer ??= this.#nextTick()
-      this.#read()
+      this.#refresh()
     })
   }
 
@@ -121,47 +117,75 @@ export class CredentialStore {
   }
 
   async readStored(): Promise<StoredCredentials> {
-    return storedIn((await this.#maps.replica.sync()).find(CREDENTIALS_MAP, KEY))
+    return parseStoredCredentials(await this.#sources.readOriginal())
   }
 
   /** Commits the result of `next`, which is called again after a conflict. */
-  async change(next: (stored: StoredCredentials) => StoredCredentials): Promise<void> {
-    const decide = (entry: VersionedValue | undefined): { value: Uint8Array } => ({
-      value: Buffer.from(JSON.stringify(next(storedIn(entry)))),
-    })
-    await this.#maps.service.modify(CREDENTIALS_MAP, KEY, decide, {})
+  change(next: (stored: StoredCredentials) => StoredCredentials): Promise<void> {
+    return this.#sources.change(next)
+  }
+
+  /** Completes the changes whose callers have got an error. */
+  async completeChanges(): Promise<void> {
+    await this.#sources.confirmCopy()
+    await this.outlastViews()
   }
 
   validWith({ credentials, revoked }: StoredCredentials): readonly HashedCredential[] {
     return [...this.#file.filter(({ sha256 }) => !revoked.includes(sha256)), ...credentials]
   }
 
-  async #read(): Promise<void> {
-    if (this.#isReading) return
-    this.#isReading = true
-    const { current, next } = this.#waiters
-    for (const waiter of next) current.add(waiter)
-    next.clear()
-    const { replica } = this.#maps
-    const sentAt = this.#timers.now()
-    let problem: string | undefined
-    try {
-      // Every call depends on this read, so it must not wait behind a flood of writes.
-      this.#adopt(await replica.sync(true))
-      this.#confirmedAt = sentAt
-      // A replica that restarts forgets its followers.
-      replica.clients.add(this.#follower)
-    } catch (error) {
-      // A membership change has interrupted the read. The next tick repeats it.
-      if (error instanceof ResultUnknownError || error instanceof CommandOutdatedError) return
-      const lack = quorumFailureOf(error)
-      problem = lack ? `${NO_MAJORITY}: ${lack}` : `this server cannot check credentials: ${(error as Error).message}`
-    } finally {
-      this.#isReading = false
+  /** Starts to copy the list to the locks, unless they have it. */
+  ensureCopy(): void {
+    if (!this.#sources.hasCopy) this.#read('maps')
+  }
+
+  /** Reads both services, so that neither one's clients depend on the other. */
+  #refresh(): void {
+    if (this.#sources.hasCopy) this.#read('locks')
+    this.#read('maps')
+  }
+
+  async #read(source: Source): Promise<void> {
+    const earlier = this.#reads.get(source)
+    if (earlier !== undefined) {
+      earlier.isOutdated = true
+      return
     }
-    for (const { settle } of current) settle(problem)
-    current.clear()
-    if (next.size > 0) this.#read()
+    const sources = this.#sources
+    const state = { isOutdated: false }
+    const read = ++this.#lastRead
+    const sentAt = this.#timers.now()
+    this.#reads.set(source, state)
+    try {
+      const json = await (source === 'maps' ? sources.readOriginal() : sources.readCopy())
+      if (json === undefined) return
+      this.#adopt(json, read, sentAt)
+      this.#settle(read, undefined)
+      // A replica that restarts forgets its followers.
+      sources.maps.clients.add(this.#follower)
+      if (source === 'maps') {
+        this.#localVersion = sources.localVersion
+        sources.repairCopy(json)
+      }
+    } catch (error) {
+      // The next tick repeats the read, unless the other service confirms the view first.
+      if (isInterruptedByRing(error) || source === 'locks' || sources.hasCopy) return
+      const lack = quorumFailureOf(error)
+      const { message } = error as Error
+      this.#settle(read, lack ? `${NO_MAJORITY}: ${lack}` : `this server cannot check credentials: ${message}`)
+    } finally {
+      this.#reads.delete(source)
+    }
+    if (state.isOutdated) this.#read(source)
+  }
+
+  #settle(read: number, problem: string | undefined): void {
+    for (const waiter of this.#waiters) {
+      if (waiter.lastRead >= read) return
+      this.#waiters.delete(waiter)
+      waiter.settle(problem)
+    }
   }
 
   /** A read that leaves with the sessions' heartbeats does not wake an idle ring again. */
@@ -171,20 +195,17 @@ export class CredentialStore {
 
   #tick(): void {
     const now = this.#timers.now()
-    let isAwaited = false
-    for (const waiters of Object.values(this.#waiters)) {
-      for (const waiter of waiters) {
-        if (now < waiter.deadline) continue
-        waiters.delete(waiter)
-        waiter.settle(`${NO_MAJORITY}: ${this.#maps.replica.blockingReason ?? 'the voters have not replied in time'}`)
-      }
-      isAwaited ||= waiters.size > 0
+    for (const waiter of this.#waiters) {
+      if (now < waiter.deadline) continue
+      this.#waiters.delete(waiter)
+      waiter.settle(`${NO_MAJORITY}: ${this.#sources.maps.blockingReason ?? 'the voters have not replied in time'}`)
     }
+    const isAwaited = this.#waiters.size > 0
     this.#timer = undefined
     if (!isAwaited && !this.isNeeded()) return
     this.#timer = this.#nextTick()
     const isDue = now - this.#confirmedAt >= REFRESH_MS || isPreferredBatch(this.#timers.timeOfDay())
-    if (isAwaited || isDue) this.#read()
+    if (isAwaited || isDue) this.#refresh()
   }
 
   /** Looks at the entry once after a batch of commands. */
@@ -193,27 +214,24 @@ export class CredentialStore {
     this.#isCheckDue = true
     invokeSoon(() => {
       this.#isCheckDue = false
-      const { machine, isActive } = this.#maps.replica
-      // The state of a restarted replica may be older than the view.
-      if (isActive && machine === this.#view?.table) this.#tryAdopt(machine)
+      const { maps, localVersion } = this.#sources
+      if (!maps.isActive || localVersion === this.#localVersion) return
+      // The local entry cannot be adopted: it may be older than a view from the locks.
+      this.#localVersion = localVersion
+      this.#confirmedAt = Number.NEGATIVE_INFINITY
+      this.#refresh()
     })
   }
 
-  /** After a failure, the next read reports the error. */
-  #tryAdopt(table: MapTable): void {
-    try {
-      this.#adopt(table)
-    } catch {
-      this.#confirmedAt = Number.NEGATIVE_INFINITY
+  #adopt(json: string, read: number, sentAt: number): void {
+    // The reply of a slow service may lack a revocation that a later read has seen.
+    if (read < (this.#view?.read ?? 0)) return
+    if (json === this.#view?.json) this.#view.read = read
+    else {
+      this.#view = { read, json, stored: parseStoredCredentials(json) }
+      this.#index()
     }
-  }
-
-  #adopt(table: MapTable): void {
-    const entry = table.store.find(CREDENTIALS_MAP, KEY)
-    const version = entry?.version ?? 0
-    if (table === this.#view?.table && version === this.#view.version) return
-    this.#view = { table, version, stored: storedIn(entry) }
-    this.#index()
+    this.#confirmedAt = sentAt
   }
 
   #index(): void {

@@ -61,7 +61,10 @@ export class AccessGuard {
     this.#store.onChange = () => this.#dismissRevoked()
     this.#store.isNeeded = () => this.count > 0
     this.#table = Object.fromEntries(
-      Object.entries(table).map(([name, handler]) => [name, this.#guarded(name, rules[name], handler)]),
+      Object.entries(table).map(([name, handler]) => [
+        name,
+        this.#guarded(name, rules[name], name === 'session.open' ? this.#opening(handler) : handler),
+      ]),
     )
   }
 
@@ -88,6 +91,15 @@ export class AccessGuard {
     socket.on('close', () => this.#clients.delete(credential))
     server.adopt(socket, { credential, whenValid, sessions, table: this.#table }, rest)
     return undefined
+  }
+
+  /** The first session of locks needs the copy of the credentials before the next periodic read would make it. */
+  #opening(open: CallHandler): CallHandler {
+    return async (args, call) => {
+      const result = await open(args, call)
+      if (args.service === 'locks') this.#store.ensureCopy()
+      return result
+    }
   }
 
   #guarded(name: string, rule: AccessRule | undefined, handler: CallHandler): CallHandler {

@@ -9,6 +9,7 @@ import type { PeerCredentials } from '../../base/sys/unix-socket.js'
 import { CLIENT_LEAVE_MS } from '../call-protocol/network.js'
 import type { CallTable, SessionTerms } from '../call-protocol/session.js'
 import type { Cluster } from '../cluster/cluster.js'
+import { loadReadings } from '../coordination/handlers/service-load.js'
 import { locksOf } from '../coordination/locks/replica.js'
 import { storageOf } from '../coordination/replica/disk/service-storage.js'
 import { announceSessions, removeSessionMarker } from '../coordination/replica/session-terms.js'
@@ -163,6 +164,7 @@ export class ClientListener {
       address: this.#address,
       connections: { socket: this.#server.clientCount - network, network, unauthenticated: handshakes?.count ?? 0 },
       refusals: { ...this.#refusals.counts },
+      load: loadReadings(this.#cluster.context),
       certificateExpiresAt: files?.certificate?.expiresAt,
     }
   }

@@ -427,9 +427,18 @@ function clientMetrics(out: Writer, { sessions, listener }: Usage): void {
     Object.entries(counts).map(([key, count]) => [{ [label]: key }, count])
   out.family('corosync_client_sessions', 'gauge', 'Open sessions of the service, on all nodes.', by('name', sessions))
   if (listener === undefined) return
-  const { connections, refusals, certificateExpiresAt } = listener
+  const { connections, refusals, load = [], certificateExpiresAt } = listener
   out.family('corosync_listener_connections', 'gauge', 'Connections of clients to this node.', by('kind', connections))
   out.family('corosync_listener_refusals', 'counter', 'Refused connections and calls.', by('reason', refusals))
+  const waiting = load.map(({ service, waitingCalls }): Sample => [{ name: service }, waitingCalls])
+  out.family('corosync_listener_waiting_calls', 'gauge', 'Calls that wait for their turn in the service.', waiting)
+  const overloaded = load.map(
+    ({ service, credentialName = '', isOverloaded }): Sample => [
+      { name: service, credential: credentialName },
+      Number(isOverloaded),
+    ],
+  )
+  out.family('corosync_listener_overloaded', 'gauge', '1 during an overload, with the busiest credential.', overloaded)
   if (certificateExpiresAt === undefined) return
   out.gauge('corosync_listener_certificate_expiry_seconds', 'Expiry, since the epoch.', certificateExpiresAt / 1000)
 }

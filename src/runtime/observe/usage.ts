@@ -56,6 +56,13 @@ export interface ListenerUsage {
   readonly address: string | undefined
   readonly connections: Readonly<Record<string, number>>
   readonly refusals: Readonly<Record<string, number>>
+  /** For each service that clients have called. `credentialName` is the busiest during an overload. */
+  readonly load?: readonly {
+    readonly service: string
+    readonly waitingCalls: number
+    readonly isOverloaded: boolean
+    readonly credentialName: string | undefined
+  }[]
   /** In ms since 1970. */
   readonly certificateExpiresAt: number | undefined
 }

@@ -22,6 +22,7 @@ export const NO_SESSIONS_SERVED = 'this server opens no sessions; see the option
 export type SessionEvent = { readonly service: string } & (
   | ({ readonly event: 'tickets' } & TicketChanges)
   | { readonly event: 'blocked'; readonly reason: string }
+  | { readonly event: 'overloaded'; readonly window: number }
   | { readonly event: 'stateLost'; readonly message: string }
 )
 

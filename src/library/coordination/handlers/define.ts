@@ -1,12 +1,13 @@
 // Builds the handlers of calls from their argument checks. In: the arguments of a request. Out: a TypeError that names
 // a missing, unknown or invalid argument, or a call of the function within the connection's share of the server.
 
+import { SESSION_SERVICES } from '../../../base/service-traits.js'
 import type { CallHandler, CallTable, RunningCall } from '../../call-protocol/session.js'
 import { ArgumentError, checkWhole, wrongArgument } from '../../core/validation/arguments.js'
 import { STRICT } from '../../core/validation/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../../core/validation/options.js'
 import { checkName, type ValueFormat } from '../../core/validation/values.js'
-import { ConnectionShare } from './share.js'
+import { CallScheduler } from './call-scheduler.js'
 
 export type CallValue = Uint8Array | string
 
@@ -19,10 +20,23 @@ export interface CallDefinition<Args> {
   readonly optional?: Partial<OptionChecks<Args>>
   /**
    * `claim`: may wait indefinitely, unless `waitMs` is 0. `urgent`: submits no command, and is never delayed.
-   * `heartbeat`: overtakes calls that wait behind large requests, unless it is numbered as a write.
+   * `heartbeat`: overtakes all waiting calls, unless it is numbered as a write.
    */
   readonly kind?: 'claim' | 'urgent' | 'heartbeat'
   readonly run: (args: Args, call: RunningCall) => unknown
+}
+
+/** The service of a call, by its name or the first part of it. Other calls name theirs, or have none. */
+const SERVICES: Readonly<Record<string, string>> = {
+  lock: 'locks',
+  election: 'locks',
+  'service.holder': 'locks',
+  map: 'maps',
+  'service.entry': 'maps',
+  queue: 'queues',
+  job: 'queues',
+  retained: 'events',
+  'service.retained': 'events',
 }
 
 export const HANDLE_CHECKS = {
@@ -53,6 +67,7 @@ export function defineCall<Args>(
   { required = {}, optional, kind, run }: CallDefinition<Args>,
 ): CallTable {
   const checks = { ...required, ...optional } as OptionChecks<Record<string, unknown>>
+  const ownService = SERVICES[name] ?? SERVICES[name.split('.')[0]!]
   const handler: CallHandler = (args, call) => {
     checkOptions(args, checks, name, STRICT)
     for (const each in args) args[each] ??= undefined
@@ -60,12 +75,13 @@ export function defineCall<Args>(
       if (args[each] === undefined) throw new ArgumentError(`${name} needs the argument '${each}'`)
     if (kind === 'urgent') return run(args as Args, call)
     const isPaced = call.session.credential !== undefined || call.sequence !== undefined
-    return ConnectionShare.of(call.session).execute(
-      () => run(args as Args, call),
-      kind === 'claim' && args.waitMs !== 0,
-      isPaced ? call.bytes : 0,
-      kind === 'heartbeat' && call.sequence === undefined,
-    )
+    const isOrdinary = kind === 'claim' ? args.waitMs === 0 : call.sequence !== undefined
+    return CallScheduler.of(call.session).execute({
+      work: () => run(args as Args, call),
+      service: ownService ?? SESSION_SERVICES.find(service => service === args.service),
+      kind: isOrdinary ? undefined : kind,
+      bytes: isPaced ? call.bytes : undefined,
+    })
   }
   return { [name]: handler }
 }

@@ -31,6 +31,7 @@ import { DELIVERY_OUTCOMES } from '../queues/records.js'
 import { queuesOf } from '../queues/replica.js'
 import { QUEUE_WRITES } from '../queues/writes.js'
 import { attachmentOf, ServiceAttachment } from './attachment.js'
+import { CallScheduler } from './call-scheduler.js'
 import { checkCallBytes, defineCall } from './define.js'
 import { entriesResult, turnForValue } from './maps.js'
 import { calledReplica, SERVICE_CHECKS } from './services.js'
@@ -82,6 +83,7 @@ export const LIBRARY_CALLS: CallTable = {
     required: SERVICE_CHECKS,
     async run({ service }, { session }) {
       const attachment = new ServiceAttachment(session, calledReplica(session.cluster, service))
+      CallScheduler.of(session).attachedService = service
       await attachment.open()
       return { ...attachment.self, namedWrites: true } satisfies AttachReply
     },

@@ -37,7 +37,7 @@ export function sessionSinkOf<Result>(call: RunningCall, replica: AnyServiceRepl
 
 export class ServedSession implements SessionMember {
   readonly replica: AnyServiceReplica
-  readonly #client: CallSession
+  readonly client: CallSession
   readonly #name: string
   #service: SessionService | undefined
   #connection: SessionConnection | undefined
@@ -52,7 +52,7 @@ export class ServedSession implements SessionMember {
   }
 
   private constructor(client: CallSession, name: string, replica: AnyServiceReplica) {
-    this.#client = client
+    this.client = client
     this.#name = name
     this.replica = replica
     served.set(client, (served.get(client) ?? new Map()).set(replica, this))
@@ -79,7 +79,7 @@ export class ServedSession implements SessionMember {
   }
 
   async #open(leaseMs: number, label: string): Promise<number> {
-    const { credential, sessions: terms } = this.#client
+    const { credential, sessions: terms } = this.client
     const joined = await this.#join()
     const { backend } = joined
     await joined.passShortPause()
@@ -92,7 +92,7 @@ export class ServedSession implements SessionMember {
   }
 
   async resume(id: number, epoch: number): Promise<void> {
-    await this.#connect({ kind: 'resume', id, epoch, credentialId: this.#client.credential?.id ?? '' }, epoch)
+    await this.#connect({ kind: 'resume', id, epoch, credentialId: this.client.credential?.id ?? '' }, epoch)
   }
 
   renew(acknowledged: number, mayWait: boolean): Promise<void> {
@@ -199,7 +199,7 @@ export class ServedSession implements SessionMember {
   }
 
   #notify(event: SessionEvent): void {
-    this.#client.notify(event)
+    this.client.notify(event)
   }
 
   #unfollow(): void {

@@ -6,6 +6,7 @@ import { ClusterError } from '../../core/errors.js'
 import { checkBoolean, checkWhole, U32_MAX } from '../../core/validation/arguments.js'
 import { checkLabel, NO_SESSIONS_SERVED, SESSION_LEASE_MIN_MS } from '../common/session-protocol.js'
 import { defineCall } from './define.js'
+import { LateHeartbeats } from './late-heartbeats.js'
 import { ServedSession } from './served-session.js'
 import { calledReplica, SERVICE_CHECKS } from './services.js'
 
@@ -24,10 +25,10 @@ function sessionOf(client: CallSession, service: string): ServedSession {
 }
 
 /** Resolves with the service time at which the work began, which is after the client has sent its request. */
-async function timed({ replica }: ServedSession, work: Promise<unknown>, hasIdentity = true): Promise<object> {
+async function timed({ client, replica }: ServedSession, work: Promise<unknown>, hasIdentity = true): Promise<object> {
   const { timers } = replica
   const start = timers.now()
-  await work
+  await LateHeartbeats.of(client.cluster.context).watch(client, replica, work)
   const now = replica.now()
   return {
     nowMicros: now && Math.ceil(now - (timers.now() - start) * 1000),
@@ -47,6 +48,7 @@ export const SESSION_CALLS: CallTable = {
     },
   }),
   ...defineCall<InService & { readonly session: number; readonly epoch: number }>('session.resume', {
+    kind: 'heartbeat',
     required: {
       ...SERVICE_CHECKS,
       session: (name, id) => checkWhole(name, id, 1, Number.MAX_SAFE_INTEGER),

@@ -21,11 +21,12 @@ import {
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
 import { hasRule, V0_1_LEVEL } from '../../replication/consensus/feature-rules.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
-import type { ReplicaState } from '../../replication/machine/types.js'
+import type { LogProgress, ReplicaState } from '../../replication/machine/types.js'
 import type { ReplicaDirectory } from '../../replication/storage/directory.js'
 import { LeaseLength } from '../common/lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
 import type { ConnectedMachine } from '../state/connections.js'
+import type { CredentialCopy } from '../state/credential-copy.js'
 import { connectionCommand, directCommand } from '../state/envelope.js'
 import type { GrantGate } from '../state/grant-gate.js'
 import { SESSION_COMMAND, type SessionCommand, type SessionWrite } from '../state/session-commands.js'
@@ -307,6 +308,14 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return this.#machine.sessions
   }
 
+  get credentials(): CredentialCopy {
+    return this.#machine.credentials
+  }
+
+  get logProgress(): LogProgress | undefined {
+    return this.driver.algorithm.control?.logProgress
+  }
+
   get gate(): GrantGate | undefined {
     return this.#machine.gate
   }
@@ -396,6 +405,11 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     if (this.memoryLeases !== undefined) return this.memoryLeases.renew()
     if (this.#heartbeats === undefined || !hasRule(this.#machine.level, 'absentOwners')) return syncReplica(this.driver)
     return this.#heartbeats.send()
+  }
+
+  /** A linearizable read that renews no lease, and so needs no log entry. */
+  catchUp(): Promise<void> {
+    return readReplica(this.driver)
   }
 
   async sync(mayOvertake = false): Promise<void> {

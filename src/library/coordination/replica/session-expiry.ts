@@ -3,7 +3,7 @@
 // which is later than the client sent it. Time in which no client could have renewed does not count.
 
 import type { Timers } from '../../core/timers.js'
-import type { ReplicaState } from '../../replication/machine/types.js'
+import type { LogProgress, ReplicaState } from '../../replication/machine/types.js'
 import { LEASE_MARGIN_MS } from '../common/lease.js'
 import type { SessionCommand } from '../state/session-commands.js'
 import type { SessionTable, StoredSession } from '../state/sessions.js'
@@ -14,6 +14,7 @@ const EXPIRIES_MAX = 1024
 
 interface ExpiringReplica {
   readonly state: ReplicaState
+  readonly logProgress?: LogProgress | undefined
   submitForSessions(command: SessionCommand): Promise<unknown>
 }
 
@@ -27,8 +28,10 @@ export class SessionExpiry {
   readonly #renewed = new Set<StoredSession>()
   /** No deadline is earlier than this, so most ticks need not look at all sessions. */
   #nextScan = 0
-  /** How long this replica has been active and not frozen. Deadlines refer to this clock. */
+  /** How long this replica has been active, and neither frozen nor stalled. Deadlines refer to this clock. */
   #activeMs = 0
+  /** The length of the log at the last tick that counted. */
+  #awaitedLength = 0
   #isScheduled = false
 
   constructor(table: SessionTable, replica: ExpiringReplica, timers: Timers) {
@@ -52,7 +55,11 @@ export class SessionExpiry {
   }
 
   async #tick(elapsedMs: number): Promise<void> {
-    if (this.#replica.state === 'active') {
+    const { length = 0, committed = 0 } = this.#replica.logProgress ?? {}
+    // Renewals wait behind the uncommitted entries. A new term may have shortened the log.
+    this.#awaitedLength = Math.min(this.#awaitedLength, length)
+    if (this.#replica.state === 'active' && committed >= this.#awaitedLength) {
+      this.#awaitedLength = length
       this.#activeMs += Math.min(elapsedMs, 2 * TICK_MS)
       const sessions = this.#expired()
       // The next tick repeats a failed command.

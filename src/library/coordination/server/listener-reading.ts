@@ -2,6 +2,7 @@
 
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import type { LoadReading } from '../handlers/service-load.js'
 
 /**
  * `handshake`: invalid or too slow. `credential`: unknown or revoked. `unconfirmed`: revocations could not be read.
@@ -16,6 +17,7 @@ export interface ListenerReading {
   readonly connections: { readonly socket: number; readonly network: number; readonly unauthenticated: number }
   /** Counted since the start. */
   readonly refusals: Readonly<Record<AccessRefusal, number>>
+  readonly load?: readonly LoadReading[]
   /** In milliseconds since 1970. Undefined without TLS. */
   readonly certificateExpiresAt: number | undefined
 }

@@ -8,6 +8,7 @@ import type { ReplicasChange, StateMachine } from '../../replication/machine/typ
 import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
 import { CLOCK_REPORTS, ClockOffsets } from './clock-offsets.js'
 import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
+import { CREDENTIAL_COPY, CREDENTIAL_COPY_PREFIX, NO_CREDENTIAL_COPY } from './credential-copy.js'
 import { decodeEnvelope, type EpochStamp } from './envelope.js'
 import { GATE_STATE, GrantGate, OPEN_GATE } from './grant-gate.js'
 import { concernsMark, HolderMarks, MARKS_STATE } from './holder-marks.js'
@@ -80,6 +81,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   readonly sessions: SessionTable
   readonly #marks = new HolderMarks()
   readonly observers = new Set<MachineObserver>()
+  credentials = NO_CREDENTIAL_COPY
   readonly #machine: OwnedMachine<Result>
   readonly #follower: MachineFollower
   readonly #onReplaced: () => void
@@ -318,6 +320,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     if (stamp !== undefined) this.#stamp(stamp, from, command)
     else if (command.kind === 'ask') this.#wallClockRead(command.id, from, true)
     else if (command.kind === 'tell' && command.ids.length === 1) this.#wallClockRead(command.ids[0]!, from, false)
+    if (command.kind === 'credentials' && command.replaces === this.credentials.stamp) this.credentials = command.copy
     if (command.kind !== 'evict') return
     // rule: evict-only-that-absence
     const absence = this.absences.list.find(({ number }) => number === command.number)
@@ -408,6 +411,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     this.#marks.state = []
     if (this.gate === undefined) return
     this.sessions.clear()
+    // The state may lack a revocation.
+    this.credentials = NO_CREDENTIAL_COPY
     this.gate.recover()
     this.#onReplaced()
   }
@@ -418,6 +423,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   prepareRestore(floorMicros: number): void {
     this.#connections.clear()
     this.#marks.state = []
+    this.credentials = NO_CREDENTIAL_COPY
     this.absences.state = NO_ABSENCES
     this.sessions.clear()
     this.#stopTime()
@@ -435,6 +441,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const parts: (Uint8Array | SnapshotView)[] = []
     if (hasRule(this.#level, 'serviceTime')) {
       const head = new FieldWriter()
+      if (this.credentials.stamp !== 0) {
+        head.u32(CREDENTIAL_COPY_PREFIX)
+        CREDENTIAL_COPY.write(head, this.credentials)
+      }
       const marks = this.#marks.state
       if (marks.length > 0) {
         head.u32(WITH_MARKS)
@@ -464,7 +474,9 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   *restoreInSteps(input: SnapshotInput): RestoreSteps {
-    const first = yield* input.one(U32.read)
+    const prefix = yield* input.one(U32.read)
+    const credentials = prefix === CREDENTIAL_COPY_PREFIX ? yield* input.one(CREDENTIAL_COPY.read) : NO_CREDENTIAL_COPY
+    const first = prefix === CREDENTIAL_COPY_PREFIX ? yield* input.one(U32.read) : prefix
     const marks = first === WITH_MARKS ? yield* input.one(MARKS_STATE.read) : []
     const layout = first === WITH_MARKS ? yield* input.one(U32.read) : first
     const hasClocks = layout === CLOCKS_EXTENDED || layout === SESSIONS_EXTENDED
@@ -488,6 +500,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       install()
       this.#time = time
       this.#timeEpoch = epoch
+      this.credentials = credentials
       this.offsets.reports = reports
       this.absences.state = absences
       this.sessions.state = sessions

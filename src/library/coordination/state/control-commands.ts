@@ -5,6 +5,7 @@
 // stamp has a reading reports the sender's offset (clock-offsets.ts).
 
 import { type Decoded, listOf, recordOf, U53, variantOf } from '../../codecs/codecs.js'
+import { CREDENTIAL_COPY } from './credential-copy.js'
 
 export const CONTROL_COMMAND = variantOf({
   /** Requests a clock reading (`tell`) from the replicas that know the service time. */
@@ -21,5 +22,7 @@ export const CONTROL_COMMAND = variantOf({
    * absence.
    */
   evict: [4, recordOf({ number: U53 })],
+  /** From feature level 6 on: replaces the copy of the credentials if it still has the stamp `replaces`. */
+  credentials: [5, recordOf({ replaces: U53, copy: CREDENTIAL_COPY })],
 })
 export type ControlCommand = Decoded<typeof CONTROL_COMMAND>

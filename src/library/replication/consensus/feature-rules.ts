@@ -76,6 +76,8 @@ export const RULE_LEVELS = {
   jobOptions: V0_1_LEVEL,
   /** The ceiling of fencing tokens follows the median wall clock, without a fixed margin. */
   clockedTokenCeiling: V0_2_LEVEL,
+  /** The locks have a copy of the credentials, so that leases do not depend on the maps. */
+  credentialCopy: V0_3_LEVEL,
   /** Leaders publish a value. */
   leaderValues: V0_2_LEVEL,
   /** Waiting jobs and deduplication ids can be removed. */

@@ -177,6 +177,7 @@ export interface MajorityControl {
   depart(): void
   /** True once no other member still waits for this replica's departure announcement. */
   readonly hasDeparted: boolean
+  readonly logProgress: LogProgress
   /**
    * Returns a function that polls whether a majority has stored every entry committed so far: true once it has,
    * undefined until then, and false if it never will.
@@ -242,4 +243,10 @@ export interface QuorateRing {
   readonly nodes: readonly number[]
   /** Nothing can have been committed without this replica. */
   readonly isInSync: boolean
+}
+
+/** The number of entries in the local log, and how many of them are committed. */
+export interface LogProgress {
+  readonly length: number
+  readonly committed: number
 }

@@ -397,6 +397,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#options.output.wake()
   }
 
+  get logProgress(): MajorityControl['logProgress'] {
+    const { point, committed } = this.#core.memory.log
+    return { length: point.length, committed }
+  }
+
   read(resolve: () => void, reject: (error: unknown) => void): void {
     if (this.#state !== 'active' || this.#group.barriers === undefined) this.sync(resolve, reject)
     else this.#barriers.add({ resolve, reject })

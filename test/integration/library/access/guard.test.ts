@@ -141,7 +141,7 @@ describe('a credential with a prefix', () => {
     for (const prefix of ['', 'a', 'b/']) await assert.rejects(add(limited, 'wider', 'read', prefix), DENIED)
     await add(limited, 'inherited', 'read')
     assert.deepEqual(await names(limited, 'credential.list', 'credentials'), ['a', 'inherited'])
-    await assert.rejects(limited.call('credential.revoke', { name: 'app' }), { code: 'CS_ERR_NOT_EXIST' })
+    await assert.rejects(site.run(limited.call('credential.revoke', { name: 'app' })), { code: 'CS_ERR_NOT_EXIST' })
     await assert.rejects(limited.call('credential.revoke', { name: 'a' }), /cannot revoke itself/)
     await assert.rejects(add(admin, 'app', 'read'), { code: 'CS_ERR_EXIST' })
     assert.doesNotMatch(JSON.stringify(await admin.call('credential.list')), /sha256|token/)

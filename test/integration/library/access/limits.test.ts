@@ -12,13 +12,13 @@ import { CallClient } from '../../../../src/library/call-protocol/client.js'
 import { FrameReader } from '../../../../src/library/call-protocol/frame-reader.js'
 import { CallSession, type CallSessionOptions } from '../../../../src/library/call-protocol/session.js'
 import { decodeFrame, encodeFrame, SERVER_VERSION } from '../../../../src/library/coordination/common/server-frames.js'
+import { CallScheduler, EXECUTING_BYTES_MAX } from '../../../../src/library/coordination/handlers/call-scheduler.js'
 import {
   CONNECTION_CHANNELS_MAX,
   reserveChannel,
   SERVER_CHANNELS_MAX,
 } from '../../../../src/library/coordination/handlers/channel-limits.js'
 import { defineCall } from '../../../../src/library/coordination/handlers/define.js'
-import { ConnectionShare, EXECUTING_BYTES_MAX } from '../../../../src/library/coordination/handlers/share.js'
 import { CallStream } from '../../../../src/library/coordination/handlers/streams.js'
 import { LockKind } from '../../../../src/library/coordination/locks/kind.js'
 import { locksOf } from '../../../../src/library/coordination/locks/replica.js'
@@ -140,11 +140,14 @@ describe('a client on the network', { timeout: 60_000 }, () => {
     const started: string[] = []
     const ends: (() => void)[] = []
     for (const id of ['a', 'a', 'b', 'a']) {
-      const share = ConnectionShare.of(sessionIn(context, id))
-      share.execute(() => started.push(id) && new Promise<void>(end => ends.push(end)), false, EXECUTING_BYTES_MAX)
+      const share = CallScheduler.of(sessionIn(context, id))
+      share.execute({
+        work: () => started.push(id) && new Promise<void>(end => ends.push(end)),
+        bytes: EXECUTING_BYTES_MAX,
+      })
       share.close()
     }
-    const last = ConnectionShare.of(sessionIn(context, 'a')).execute(() => started.push('last'), false, 1)
+    const last = CallScheduler.of(sessionIn(context, 'a')).execute({ work: () => started.push('last'), bytes: 1 })
     assert.deepEqual(started, ['a', 'b'])
     ends[0]!()
     assert.equal(await last, 3)

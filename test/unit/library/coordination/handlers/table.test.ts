@@ -5,6 +5,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { CallClient } from '../../../../../src/library/call-protocol/client.js'
 import { CallSession } from '../../../../../src/library/call-protocol/session.js'
 import { completeResult, EXECUTING_CALLS_MAX } from '../../../../../src/library/coordination/common/call-protocol.js'
+import { CallScheduler } from '../../../../../src/library/coordination/handlers/call-scheduler.js'
 import { CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from '../../../../../src/library/coordination/handlers/share.js'
 import { COORDINATION_CALLS } from '../../../../../src/library/coordination/handlers/table.js'
 import { LockKind } from '../../../../../src/library/coordination/locks/kind.js'
@@ -228,11 +229,11 @@ describe('a demanding client', { timeout: 120_000 }, () => {
   const shareOf = (context: ClusterContext) => ConnectionShare.of(new CallSession({ cluster: { context } } as Result))
 
   it('has a limited number of calls executed at once, in order', async () => {
-    const share = shareOf(new ClusterContext())
+    const share = CallScheduler.of(new CallSession({ cluster: { context: new ClusterContext() } } as Result))
     const started: (() => void)[] = []
     const work = () => new Promise<void>(resolve => started.push(resolve))
-    share.execute(() => new Promise(() => {}), true)
-    const calls = Array.from({ length: EXECUTING_CALLS_MAX + 2 }, () => share.execute(work, false))
+    share.execute({ work: () => new Promise(() => {}), kind: 'claim' })
+    const calls = Array.from({ length: EXECUTING_CALLS_MAX + 2 }, () => share.execute({ work }))
     assert.equal(started.length, EXECUTING_CALLS_MAX)
     started[0]!()
     await calls[0]

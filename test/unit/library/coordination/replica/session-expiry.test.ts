@@ -12,6 +12,7 @@ function setUp() {
   const table = new SessionTable({ apply: () => ({}), left: () => {} })
   const replica = {
     state: 'active' as ReplicaState,
+    logProgress: { length: 0, committed: 0 },
     submitForSessions: async (command: SessionCommand) => table.apply(command, 1),
   }
   const clock = new VirtualClock()
@@ -62,6 +63,25 @@ describe('the expiry of sessions', () => {
       await expectExpiry(2000)
     })
   }
+
+  it('does not count the time in which the log is stalled', async () => {
+    const { replica, open, pass, expectExpiry } = setUp()
+    open(1, 2000)
+    replica.logProgress.length = 5
+    await pass(20_000)
+    replica.logProgress.committed = 5
+    await expectExpiry(1500)
+  })
+
+  it('continues while the log always has a backlog', async () => {
+    const { table, replica, open, pass } = setUp()
+    open(1, 2000)
+    for (let committed = 0; committed < 16; committed++) {
+      replica.logProgress = { committed, length: committed + 2 }
+      await pass(500)
+    }
+    assert.equal(table.size, 0)
+  })
 
   it('repeats a failed command at the next tick', async t => {
     const { table, replica, open, pass } = setUp()

@@ -1,0 +1,91 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { CallSession } from '../../../../../src/library/call-protocol/session.js'
+import { CallScheduler } from '../../../../../src/library/coordination/handlers/call-scheduler.js'
+import { LateHeartbeats } from '../../../../../src/library/coordination/handlers/late-heartbeats.js'
+import { EXECUTING_COST_MIN, loadReadings } from '../../../../../src/library/coordination/handlers/service-load.js'
+import { ClusterContext } from '../../../../../src/library/core/context.js'
+import { SYSTEM_TIMERS } from '../../../../../src/library/core/timers.js'
+import { VirtualClock } from '../../../../../src/testing/virtual-clock.js'
+
+/** A server whose maps complete calls in order, at a given rate. */
+function setUp() {
+  const clock = new VirtualClock()
+  const lines: string[] = []
+  const context = Object.assign(new ClusterContext(), {
+    timers: { ...SYSTEM_TIMERS, now: () => clock.nowMs, after: clock.after.bind(clock) },
+    logger: ({ message }: { message: string }) => lines.push(message),
+  })
+  const executing: (() => void)[] = []
+  const work = () => new Promise<void>(resolve => executing.push(resolve))
+  const connect = (name: string, writes = 0) => {
+    const events: { event: string; window: number }[] = []
+    const session = new CallSession({
+      cluster: { context },
+      credential: { id: name, name },
+      notify: (event: never) => events.push(event),
+    } as never)
+    const client = { session, events, scheduler: CallScheduler.of(session), done: 0 }
+    for (let i = 0; i < writes; i++)
+      client.scheduler.execute({ service: 'maps', bytes: 0, work }).then(() => client.done++)
+    return client
+  }
+  const pass = async (ms: number, perSecond = 1000) => {
+    for (let passed = 0; passed < ms; passed += 50) {
+      clock.moveTo(clock.nowMs + 50)
+      for (const end of executing.splice(0, perSecond / 20)) end()
+      await new Promise(setImmediate)
+    }
+  }
+  return { context, lines, executing, connect, pass }
+}
+
+describe('an overloaded service', () => {
+  it('has a short backlog, shares it equally, and names the busiest credential until the end', async () => {
+    const { context, lines, executing, connect, pass } = setUp()
+    const clients = [connect('shop', 3000), connect('mail', 1800), connect('web', 1800)]
+    await pass(1500)
+    for (const client of clients) client.done = 0
+    const quiet = connect('quiet', 1)
+    await pass(500)
+    assert.equal(quiet.done, 1)
+    await pass(1500)
+    assert(executing.length > EXECUTING_COST_MIN && executing.length < 450, `${executing.length}`)
+    for (const { done, events } of clients) assert(done > 550 && events.at(-1)!.window < 300, `${done}`)
+    assert.deepEqual(quiet.events, [])
+    assert.equal(loadReadings(context)[0]!.credentialName, 'shop')
+    await pass(7000)
+    assert.match(lines.join('\n'), /^.*'maps' is overloaded.*'shop'.*\n.*has ended.*$/)
+    assert.equal(loadReadings(context)[0]!.isOverloaded, false)
+  })
+})
+
+describe('a stalled service', () => {
+  it('delays neither heartbeats nor other services, and is not reported as overloaded', async () => {
+    const { lines, executing, connect, pass } = setUp()
+    const { scheduler, events } = connect('shop', 5000)
+    await pass(5000, 0)
+    await scheduler.execute({ service: 'maps', kind: 'heartbeat', work: () => {} })
+    await scheduler.execute({ service: 'locks', work: () => {} })
+    assert.deepEqual([executing.length, lines, events], [EXECUTING_COST_MIN, [], []])
+  })
+})
+
+describe('a late heartbeat', () => {
+  for (const other of ['busy', 'stuck', 'without a majority']) {
+    it(`is ${other === 'busy' ? '' : 'not '}reported as busy if another service of the client is ${other}`, async () => {
+      const { context, connect, pass } = setUp()
+      const { session, events } = connect('shop')
+      const counts = [0]
+      for (const state of ['busy', other]) {
+        const replica = {
+          isActive: state !== 'without a majority',
+          driver: { commitLatency: { counts: state === 'stuck' ? [0] : counts } },
+        }
+        LateHeartbeats.of(context).watch(session, replica as never, new Promise(() => {}))
+      }
+      while (counts[0]!++ < 3) await pass(500)
+      assert.equal(events.length, other === 'busy' ? 2 : 0)
+    })
+  }
+})
