@@ -141,6 +141,7 @@ class Connection(asyncio.Protocol):
         self.buffer = bytearray()
         self.pending: dict[int, asyncio.Future] = {}
         self.pending_bytes = 0
+        self.max_request_bytes = (256 << 20) + 1024
         self.tickets: dict[int, dict] = {}
         self.blocked: str | None = None
         self.is_usable = False
@@ -154,7 +155,10 @@ class Connection(asyncio.Protocol):
 
     async def call(self, call: str, args: dict, **fields: int) -> dict:
         number = next(numbers)
-        reply = await self._exchange(number, encode({"id": number, "call": call, "args": args, **fields}))
+        frame = encode({"id": number, "call": call, "args": args, **fields})
+        if len(frame) - 4 > self.max_request_bytes:
+            raise failure("TOO_BIG", f"a request has at most {self.max_request_bytes} bytes", applied="no")
+        reply = await self._exchange(number, frame)
         if "error" in reply:
             error = CallError(reply["error"])
             if error.name == "ReplicaFilesError" or (error.code in INTERRUPTIONS and error.name != "WriteSkippedError"):
@@ -187,6 +191,7 @@ class Connection(asyncio.Protocol):
         self.buffer += data
         while not self.end and (message := take_message(self.buffer)):
             event = message.get("event")
+            self.max_request_bytes = message.get("maxRequestBytes", self.max_request_bytes)
             if event in (None, "hello"):
                 if (reply := self.pending.get(message.get("id", 0))) and not reply.done():
                     reply.set_result(message)
@@ -278,7 +283,7 @@ class Session:
                 except CallError as error:
                     if error.name == "SessionExpiredError":
                         self._expired(first_id)
-                    elif not (is_repeated and error.code == "CS_ERR_ACCESS"):
+                    elif not (is_repeated and error.code in ("CS_ERR_ACCESS", "CS_ERR_TOO_BIG")):
                         raise
                     raise unknown_result(error) from None
 

@@ -4,6 +4,7 @@
 import { escapeControls } from '../../base/printable.js'
 import { LEASE_CAP_MS, type ListenOptions, networkSettingsOf } from '../../library/access/options.js'
 import { QUOTA_BYTES_MIN } from '../../library/coordination/state/size-limit.js'
+import { MEMORY_BYTES_MIN } from '../../library/core/node-memory.js'
 import { userOrGroup } from '../../runtime/executive/host.js'
 import { getopt, wholeNumber } from '../getopt.js'
 import { Failure } from '../tool.js'
@@ -13,8 +14,19 @@ import { durationOption, integerOption, type OptionValues, SERVICES_PROGRAM, ser
 export const SOCKET_MODE = '660'
 /** The largest valid group id: chown treats 0xffffffff as "no change". */
 const GID_MAX = 0xffff_fffe
-/** The default of `--quota`. Older releases ignore a variable, but would refuse the option after a rollback. */
-const QUOTA_VARIABLE = 'COROSYNC_SERVICES_QUOTA'
+/** The variable is the default. Older releases ignore it, but would refuse the option after a rollback. */
+const SIZE_OPTIONS = {
+  quota: {
+    variable: 'COROSYNC_SERVICES_QUOTA',
+    least: QUOTA_BYTES_MIN,
+    hint: `${QUOTA_BYTES_MIN >> 10}KiB, such as 256MiB`,
+  },
+  memory: {
+    variable: 'COROSYNC_SERVICES_MEMORY',
+    least: MEMORY_BYTES_MIN,
+    hint: `${MEMORY_BYTES_MIN >> 20}MiB, such as 2GiB`,
+  },
+} as const
 export const LISTEN_FLAGS: Readonly<Record<keyof ListenOptions, string>> = {
   socket: 'socket',
   address: 'listen',
@@ -38,6 +50,7 @@ export interface ServeOptions {
   readonly stateDir: string | undefined
   readonly handOverMs: number | undefined
   readonly quotaBytes: number | undefined
+  readonly memoryBytes: number | undefined
 }
 
 /** `usage` follows the message of a syntax error. */
@@ -45,7 +58,7 @@ export function parseServeOptions(args: readonly string[], usage: string): Serve
   const commandLine = getopt(SERVICES_PROGRAM, args, {
     short: 'h',
     long: { help: 'h', 'memory-only': 'memory-only', sessions: 'sessions' },
-    longWithArgument: [...Object.values(LISTEN_FLAGS), 'mode', 'group', 'state-dir', 'hand-over', 'quota'],
+    longWithArgument: [...Object.values(LISTEN_FLAGS), 'mode', 'group', 'state-dir', 'hand-over', 'quota', 'memory'],
   })
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
@@ -72,12 +85,9 @@ export function parseServeOptions(args: readonly string[], usage: string): Serve
     gid: groupIdOf(options.get('group')),
     stateDir: options.has('memory-only') ? '' : stateDir,
     handOverMs: durationOption(options, 'hand-over'),
-    quotaBytes: quotaOption(options),
+    quotaBytes: sizeOption(options, 'quota'),
+    memoryBytes: sizeOption(options, 'memory'),
   }
-}
-
-export function quotaOption(options: OptionValues): number | undefined {
-  return quotaOf('--quota', options.get('quota')) ?? quotaOf(QUOTA_VARIABLE, process.env[QUOTA_VARIABLE] || undefined)
 }
 
 export function listenOptionsOf(options: OptionValues): ListenOptions {
@@ -97,14 +107,16 @@ export function listenOptionsOf(options: OptionValues): ListenOptions {
 }
 
 /** As in GNU tools, M and MiB are powers of 1024, and MB is a power of 1000. 1.500 is refused as ambiguous. */
-function quotaOf(name: string, text: string | undefined): number | undefined {
+export function sizeOption(options: OptionValues, option: keyof typeof SIZE_OPTIONS): number | undefined {
+  const { variable, least, hint } = SIZE_OPTIONS[option]
+  const text = options.get(option) ?? (process.env[variable] || undefined)
   if (text === undefined) return undefined
   const [, amount, prefix = ' ', unit] =
     /^(\d+(?:\.\d\d?)?)\s*(?:([KMGT])(I?B?)|B)?$/.exec(text.trim().toUpperCase()) ?? []
   const bytes = Math.floor(Number(amount) * (unit === 'B' ? 1000 : 1024) ** ' KMGT'.indexOf(prefix))
-  if (Number.isSafeInteger(bytes) && bytes >= QUOTA_BYTES_MIN) return bytes
-  const expected = `a size of at least ${QUOTA_BYTES_MIN >> 10}KiB, such as 256MiB`
-  throw servicesFailure(`${name} must be ${expected}, not '${escapeControls(text)}'`)
+  if (Number.isSafeInteger(bytes) && bytes >= least) return bytes
+  const name = options.has(option) ? `--${option}` : variable
+  throw servicesFailure(`${name} must be a size of at least ${hint}, not '${escapeControls(text)}'`)
 }
 
 /** Returns why no server would start with these arguments, or undefined if they are valid. */

@@ -3,6 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { escapeControls } from '../../base/printable.js'
+import { availableMemory } from '../../base/sys/available-memory.js'
 import { optimiseSooner } from '../../base/sys/jit.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
@@ -14,6 +15,7 @@ import { LevelHold } from '../../library/coordination/replica/level-hold.js'
 import { commandLimitOf } from '../../library/coordination/replica/local-replica.js'
 import { AdministratorCheck } from '../../library/coordination/server/server-access.js'
 import { SocketAdmission } from '../../library/coordination/server/socket-admission.js'
+import { memoryOf } from '../../library/core/node-memory.js'
 import { unlessAborted } from '../../library/core/validation/wait-options.js'
 import { batchMulticasts } from '../../library/daemon-ipc/daemon-access.js'
 import { holdServices } from '../../library/operations/services.js'
@@ -59,6 +61,7 @@ export async function serve(
   if (path === undefined) throw new Failure(`${PROGRAM}: --socket is missing`)
   // This process is the server, so it holds the replicas itself.
   cluster.context.serverSocket = undefined
+  memoryOf(cluster).set(options.memoryBytes ?? availableMemory())
   spaceOf(cluster).quotaBytes = options.quotaBytes
   optimiseSooner()
   batchMulticasts()

@@ -10,7 +10,7 @@ import type { JoinClusterOptions } from '../../library/startup/join.js'
 import type { StartOptions } from '../../library/startup/start.js'
 import { getopt, wholeNumber } from '../getopt.js'
 import { integerOption, type OptionValues } from '../services/options.js'
-import { LISTEN_FLAGS, listenOptionsOf, quotaOption } from '../services/serve-options.js'
+import { LISTEN_FLAGS, listenOptionsOf, sizeOption } from '../services/serve-options.js'
 import { Failure } from '../tool.js'
 
 export const NODE_PROGRAM = 'corosync-node'
@@ -43,7 +43,8 @@ clients:
 this node:
   --state-dir DIR          where to store the state (~/.local/state/corosync-ts)
   --restore FILE           write this backup to the empty state directory, and exit
-  --quota SIZE             the most data that all services may store, such as 256MiB (no quota)
+  --quota SIZE             the most data that all services may store, such as 256MiB (what fits the memory)
+  --memory SIZE            the memory from which all limits for clients follow (that of the container or host)
   --status [IP:]PORT       serve the status page, health checks and metrics (on 127.0.0.1)
   --status-names           show the names of locks, queues, maps and clients there
   --status-token-file FILE the token for that port, which is required beyond loopback
@@ -65,7 +66,7 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
 }
 const VALUE_OPTIONS = [
   ...['nodes', 'node-id', 'join', 'address', 'ring-port', 'next-key-file', ...Object.values(LISTEN_FLAGS)],
-  ...['state-dir', 'restore', 'quota', 'status', 'status-token-file', 'engine'],
+  ...['state-dir', 'restore', 'quota', 'memory', 'status', 'status-token-file', 'engine'],
 ]
 
 export type StandaloneRing =
@@ -150,7 +151,8 @@ function nodeOf(options: OptionValues): StandaloneOptions['node'] {
   const socket = resolve(listen.socket ?? (isService ? join(stateDir, 'corosync-ts.sock') : localSocketPath()))
   const engine = (options.get('engine') ?? 'auto') as NonNullable<StartOptions['engine']>
   checkWord('--engine', engine, ['auto', 'native', 'dgram'])
-  const quotaBytes = quotaOption(options)
+  const quotaBytes = sizeOption(options, 'quota')
+  const memoryBytes = sizeOption(options, 'memory')
   const keyFile = listen.secretsDir && resolve(listen.secretsDir, 'ring.key')
   const address = options.get('status')?.replace(/^\d+$/, '127.0.0.1:$&')
   const tokenFile = options.get('status-token-file')
@@ -160,6 +162,7 @@ function nodeOf(options: OptionValues): StandaloneOptions['node'] {
     listen: { ...listen, socket },
     logLevel: options.has('v') ? 'info' : 'notice',
     ...(quotaBytes && { quotaBytes }),
+    ...(memoryBytes && { memoryBytes }),
     ...(keyFile && { encryption: { keyFile, nextKeyFile: options.get('next-key-file') } }),
     ...(address && { status: { address, showNames: options.has('status-names'), ...(tokenFile && { tokenFile }) } }),
   }

@@ -16,6 +16,7 @@ import { announceSessions, removeSessionMarker } from '../coordination/replica/s
 import { type ListenerReading, listenerSourceOf } from '../coordination/server/listener-reading.js'
 import { CoordinationServer, type CoordinationServerOptions } from '../coordination/server/server.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
+import { memoryOf } from '../core/node-memory.js'
 import { settledWithin } from '../core/validation/wait-options.js'
 import { serviceReadings } from '../health/replicas.js'
 import { BACKUP_CALLS } from '../operations/backup-calls.js'
@@ -64,17 +65,18 @@ export interface ListenerSetup {
 }
 
 /** A quarter of the file descriptors remains for the replicas and the application. */
-function networkLimits(): NetworkLimits {
+function networkLimits(cluster: Cluster): NetworkLimits {
   let descriptors = USUAL_DESCRIPTORS
   try {
     descriptors = Number(
       /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? descriptors,
     )
   } catch {}
+  const { connections } = memoryOf(cluster).own
   const quarter = Math.ceil(descriptors / 4)
   return {
-    connectionsMax: Math.min(32_768, 2 * quarter),
-    unauthenticatedMax: Math.min(4096, quarter),
+    connectionsMax: Math.min(32_768, 2 * quarter, connections),
+    unauthenticatedMax: Math.min(4096, quarter, connections),
     handshakeMs: 5000,
   }
 }
@@ -143,6 +145,7 @@ export class ClientListener {
         log: line => cluster.context.log('warning', line),
         ...(cluster.engine === 'dgram' && { credentialsOf: ownUser }),
       }),
+      memory: memoryOf(cluster),
       replicaOf: service => keepReplica(cluster, service),
       calls: { cluster, table: setup.table ?? LISTENER_CALLS, sessions },
       status: async () => ({
@@ -176,7 +179,7 @@ export class ClientListener {
   ): Promise<void> {
     const cluster = this.#cluster
     const { table = LISTENER_CALLS, rules = ACCESS_RULES } = setup
-    const shared = { ...networkLimits(), ...setup.limits, refusals: this.#refusals }
+    const shared = { ...networkLimits(cluster), ...setup.limits, refusals: this.#refusals }
     const files = await SecretFiles.read(settings)
     const guard = new AccessGuard({ ...shared, cluster, server: this.#server, table, rules, sessions })
     const handshakes = new TcpHandshakes({

@@ -5,6 +5,7 @@ import { connect, type Socket } from 'node:net'
 import { CsError } from '../../base/cs-errors.js'
 import { ShortLivedMap } from '../../base/short-lived-map.js'
 import { ClosedError, ClusterError, ConnectionLostError, callError } from '../core/errors.js'
+import { REQUEST_BYTES_MAX } from '../core/node-memory.js'
 import { FrameReader } from './frame-reader.js'
 import {
   CALLS_QUERY,
@@ -67,6 +68,7 @@ export class CallClient {
   /** Id 0 stands for the greeting. */
   readonly #pending = new ShortLivedMap<number, PendingCall>()
   #lastId = 0
+  #requestBytesMax = REQUEST_BYTES_MAX
   #end: Error | undefined
 
   /** Takes the path of a Unix socket, or a socket on which the caller sends the greeting. */
@@ -132,7 +134,7 @@ export class CallClient {
     if (this.#end !== undefined) return Promise.reject(this.#end)
     const id = ++this.#lastId
     return new Promise<Result>((resolve, reject) => {
-      const frame = encodeCallMessage({ id, call, args, sequence, acknowledged })
+      const frame = encodeCallMessage({ id, call, args, sequence, acknowledged }, this.#requestBytesMax)
       // The server would close the connection, and release all that it owns.
       if (frame.readUInt32LE(8) > REQUEST_TEXT_BYTES_MAX) {
         throw callError(
@@ -168,7 +170,8 @@ export class CallClient {
   }
 
   #handle(message: CallMessage): void {
-    const { event, id, error, result } = message
+    const { event, id, error, result, maxRequestBytes } = message
+    if (typeof maxRequestBytes === 'number') this.#requestBytesMax = maxRequestBytes
     if (event === 'busy') this.transfers++
     if (event === 'hello') this.#settle(0)?.resolve(message as never)
     else if (event === 'error') {

@@ -5,6 +5,7 @@ import type { Socket } from 'node:net'
 import { CsError } from '../../base/cs-errors.js'
 import { ShortLivedMap } from '../../base/short-lived-map.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
+import type { NodeMemory } from '../core/node-memory.js'
 import { checkWhole, describeValue } from '../core/validation/arguments.js'
 import { STRICT } from '../core/validation/ignored-input.js'
 import { nearestOption } from '../core/validation/nearest-option.js'
@@ -24,9 +25,7 @@ import { type CallHandler, CallSession, type CallSessionOptions, type CallTable,
 
 /** Calls may wait indefinitely, as for a lock, so further ones are refused instead of delayed. */
 export const RUNNING_CALLS_MAX = 65_536
-/** With this many bytes of unread replies, or of running requests, the server stops reading from the client. */
-const PAUSE_BYTES = 16 << 20
-/** Shorter requests do not count for that, so that waiting calls never block a release. */
+/** Shorter requests do not count for a pause, so that waiting calls never block a release. */
 const SMALL_REQUEST_BYTES = 1024
 /** An estimate of the memory of a running call or a handle. */
 const ITEM_BYTES = 2048
@@ -49,6 +48,7 @@ function checkCount(name: string, value: unknown): void {
 export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify' | 'drained' | 'acceptPosts'> {
   readonly socket: Socket
   readonly table: CallTable
+  readonly memory: NodeMemory
   /** The bytes that have been read from the socket. */
   readonly frames: FrameReader
   /** Reports that `heldBytes` may have grown by this much. */
@@ -122,6 +122,7 @@ export class CallDispatcher {
       version: CALLS_VERSION,
       nodeId: options.cluster.nodeId,
       maxLeaseMs: options.sessions?.maxLeaseMs,
+      maxRequestBytes: options.memory.shared.requestBytes,
     })
   }
 
@@ -177,7 +178,7 @@ export class CallDispatcher {
   }
 
   get #isAhead(): boolean {
-    return this.#socket.writableLength >= PAUSE_BYTES || this.#recent.bytes >= PAUSE_BYTES
+    return Math.max(this.#socket.writableLength, this.#recent.bytes) >= this.#options.memory.own.pauseBytes
   }
 
   /** The running calls may wait for a request that is still unread, so they must not pause the connection for long. */
@@ -189,7 +190,7 @@ export class CallDispatcher {
 
   async #drained(): Promise<void> {
     const socket = this.#socket
-    if (socket.destroyed || socket.writableLength < PAUSE_BYTES) return
+    if (socket.destroyed || socket.writableLength < this.#options.memory.own.pauseBytes) return
     await new Promise<void>(resolve => {
       const done = (): void => {
         socket.off('drain', done).off('close', done)

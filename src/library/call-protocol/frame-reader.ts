@@ -14,6 +14,8 @@ export class FrameReader {
   /** The bytes of the first chunk that are taken. */
   #offset = 0
   #bytes = 0
+  /** The bytes of a skipped frame that have not arrived yet. */
+  #skippedBytes = 0
 
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes
@@ -48,23 +50,50 @@ export class FrameReader {
 
   /** Takes ownership of the chunk. */
   add(chunk: Uint8Array): void {
-    this.#chunks.push(chunk)
-    this.#bytes += chunk.length
+    const skipped = Math.min(this.#skippedBytes, chunk.length)
+    this.#skippedBytes -= skipped
+    if (skipped === chunk.length) return
+    this.#chunks.push(skipped === 0 ? chunk : chunk.subarray(skipped))
+    this.#bytes += chunk.length - skipped
+  }
+
+  get isSkipping(): boolean {
+    return this.#skippedBytes > 0
+  }
+
+  /** The length of the first frame; 0 until it is known. */
+  protected get firstLength(): number {
+    const length = this.#bytes < 4 ? 0 : readU32(this.#peek(4), this.#offset, true)
+    if (length > this.#maxBytes) throw new RangeError(`a frame of ${length} bytes is too long`)
+    return length
+  }
+
+  /** The start of the first frame, without its length. Undefined until that much has arrived. */
+  protected head(length: number): Uint8Array | undefined {
+    if (this.#bytes < 4 + length) return undefined
+    const chunk = this.#peek(4 + length)
+    // Not a Buffer: its `slice` does not copy, so decoded values would share memory with the frame.
+    return new Uint8Array(chunk.buffer, chunk.byteOffset + this.#offset + 4, length)
+  }
+
+  /** Discards the first frame, including the part that is still to arrive. */
+  protected skip(): void {
+    this.#skippedBytes = 4 + this.firstLength + this.#offset
+    this.#offset = 0
+    this.#bytes = 0
+    this.count++
+    for (const chunk of this.#chunks.splice(0)) this.add(chunk)
   }
 
   /** Removes the first frame, and returns it without its length. Undefined if it is incomplete. */
   next(): Uint8Array | undefined {
-    if (this.#bytes < 4) return undefined
-    const length = readU32(this.#peek(4), this.#offset, true)
-    if (length > this.#maxBytes) throw new RangeError(`a frame of ${length} bytes is too long`)
-    if (this.#bytes < 4 + length) return undefined
+    const length = this.firstLength
+    const frame = this.head(length)
+    if (frame === undefined) return undefined
     this.count++
-    const chunk = this.#peek(4 + length)
-    // Not a Buffer: its `slice` does not copy, so decoded values would share memory with the frame.
-    const frame = new Uint8Array(chunk.buffer, chunk.byteOffset + this.#offset + 4, length)
     this.#bytes -= 4 + length
     this.#offset += 4 + length
-    if (this.#offset === chunk.length) {
+    if (this.#offset === this.#chunks[0]!.length) {
       this.#chunks.shift()
       this.#offset = 0
     }

@@ -30,8 +30,8 @@ export interface CallFailure {
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** Returns the frame, with its length. Fields that are undefined are omitted. */
-export function encodeCallMessage(message: object): Buffer {
+/** Returns the frame, with its length. Fields that are undefined are omitted. Throws above `bytesMax`. */
+export function encodeCallMessage(message: object, bytesMax = Number.POSITIVE_INFINITY): Buffer {
   const parts: Uint8Array[] = []
   let dataBytes = 0
   const marked = (value: unknown): unknown => {
@@ -49,7 +49,9 @@ export function encodeCallMessage(message: object): Buffer {
   }
   const text = JSON.stringify(marked(message))
   const textBytes = Buffer.byteLength(text)
-  const frame = Buffer.allocUnsafe(4 + HEADER_BYTES + textBytes + dataBytes)
+  const length = HEADER_BYTES + textBytes + dataBytes
+  if (length > bytesMax) throw requestTooLarge(length, bytesMax)
+  const frame = Buffer.allocUnsafe(4 + length)
   frame.writeUInt32LE(frame.length - 4, 0)
   frame.writeUInt32LE(MESSAGE_TAG, 4)
   frame.writeUInt32LE(textBytes, 8)
@@ -96,6 +98,28 @@ export function decodeCallMessage(frame: Uint8Array, textBytesMax = frame.length
   const message = resolved(parse(frame.subarray(HEADER_BYTES, HEADER_BYTES + textBytes)), 1)
   if (!isCallObject(message)) throw new RangeError('the message is not a JSON object')
   return message
+}
+
+/** Takes the first bytes of a frame, and returns its length without the data. */
+export function headLengthOf(start: Uint8Array): number {
+  const textBytes = readU32(start, 4, true)
+  if (textBytes > REQUEST_TEXT_BYTES_MAX)
+    throw new RangeError(`the JSON text has more than ${REQUEST_TEXT_BYTES_MAX} bytes`)
+  return HEADER_BYTES + textBytes
+}
+
+/** The reply that refuses a request, of which only the text was read. Throws a RangeError if that is malformed. */
+export function refusalOfHead(head: Uint8Array, error: Error): Buffer {
+  const { id, sequence } = (parse(head.subarray(HEADER_BYTES)) ?? {}) as CallMessage
+  if (!Number.isSafeInteger(id)) throw new RangeError('a request needs an integer as its id')
+  // Only the client knows whether it has sent a numbered write before, when the limit may have been higher.
+  return encodeCallMessage({ id, error: { ...callFailureOf(error), applied: sequence ? undefined : 'no' } })
+}
+
+export function requestTooLarge(bytes: number, bytesMax: number): Error {
+  const limit = `the limit of ${bytesMax} bytes, which follows from the memory of the smallest node`
+  const message = `a request of ${bytes} bytes exceeds ${limit}; store less in one call`
+  return errors.withFate(new errors.ClusterError(CsError.TOO_BIG, message), 'no')
 }
 
 export function isCallObject(value: unknown): value is CallMessage {

@@ -5,6 +5,7 @@ import { CsError } from '../../base/cs-errors.js'
 import type { PeerCredentials } from '../../base/sys/unix-socket.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { memoryOf } from '../core/node-memory.js'
 import { describeValue } from '../core/validation/arguments.js'
 import type { CallMessage } from './messages.js'
 import type { PostReceiver } from './posts.js'
@@ -30,6 +31,8 @@ export type CallTable = Readonly<Record<string, CallHandler>>
 
 /** Anything that a handle stands for. */
 export interface SessionResource {
+  /** What it takes of the server's budget for watches. */
+  readonly watchBytes?: number
   close(): unknown
 }
 
@@ -115,15 +118,26 @@ export class CallSession implements CallSessionOptions {
     return this.#handles.size
   }
 
-  /** Returns a handle. If the connection has closed or has too many handles, closes the resource and throws. */
+  /** Returns a handle. If the connection has closed, or at a limit, closes the resource and throws. */
   add(resource: SessionResource): number {
     if (this.#isClosed || this.#handles.size >= SESSION_HANDLES_MAX) {
       closeQuietly(resource)
       if (this.#isClosed) throw new ClosedError('the connection')
       throw new ClusterError(CsError.NO_RESOURCES, `a connection has at most ${SESSION_HANDLES_MAX} handles`)
     }
+    const memory = resource.watchBytes && memoryOf(this.cluster)
+    if (memory && memory.watchBytes + resource.watchBytes > memory.own.watchBytes) {
+      closeQuietly(resource)
+      const budget = `the ${memory.own.watchBytes} bytes that the memory of node ${this.cluster.nodeId} allows`
+      throw new ClusterError(CsError.NO_RESOURCES, `watches and subscriptions have used ${budget}; stop some first`)
+    }
+    this.#count(resource, 1)
     this.#handles.set(++this.#lastHandle, resource)
     return this.#lastHandle
+  }
+
+  #count({ watchBytes }: SessionResource, sign: 1 | -1): void {
+    if (watchBytes !== undefined) memoryOf(this.cluster).watchBytes += sign * watchBytes
   }
 
   /** Throws CS_ERR_BAD_HANDLE unless the handle is open and its resource is of that class. */
@@ -138,6 +152,7 @@ export class CallSession implements CallSessionOptions {
   remove(handle: unknown): SessionResource {
     const resource = this.get(handle)
     this.#handles.delete(handle as number)
+    this.#count(resource, -1)
     return resource
   }
 
@@ -151,6 +166,7 @@ export class CallSession implements CallSessionOptions {
   close(): void {
     this.#isClosed = true
     for (const resource of [...this.#states.values(), ...this.#handles.values()].reverse()) closeQuietly(resource)
+    for (const resource of this.#handles.values()) this.#count(resource, -1)
     this.#handles.clear()
     this.#states.clear()
   }

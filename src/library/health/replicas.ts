@@ -61,13 +61,13 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
   const { services, volume } = spaceOf(cluster)
   const space = services.get(service)
   if (space?.stored === undefined) return undefined
-  const { stored, refusals, quota } = space
+  const { stored, refusals, dataLimit, overheadBytes } = space
   const volumeBytes = Number.isFinite(volume.capacityBytes) ? volume.dataBytesMax : undefined
   return {
-    bytes: stored.bytes,
+    bytes: stored.bytes + overheadBytes,
     limitBytes: STATE_BYTES_MAX,
     refusedWrites: refusals,
-    quotaBytes: quota?.bytes,
+    quotaBytes: dataLimit?.bytes,
     volumeBytes,
     reserveBytes: volume.reserve?.bytes,
   }

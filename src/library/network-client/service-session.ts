@@ -428,10 +428,11 @@ export class ServiceSession {
   }
 }
 
-/** A server checks the credential before it looks for the result of an earlier attempt. */
+/** A server checks the credential and the length before it looks for the result of an earlier attempt. */
 function refusalOf(call: QueuedCall, error: Error): Error {
   if (call.sequence === 0 || !(error instanceof ClusterError)) return error
   if (call.attempts > 1 && error.code === 'CS_ERR_ACCESS') return failureOf(call, error)
+  if (error.code === 'CS_ERR_TOO_BIG') return call.attempts > 1 ? failureOf(call, error) : withFate(error, 'no')
   if (error.applied !== 'unknown') return error
   return Object.assign(new ResultUnknownError(), { message: error.message, cause: error })
 }

@@ -14,9 +14,10 @@ import type { Timer } from '../core/timers.js'
 
 /** The retransmission interval of a round trip. A C daemon may drop a message when its queue is full. */
 const RESEND_MS = 2000
-/** A message starts with the number of a round trip. A notice has the number 0 or LEASE_NOTICE. */
+/** A message starts with the number of a round trip. A notice has the number 0, or one of those below. */
 const NUMBER_BYTES = 8
 export const LEASE_NOTICE = 1
+export const MEMORY_NOTICE = 2
 
 export class ReplicaPresence {
   /** Called after each event of the group. */
@@ -26,6 +27,8 @@ export class ReplicaPresence {
   onMembers: (event: GroupEvent) => void = () => {}
   /** Receives the notices about leases, and the same changes. */
   leases: Pick<ReplicaPresence, 'onNotice' | 'onMembers'> | undefined
+  /** The same for the notices about memory. */
+  memory: ReplicaPresence['leases']
   /** The sequence number of the last ring event. */
   ringSeq = 0
   readonly #cluster: ClusterHandle
@@ -72,7 +75,8 @@ export class ReplicaPresence {
   readonly #onEvent = (event: GroupEvent): void => {
     if (event.type === 'message') {
       const isOwn = event.nodeId === this.#cluster.nodeId && event.pid === process.pid
-      const receiver = event.data[0] === LEASE_NOTICE ? this.leases : this
+      const receiver =
+        event.data[0] === LEASE_NOTICE ? this.leases : event.data[0] === MEMORY_NOTICE ? this.memory : this
       if (event.data.length > NUMBER_BYTES) receiver?.onNotice(event, event.data.subarray(NUMBER_BYTES))
       else if (isOwn) this.#endRoundTrips(true, new FieldReader(event.data).u53())
     } else if (event.type === 'ring') {
@@ -87,6 +91,7 @@ export class ReplicaPresence {
     }
     this.onEvent(event)
     if (event.type === 'message') return
+    this.memory?.onMembers(event)
     this.onMembers(event)
     this.leases?.onMembers(event)
   }

@@ -4,6 +4,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
+import { availableMemory } from '../../base/sys/available-memory.js'
 import { native } from '../../base/sys/native.js'
 import { asksForEncryption, whyClearText } from '../../engine/config/clear-text.js'
 import { SLOW_NODES_WARNING } from '../../engine/config/derive.js'
@@ -42,6 +43,7 @@ import { QUOTA_BYTES_MIN } from '../coordination/state/size-limit.js'
 import { checkHandOver, HAND_OVER_MS } from '../core/departure.js'
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { ClusterError, EngineError } from '../core/errors.js'
+import { MEMORY_BYTES_MIN, memoryOf } from '../core/node-memory.js'
 import {
   checkAmount,
   checkBoolean,
@@ -102,9 +104,14 @@ export interface StartOptions {
   readonly memoryOnly?: boolean
   /**
    * The most data that the built-in services may store together. Writes that would add more are refused. The lowest
-   * setting of the running nodes applies to all. Default: no quota.
+   * setting of the running nodes applies to all. Default: what fits `memoryBytes`.
    */
   readonly quotaBytes?: number
+  /**
+   * The memory for this node, from which the limits on requests, locks, watches and sessions follow. Default: the limit
+   * of the container, or the memory of the host.
+   */
+  readonly memoryBytes?: number
   /** How long `close` and SIGTERM may take to hand replicated state over to other nodes (default: 8000 ms). */
   readonly handOverMs?: number
   /** The status page and the metrics. */
@@ -168,6 +175,7 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
     'end',
     handOverAtSignal(() => context.departure.handOverAtSignal(context.timers)),
   )
+  memoryOf(cluster).set(options.memoryBytes ?? availableMemory())
   spaceOf(cluster).quotaBytes = options.quotaBytes ?? undefined
   const storage = storageOf(cluster)
   const startServices = async (): Promise<void> => {
@@ -344,6 +352,7 @@ export const NODE_CHECKS: OptionChecks<Omit<StartOptions, 'config'>> = {
   stateDir: checkText,
   memoryOnly: checkBoolean,
   quotaBytes: (name, value) => checkWhole(name, value, QUOTA_BYTES_MIN, Number.MAX_SAFE_INTEGER),
+  memoryBytes: (name, value) => checkWhole(name, value, MEMORY_BYTES_MIN, Number.MAX_SAFE_INTEGER),
   handOverMs: checkHandOver,
   status: checkStatusOptions,
   listen: checkListen,

@@ -3,8 +3,8 @@
 // handlers. It never blocks, and does not interpret requests.
 
 import { chmodSync, rmSync } from 'node:fs'
-import { totalmem } from 'node:os'
 import type { LogLevel } from '../../base/log-types.js'
+import { availableMemory } from '../../base/sys/available-memory.js'
 import { Errno } from '../../base/sys/errno.js'
 import { Epoll } from '../../base/sys/layout.js'
 import { sysError } from '../../base/sys/native.js'
@@ -481,11 +481,4 @@ export class IpcServer implements ConnectionOwner {
     this.#log.write(this.#now, 'error', `Cannot connect process ${program.pid} to ${state.name}: ${message}`)
     return reason
   }
-}
-
-/** The memory of the host, or the container's limit if that is lower. */
-function availableMemory(): number {
-  // constrainedMemory() returns 0 or a huge number if there is no limit.
-  const limit = process.constrainedMemory()
-  return limit > 0 ? Math.min(limit, totalmem()) : totalmem()
 }

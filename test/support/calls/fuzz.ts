@@ -14,6 +14,7 @@ import {
 } from '../../../src/library/call-protocol/messages.js'
 import type { CallTable } from '../../../src/library/call-protocol/session.js'
 import type { ClusterHandle } from '../../../src/library/core/handle.js'
+import { NodeMemory } from '../../../src/library/core/node-memory.js'
 import { Prng } from '../../../src/sim/prng.js'
 
 const NAMES = ['id', 'handle', 'name', 'number', 'message', '$bytes', '$int', 'constructor', 'then', 'toJSON']
@@ -62,6 +63,7 @@ export async function fuzzCalls(count: number, seed: number) {
       },
     })
     const dispatcher = new CallDispatcher({
+      memory: new NodeMemory(),
       socket: socket as Socket,
       frames,
       table,

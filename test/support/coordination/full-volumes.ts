@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { mock } from 'node:test'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'
 import { spaceOf } from '../../../src/library/coordination/replica/disk/service-space.js'
+import { memoryOf } from '../../../src/library/core/node-memory.js'
 import { ReplicaDirectory } from '../../../src/library/replication/storage/directory.js'
 import type { StorageFiles } from '../../../src/library/replication/storage/files.js'
 import { VolumeFiles } from '../../../src/library/replication/storage/volume-files.js'
@@ -102,6 +103,8 @@ interface SiteOptions {
   /** For each node: the size of its volume in MiB, and its quota at its next start. */
   readonly sizes: readonly number[]
   readonly quotas?: readonly (number | undefined)[]
+  /** The memory of each node in MiB, at its next start. */
+  readonly memories?: readonly number[]
   readonly imageWriteMs?: () => number
 }
 
@@ -114,6 +117,7 @@ export async function onSmallVolumes(options: SiteOptions, run: (site: SmallSite
   mock.method(TestNode.prototype, 'startServices', function (this: TestNode, names: readonly string[]) {
     nodes.set(this.cluster.nodeId, this.cluster)
     spaceOf(this.cluster).quotaBytes = quotas?.[this.cluster.nodeId - 1]
+    memoryOf(this.cluster).set((options.memories?.[this.cluster.nodeId - 1] ?? Number.POSITIVE_INFINITY) * MIB)
     return startServices.call(this, names)
   })
   mock.method(ReplicaDirectory, 'open', (...[files, setup]: Parameters<typeof open>) => {

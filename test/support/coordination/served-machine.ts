@@ -104,5 +104,6 @@ export class ServedMachine<Machine extends OwnedMachine<unknown>> {
     const late = this.#create()
     late.restore(snapshot)
     assert.equal(late.stored?.bytes, this.table.stored?.bytes)
+    assert.equal(late.stored?.overhead?.bytes, this.table.stored?.overhead?.bytes)
   }
 }

@@ -18,7 +18,6 @@ import {
   U53,
   variantOf,
 } from '../../codecs/codecs.js'
-import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import {
   ClusterError,
   type CommandFate,
@@ -44,7 +43,6 @@ export const FINALIZE_QUERY = '?finalize'
 export const CLIENT_LEVELS: readonly number[] = RELEASE_LEVELS
 /** A snapshot may be as large as 1 GiB. */
 export const SERVER_FRAME_BYTES_MAX = 2 ** 30 + 2 ** 20
-export const CLIENT_FRAME_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024
 
 /** Error classes that the library tests for, encoded by index. Any other error arrives as a ClusterError. */
 const ERRORS = [ClusterError, CommandOutdatedError, ResultUnknownError, NoQuorumError, QueueFullError] as const

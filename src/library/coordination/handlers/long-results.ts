@@ -7,7 +7,7 @@ import type { CallSession, CallTable } from '../../call-protocol/session.js'
 import { ClusterError } from '../../core/errors.js'
 import { NO_ROOM_FOR_LIST } from '../common/call-protocol.js'
 import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
-import { type Backlog, CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from './share.js'
+import { type Backlog, ConnectionShare } from './share.js'
 
 /** A part, or a batch of events, ends with the item that reaches this size. */
 export const REPLY_PART_BYTES = 1 << 20
@@ -27,9 +27,9 @@ export function sizeOfItem({ key, name, value }: SizedItem): number {
 }
 
 /** The size that a list counts against the limits. It is capped, so that a list of any length can be read. */
-export function listCharge(items: readonly object[], fraction = LISTED_SHARE): number {
+export function listCharge(share: ConnectionShare, items: readonly object[], fraction = LISTED_SHARE): number {
   const bytes = items.reduce<number>((sum, item) => sum + sizeOfItem(item), 0)
-  return Math.min(Math.ceil(bytes * fraction), CONNECTION_UNREAD_BYTES_MAX / 2)
+  return Math.min(Math.ceil(bytes * fraction), share.unreadBytesMax / 2)
 }
 
 class ListCursor<Item extends object> implements Backlog {
@@ -85,7 +85,7 @@ export function longResult<Item extends object>(
   const cursor = new ListCursor(share, lists, format)
   const first = cursor.nextPart()
   if (cursor.isDone) return first
-  const bytes = Math.max(...Object.values(lists).map(items => listCharge(items, areCopies ? 1 : LISTED_SHARE)))
+  const bytes = Math.max(...Object.values(lists).map(items => listCharge(share, items, areCopies ? 1 : LISTED_SHARE)))
   if (!share.hasRoomFor(bytes)) throw new ClusterError(CsError.TRY_AGAIN, NO_ROOM_FOR_LIST)
   share.charge(cursor, bytes)
   return { ...first, more: session.add(cursor) }

@@ -96,7 +96,7 @@ async function watch(args: WatchArguments, { session, signal }: RunningCall): Pr
   if (afterRevision !== undefined) replica.checkSupport('mapRevisions', 'watch with afterRevision')
   const request = { map, prefix, afterRevision, requireQuorum, format: CALL_VALUES }
   const { revision, changes } = watchStartOf(table, request)
-  const watcher = service.watchers.add(request, changes, CallStream.creator(session))
+  const watcher = service.watchers.add(request, changes, CallStream.creator(session, prefix))
   const handle = session.add(watcher.stream)
   if (requireQuorum) service.monitorQuorum()
   if (progress)

@@ -5,11 +5,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { CallSession } from '../../call-protocol/session.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClosedError } from '../../core/errors.js'
+import { memoryOf } from '../../core/node-memory.js'
 
 const CONNECTION_SHARES = new FeatureKey<ServerShares>()
 
 export const CONNECTION_UNREAD_BYTES_MAX = 128 << 20
-export const SERVER_UNREAD_BYTES_MAX = 512 << 20
 
 /** Keeps events or items that the client has not read. */
 export interface Backlog {
@@ -23,6 +23,8 @@ interface ServerShares {
 }
 
 export class ConnectionShare {
+  readonly unreadBytesMax: number
+  readonly #serverUnreadBytesMax: number
   readonly #server: ServerShares
   readonly #drained: CallSession['drained']
   readonly #backlogs = new Map<Backlog, number>()
@@ -36,6 +38,8 @@ export class ConnectionShare {
   }
 
   private constructor({ cluster, drained }: CallSession) {
+    this.#serverUnreadBytesMax = memoryOf(cluster).own.unreadBytes
+    this.unreadBytesMax = Math.min(CONNECTION_UNREAD_BYTES_MAX, this.#serverUnreadBytesMax)
     this.#drained = drained
     this.#server = cluster.context.feature(CONNECTION_SHARES, () => ({
       shares: new Set(),
@@ -62,7 +66,7 @@ export class ConnectionShare {
 
   /** False while a further list would leave too little room for events. The first list always has room. */
   hasRoomFor(bytes: number): boolean {
-    return this.#unreadBytes === 0 || this.#unreadBytes + bytes <= CONNECTION_UNREAD_BYTES_MAX / 2
+    return this.#unreadBytes === 0 || this.#unreadBytes + bytes <= this.unreadBytesMax / 2
   }
 
   /** Records the size of a backlog. Beyond a limit, the largest backlogs of the largest consumer overflow. */
@@ -74,8 +78,8 @@ export class ConnectionShare {
     this.#unreadBytes += growth
     this.#server.unreadBytes += growth
     if (growth <= 0) return
-    if (this.#unreadBytes > CONNECTION_UNREAD_BYTES_MAX) this.#halve()
-    while (this.#server.unreadBytes > SERVER_UNREAD_BYTES_MAX) {
+    if (this.#unreadBytes > this.unreadBytesMax) this.#halve()
+    while (this.#server.unreadBytes > this.#serverUnreadBytesMax) {
       const largest = [...this.#server.shares].reduce((a, b) => (a.#unreadBytes >= b.#unreadBytes ? a : b))
       largest.#halve()
     }

@@ -10,12 +10,13 @@ import type { EventBatch } from '../common/call-protocol.js'
 import type { CreateSink, EventSink } from '../common/event-sink.js'
 import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
 import { listCharge, REPLY_PART_BYTES, sizeOfItem } from './long-results.js'
-import { type Backlog, CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from './share.js'
+import { type Backlog, ConnectionShare } from './share.js'
 
-/** A single event may exceed the limits, and must not make a client that reads promptly appear slow. */
-const EVENT_CHARGE_MAX = CONNECTION_UNREAD_BYTES_MAX / 4
+/** The memory of a watch or subscription with its waiting `next`, without names. */
+const WATCH_BYTES = 8192
 
 export class CallStream implements EventSink<object>, Backlog {
+  readonly watchBytes: number
   /** May be called more than once. */
   onClose: (() => void) | undefined
   readonly #what: string
@@ -29,19 +30,25 @@ export class CallStream implements EventSink<object>, Backlog {
   #wake: (() => void) | undefined
   #revision: number | undefined
 
-  static creator(session: CallSession): CreateSink<CallStream> {
-    return (what, onStop) => new CallStream(session, what, onStop)
+  static creator(session: CallSession, prefix = ''): CreateSink<CallStream> {
+    return (what, onStop) => new CallStream(session, what, onStop, prefix)
   }
 
-  constructor(session: CallSession, what: string, onStop: () => Promise<void>) {
+  constructor(session: CallSession, what: string, onStop: () => Promise<void>, prefix = '') {
+    this.watchBytes = WATCH_BYTES + 2 * (what.length + prefix.length)
     this.#what = what
     this.#onStop = onStop
     this.#share = ConnectionShare.of(session)
   }
 
+  /** A single event may exceed the limits, and must not make a client that reads promptly appear slow. */
+  get #eventChargeMax(): number {
+    return this.#share.unreadBytesMax / 4
+  }
+
   push(event: object, valueBytes = 0): void {
     if (this.#over !== undefined) return
-    const bytes = Math.min(Math.max(sizeOfItem(event), valueBytes), EVENT_CHARGE_MAX)
+    const bytes = Math.min(Math.max(sizeOfItem(event), valueBytes), this.#eventChargeMax)
     this.#events.push({ event, bytes })
     this.#revision = undefined
     this.#charge(bytes)
@@ -49,14 +56,14 @@ export class CallStream implements EventSink<object>, Backlog {
   }
 
   reserve(event: object): void {
-    const bytes = Math.min(sizeOfItem(event), EVENT_CHARGE_MAX)
+    const bytes = Math.min(sizeOfItem(event), this.#eventChargeMax)
     this.#reservedBytes += bytes
     this.#charge(bytes)
   }
 
   beginWith(events: Iterable<object>, source: readonly object[]): void {
     this.#charge(-this.#reservedBytes)
-    this.#first = { events: events[Symbol.iterator](), bytes: listCharge(source) }
+    this.#first = { events: events[Symbol.iterator](), bytes: listCharge(this.#share, source) }
     this.#charge(this.#first.bytes)
   }
 

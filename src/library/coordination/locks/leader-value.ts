@@ -4,10 +4,8 @@
 import { ArgumentError } from '../../core/validation/arguments.js'
 import type { Strictness } from '../../core/validation/ignored-input.js'
 import { JSON_VALUES, valueFormatOf } from '../../core/validation/values.js'
+import { LEADER_VALUE_BYTES_MAX } from './kind.js'
 import type { Leader, StoredLeader } from './store.js'
-
-/** Every replica holds the value of each candidate, and no quota counts it. */
-export const LEADER_VALUE_BYTES_MAX = 4096
 
 export function encodeLeaderValue(name: string, value: unknown, strictness: Strictness): Uint8Array {
   return checkedLeaderValue(valueFormatOf(name, {}, 'the election', strictness).encode(value))

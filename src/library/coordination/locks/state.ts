@@ -26,7 +26,7 @@ import type { GatedLocks } from '../state/grant-gate.js'
 import { HeapViews, ViewedMap, ViewedSet } from '../state/heap-views.js'
 import { Invariants, type ViolationListener } from '../state/invariants.js'
 import type { LegacyView } from '../state/owned-machine.js'
-import { utf8Length } from '../state/size-limit.js'
+import { stateSizeOf, utf8Length } from '../state/size-limit.js'
 import { collect, eachOf, encodedView, type Work } from '../state/steps.js'
 import {
   EXPIRED_TICKETS,
@@ -41,7 +41,7 @@ import {
 } from '../state/tickets.js'
 import { grantViolation, holderViolation } from './invariants.js'
 import type { LockKindCode } from './kind.js'
-import { LockKind } from './kind.js'
+import { LEADER_VALUE_BYTES_MAX, LockKind } from './kind.js'
 
 export interface LockRequest {
   readonly number: number
@@ -139,6 +139,9 @@ const FIRST_VERSION = 1
 const TIMED_VERSION = 3
 /** The format of a state in which a ticket has a value. It adds a list with the value of each, empty for none. */
 const VALUES_VERSION = 4
+/** The memory of a ticket with a lock of its own, and of each byte of its name, which is also part of a key. */
+const TICKET_BYTES = 1024
+const NAME_FACTOR = 4
 const NO_VALUE = new Uint8Array()
 
 /** A `value` needs feature level 5. */
@@ -199,6 +202,21 @@ function clampClock(bytes: Uint8Array, micros: number): Uint8Array {
 }
 
 export class LockTable {
+  readonly ticketMemory = Object.assign(
+    stateSizeOf(
+      () => {
+        const { holders, waiting } = this.#counts[LockKind.ELECTION]
+        // Each candidate counts with the largest value, so that a leader can always publish.
+        const valueBytes = (holders + waiting) * LEADER_VALUE_BYTES_MAX
+        return this.#tickets.size * TICKET_BYTES + this.#nameBytes * NAME_FACTOR + valueBytes
+      },
+      command => (isRequest(command) ? TICKET_BYTES + command.length * NAME_FACTOR : 0),
+    ),
+    {
+      isRepeated: (request: Uint8Array, owner: Owner): boolean =>
+        this.find(owner, (decodeWith(COMMAND, request) as Decoded<typeof ACQUIRE>).number) !== undefined,
+    },
+  )
   readonly gated: GatedLocks = {
     isRequest,
     paused: (bytes, owner) => {

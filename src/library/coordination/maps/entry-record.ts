@@ -54,6 +54,11 @@ export function entryBytes(map: string, key: string, entry: Pick<SharedEntry, 'v
   return entry === undefined ? 0 : ITEM_BYTES + utf8Length(map) + utf8Length(key) + entry.value.length
 }
 
+/** The memory of an empty map: two records with its name. */
+export function mapBytes(name: string): number {
+  return ITEM_BYTES + 2 * utf8Length(name)
+}
+
 /** Returns a deadline, capped because a snapshot can hold only safe integers. */
 export function entryDeadline(start: number, ttlMs: number): number {
   return Math.min(start + ttlMs * MICROS_PER_MS, Number.MAX_SAFE_INTEGER)

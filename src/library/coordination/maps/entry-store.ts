@@ -12,6 +12,7 @@ import { EntryOwners, packOwner } from './entry-owners.js'
 import {
   EntryTotals,
   entryWork,
+  mapBytes,
   type PendingChanges,
   type PlacedEntry,
   packEntryHead,
@@ -50,6 +51,8 @@ export class EntryStore {
   readonly totals = new EntryTotals()
   readonly copies = new EntryCopies()
   readonly owners = new EntryOwners()
+  /** What the quota counts for the maps themselves. */
+  overheadBytes = 0
   /** (map id, position) to an entry. Position 0 has the name of the map. */
   readonly #records = new RecordTree()
   /** (map id, key) to a position. */
@@ -207,6 +210,7 @@ export class EntryStore {
   }
 
   #addMap(name: string): StoredMap {
+    this.overheadBytes += mapBytes(name)
     this.#recent = { name, id: ++this.#lastMapId, totals: new EntryTotals() }
     this.#records.set(packKey(this.#lastMapId, 0).finish(), NAME.reset().text(name).finish())
     return this.#recent
@@ -233,6 +237,7 @@ export class EntryStore {
       this.#maps.set(name, map.totals.pack(VALUE.reset().uint(map.id)))
       return
     }
+    this.overheadBytes -= mapBytes(map.name)
     this.#maps.delete(name)
     this.#records.delete(packKey(map.id, 0).finish())
     this.#recent = undefined

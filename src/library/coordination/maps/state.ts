@@ -10,7 +10,7 @@
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
-import { STATE_BYTES_MAX } from '../state/size-limit.js'
+import { STATE_BYTES_MAX, stateSizeOf } from '../state/size-limit.js'
 import { type Owner, ownerKey, type Stake } from '../state/tickets.js'
 import { CatchUpReport, type ChangeReport, copiedValue } from './catch-up.js'
 import { decodeMapCommand, isExpireCommand, type MapCommand, MapFlag, type MapWrite, writeKindOf } from './commands.js'
@@ -20,6 +20,7 @@ import {
   entryBytes,
   entryDeadline,
   entryWork,
+  mapBytes,
   type PlacedEntry,
   type SharedEntry,
 } from './entry-record.js'
@@ -74,6 +75,13 @@ export class MapTable {
   readonly stored = {
     bytes: 0,
     growthOf: (command: Uint8Array): number => this.#growthOf(command),
+    overhead: stateSizeOf(
+      () => this.#store.overheadBytes,
+      bytes => {
+        const command = decodeMapCommand(bytes, this.#isTimed)
+        return 'map' in command && this.#store.mapNamed(command.map) === undefined ? mapBytes(command.map) : 0
+      },
+    ),
     kindOf: writeKindOf,
     historyBytes: (): number => this.#history.bytes,
     limitHistory: (bytesMax: number): void => {

@@ -34,6 +34,8 @@ export class QueueContent {
   /** The dead letters, by id. */
   dead: JobOrder
   ids: DeduplicationIds | undefined
+  /** What the quota counts for the queue itself. */
+  overheadBytes = 0
   /** The delayed jobs, ranked by their due time: those that are also in `returned`, and the others. */
   #backingOff: JobOrder
   #scheduled: JobOrder

@@ -35,6 +35,10 @@ export class DeduplicationIds {
     this.#scope = ++records.lastScope
   }
 
+  get isEmpty(): boolean {
+    return Object.values(this.#groups).every(groups => groups.every(({ order }) => order.size === 0))
+  }
+
   get rememberedCount(): number {
     return this.#groups.remembered.reduce((sum, { order }) => sum + order.size, 0)
   }

@@ -6,7 +6,7 @@ import { type Background, collect, eachOf, type Work } from '../state/steps.js'
 import { TicketBook } from '../state/tickets.js'
 import { QueueContent } from './content.js'
 import { JobRecords, type JobsView, ownJob } from './job-records.js'
-import { asFresh, type JobTicket, type QueuedJob } from './records.js'
+import { asFresh, type JobTicket, jobTicketBytes, type QueuedJob, queueBytes } from './records.js'
 
 /** Copying this many bytes counts as one item of work. */
 const ITEM_COPY_BYTES = 4096
@@ -35,6 +35,8 @@ export class QueueSet {
   readonly records: JobRecords
   readonly queues: ViewedMap<string, QueueContent>
   readonly tickets = new TicketBook<JobTicket>()
+  overheadBytes = 0
+  ticketBytes = 0
 
   constructor(background: Background) {
     this.records = new JobRecords(background)
@@ -50,8 +52,18 @@ export class QueueSet {
     return queue
   }
 
+  /** Call it after each change. The count depends only on what a snapshot has, and waiting workers add nothing. */
+  recount(queue: QueueContent): void {
+    const hasIds = queue.ids?.isEmpty === false
+    const jobs = queue.pendingCount + queue.delayedCount + queue.dead.size + queue.taken.size
+    const bytes = hasIds || jobs > 0 ? queueBytes(queue.name, hasIds) : 0
+    this.overheadBytes += bytes - queue.overheadBytes
+    queue.overheadBytes = bytes
+  }
+
   addTicket(queue: QueueContent, ticket: JobTicket): void {
     this.tickets.add(ticket)
+    this.ticketBytes += jobTicketBytes(queue.name.length)
     this.records.sizes.addTicket(ticket, 1)
     if (ticket.job === undefined) queue.waiting.add(ticket)
     else queue.taken.add(ticket)
@@ -59,6 +71,7 @@ export class QueueSet {
 
   deleteTicket(queue: QueueContent, ticket: JobTicket): void {
     this.tickets.delete(ticket)
+    this.ticketBytes -= jobTicketBytes(queue.name.length)
     this.records.sizes.addTicket(ticket, -1)
     if (!queue.taken.delete(ticket)) queue.waiting.delete(ticket)
   }

@@ -15,6 +15,9 @@ const CRASH_BACKOFF_MS = 10_000
 const DEFAULT_MAX_BACKOFF_MS = 3_600_000
 /** After this many doublings, any backoff has reached its maximum. */
 const DOUBLINGS_MAX = 53
+/** Measured on the heap, and rounded up. Replicas refuse writes by them, so a change needs a feature level. */
+const QUEUE_BYTES = 2048
+const ID_ORDERS_BYTES = 2048
 
 export interface RetryPolicy {
   readonly maxAttempts: number | undefined
@@ -140,4 +143,14 @@ export function jobBytes(job: Pick<QueuedJob, 'queue' | 'value'> & Partial<Queue
 
 export function rememberedIdBytes(queue: string, id: string): number {
   return ITEM_BYTES + utf8Length(queue) + utf8Length(id)
+}
+
+/** The memory of an empty queue. */
+export function queueBytes(name: string, hasIds: boolean): number {
+  return QUEUE_BYTES + (hasIds ? ID_ORDERS_BYTES : 0) + utf8Length(name)
+}
+
+/** The memory of a worker's request, with a queue that only this request keeps. */
+export function jobTicketBytes(nameLength: number): number {
+  return QUEUE_BYTES + 2 * nameLength
 }

@@ -6,7 +6,7 @@ import { recordOf, U32, U53 } from '../../codecs/codecs.js'
 import { type FieldReader, FieldWriter } from '../../codecs/fields.js'
 import type { SnapshotInput } from '../../codecs/snapshot-input.js'
 import { type SnapshotView, STEP_BYTES } from '../../codecs/snapshot-view.js'
-import { type Encoding, eachOf, encodedView } from '../state/steps.js'
+import { type Encoding, eachOf, encodedView, stepsOf } from '../state/steps.js'
 import type { QueueContent } from './content.js'
 import { type JobsView, ownJob } from './job-records.js'
 import { JOB_OPTIONS, REMEMBERED_ID, SAVED_JOB, TICKET_HEAD, UNTIMED_JOB } from './layout.js'
@@ -149,6 +149,7 @@ export function* decodeQueues(input: SnapshotInput, set: QueueSet): Generator<vo
     yield* input.list(readJob, job => register(job).addDead(job))
     yield* input.list(REMEMBERED_ID.read, id => set.change(id.queue).remember(id))
   }
+  yield* stepsOf(eachOf(set.queues.values(), queue => set.recount(queue)))
   return { isTimed, lastId, clock, time }
 }
 

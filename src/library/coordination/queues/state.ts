@@ -30,10 +30,12 @@ import {
   deliveryEnd,
   type JobTicket,
   jobBytes,
+  jobTicketBytes,
   MICROS_PER_MS,
   newJob,
   PUT_BACK,
   type QueuedJob,
+  queueBytes,
   retryDelayMs,
   timeAfter,
 } from './records.js'
@@ -66,8 +68,22 @@ export class QueueTable {
       bytes => this.#growthOf(this.#decode(bytes)),
     ),
     {
+      overhead: stateSizeOf(
+        () => this.#set.overheadBytes,
+        bytes => this.#overheadOf(this.#decode(bytes)),
+      ),
       withoutOptionalData: withoutErrorTexts,
       kindOf: (bytes: Uint8Array): WriteKind | undefined => (isTake(bytes) ? 'removal' : undefined),
+    },
+  )
+  readonly ticketMemory = Object.assign(
+    stateSizeOf(
+      () => this.#set.ticketBytes,
+      bytes => (isTake(bytes) ? jobTicketBytes(bytes.length) : 0),
+    ),
+    {
+      isRepeated: (request: Uint8Array, owner: Owner): boolean =>
+        this.find(owner, (this.#decode(request) as TakeRequest).number) !== undefined,
     },
   )
   /** The copies of older clients have only the pending jobs and the tickets, and count every grant as an attempt. */
@@ -238,6 +254,12 @@ export class QueueTable {
     const mayHaveExpired = (ids?.expiresAt ?? Number.POSITIVE_INFINITY) <= this.#time
     const isDuplicate = deduplication !== undefined && ids?.find(deduplication.id) !== undefined && !mayHaveExpired
     return isDuplicate ? 0 : jobBytes(command)
+  }
+
+  #overheadOf(command: JobCommand): number {
+    if (command.kind !== 'put' && command.kind !== 'add') return 0
+    const bytes = queueBytes(command.queue, command.kind === 'add' && command.deduplication !== undefined)
+    return Math.max(0, bytes - (this.#set.queues.get(command.queue)?.overheadBytes ?? 0))
   }
 
   #add(request: AddJobRequest): QueueAnswer {
@@ -426,6 +448,7 @@ export class QueueTable {
   /** Called after every change of a queue: delivers pending jobs, and deletes the queue if it is unused. */
   #settle(queue: QueueContent): void {
     this.#deliver(queue)
+    this.#set.recount(queue)
     if (queue.isIdle && !queue.ids?.rememberedCount) this.#set.queues.delete(queue.name)
     this.#output.settled?.(queue)
   }

@@ -80,6 +80,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly #machine: ConnectedMachine<unknown>
   /** Keeps the replicated service time. Undefined for a service that does not use one. */
   readonly #time: TimeKeeper | undefined
+  readonly #self: Member
   readonly #lease: LeaseLength
   readonly #hasLeases: boolean
   readonly #limit: { readonly max: number }
@@ -233,6 +234,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     machine.sessions.onLeaseStarted = session => expiry.leaseStarted(session)
     expiry.start()
     const self = { nodeId: cluster.nodeId, pid: process.pid }
+    this.#self = self
     const configured = (): readonly number[] | undefined => voters.configured.lists?.voters
     const warn = (message: string): void => cluster.context.log('warning', message)
     if (machine.isTimed) this.#time = new TimeKeeper({ machine, driver, self, configured, warn })
@@ -294,12 +296,12 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       return submitCommand(this.driver, this.#nextEntry(this.#space.withQuota(directCommand(own))), placed, max)
     }
     // The cast is safe: only the command that reports a closed connection has no result.
-    return this.#admit(command, send) as Promise<Result>
+    return this.#admit(command, this.#self, send) as Promise<Result>
   }
 
   /** Submits a command for a client of the coordination server. `number` is the client's number for it, or 0. */
   relayFor(connection: number, number: number, command: CommandSource): Promise<unknown> {
-    return this.#admit(command, own =>
+    return this.#admit(command, { nodeId: this.#self.nodeId, pid: connection }, own =>
       relayCommand(this.driver, this.#nextEntry(this.#space.withQuota(connectionCommand(connection, number, own)))),
     )
   }
@@ -322,7 +324,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
 
   /** Submits a command with a session as its owner. The server limits each client. */
   writeInSession({ id, epoch, sequence, acknowledged }: SessionWrite, source: CommandSource): Promise<unknown> {
-    return this.#admit(source, command =>
+    return this.#admit(source, this.sessions.ownerOf(id), command =>
       this.#batchForSessions({ kind: 'write', id, epoch, sequence, acknowledged, command }),
     )
   }
@@ -330,6 +332,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** Submits a command that stores no data. Unless it closes a session, it overtakes writes that wait for room. */
   submitForSessions(command: SessionCommand): Promise<unknown> {
     const send = (): Promise<unknown> => this.#batchForSessions(command)
+    if (command.kind === 'open') return this.#whenReady(() => this.#space.memory.admitSession(send))
     return this.#whenReady(command.kind === 'close' ? () => this.#space.admission.submit(undefined, send) : send)
   }
 
@@ -343,13 +346,17 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return result
   }
 
-  #admit(source: CommandSource, send: (command: Uint8Array) => Promise<unknown>): Promise<unknown> {
+  #admit(
+    source: CommandSource,
+    owner: Member | undefined,
+    send: (command: Uint8Array) => Promise<unknown>,
+  ): Promise<unknown> {
     return this.#whenReady(() => {
       const command = typeof source === 'function' ? source(this.#machine.level) : source
       const space = this.#space
-      return space.stored === undefined
-        ? send(command)
-        : space.admission.submit(command, () => send(space.fitted(command)))
+      return space.memory.admit(command, owner, () =>
+        space.stored === undefined ? send(command) : space.admission.submit(command, () => send(space.fitted(command))),
+      )
     })
   }
 

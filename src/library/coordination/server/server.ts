@@ -9,15 +9,15 @@ import { CsError } from '../../../base/cs-errors.js'
 import { SenderLog } from '../../../base/log-rate-limit.js'
 import type { PeerCredentials } from '../../../base/sys/unix-socket.js'
 import { CallDispatcher } from '../../call-protocol/dispatcher.js'
-import { CHUNK_OVERHEAD_BYTES, FrameReader } from '../../call-protocol/frame-reader.js'
+import { CHUNK_OVERHEAD_BYTES } from '../../call-protocol/frame-reader.js'
 import { MemoryBudget } from '../../call-protocol/memory-budget.js'
 import { CALLS_QUERY } from '../../call-protocol/messages.js'
 import type { CallSessionOptions, CallTable } from '../../call-protocol/session.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { NodeMemory } from '../../core/node-memory.js'
 import { settledWithin } from '../../core/validation/wait-options.js'
 import {
-  CLIENT_FRAME_BYTES_MAX,
   CLIENT_LEVELS,
   type ClientFrame,
   decodeFrame,
@@ -34,6 +34,7 @@ import { changesCredentials } from '../maps/commands.js'
 import { MapTable } from '../maps/state.js'
 import type { ServerStatus } from '../server-connection/server-requests.js'
 import { FIRST_CONNECTION } from '../state/envelope.js'
+import { RequestReader } from './request-reader.js'
 import { credentialsOfSocket } from './server-access.js'
 import { serveSnapshots } from './server-backup.js'
 import type { SocketAdmission } from './socket-admission.js'
@@ -46,8 +47,6 @@ const BLOCKED_MS = 250
 /** With this many commands or bytes in flight, the server stops reading from that client. */
 const COMMANDS_AHEAD = 4096
 const BYTES_AHEAD = 16 << 20
-/** The memory for all requests, handles and unread replies. It has room for several requests of the largest size. */
-const HELD_BYTES_MAX = 2 ** 30
 /** A process that leaks connections must not use up the server's file descriptors. */
 const PROCESS_CONNECTIONS_MAX = 1024
 /** While a long request arrives, the client's probes wait behind it, so the server reports progress this often. */
@@ -84,6 +83,8 @@ export interface CoordinationServerOptions extends SocketPermissions {
   readonly unreadBytesMax?: number
   /** Returns a client's credentials. Defaults to querying the kernel. */
   readonly credentialsOf?: (socket: Socket) => PeerCredentials
+  /** By default, it is ample. */
+  readonly memory?: NodeMemory
   readonly heldBytesMax?: number
   readonly processConnectionsMax?: number
   readonly log: (line: string) => void
@@ -92,7 +93,9 @@ export interface CoordinationServerOptions extends SocketPermissions {
 /** The limits that all clients of a server share. */
 interface SharedLimits {
   readonly budget: MemoryBudget
-  logDrop(reason: string): void
+  readonly memory: NodeMemory
+  /** Logs with a rate limit. */
+  warn(message: string): void
 }
 
 export class CoordinationServer {
@@ -110,15 +113,22 @@ export class CoordinationServer {
   constructor(options: CoordinationServerOptions) {
     this.#options = options
     this.#server = createServer({ pauseOnConnect: true }, socket => this.#accept(socket))
-    const drops = new SenderLog((_level, _tag, line) => options.log(line), 'warning', 'MAIN')
+    const { memory = new NodeMemory() } = options
+    memory.listeners.add(this.#announceLimits)
+    const warnings = new SenderLog((_level, _tag, line) => options.log(line), 'warning', 'MAIN')
     this.#limits = {
-      budget: new MemoryBudget(options.heldBytesMax ?? HELD_BYTES_MAX, this.#clients),
-      logDrop: reason => {
+      budget: new MemoryBudget(options.heldBytesMax ?? memory.own.heldBytes, this.#clients),
+      memory,
+      warn: message => {
         const now = performance.now()
-        const line = drops.of(now, reason.replace(/\d+/g, ''))
-        if (line.ready(now)) line.write(now, `A client was disconnected: ${reason}.`)
+        const line = warnings.of(now, message.replace(/\d+/g, ''))
+        if (line.ready(now)) line.write(now, message)
       },
     }
+  }
+
+  readonly #announceLimits = (): void => {
+    for (const client of this.#clients) client.announceLimits()
   }
 
   /** Resolves when clients can connect. Rejects if another server listens on the socket. */
@@ -140,6 +150,7 @@ export class CoordinationServer {
 
   /** Clients that may have sessions are notified, and get `leaveMs` to move to another server. */
   async close(leaveMs = 0): Promise<void> {
+    this.#limits.memory.listeners.delete(this.#announceLimits)
     this.#removeSocket?.()
     this.#removeSocket = undefined
     this.#options.admission?.close()
@@ -202,7 +213,7 @@ class ServedClient {
   readonly #connection: number
   readonly #options: CoordinationServerOptions
   readonly #limits: SharedLimits
-  readonly #frames = new FrameReader(CLIENT_FRAME_BYTES_MAX)
+  readonly #frames: RequestReader
   #replica: AnyServiceReplica | undefined
   #feed: ClientFeed | undefined
   #calls: CallDispatcher | undefined
@@ -216,6 +227,10 @@ class ServedClient {
 
   constructor(socket: Socket, connection: number, options: CoordinationServerOptions, limits: SharedLimits) {
     this.#limits = limits
+    this.#frames = new RequestReader(limits.memory, (reply, { message }) => {
+      limits.warn(`A call was refused: ${message}.`)
+      if (socket.writable) socket.write(reply)
+    })
     this.#socket = socket
     this.#connection = connection
     this.#options = options
@@ -245,6 +260,7 @@ class ServedClient {
       whenValid,
       socket,
       frames: this.#frames,
+      memory: this.#limits.memory,
       peer: credential === undefined ? credentialsOf(socket) : NETWORK_PEER,
       connection: this.#connection,
       authorize: async name => {
@@ -257,6 +273,11 @@ class ServedClient {
     this.#mayHaveSessions = sessions !== undefined
   }
 
+  announceLimits(): void {
+    const event = { event: 'limits', maxRequestBytes: this.#limits.memory.shared.requestBytes }
+    this.#calls?.notify(event)
+  }
+
   /** Resolves when the client has disconnected. Undefined if it cannot move to another server. */
   askToLeave(): Promise<unknown> | undefined {
     if (!this.#mayHaveSessions) return undefined
@@ -265,7 +286,7 @@ class ServedClient {
   }
 
   #reportProgress(): void {
-    if (this.#frames.bufferedBytes === 0) {
+    if (this.#frames.bufferedBytes === 0 && !this.#frames.isSkipping) {
       this.#busyAt = undefined
       return
     }
@@ -294,7 +315,7 @@ class ServedClient {
   }
 
   drop(reason: string): void {
-    this.#limits.logDrop(reason)
+    this.#limits.warn(`A client was disconnected: ${reason}.`)
     this.#calls?.refuse(reason)
     this.#socket.destroy()
   }

@@ -127,6 +127,15 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     return this.#machine.stored
   }
 
+  /** What the quota counts beside the data at this level. */
+  get overhead(): StateSize['overhead'] {
+    return hasRule(this.#level, 'memoryCounts') ? this.stored?.overhead : undefined
+  }
+
+  get ticketMemory(): OwnedMachine<Result>['ticketMemory'] {
+    return this.#machine.ticketMemory
+  }
+
   get time(): TimeState {
     return this.#time
   }
@@ -340,7 +349,14 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const { stored } = this.#machine
     // rule: size-limit
     if (stored !== undefined)
-      checkStateSize(stored, command, this.#limitBytes, this.#quota, hasRule(this.#level, 'replicatedQuota'))
+      checkStateSize(
+        stored,
+        command,
+        this.#limitBytes,
+        this.#quota,
+        hasRule(this.#level, 'replicatedQuota'),
+        this.overhead,
+      )
     return this.gate?.admit(command, owner) ?? command
   }
 

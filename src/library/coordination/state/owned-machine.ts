@@ -4,7 +4,7 @@ import type { RestoreSteps, SnapshotInput } from '../../codecs/snapshot-input.js
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { GatedLocks } from './grant-gate.js'
 import type { RetentionStarts } from './retention-starts.js'
-import type { StateSize } from './size-limit.js'
+import type { MemoryCount, StateSize } from './size-limit.js'
 import type { Owner, Stake } from './tickets.js'
 
 export interface OwnedMachine<Result> {
@@ -36,6 +36,8 @@ export interface OwnedMachine<Result> {
   isBookkeeping?(command: Uint8Array): boolean
   /** The size of the state. Present only if the size limit applies to the service. */
   readonly stored?: StateSize
+  /** An estimate for the granted and waiting requests, which no quota counts. Its `growthOf` never throws. */
+  readonly ticketMemory?: MemoryCount & { isRepeated(request: Uint8Array, owner: Owner): boolean }
   /** The interface to the grant gate, which pauses grants and bounds fencing tokens. Present only in lock services. */
   readonly gated?: GatedLocks
   /**

@@ -113,6 +113,10 @@ export class SessionTable {
     return nodeId === SESSION_NODE_ID ? this.#byNumber.get(pid) : undefined
   }
 
+  ownerOf(id: number): Owner | undefined {
+    return this.#byId.get(id)?.owner
+  }
+
   /** Drops all sessions without notifying the service, which must drop their resources itself. */
   clear(): void {
     this.#byId.clear()

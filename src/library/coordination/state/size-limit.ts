@@ -35,7 +35,11 @@ export interface NodeLimit {
 export const QUOTA = recordOf({ bytes: U53, otherBytes: U53, nodeId: U32 })
 export type Quota = Decoded<typeof QUOTA>
 
+export type MemoryCount = Pick<StateSize, 'bytes' | 'growthOf'>
+
 export interface StateSize {
+  /** What queues and maps take in memory beside their content. Only the quota counts it: snapshots do not have it. */
+  readonly overhead?: MemoryCount | undefined
   /** The size of the stored data. It depends only on the replicated state, and is at least its size in a snapshot. */
   readonly bytes: number
   /** An upper bound of what the command adds to `bytes`; at most 0 if it cannot add anything. */
@@ -55,24 +59,33 @@ export function checkStateSize(
   limitBytes: number,
   quota?: Quota,
   hasReserve = false,
+  overhead?: MemoryCount,
 ): void {
   const { bytes } = size
-  const lowest = quota === undefined ? limitBytes : Math.min(limitBytes, quota.bytes - quota.otherBytes)
+  const otherBytes = (quota?.otherBytes ?? 0) + (overhead?.bytes ?? 0)
+  const lowest = quota === undefined ? limitBytes : Math.min(limitBytes, quota.bytes - otherBytes)
   // Far from the limit, the command need not be decoded.
   if (bytes + command.length + AMPLIFICATION_BYTES_MAX <= lowest) return
   const growth = size.growthOf(command)
+  const counted = growth + (overhead?.growthOf(command) ?? 0)
   // rule: full-state-may-shrink
-  if (growth <= 0 || bytes + growth <= lowest) return
+  if (growth <= 0 || bytes + counted <= lowest) return
   const isEssential = size.kindOf?.(command) === 'essential'
   if (bytes + growth > limitBytes + (hasReserve && isEssential ? RESERVE_BYTES : 0))
     throw limitError(`the size limit of ${limitBytes / MIB} MiB for each service`, growth, bytes)
+  if (overhead && quota && bytes + counted + otherBytes <= quota.bytes) return
   // rule: quota-at-apply
-  if (quota && !isEssential) throw quotaError(quota, growth, bytes + quota.otherBytes)
+  if (quota && !isEssential) throw quotaError(quota, counted, bytes + otherBytes)
 }
 
 export function quotaError({ nodeId, bytes }: NodeLimit, growth: number, storedBytes: number): ClusterError {
   const advice = 'delete data, dead letters or deduplication ids'
   return limitError(`the quota of ${bytes} bytes that node ${nodeId} sets`, growth, storedBytes, advice)
+}
+
+export function memoryError({ nodeId, bytes }: NodeLimit, growth: number, storedBytes: number): ClusterError {
+  const limit = `the ${bytes} bytes of data that node ${nodeId} has the memory for`
+  return limitError(limit, growth, storedBytes, 'delete data, add memory or set a quota')
 }
 
 export function volumeError({ nodeId, bytes }: NodeLimit, growth: number, storedBytes: number): ClusterError {

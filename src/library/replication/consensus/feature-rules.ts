@@ -88,6 +88,8 @@ export const RULE_LEVELS = {
   holderMarks: V0_3_LEVEL,
   /** A session stores the result of its latest write, whatever its size. */
   largeResults: V0_3_LEVEL,
+  /** The quota counts each queue and map itself. Without a quota, the memory of the replicas limits the data. */
+  memoryCounts: V0_3_LEVEL,
 
   // SA Forum services
 

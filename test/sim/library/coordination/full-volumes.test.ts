@@ -81,7 +81,7 @@ describe('a quota', () => {
     }))
 
   it('that deduplication ids have filled can be freed', () =>
-    onSmallVolumes({ sizes: [64], quotas: [17_000] }, async ({ cluster }) => {
+    onSmallVolumes({ sizes: [64], quotas: [21_000] }, async ({ cluster }) => {
       const queue = cluster.node(1).queue('q')
       const put = (i: number): Promise<number> => queue.put(i, { deduplicationId: `${i}`.padEnd(200) })
       const stored = await cluster.advanceUntil(burst(60, put))

@@ -1,6 +1,6 @@
-// The limits on the data of a service: the lowest quota of its running replicas, and the room on the volumes that a
-// commit needs. Both count the data of all services. In: reports of the replicas, and the local volume. Out: the rules
-// for write-admission.ts, and what the service's files must know about their replica.
+// The limits on the data of a service: the lowest quota of its running replicas or else their memory, and the room on
+// the volumes that a commit needs. Both count the data of all services. In: reports of the replicas, and the local
+// volume. Out: the rules for write-admission.ts, and what the service's files must know about their replica.
 
 import { traitsOf } from '../../../../base/service-traits.js'
 import { type ClusterContext, FeatureKey } from '../../../core/context.js'
@@ -21,12 +21,14 @@ import {
   exhaustedError,
   ITEM_BYTES,
   inodesError,
+  memoryError,
   type NodeLimit,
   quotaError,
   STATE_BYTES_MAX,
   type StateSize,
   volumeError,
 } from '../../state/size-limit.js'
+import { ServiceMemory } from '../service-memory.js'
 import { SpaceLog } from './space-log.js'
 import { SpaceReports } from './space-reports.js'
 import { type AdmissionRules, WriteAdmission } from './write-admission.js'
@@ -77,6 +79,7 @@ export interface SpaceOptions extends Pick<AdmissionRules, 'settle'> {
 export class ServiceSpace implements AdmissionRules, VolumeUser {
   readonly admission = new WriteAdmission(this)
   readonly stored: StateSize | undefined
+  readonly memory: ServiceMemory
   quota: NodeLimit | undefined
   room: NodeLimit | undefined
   refusals = 0
@@ -85,8 +88,6 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   readonly #nodeId: number
   readonly #node: NodeSpace
   readonly #reports: SpaceReports
-  /** The lower of the quota and the room. */
-  #limitBytes = UNLIMITED
   #windowBytes = UNLIMITED
   /** For a node that is not a voter, and so may not run the other services. */
   #reportedOtherBytes = 0
@@ -108,6 +109,11 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
       // Volumes often fill at the same moment.
       if (isReport) this.measure()
     })
+    this.memory = new ServiceMemory(cluster, {
+      ...options,
+      changed: this.review,
+      refused: error => this.refused(error),
+    })
     services.set(service, this)
     volume.listeners.add(this.review)
     if (directory?.space !== undefined) directory.space.user = this
@@ -124,13 +130,14 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const { service, driver, machine, directory } = this.#options
     const { quotaBytes, volume, log } = this.#node
     if (driver.isClosed || driver.presence.members === undefined) return
+    this.memory.review()
     this.#measureSnapshot()
     log.volumeIs(volume)
     const roomBytes = directory?.space === undefined ? UNLIMITED : volume.dataBytesMax
     this.#reports.publish({
       quotaBytes: this.stored && quotaBytes,
       roomBytes: roomBytes > this.#totalBytes + STATE_BYTES_MAX ? undefined : roomBytes,
-      otherBytes: this.#localOtherBytes,
+      otherBytes: this.#localOtherBytes + this.#otherOverheadBytes,
       isExhausted: roomBytes === 0 && volume.isExhausted,
       lacksInodes: roomBytes === 0 && volume.lacksInodes,
     })
@@ -141,7 +148,6 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const room =
       isDurable && reports.length > 0 ? this.#rooms[/* rule: majority-has-room */ this.#neededDisks - 1] : undefined
     this.room = room?.bytes === UNLIMITED ? undefined : room
-    this.#limitBytes = Math.min(this.quota?.bytes ?? UNLIMITED, this.room?.bytes ?? UNLIMITED)
     const voters = this.#runningVoters
     this.#reportedOtherBytes = voters.includes(this.#nodeId) ? 0 : Math.max(0, ...reports.map(each => each.otherBytes))
     const share = Math.min(this.#limitBytes / 16, FLIGHT_BYTES_MAX) / (driver.presence.members.length || 1)
@@ -150,8 +156,22 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     // A new state has its level only once its first entry is committed.
     const isExact = hasRule(machine.level, 'replicatedQuota')
     if (traitsOf(service).managesSpace && (isExact || isReady)) log.quotaIs(this.quota?.bytes, reports, voters, isExact)
+    const { dataLimit } = this.memory
+    const nextLimit = hasRule(machine.level, 'memoryCounts') || !this.stored ? undefined : (this.quota ?? dataLimit)
+    if (nextLimit !== undefined && isReady) log.nextCountIs(this.#nextCountBytes, nextLimit.bytes)
+    if (this.quota !== undefined && dataLimit?.nodeId === this.#nodeId) log.memoryIs(dataLimit.bytes, this.quota.bytes)
     this.#timer?.cancel()
-    if (reports.length > 0 || log.isPending) this.#timer = this.#context.timers.after(REVIEW_MS, this.review).unref()
+    if (reports.length > 0 || log.isPending || (nextLimit !== undefined && this.stored!.bytes > 0))
+      this.#timer = this.#context.timers.after(REVIEW_MS, this.review).unref()
+  }
+
+  /** The quota, or else what fits the memory. */
+  get dataLimit(): NodeLimit | undefined {
+    return this.quota ?? (hasRule(this.#options.machine.level, 'memoryCounts') ? this.memory.dataLimit : undefined)
+  }
+
+  get #limitBytes(): number {
+    return Math.min(this.dataLimit?.bytes ?? UNLIMITED, this.room?.bytes ?? UNLIMITED)
   }
 
   get #runningVoters(): readonly number[] {
@@ -201,6 +221,33 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     return this.#otherBytes + (this.stored?.bytes ?? 0) + this.admission.growthBytes
   }
 
+  get overheadBytes(): number {
+    return this.#options.machine.overhead?.bytes ?? 0
+  }
+
+  get #otherOverheadBytes(): number {
+    let bytes = 0
+    for (const other of this.#node.services.values()) if (other !== this) bytes += other.overheadBytes
+    return bytes
+  }
+
+  get #otherQuotaBytes(): number {
+    return Math.max(this.#localOtherBytes + this.#otherOverheadBytes, this.#reportedOtherBytes)
+  }
+
+  /** Like `#totalBytes`, with the overhead, which takes no disk space. */
+  get #usedQuotaBytes(): number {
+    return this.#otherQuotaBytes + (this.stored?.bytes ?? 0) + this.overheadBytes + this.admission.growthBytes
+  }
+
+  /** What the quota will count from feature level 6 on. */
+  get #nextCountBytes(): number {
+    let bytes = 0
+    for (const { stored } of this.#node.services.values())
+      bytes += (stored?.bytes ?? 0) + (stored?.overhead?.bytes ?? 0)
+    return bytes
+  }
+
   get #countedBytes(): number {
     return (this.stored?.bytes ?? 0) + (this.stored?.historyBytes?.() ?? 0)
   }
@@ -231,22 +278,29 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   /** Adds the quota to a command of ../../state/envelope.ts, so that it also holds against writes of other nodes. */
   withQuota(command: Uint8Array): Uint8Array {
     if (this.quota === undefined || !hasRule(this.#options.machine.level, 'replicatedQuota')) return command
-    return quotaCommand({ ...this.quota, otherBytes: this.#otherBytes }, command)
+    return quotaCommand({ ...this.quota, otherBytes: this.#otherQuotaBytes }, command)
   }
 
   /** Removes the optional data from a command that must not be refused, if that data does not fit. */
   fitted(command: Uint8Array): Uint8Array {
-    if (this.#limitBytes === UNLIMITED || this.#totalBytes + command.length <= this.#limitBytes) return command
-    return this.stored?.withoutOptionalData?.(command) ?? command
+    if (this.stored?.withoutOptionalData === undefined || this.#fits(command.length)) return command
+    return this.stored.withoutOptionalData(command)
+  }
+
+  #fits(bytes: number): boolean {
+    const { dataLimit, room } = this
+    if (dataLimit !== undefined && this.#usedQuotaBytes + bytes > dataLimit.bytes) return false
+    return room === undefined || this.#totalBytes + bytes <= room.bytes
   }
 
   growthOf(command: Uint8Array): number {
     if (this.#limitBytes === UNLIMITED) return 0
     // Far from the limit, the command need not be decoded.
-    if (this.#totalBytes + command.length + AMPLIFICATION_BYTES_MAX <= this.#limitBytes)
-      return command.length + ITEM_BYTES
+    if (this.#fits(command.length + AMPLIFICATION_BYTES_MAX)) return command.length + ITEM_BYTES
     try {
-      return Math.max(0, growthWithMark(this.stored!, command))
+      const growth = growthWithMark(this.stored!, command)
+      const overhead = this.dataLimit && this.#options.machine.overhead
+      return growth > 0 ? growth + (overhead?.growthOf(withoutMark(command)) ?? 0) : 0
     } catch {
       // The state machine reports a malformed command.
       return 0
@@ -254,13 +308,13 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   }
 
   refusalOf(command: Uint8Array, growth: number): Error | undefined {
-    if (this.#limitBytes === UNLIMITED) return undefined
-    const { quota, room } = this
-    const total = this.#totalBytes
-    if (total + Math.max(growth, command.length) <= this.#limitBytes) return undefined
+    if (this.#fits(Math.max(growth, command.length))) return undefined
+    const { quota, dataLimit, room } = this
+    const [total, used] = [this.#totalBytes, this.#usedQuotaBytes]
     const kind = this.stored!.kindOf?.(withoutMark(command))
     if (kind === 'essential') return undefined
-    if (growth > 0 && quota !== undefined && total + growth > quota.bytes) return quotaError(quota, growth, total)
+    if (growth > 0 && dataLimit !== undefined && used + growth > dataLimit.bytes)
+      return (quota === undefined ? memoryError : quotaError)(dataLimit, growth, used)
     if (room === undefined) return undefined
     // rule: keep-room-to-compact
     if (growth > 0 && total + growth > room.bytes) return this.#roomError(room, growth)

@@ -17,6 +17,8 @@ export class SpaceLog {
   #current = NO_QUOTA
   #changedAt = 0
   #wasFull = false
+  #wasAboveNextLimit = false
+  #wasAboveMemory = false
   #nextRefusalAt = Number.NEGATIVE_INFINITY
 
   constructor(context: ClusterContext) {
@@ -52,6 +54,21 @@ export class SpaceLog {
     this.#logged = line
     if (bytes !== undefined && others.length === 0 && isExact) this.#context.log('notice', line)
     else this.#context.alert('warning', line)
+  }
+
+  nextCountIs(bytes: number, limitBytes: number): void {
+    if (this.#wasAboveNextLimit || bytes <= limitBytes) return
+    this.#wasAboveNextLimit = true
+    const fact = `From feature level 6 on, the data counts as ${bytes} bytes, above the ${limitBytes} that the quota or the memory allows`
+    const advice = 'Delete data, or set a higher quota, before you finish the upgrade'
+    this.#context.alert('warning', `${fact}, so writes that add data will be refused. ${advice}.`)
+  }
+
+  memoryIs(dataBytes: number, quotaBytes: number): void {
+    if (this.#wasAboveMemory || quotaBytes <= dataBytes) return
+    this.#wasAboveMemory = true
+    const fact = `This node has the memory for ${dataBytes} bytes of data, but the quota is ${quotaBytes}`
+    this.#context.log('warning', `${fact}. Add memory or lower the quota, or the node may be killed.`)
   }
 
   volumeIs({ isFull, lacksInodes }: Volume): void {

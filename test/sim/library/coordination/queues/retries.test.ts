@@ -364,8 +364,8 @@ describe('random commands', () => {
         const call = (target: QueueTable) => (isLeaving ? target.left([owner]) : target.apply(bytes, owner))
         const result = call(table)
         assert.deepEqual(
-          [call(late), late.snapshot(), late.stored.bytes],
-          [result, table.snapshot(), table.stored.bytes],
+          [call(late), late.snapshot(), late.stored.bytes, late.stored.overhead.bytes, late.ticketMemory.bytes],
+          [result, table.snapshot(), table.stored.bytes, table.stored.overhead.bytes, table.ticketMemory.bytes],
         )
         assert.ok(table.stored.bytes + 60 + 80 * queueState(table, 'q').waiting.length >= table.snapshot().length)
         const effect = table.legacy.effect()

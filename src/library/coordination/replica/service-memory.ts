@@ -1,0 +1,120 @@
+// Keeps one service within the memory of its smallest replica. In: the memory that each replica announces in the
+// presence group, and commands before they are submitted. Out: refusals of large writes, and of new tickets and
+// sessions. Each has a budget of its own, and nothing that frees memory or renews a lease is refused.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { requestTooLarge } from '../../call-protocol/messages.js'
+import { encodeWith, tryDecodeWith, U53 } from '../../codecs/codecs.js'
+import { ClusterError, withFate } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { memoryOf, type NodeMemory, replicaBudgetsOf } from '../../core/node-memory.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
+import { MEMORY_NOTICE } from '../../replication/presence.js'
+import type { ConnectedMachine } from '../state/connections.js'
+import { growthWithMark, withoutMark } from '../state/holder-marks.js'
+import type { NodeLimit } from '../state/size-limit.js'
+import type { Owner } from '../state/tickets.js'
+
+export interface ServiceMemoryOptions {
+  readonly service: string
+  readonly machine: ConnectedMachine<unknown>
+  readonly driver: ReplicaDriver<unknown>
+  /** A replica has announced its memory. */
+  readonly changed: () => void
+  readonly refused: (error: Error) => void
+}
+
+type Budget = 'ticketBytes' | 'sessions'
+type Send = () => Promise<unknown>
+
+export class ServiceMemory {
+  /** The data of all services that fits the smallest replica. Undefined if none has a setting. */
+  dataLimit: NodeLimit | undefined
+  readonly #options: ServiceMemoryOptions
+  readonly #node: NodeMemory
+  readonly #byNode = new Map<number, number>()
+  readonly #inFlight = { ticketBytes: 0, sessions: 0 }
+  #isAnnounced = false
+
+  constructor(cluster: ClusterHandle, options: ServiceMemoryOptions) {
+    this.#options = options
+    this.#node = memoryOf(cluster)
+    if (Number.isFinite(this.#node.bytes)) this.#byNode.set(cluster.nodeId, this.#node.bytes)
+    options.driver.presence.memory = {
+      onNotice: ({ nodeId }, notice) => {
+        const bytes = tryDecodeWith(U53, notice)
+        if (bytes === undefined || bytes === this.#byNode.get(nodeId)) return
+        this.#byNode.set(nodeId, bytes)
+        options.changed()
+      },
+      onMembers: event => {
+        if (event.type === 'membership' && event.joined.length > 0) this.#isAnnounced = false
+      },
+    }
+  }
+
+  review(): void {
+    const { presence, algorithm } = this.#options.driver
+    if (!this.#isAnnounced && Number.isFinite(this.#node.bytes)) {
+      this.#isAnnounced = true
+      presence.notify(encodeWith(U53, this.#node.bytes), MEMORY_NOTICE).catch(() => {
+        this.#isAnnounced = false
+      })
+    }
+    // A stopped voter still counts, because it must load what is written meanwhile.
+    const counts = (node: number): unknown =>
+      algorithm.voters?.includes(node) || presence.members?.some(({ nodeId }) => nodeId === node)
+    const [smallest] = [...this.#byNode].filter(([node]) => counts(node)).sort((a, b) => a[1] - b[1])
+    this.dataLimit = smallest && { nodeId: smallest[0], bytes: replicaBudgetsOf(smallest[1]).dataBytes }
+    this.#node.smallestIs(this.#options.service, smallest?.[1])
+  }
+
+  /** Calls `send` for a command of the service, or throws. */
+  admit(command: Uint8Array, owner: Owner | undefined, send: Send): Promise<unknown> {
+    if (this.dataLimit === undefined) return send()
+    const { stored, ticketMemory } = this.#options.machine
+    const { requestBytes } = this.#node.shared
+    if (
+      command.length > requestBytes &&
+      stored &&
+      (stored.kindOf?.(withoutMark(command)) === 'value' || growthWithMark(stored, command) > 0)
+    )
+      this.#refuse(requestTooLarge(command.length, requestBytes))
+    const growth = ticketMemory?.growthOf(command)
+    if (!growth) return send()
+    const { bytes } = ticketMemory!
+    if (!this.#fits('ticketBytes', bytes + growth) && owner && ticketMemory!.isRepeated(command, owner)) return send()
+    return this.#spend('ticketBytes', bytes, growth, send)
+  }
+
+  /** Calls `send` for a command that opens a session, or throws. */
+  admitSession(send: Send): Promise<unknown> {
+    return this.dataLimit === undefined ? send() : this.#spend('sessions', this.#options.machine.sessions.size, 1, send)
+  }
+
+  #fits(budget: Budget, amount: number): boolean {
+    return amount + this.#inFlight[budget] <= this.#node.shared[budget]
+  }
+
+  #spend(budget: Budget, used: number, growth: number, send: Send): Promise<unknown> {
+    if (!this.#fits(budget, used + growth)) {
+      const max = this.#node.shared[budget]
+      const what = budget === 'sessions' ? budget : 'bytes of granted and waiting requests'
+      const limit = `the memory of node ${this.dataLimit!.nodeId} allows at most ${max} ${what}`
+      const message = `${limit} in the service '${this.#options.service}'; end some, or add memory`
+      this.#refuse(withFate(new ClusterError(CsError.NO_RESOURCES, message), 'no'))
+    }
+    const result = send()
+    const settled = (): void => {
+      this.#inFlight[budget] -= growth
+    }
+    this.#inFlight[budget] += growth
+    result.then(settled, settled)
+    return result
+  }
+
+  #refuse(error: Error): never {
+    this.#options.refused(error)
+    throw error
+  }
+}

@@ -1,0 +1,143 @@
+// The limits that follow from the memory of the nodes. `npm run campaign memory` measures whether they suffice.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { describe, it, type TestContext } from 'node:test'
+import { ClientListener } from '../../../../src/library/access/listener.js'
+import { CallClient } from '../../../../src/library/call-protocol/client.js'
+import type { Cluster } from '../../../../src/library/cluster/cluster.js'
+import { LockKind } from '../../../../src/library/coordination/locks/kind.js'
+import { locksOf } from '../../../../src/library/coordination/locks/replica.js'
+import { spaceOf } from '../../../../src/library/coordination/replica/disk/service-space.js'
+import { HOLD_VARIABLE } from '../../../../src/library/coordination/replica/level-hold.js'
+import { memoryOf, replicaBudgetsOf } from '../../../../src/library/core/node-memory.js'
+import { isStored, onSmallVolumes } from '../../../support/coordination/full-volumes.js'
+import { eventually } from '../../../support/processes/eventually.js'
+
+const MIB = 2 ** 20
+const [ONE, THREE] = [[MIB], [MIB, MIB, MIB]]
+const SMALL = replicaBudgetsOf(128 * MIB)
+const TOO_BIG = { code: 'CS_ERR_TOO_BIG', applied: 'no' }
+const FULL = { code: 'CS_ERR_NO_RESOURCES', message: /memory/ }
+
+async function listen(t: TestContext, node: Cluster) {
+  const folder = mkdtempSync(`${tmpdir()}/memory-`)
+  t.after(() => rmSync(folder, { recursive: true }))
+  await ClientListener.start(node, { socket: `${folder}/socket` })
+  return () => {
+    const client = new CallClient(`${folder}/socket`)
+    client.onEvent = ({ event }) => event === 'closing' && client.close()
+    return client
+  }
+}
+
+async function countStored(length: number, write: (i: number) => Promise<unknown>) {
+  return (await Promise.all(Array.from({ length }, (_, i) => isStored(write(i))))).filter(Boolean).length
+}
+
+describe('the memory of the smallest node', { timeout: 120_000 }, () => {
+  it('limits requests on all nodes, until it returns with more', t => {
+    const memories = [4096, 4096, 128]
+    return onSmallVolumes({ sizes: THREE, memories }, async ({ cluster }) => {
+      const node = cluster.node(1)
+      const value = new Uint8Array(SMALL.requestBytes)
+      await node.map('m').set('k', 1)
+      await assert.rejects(node.queue('q', { bytes: true }).put(value), TOO_BIG)
+      const client = (await listen(t, node))()
+      const set = () => client.call('map.set', { map: 'm', key: 'k', value })
+      // Before the server's hello, the client does not know the limit.
+      await assert.rejects(set(), TOO_BIG)
+      await cluster.node(3).close()
+      await cluster.advance(5000)
+      await client.call('ping')
+      await assert.rejects(set(), TOO_BIG)
+      assert.ok(client.socket.bytesWritten < 2 * value.length)
+      memories[2] = 4096
+      await cluster.restart(3)
+      await cluster.advance(1000)
+      await client.call('ping')
+      await client
+        .call('map.has', { map: 'm', key: 'k', value })
+        .catch(({ code }) => assert.equal(code, 'CS_ERR_INVALID_PARAM'))
+    })
+  })
+
+  it('gives data, locks, workers and watches a budget each, and lets a new client delete', t =>
+    onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
+      const node = cluster.node(1)
+      const connect = await listen(t, node)
+      const long = (i: number) => `${i}`.padEnd(MIB / 2)
+      const set = (i: number) => node.map('m', { bytes: true }).set(`${i}`, new Uint8Array(MIB))
+      assert.equal(await cluster.advanceUntil(countStored(17, set)), 15)
+      await assert.rejects(cluster.advanceUntil(set(17)), FULL)
+
+      const first = await cluster.advanceUntil(node.lock(long(9)))
+      assert.equal(await cluster.advanceUntil(countStored(3, i => node.lock(long(i)))), 1)
+      await first.release()
+      const client = connect()
+      await client.call('service.attach', { service: 'locks' })
+      const lock = { kind: LockKind.LOCK, name: long(8), isShared: false, mayWait: true, pid: 1, ttlMs: 0 }
+      for (const number of [1, 1]) await client.call('lock.request', { ...lock, number })
+      await assert.rejects(client.call('lock.request', { ...lock, number: 2 }), FULL)
+      await assert.rejects(Promise.all(Array.from({ length: 6 }, (_, i) => node.queue(long(i)).take())), FULL)
+
+      const watch = () => client.call('map.watch', { map: 'w', prefix: long(0) })
+      const { handle } = await watch()
+      for (let i = 0; i < 6; i++) await watch()
+      await assert.rejects(watch(), FULL)
+      await client.call('close', { handle })
+      await watch()
+
+      const late = connect()
+      await late.call('session.open', { service: 'maps', leaseMs: 10_000 })
+      await late.send({ call: 'map.delete', args: { map: 'm', key: '0' }, sequence: 1 })
+      await cluster.advanceUntil(set(17))
+      client.close()
+      await eventually('the release', () => memoryOf(node).watchBytes === 0)
+    }))
+
+  it('limits new sessions, and lets the others resume', () =>
+    onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
+      await cluster.advanceUntil(cluster.node(1).lock('l'))
+      const replica = locksOf(cluster.node(1)).replica.clients.replica!
+      const terms = { credentialId: '', credentialName: '', label: '', leaseMs: 9000, maxLeaseMs: 9000 }
+      const open = (id: number) => replica.submitForSessions({ kind: 'open', id, ...terms })
+      assert.equal(await cluster.advanceUntil(countStored(SMALL.sessions + 1, open)), SMALL.sessions)
+      await replica.submitForSessions({ kind: 'resume', id: 1, epoch: 1, credentialId: '' })
+    }))
+
+  it('gives way to a quota, with a warning', () =>
+    onSmallVolumes({ sizes: ONE, memories: [128], quotas: [64 * MIB] }, async ({ cluster, lines }) => {
+      await cluster.node(1).map('m').set('k', 1)
+      assert.equal(spaceOf(cluster.node(1)).services.get('maps')!.dataLimit!.bytes, 64 * MIB)
+      assert.match(lines.join(), /has the memory for 16777216 bytes of data, but the quota is 67108864/)
+    }))
+})
+
+describe('the quota', { timeout: 120_000 }, () => {
+  it('counts each queue and map, exactly, for writers on all nodes', () =>
+    onSmallVolumes({ sizes: THREE, quotas: [20_000] }, async ({ cluster }) => {
+      const on = (i: number) => cluster.nodes[i % 3]!
+      const fill = (write: (i: number) => Promise<unknown>) => cluster.advanceUntil(countStored(90, i => write(10 + i)))
+      assert.equal(await fill(i => on(i).queue(`${i}`).put(1)), Math.floor(20_000 / (131 + 2050)))
+      await fill(i => on(i).queue(`${i}`).clear())
+      assert.equal(await fill(i => on(i).map(`${i}`).set('k', 1)), Math.floor(20_000 / (132 + 132)))
+    }))
+
+  it('reports the new count before the switch, and then opens a state above it', t => {
+    process.env[HOLD_VARIABLE] = '5'
+    t.after(() => delete process.env[HOLD_VARIABLE])
+    return onSmallVolumes({ sizes: ONE, quotas: [20_000] }, async ({ cluster, lines }) => {
+      const queue = (i: number) => cluster.node(1).queue(`${10 + i}`)
+      assert.equal(await cluster.advanceUntil(countStored(20, i => queue(i).put(1))), 20)
+      await cluster.advance(2000)
+      assert.match(lines.join(), /From feature level 6 on, the data counts as 43620 bytes, above the 20000/)
+      await cluster.advanceUntil(cluster.node(1).finalizeUpgrade())
+      await cluster.restart(1)
+      assert.equal(await cluster.advanceUntil(isStored(queue(0).put(1))), false)
+      for (let i = 0; i < 12; i++) await (await queue(i).take()).done()
+      await queue(0).put(1)
+    })
+  })
+})
