@@ -17,6 +17,8 @@ export interface EtcdServers {
   readonly addresses: readonly string[]
   /** Resolves with the address of the leader, once there is one. */
   leader(): Promise<string>
+  /** Starts the server with that index after it has exited. */
+  startAgain(index: number): void
   /** Removes a member and its data. The result adds it again, and resolves when it serves a linearizable read. */
   remove(address: string): Promise<() => Promise<void>>
 }
@@ -78,6 +80,9 @@ export function startEtcd(
   return {
     processes,
     addresses: clients,
+    startAgain(index) {
+      processes[index] = start(IDS[index]!)
+    },
     async remove(address) {
       const i = clients.indexOf(address)
       const id = IDS[i]!

@@ -1,14 +1,13 @@
 // Compares clients over TLS with those of etcd: three servers each, on one disk, with encrypted traffic between them.
 // Then it measures what idle sessions cost a node. See store.ts for the prerequisites.
 
-import { type ChildProcess, fork, spawn } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { fork } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { makeSecrets } from '../test/support/access/secrets.js'
 import { refuse, wholeNumber } from './command-line.js'
-import { startEtcd } from './etcd.js'
 import type { ClientLoad, ClientReading } from './network-client-process.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
@@ -17,9 +16,9 @@ import { expectQuiet } from './quiet.js'
 import { median, memoryKibibytes, processorSeconds } from './readings.js'
 import { recordTable } from './record.js'
 import { checkDirectory, DISK, end, etcdBlocker } from './store.js'
+import { startTlsServers, type TlsServers } from './tls-servers.js'
 
 const CLIENT = fileURLToPath(new URL('./network-client-process.js', import.meta.url))
-const NODE = fileURLToPath(new URL('../../bin/corosync-node', import.meta.url))
 const IDS = [1, 2, 3]
 const CLIENTS = 64
 const PHASES = ['just started', 'warm', 'steady']
@@ -31,12 +30,7 @@ const STEADY_PASSES = 3
 type System = ClientLoad['system']
 type Run = (load: Pick<ClientLoad, 'kind' | 'clients' | 'seconds'> & Partial<ClientLoad>) => Promise<ClientReading>
 
-interface Started {
-  readonly processes: readonly ChildProcess[]
-  readonly addresses: readonly string[]
-}
-
-interface Running extends Started {
+interface Running extends TlsServers {
   readonly run: Run
 }
 
@@ -61,33 +55,9 @@ await expectQuiet(options.write)
 
 const folder = mkdtempSync(join(options.directory, 'corosync-clients-'))
 const secrets = makeSecrets(join(folder, 'secrets'), ['localhost'])
-const { secretsDir } = secrets.listen
-let port = 21_000 + Math.floor(Math.random() * 4000)
-
-function startOurs(directory: string): Started {
-  const addresses = IDS.map(id => `127.0.0.1:${port + id}`)
-  const start = (id: number): ChildProcess => {
-    const args = [
-      ...['--node-id', `${id}`, '--nodes', IDS.map(each => `127.0.0.${each}`).join(), '--ring-port', `${port}`],
-      ...['--state-dir', join(directory, `${id}`), '--secrets-dir', secretsDir, '--listen', addresses[id - 1]!],
-      ...['--max-lease', `${leaseSeconds}`],
-    ]
-    return spawn(process.execPath, [NODE, ...args], { stdio: 'ignore' })
-  }
-  return { addresses, processes: IDS.map(start) }
-}
 
 async function withSystem<Result>(system: System, use: (running: Running) => Promise<Result>): Promise<Result> {
-  port += 100
-  const directory = join(folder, `${port}`)
-  mkdirSync(directory)
-  const tls = {
-    cert: join(secretsDir, 'server.crt'),
-    key: join(secretsDir, 'server.key'),
-    ca: join(folder, 'secrets', 'ca.crt'),
-  }
-  const etcd = system === 'etcd' ? startEtcd(directory, port, tls) : undefined
-  const started = etcd ?? startOurs(directory)
+  const started = startTlsServers(system, folder, leaseSeconds)
   const client = fork(CLIENT)
   const exit = new Promise<never>((_, reject) => client.once('exit', () => reject(new Error('the client has exited'))))
   const run: Run = load => {
@@ -95,7 +65,7 @@ async function withSystem<Result>(system: System, use: (running: Running) => Pro
     return new Promise(resolve => client.once('message', resolve))
   }
   try {
-    return await Promise.race([exit, Promise.resolve(etcd?.leader()).then(() => use({ ...started, run }))])
+    return await Promise.race([exit, Promise.resolve(started.leader?.()).then(() => use({ ...started, run }))])
   } finally {
     await Promise.all([client, ...started.processes].map(child => end(child)))
   }

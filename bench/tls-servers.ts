@@ -1,0 +1,54 @@
+// Starts three servers on loopback, ours or etcd's, with TLS for clients and encrypted traffic between them. In: a
+// folder, and its secrets. Out: addresses and processes, which the caller must stop.
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { closeSync, mkdirSync, openSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { startEtcd } from './etcd.js'
+
+const NODE = fileURLToPath(new URL('../../bin/corosync-node', import.meta.url))
+const IDS = [1, 2, 3]
+
+export interface TlsServers {
+  readonly processes: readonly ChildProcess[]
+  readonly addresses: readonly string[]
+  /** Starts the server with that index after it has exited. */
+  startAgain(index: number): void
+  leader?(): Promise<string>
+}
+
+let lastPort = 21_000 + Math.floor(Math.random() * 4000)
+
+/** The secrets are in `secrets` below the folder. Our nodes log to `nodes.log` there. */
+export function startTlsServers(system: 'ours' | 'etcd', folder: string, maxLeaseSeconds: number): TlsServers {
+  lastPort += 100
+  const port = lastPort
+  const directory = join(folder, `${port}`)
+  const secrets = join(folder, 'secrets', 'node')
+  mkdirSync(directory)
+  if (system === 'etcd') {
+    const ca = join(folder, 'secrets', 'ca.crt')
+    return startEtcd(directory, port, { cert: join(secrets, 'server.crt'), key: join(secrets, 'server.key'), ca })
+  }
+  const addresses = IDS.map(id => `127.0.0.1:${port + id}`)
+  const start = (id: number): ChildProcess => {
+    const args = [
+      ...['--node-id', `${id}`, '--nodes', IDS.map(each => `127.0.0.${each}`).join(), '--ring-port', `${port}`],
+      ...['--state-dir', join(directory, `${id}`), '--secrets-dir', secrets, '--listen', addresses[id - 1]!],
+      ...['--max-lease', `${maxLeaseSeconds}`],
+    ]
+    const log = openSync(join(folder, 'nodes.log'), 'a')
+    const child = spawn(process.execPath, [NODE, ...args], { stdio: ['ignore', log, log] })
+    closeSync(log)
+    return child
+  }
+  const processes = IDS.map(start)
+  return {
+    addresses,
+    processes,
+    startAgain(index) {
+      processes[index] = start(IDS[index]!)
+    },
+  }
+}
