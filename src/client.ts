@@ -38,6 +38,7 @@ export {
   ClusterError,
   CommandOutdatedError,
   NoQuorumError,
+  OverloadedError,
   OwnershipLostError,
   QueueFullError,
   ResultUnknownError,

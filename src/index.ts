@@ -75,6 +75,7 @@ export {
   EngineError,
   NoQuorumError,
   NotJoinedError,
+  OverloadedError,
   OwnershipLostError,
   QueueFullError,
   ReplicaFilesError,

@@ -52,6 +52,8 @@ export class CallClient {
   readonly name: string
   /** Grows while long frames travel in either direction, which delays other replies. */
   transfers = 0
+  /** The size of all requests so far. */
+  sentBytes = 0
   readonly socket: Socket
   /**
    * Resolves with the server's `hello`. Rejects with CS_ERR_NOT_SUPPORTED if the server is of an older release, and
@@ -144,6 +146,7 @@ export class CallClient {
         )
       }
       this.socket.write(frame)
+      this.sentBytes += frame.length
       this.#pending.set(id, { resolve, reject })
     })
   }

@@ -145,6 +145,22 @@ export class NoQuorumError extends ClusterError {
 }
 
 /**
+ * The servers have more calls than they can complete in time. The command was not applied. It extends the error that
+ * earlier releases gave in this case, so code that retries after a NoQuorumError keeps working.
+ */
+export class OverloadedError extends NoQuorumError {
+  constructor(reason: string) {
+    super(0, 0, reason)
+    this.message = `${reason}${NOT_APPLIED}`
+    Error.captureStackTrace(this, OverloadedError)
+  }
+
+  override get reason(): string {
+    return this.message.slice(0, -NOT_APPLIED.length)
+  }
+}
+
+/**
  * A membership change or a loss of quorum interrupted the command, and its result is unknown. `applied` is `yes` if the
  * command was applied, and `unknown` if it was applied at most once.
  */
@@ -244,6 +260,7 @@ keepErrorNames({
   ConnectionLostError,
   DeliveryUnknownError,
   NoQuorumError,
+  OverloadedError,
   ResultUnknownError,
   CommandOutdatedError,
   WriteSkippedError,

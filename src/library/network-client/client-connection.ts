@@ -198,6 +198,7 @@ export class ClientConnection {
     const session = this.#services.get(service)?.session
     if (message.event === 'tickets') session?.ticketsChanged(message)
     else if (message.event === 'blocked') session?.blocked(message.reason)
+    else if (message.event === 'overloaded') session?.overloaded(message.window)
     else if (message.event === 'stateLost') this.#stateLost(service, message.message)
   }
 

@@ -13,6 +13,7 @@ import {
   ClusterError,
   ConnectionLostError,
   NoQuorumError,
+  OverloadedError,
   quorumFailureOf,
   ResultUnknownError,
   SessionExpiredError,
@@ -21,6 +22,7 @@ import {
 import type { Timer, Timers } from '../core/timers.js'
 import { CallQueue, type QueuedCall, type QueueTerms } from './call-queue.js'
 import type { OwnershipPeriods } from './ownership-periods.js'
+import { SendWindow } from './send-window.js'
 import { SessionLease } from './session-lease.js'
 
 /** Silence is counted in ticks, so that a blocked event loop is not mistaken for a frozen server. */
@@ -30,8 +32,8 @@ const PROBE_MS = 500
 /** After this much silence during a heartbeat, the client moves. It grows while no server does better. */
 const MOVE_MS = 1500
 const BACKOFF_MAX = 4
-/** A heartbeat must not wait behind more unsent bytes than this. */
-const UNSENT_BYTES_MAX = 1 << 20
+/** An overloaded server gets no new call that has used more of its timeout: the result would come too late. */
+const SENDABLE_AGE = 0.75
 /** With a shorter lease, the server's batching would take too much of it. */
 const BATCHED_LEASE_MIN_MS = 8000
 
@@ -65,6 +67,7 @@ interface Connection {
   expectsEvents: boolean
   silentMs: number
   transfers: number
+  readonly window: SendWindow
   readonly tickets: ShortLivedMap<number, ClientTicket>
 }
 
@@ -181,7 +184,8 @@ export class ServiceSession {
 
   connected(client: CallClient): void {
     const flags = { hasHeartbeat: false, expectsEvents: false, silentMs: 0, transfers: 0 }
-    this.#connection = { client, state: 'joining', reason: undefined, ...flags, tickets: new ShortLivedMap() }
+    const window = new SendWindow(this.#options.timers)
+    this.#connection = { client, window, state: 'joining', reason: undefined, ...flags, tickets: new ShortLivedMap() }
     this.#calls.rewind()
     // The first call decides whether a session is needed.
     queueMicrotask(() => this.#continue())
@@ -212,6 +216,10 @@ export class ServiceSession {
     if (connection === undefined) return
     connection.reason = reason
     this.#heartbeat(connection)
+  }
+
+  overloaded(window: number): void {
+    this.#connection?.window.advise(window)
   }
 
   /** A stream has delivered events. If it stops, the client must move before the history has passed it. */
@@ -254,7 +262,7 @@ export class ServiceSession {
         this.#heartbeat(connection)
         return
       }
-      if (calls.inFlight > 0 && connection.client.socket.writableLength > UNSENT_BYTES_MAX) return
+      if (!connection.window.hasRoom(calls.inFlight)) return
       if (calls.inFlight > 0) connection.client.batch()
       calls.advance()
       this.#send(connection, call)
@@ -264,8 +272,14 @@ export class ServiceSession {
   async #send(connection: Connection, call: QueuedCall): Promise<void> {
     const session = this.#session
     const sentAt = this.#options.timers.now()
+    const { client, window } = connection
+    let bytes = 0
     try {
-      const result = await call.send(call)
+      const { sentBytes } = client
+      const reply = call.send(call)
+      bytes = client.sentBytes - sentBytes
+      window.bytes += bytes
+      const result = await reply
       // A repeated write may get its stored result, which renews nothing.
       if (call.sequence > 0 && call.attempts === 1 && session === this.#session) this.lease.renewed(sentAt)
       if (call.sequence > 0) connection.silentMs = 0
@@ -278,6 +292,8 @@ export class ServiceSession {
     }
     if (connection !== this.#connection) return
     this.#calls.inFlight--
+    window.bytes -= bytes
+    window.replied()
     this.#continue()
   }
 
@@ -394,8 +410,10 @@ export class ServiceSession {
     const { lease } = this
     this.#isTicking = false
     lease.review()
+    this.#shedLoad()
     this.#calls.reject(call => this.#timeoutOf(call), timers.now() - timeoutMs)
     const connection = this.#connection
+    connection?.window.shrinkTo(this.#calls.size)
     const dueMs = Math.ceil(this.#heartbeatDueAt - timers.now())
     if (connection?.hasHeartbeat) this.#awaitHeartbeat(connection)
     else if (connection !== undefined && dueMs <= 0) this.#heartbeat(connection, true)
@@ -421,10 +439,25 @@ export class ServiceSession {
       this.#fail(connection, new Error(connection.reason ?? `no reply for ${connection.silentMs} ms`))
   }
 
+  get #overload(): string | undefined {
+    const connection = this.#connection
+    if (!connection?.window.isOverloaded) return undefined
+    return `the service '${this.#options.service}' is overloaded at ${connection.client.name}`
+  }
+
+  #shedLoad(): void {
+    const overload = this.#overload
+    if (overload === undefined) return
+    const { timers, timeoutMs } = this.#options
+    const error = new OverloadedError(`${overload}, and would not complete the call within ${timeoutMs} ms`)
+    this.#calls.reject(({ attempts }) => (attempts === 0 ? error : undefined), timers.now() - SENDABLE_AGE * timeoutMs)
+  }
+
   #timeoutOf(call: QueuedCall): Error {
     const { timeoutMs, reasons } = this.#options
-    const reason = `no server has completed the call within ${timeoutMs} ms (${this.blockingReason ?? reasons()})`
-    return mayBeApplied(call) ? new ResultUnknownError('unknown', reason) : new NoQuorumError(0, 0, reason)
+    const reason = `no server has completed the call within ${timeoutMs} ms (${this.blockingReason ?? this.#overload ?? reasons()})`
+    if (mayBeApplied(call)) return new ResultUnknownError('unknown', reason)
+    return this.#overload === undefined ? new NoQuorumError(0, 0, reason) : new OverloadedError(reason)
   }
 }
 

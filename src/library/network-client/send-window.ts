@@ -1,0 +1,46 @@
+// How much a client may have in flight to one service on one connection. In: replies, and the advice of an overloaded
+// server. Out: whether to send another call. The rest waits in the client, where it costs the servers no memory, delays
+// no heartbeat, and can fail with a known result.
+
+import type { Timers } from '../core/timers.js'
+
+/** A burst starts with this many calls, and doubles with each round trip, like TCP's slow start. */
+export const START_CALLS = 64
+/** Twice what a server executes at once. More would only make it stop reading, which delays renewals. */
+export const WINDOW_BYTES = 1 << 20
+/** Advice expires unless the server repeats it. */
+const ADVICE_MS = 1000
+
+export class SendWindow {
+  /** The size of the requests in flight. */
+  bytes = 0
+  readonly #timers: Timers
+  #calls = START_CALLS
+  #advisedAt = Number.NEGATIVE_INFINITY
+
+  constructor(timers: Timers) {
+    this.#timers = timers
+  }
+
+  get isOverloaded(): boolean {
+    return this.#timers.now() - this.#advisedAt < ADVICE_MS
+  }
+
+  hasRoom(callsInFlight: number): boolean {
+    return callsInFlight === 0 || (callsInFlight < this.#calls && this.bytes < WINDOW_BYTES)
+  }
+
+  advise(calls: number): void {
+    this.#calls = calls
+    this.#advisedAt = this.#timers.now()
+  }
+
+  replied(): void {
+    if (!this.isOverloaded) this.#calls++
+  }
+
+  /** Call it periodically: a window that is not used says nothing about what the server can take. */
+  shrinkTo(pendingCalls: number): void {
+    if (!this.isOverloaded) this.#calls = Math.max(START_CALLS, Math.min(this.#calls, 2 * pendingCalls))
+  }
+}

@@ -1,0 +1,66 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { NoQuorumError } from '../../../../src/library/core/errors.js'
+import { SYSTEM_TIMERS } from '../../../../src/library/core/timers.js'
+import { OwnershipPeriods } from '../../../../src/library/network-client/ownership-periods.js'
+import { START_CALLS, WINDOW_BYTES } from '../../../../src/library/network-client/send-window.js'
+import { ServiceSession } from '../../../../src/library/network-client/service-session.js'
+import { VirtualClock } from '../../../../src/testing/virtual-clock.js'
+
+/** A session with 1000 pending writes, whose server answers heartbeats at once. */
+async function flooded(requestBytes = 100) {
+  const clock = new VirtualClock()
+  const timers = { ...SYSTEM_TIMERS, now: () => clock.nowMs, after: clock.after.bind(clock) }
+  const options = { service: 'maps', timers, leaseMs: 20_000, timeoutMs: 8000, label: '', reasons: () => '' }
+  const session = new ServiceSession(
+    { ...options, periods: new OwnershipPeriods() },
+    { readyChanged() {}, ticketChanged() {}, expired() {}, stateSeen() {} },
+  )
+  const inFlight: ((result: object) => void)[] = []
+  const server = {
+    name: 'node1',
+    sentBytes: 0,
+    batch() {},
+    async send({ call }: { call: string }) {
+      if (call !== 'map.set') return call === 'session.open' ? { session: 1, leaseMs: 20_000 } : {}
+      server.sentBytes += requestBytes
+      return new Promise(resolve => inFlight.push(resolve))
+    },
+  }
+  session.connected(server as never)
+  const errors = new Set<Error>()
+  for (let i = 0; i < 1000; i++) session.write('map.set', {}).catch(error => errors.add(error))
+  const roundTrip = async () => {
+    clock.moveTo(clock.nowMs + 250)
+    for (const reply of inFlight.splice(0)) reply({})
+    await new Promise(setImmediate)
+    return inFlight.length
+  }
+  await roundTrip()
+  return { session, inFlight, errors, roundTrip }
+}
+
+describe('the window of a client', () => {
+  it('doubles with each round trip, except for a second after advice', async () => {
+    const { session, inFlight, roundTrip } = await flooded()
+    const sizes = [inFlight.length, await roundTrip()]
+    session.overloaded(4)
+    while (sizes.length < 6) sizes.push(await roundTrip())
+    assert.deepEqual(sizes, [START_CALLS, 2 * START_CALLS, 4, 4, 4, 2 * START_CALLS])
+  })
+
+  it('has few large requests', async () => {
+    assert.equal(await (await flooded(WINDOW_BYTES / 2)).roundTrip(), 2)
+  })
+
+  it('leaves no write of an overload with an unknown result', async () => {
+    const { session, errors, roundTrip } = await flooded()
+    do session.overloaded(4)
+    while ((await roundTrip()) > 0)
+    assert(errors.size > 0)
+    for (const error of errors) {
+      assert(error instanceof NoQuorumError)
+      assert.match(error.stack!, /^OverloadedError: the service 'maps' is overloaded at node1.* not applied/)
+    }
+  })
+})
