@@ -41,6 +41,8 @@ interface Handshake {
   socket: Socket
   state: 'silent' | 'queued' | 'reading' | 'verifying' | 'refused'
   sweeps: number
+  /** What has arrived while it is queued. */
+  readonly chunks: Buffer[]
 }
 
 /** Undefined if more bytes are needed. Throws a RangeError for anything but the greeting and a token. */
@@ -75,7 +77,7 @@ export class TcpHandshakes {
   add(tcp: Socket): void {
     if (this.count >= this.#options.unauthenticatedMax) this.#makeRoom()
     const address = tcp.remoteAddress ?? 'an unknown address'
-    const handshake: Handshake = { tcp, address, socket: tcp, state: 'silent', sweeps: 0 }
+    const handshake: Handshake = { tcp, address, socket: tcp, state: 'silent', sweeps: 0, chunks: [] }
     this.#byAddress.set(address, (this.#byAddress.get(address) ?? new Set<Handshake>()).add(handshake))
     this.count++
     this.#sweeper ??= setInterval(() => this.#sweep(), this.#options.handshakeMs / SWEEPS_MAX).unref()
@@ -108,7 +110,9 @@ export class TcpHandshakes {
       this.#refuse(handshake, { kind: 'handshake', reason: 'this port requires TLS' })
       return
     }
-    handshake.tcp.pause().unshift(chunk)
+    handshake.chunks.push(chunk)
+    // A client that waits also tries other servers. Only reading reveals that it has left, which saves the handshake.
+    handshake.tcp.on('data', more => this.#dropIfLarge(handshake) || handshake.chunks.push(more))
     handshake.state = 'queued'
     this.#queued.add(handshake)
     this.#nextTurn ??= setImmediate(() => this.#startQueued())
@@ -119,12 +123,16 @@ export class TcpHandshakes {
     for (const handshake of this.#queued) {
       if (started++ === STARTS_PER_TURN) break
       this.#queued.delete(handshake)
-      if (!handshake.tcp.destroyed && !this.#dropIfLarge(handshake)) this.#startTls(handshake)
+      if (handshake.tcp.readable && !this.#dropIfLarge(handshake)) this.#startTls(handshake)
     }
     this.#nextTurn = this.#queued.size > 0 ? setImmediate(() => this.#startQueued()) : undefined
   }
 
   #startTls(handshake: Handshake): void {
+    handshake.tcp
+      .pause()
+      .removeAllListeners('data')
+      .unshift(Buffer.concat(handshake.chunks.splice(0)))
     const socket = new TLSSocket(handshake.tcp, { isServer: true, secureContext: this.#options.secureContext() })
     handshake.socket = socket
     handshake.sweeps = 0
