@@ -178,6 +178,7 @@ export class CallDispatcher {
   }
 
   get #isAhead(): boolean {
+    if (this.#session.isBacklogged()) return true
     return Math.max(this.#socket.writableLength, this.#recent.bytes) >= this.#options.memory.own.pauseBytes
   }
 

@@ -87,6 +87,8 @@ export class CallSession implements CallSessionOptions {
   readonly drained: CallSessionOptions['drained']
   readonly frames: CallSessionOptions['frames']
   readonly acceptPosts: CallSessionOptions['acceptPosts']
+  /** While this returns true, no further request is read. It is asked again after each reply, and every second. */
+  isBacklogged: () => boolean = () => false
   readonly #handles = new Map<number, SessionResource>()
   readonly #states = new Map<string, SessionResource>()
   #lastHandle = 0

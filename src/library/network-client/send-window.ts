@@ -2,10 +2,9 @@
 // server. Out: whether to send another call. The rest waits in the client, where it costs the servers no memory, delays
 // no heartbeat, and can fail with a known result.
 
+import { START_CALLS } from '../coordination/common/session-protocol.js'
 import type { Timers } from '../core/timers.js'
 
-/** A burst starts with this many calls, and doubles with each round trip, like TCP's slow start. */
-export const START_CALLS = 64
 /** Twice what a server executes at once. More would only make it stop reading, which delays renewals. */
 export const WINDOW_BYTES = 1 << 20
 /** Advice expires unless the server repeats it. */

@@ -13,6 +13,8 @@ export const HEARTBEAT_BATCH_MS = 500
 const EARLY_MS = 10
 /** A client sends this long before a batch, which allows for the network and for an offset of its clock. */
 const TRAVEL_MS = 350
+/** A burst starts with this many calls, and doubles with each round trip, like TCP's slow start. */
+export const START_CALLS = 64
 export const LABEL_LENGTH_MAX = 128
 export const GRANTS_PAUSED = 'no lock is granted until holders from before a restart have timed out'
 /** Starts the reason of a server that refuses a connection for lack of a majority. The others may have one. */

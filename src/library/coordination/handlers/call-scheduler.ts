@@ -6,7 +6,7 @@ import { Fifo } from '../../../base/fifo.js'
 import type { CallSession } from '../../call-protocol/session.js'
 import { FeatureKey } from '../../core/context.js'
 import { EXECUTING_CALLS_MAX } from '../common/call-protocol.js'
-import type { SessionEvent } from '../common/session-protocol.js'
+import { type SessionEvent, START_CALLS } from '../common/session-protocol.js'
 import { commandLimitOf } from '../replica/local-replica.js'
 import { costOfCall, type LoadSource, ServiceLoad } from './service-load.js'
 
@@ -26,6 +26,11 @@ export interface ScheduledCall {
   readonly bytes?: number | undefined
 }
 
+interface WaitingCall {
+  readonly call: ScheduledCall
+  readonly resolve: (result: unknown) => void
+}
+
 export class CallScheduler {
   attachedService: string | undefined
   readonly #session: CallSession
@@ -38,6 +43,10 @@ export class CallScheduler {
 
   private constructor(session: CallSession) {
     this.#session = session
+    session.isBacklogged = () => {
+      for (const queue of this.#calls.values()) if (queue.isBacklogged) return true
+      return false
+    }
   }
 
   execute(call: ScheduledCall): Promise<unknown> {
@@ -66,7 +75,7 @@ class StartQueue implements LoadSource {
   readonly #service: string | undefined
   /** Undefined for heartbeats, and for calls that belong to no service. */
   readonly #load: ServiceLoad | undefined
-  readonly #waiting = new Fifo<{ readonly call: ScheduledCall; readonly resolve: (result: unknown) => void }>()
+  readonly #waiting = new Fifo<WaitingCall>()
   /** Undefined after the connection has closed. */
   #session: CallSession | undefined
   #bytes = 0
@@ -97,10 +106,16 @@ class StartQueue implements LoadSource {
     return this.#waiting.length
   }
 
+  /** A client that follows its window is always read, so that its heartbeats arrive. */
+  get isBacklogged(): boolean {
+    return this.#waiting.length > START_CALLS + this.executingCalls && this.#load?.isFull === true
+  }
+
   add(call: ScheduledCall): Promise<unknown> {
     if (this.#waiting.length === 0 && this.#canStart(call)) return this.#run(call)
     this.#takesAdvice ||= call.bytes !== undefined
     this.#load?.delayed(this)
+    if (this.#load !== undefined) this.#load.waitingCost += costOfCall(call.bytes)
     return new Promise(resolve => this.#waiting.push({ call, resolve }))
   }
 
@@ -111,11 +126,17 @@ class StartQueue implements LoadSource {
 
   abandon(): void {
     this.#session = undefined
-    this.#waiting.clear()
+    while (this.#waiting.length > 0) this.#takeWaiting()
     this.#isStartDue = false
     this.#takesAdvice = false
     if (this.#bytes > 0 || (this.executingCalls > 0 && this.credentialName !== undefined))
       this.#abandoned.set(this.#key, (this.#abandoned.get(this.#key) ?? new Set<StartQueue>()).add(this))
+  }
+
+  #takeWaiting(): WaitingCall {
+    const first = this.#waiting.shift()!
+    if (this.#load !== undefined) this.#load.waitingCost -= costOfCall(first.call.bytes)
+    return first
   }
 
   #unlist(): void {
@@ -161,7 +182,7 @@ class StartQueue implements LoadSource {
     session.whenValid(() => {
       this.#isStartDue = false
       while (waiting.length > 0 && this.#canStart(waiting.peek()!.call)) {
-        const { call, resolve } = waiting.shift()!
+        const { call, resolve } = this.#takeWaiting()
         resolve(this.#run(call))
       }
     })

@@ -3,16 +3,20 @@
 // another; during an overload, a window for each busy client, log lines and a reading.
 
 import { type ClusterContext, FeatureKey } from '../../core/context.js'
+import { memoryOf } from '../../core/node-memory.js'
 
 const SERVICE_LOADS = new FeatureKey<Map<string, ServiceLoad>>()
 
 /** The cost that may always execute, so that batches fill even on slow disks. A small call costs 1. */
 export const EXECUTING_COST_MIN = 256
 /** In addition, a service executes what it completes in this time. Heartbeats and quiet clients wait behind that. */
-const BACKLOG_MS = 150
+const BACKLOG_MS = 100
 /** The time constant of the measured throughput. It spans several disk writes. */
 const THROUGHPUT_MS = 1000
+/** Also about the memory of a small call. */
 const BYTES_PER_COST = 2048
+/** The part of the memory for requests that the waiting calls of one service may take. */
+const WAITING_FRACTION = 1 / 4
 const TICK_MS = 250
 /** An overload is reported when calls have waited this long, and its end when none has for as long. */
 const REPORT_MS = 3000
@@ -42,7 +46,7 @@ interface Congestion {
   readonly calls: Map<string | undefined, number>
 }
 
-export function costOfCall(bytes: number): number {
+export function costOfCall(bytes = 0): number {
   return 1 + Math.floor(bytes / BYTES_PER_COST)
 }
 
@@ -55,6 +59,7 @@ export function loadReadings(context: ClusterContext): readonly LoadReading[] {
 }
 
 export class ServiceLoad {
+  waitingCost = 0
   readonly #context: ClusterContext
   readonly #service: string
   /** The sources that have had waiting calls since the last tick. */
@@ -86,6 +91,16 @@ export class ServiceLoad {
     if (this.#executingCost < EXECUTING_COST_MIN) return true
     const limit = EXECUTING_COST_MIN + (this.#completedAt(this.#context.timers.now()) * BACKLOG_MS) / THROUGHPUT_MS
     return this.#executingCost < limit || ownCost * this.#executingSources < limit
+  }
+
+  /** Never true for a stalled service: the requests that were left unread would include the renewals of others. */
+  get isFull(): boolean {
+    const { heldBytes } = memoryOf({ context: this.#context }).own
+    return this.waitingCost * BYTES_PER_COST > heldBytes * WAITING_FRACTION && this.#hasProgress
+  }
+
+  get #hasProgress(): boolean {
+    return this.#context.timers.now() - this.#progressAt < THROUGHPUT_MS
   }
 
   /** The cost of a source's executing calls has changed. */
@@ -126,7 +141,7 @@ export class ServiceLoad {
   #tick(congestion: Congestion): void {
     const now = this.#context.timers.now()
     // A service that completes nothing is stalled, which its replica reports.
-    const isBusy = now - this.#progressAt < THROUGHPUT_MS && this.#delayed.size > 0
+    const isBusy = this.#hasProgress && this.#delayed.size > 0
     if (this.#delayed.size > 0) congestion.lastSeenAt = now
     for (const source of this.#delayed) {
       const { credentialName, executingCalls, waitingCalls } = source

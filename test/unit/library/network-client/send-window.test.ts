@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { START_CALLS } from '../../../../src/library/coordination/common/session-protocol.js'
 import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import { SYSTEM_TIMERS } from '../../../../src/library/core/timers.js'
 import { OwnershipPeriods } from '../../../../src/library/network-client/ownership-periods.js'
-import { START_CALLS, WINDOW_BYTES } from '../../../../src/library/network-client/send-window.js'
+import { WINDOW_BYTES } from '../../../../src/library/network-client/send-window.js'
 import { ServiceSession } from '../../../../src/library/network-client/service-session.js'
 import { VirtualClock } from '../../../../src/testing/virtual-clock.js'
 

@@ -5,6 +5,7 @@ import { CallScheduler } from '../../../../../src/library/coordination/handlers/
 import { LateHeartbeats } from '../../../../../src/library/coordination/handlers/late-heartbeats.js'
 import { EXECUTING_COST_MIN, loadReadings } from '../../../../../src/library/coordination/handlers/service-load.js'
 import { ClusterContext } from '../../../../../src/library/core/context.js'
+import { memoryOf } from '../../../../../src/library/core/node-memory.js'
 import { SYSTEM_TIMERS } from '../../../../../src/library/core/timers.js'
 import { VirtualClock } from '../../../../../src/testing/virtual-clock.js'
 
@@ -57,6 +58,20 @@ describe('an overloaded service', () => {
     await pass(7000)
     assert.match(lines.join('\n'), /^.*'maps' is overloaded.*'shop'.*\n.*has ended.*$/)
     assert.equal(loadReadings(context)[0]!.isOverloaded, false)
+  })
+})
+
+describe('a server that is short of memory', () => {
+  it('stops reading from clients that ignore their window, unless the service is stalled', async () => {
+    const { context, connect, pass } = setUp()
+    memoryOf({ context }).set(256 << 20)
+    const clients = [connect('a', 3000), connect('b', 1000), connect('c', 64)]
+    const paused = () => clients.map(({ session }) => session.isBacklogged())
+    assert.deepEqual(paused(), [false, false, false])
+    await pass(50)
+    assert.deepEqual(paused(), [true, true, false])
+    clients[0]!.session.close()
+    assert.deepEqual(paused(), [false, false, false])
   })
 })
 
