@@ -9,11 +9,10 @@ import { SERVER_VERSION, USAGE_QUERY } from '../coordination/common/server-frame
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import { storageOf } from '../coordination/replica/disk/service-storage.js'
-import type { ServiceStatus } from '../coordination/replica/service-status.js'
+import { type ReplicaExpectations, type ServiceStatus, whyNotReady } from '../coordination/replica/service-status.js'
 import { askServer, askServerStatus } from '../coordination/server-connection/server-requests.js'
 import { STATE_BYTES_MAX } from '../coordination/state/size-limit.js'
 import type { ClusterHandle } from '../core/handle.js'
-import { nodesInWords } from '../core/members.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { FEATURE_LEVEL } from '../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../replication/driver.js'
@@ -22,38 +21,27 @@ import { applicationReplicas } from '../replication/replicate.js'
 /** How long the coordination server may take to report its status. */
 const REPLY_MS = 2000
 
-interface Expectations {
-  readonly nodeId: number
-  /** The configuration makes this node a voter, so the replica must become one. */
-  readonly mustVote: boolean
-  /** False if another process keeps this node's copy on disk. */
-  readonly mustStore: boolean
-  /** Why the directory could not be opened. */
-  readonly failure?: string | undefined
-}
-
 /** The replicas of the built-in services that this process runs. */
 export async function serviceReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
-  const { nodeId } = cluster
-  const mustVote = await isConfiguredVoter(cluster)
   const storage = storageOf(cluster)
-  const readings = [...loadedReplicas(cluster)].flatMap(([name, { driver, status, violations }]): ReplicaReading[] => {
-    if (driver === undefined) {
-      const diskError = storage.stallOf(name)?.message ?? storage.failureOf(name)
-      return status === undefined ? [] : [{ ...readingOfStatus(status), diskError }]
-    }
-    const mustStore = storage.isResponsibleFor(name)
-    const { stateId, featureLevel } = driver.status
-    const level = stateId === undefined ? undefined : { current: featureLevel, supported: FEATURE_LEVEL }
-    return [
-      {
-        ...readingOf(name, driver, { nodeId, mustVote, mustStore, failure: storage.failureOf(name) }),
-        level,
-        violations: violations.count,
-        size: sizeOf(cluster, name),
-      },
-    ]
-  })
+  const readings = [...loadedReplicas(cluster)].flatMap(
+    ([name, { driver, status, expectations, violations }]): ReplicaReading[] => {
+      if (driver === undefined) {
+        const diskError = storage.stallOf(name)?.message ?? storage.failureOf(name)
+        return status === undefined ? [] : [{ ...readingOfStatus(status), diskError }]
+      }
+      const { stateId, featureLevel } = driver.status
+      const level = stateId === undefined ? undefined : { current: featureLevel, supported: FEATURE_LEVEL }
+      return [
+        {
+          ...readingOf(name, driver, expectations),
+          level,
+          violations: violations.count,
+          size: sizeOf(cluster, name),
+        },
+      ]
+    },
+  )
   return readings.sort((a, b) => a.name.localeCompare(b.name))
 }
 
@@ -76,9 +64,13 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
 /** The open replicas of `replicate` in this process. The prefix keeps their names apart from those of services. */
 export async function applicationReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
   const { nodeId } = cluster
-  const isVoter = await isConfiguredVoter(cluster)
+  const voters = (await ConfiguredNodes.of(cluster)).lists?.voters ?? []
   return Array.from(applicationReplicas(cluster), ([driver, followsConfiguration]) =>
-    readingOf(`replica:${driver.name}`, driver, { nodeId, mustVote: isVoter && followsConfiguration, mustStore: true }),
+    readingOf(`replica:${driver.name}`, driver, {
+      nodeId,
+      voters: followsConfiguration ? voters : [],
+      mustStore: true,
+    }),
   )
 }
 
@@ -116,22 +108,15 @@ export function absentServerReadings(socket: string | undefined): readonly Repli
   return [{ name: SERVER_READING, notReadyReason, isDurable: false }]
 }
 
-async function isConfiguredVoter(cluster: ClusterHandle): Promise<boolean> {
-  const { lists } = await ConfiguredNodes.of(cluster)
-  return lists?.voters.includes(cluster.nodeId) ?? false
-}
-
 function readingOfStatus({ service, notReadyReason, storage }: ServiceStatus): ReplicaReading {
   return { name: service, notReadyReason, isDurable: storage === 'disk' }
 }
 
-function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Expectations): ReplicaReading {
+function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: ReplicaExpectations): ReplicaReading {
   const diskError = expected.failure ?? driver.diskError?.message
-  const notReadyReason =
-    diskError === undefined ? whyBehind(driver, expected) : `this node cannot write the state to disk: ${diskError}`
   return {
     name,
-    notReadyReason,
+    notReadyReason: whyNotReady(driver, expected),
     isDurable: driver.status.isDurable,
     diskError,
     syncLatency: durationsOf(driver.syncLatency),
@@ -141,19 +126,4 @@ function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Expec
 
 function durationsOf(histogram: IntervalHistogram | undefined): Durations | undefined {
   return histogram && { counts: [...histogram.counts], sumMs: histogram.sumMs }
-}
-
-function whyBehind(driver: ReplicaDriver<unknown>, { nodeId, mustVote, mustStore }: Expectations): string | undefined {
-  const { state, blockingReason, control, voters = [] } = driver.algorithm
-  const { isReady, isDurable, missingVoters, settledVoters } = driver.status
-  if (state !== 'active') return blockingReason?.text ?? 'this node does not have the state yet'
-  // A replica without `control` runs the algorithm of older releases, which has no voters.
-  if (mustVote && control !== undefined && !settledVoters?.includes(nodeId)) {
-    if (!voters.includes(nodeId)) return 'this node is not a voter yet'
-    const cause = missingVoters.length === 0 ? '' : `; it waits for ${nodesInWords(missingVoters)}`
-    return blockingReason?.text ?? `a change of the voters is not committed yet${cause}`
-  }
-  if (missingVoters.includes(nodeId))
-    return `this node does not ${isDurable ? 'have the latest state on disk' : 'hold the state'} yet`
-  return isReady || (isDurable && !mustStore) ? undefined : 'this node is still catching up'
 }

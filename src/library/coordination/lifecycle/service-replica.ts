@@ -24,7 +24,13 @@ import { storageOf } from '../replica/disk/service-storage.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
 import { LocalReplica } from '../replica/local-replica.js'
 import { ServedClients } from '../replica/served-clients.js'
-import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } from '../replica/service-status.js'
+import {
+  clientStatus,
+  type ReplicaExpectations,
+  replicaStatus,
+  type ServiceStatus,
+  unavailableStatus,
+} from '../replica/service-status.js'
 import { ThinConnection } from '../server-connection/connection.js'
 import { ConnectedMachine, type MachineFollower } from '../state/connections.js'
 import { GrantsPausedError } from '../state/grant-gate.js'
@@ -215,14 +221,20 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   get status(): ServiceStatus | undefined {
     const service = this.#service
     const { driver } = this
-    if (driver !== undefined) {
-      const storage = storageOf(this.cluster)
-      const facts = { isExpected: storage.isResponsibleFor(service), failure: storage.failureOf(service) }
-      return replicaStatus(service, driver, facts)
-    }
+    if (driver !== undefined) return replicaStatus(service, driver, this.expectations)
     if (this.lifecycle.ready !== undefined) return clientStatus(service, this.lifecycle.ready)
     if (this.lifecycle.isIdle) return undefined
     return unavailableStatus(service, this.#failure?.message ?? 'the service is starting')
+  }
+
+  get expectations(): ReplicaExpectations {
+    const storage = storageOf(this.cluster)
+    return {
+      nodeId: this.cluster.nodeId,
+      voters: this.clients.replica?.configured.lists?.voters ?? [],
+      mustStore: storage.isResponsibleFor(this.#service),
+      failure: storage.failureOf(this.#service),
+    }
   }
 
   /** A view of the state after the last applied command. The caller must close it. */

@@ -75,6 +75,7 @@ export interface LocalReplicaOptions
 
 export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly driver: ReplicaDriver<unknown>
+  readonly configured: ServiceVoters['configured']
   /** Defined for a service whose state has its own leases. */
   readonly memoryLeases: MemoryLeases | undefined
   readonly #machine: ConnectedMachine<unknown>
@@ -210,6 +211,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     directory: ReplicaDirectory | undefined,
   ) {
     this.driver = driver
+    this.configured = voters.configured
     this.#machine = machine
     this.#lease = LeaseLength.of(cluster)
     const { leaseRenewal } = traitsOf(service)

@@ -8,7 +8,7 @@ import type { ServiceBackend } from '../common/service-backend.js'
 
 export interface ServiceStatus {
   readonly service: string
-  /** True if this node has the state, and the service would survive the stop of another node. */
+  /** True if this node has the state and its vote, and the service would survive the stop of another node. */
   readonly isReady: boolean
   readonly notReadyReason?: string
   /** `disk`: acknowledged writes survive a power cut of all nodes. `unknown`: this node does not have the state. */
@@ -16,12 +16,15 @@ export interface ServiceStatus {
   readonly memoryOnlyReason?: string
 }
 
-/** The directory of the replica in this process. */
-export interface DirectoryFacts {
-  /** True if this process is responsible for keeping the node's copy on disk. */
-  readonly isExpected: boolean
+/** What the configuration expects of the replica in this process. */
+export interface ReplicaExpectations {
+  readonly nodeId: number
+  /** The nodes that must become voters. Empty if the application chooses them. */
+  readonly voters: readonly number[]
+  /** False if another process keeps this node's copy on disk. */
+  readonly mustStore: boolean
   /** Why the directory could not be opened. */
-  readonly failure: string | undefined
+  readonly failure?: string | undefined
 }
 
 export function unavailableStatus(service: string, notReadyReason: string): ServiceStatus {
@@ -36,26 +39,46 @@ export function clientStatus(service: string, { state, identity }: ServiceBacken
   return { service, isReady: true, storage: 'memory only', memoryOnlyReason }
 }
 
-export function replicaStatus(service: string, driver: ReplicaDriver<unknown>, facts: DirectoryFacts): ServiceStatus {
+export function replicaStatus(
+  service: string,
+  driver: ReplicaDriver<unknown>,
+  expected: ReplicaExpectations,
+): ServiceStatus {
   const { isDurable, memoryOnlyReason, stateId } = driver.status
-  const notReadyReason = whyNotReady(driver, facts)
+  const notReadyReason = whyNotReady(driver, expected) ?? whyNoNodeMayStop(driver, expected)
   const readiness = notReadyReason === undefined ? { isReady: true } : { isReady: false, notReadyReason }
   if (isDurable) return { service, ...readiness, storage: 'disk' }
   if (stateId === undefined) return { service, ...readiness, storage: 'unknown' }
-  const reason = [memoryOnlyReason, facts.failure].filter(text => text !== undefined).join(': ')
+  const reason = [memoryOnlyReason, expected.failure].filter(text => text !== undefined).join(': ')
   return { service, ...readiness, storage: 'memory only', memoryOnlyReason: reason }
 }
 
-function whyNotReady(driver: ReplicaDriver<unknown>, { isExpected, failure }: DirectoryFacts): string | undefined {
-  const { state, blockingReason, voters = [] } = driver.algorithm
-  const { isReady, isDurable, missingVoters } = driver.status
+/** The definition of a ready replica, for health checks, metrics and `ready()` alike. Undefined if it is ready. */
+export function whyNotReady(driver: ReplicaDriver<unknown>, expected: ReplicaExpectations): string | undefined {
+  const { nodeId, mustStore, failure = driver.diskError?.message } = expected
+  const { state, blockingReason, control, voters = [] } = driver.algorithm
+  const { isReady, isDurable, missingVoters, settledVoters } = driver.status
+  if (failure !== undefined) return `this node cannot write the state to disk: ${failure}`
   if (state !== 'active') return blockingReason?.text ?? 'this node does not have the state yet'
-  if (isDurable && isExpected && (failure !== undefined || driver.diskError !== undefined)) {
-    return `this node cannot write the state to disk: ${failure ?? driver.diskError?.message}`
+  // A replica without `control` runs the algorithm of older releases, which has no voters.
+  if (expected.voters.includes(nodeId) && control !== undefined && !settledVoters?.includes(nodeId)) {
+    if (!voters.includes(nodeId)) return 'this node is not a voter yet'
+    const cause = missingVoters.length === 0 ? '' : `; it waits for ${nodesInWords(missingVoters)}`
+    return blockingReason?.text ?? `a change of the voters is not committed yet${cause}`
   }
-  if (!isReady && isExpected) return 'this node has not written the state to disk yet'
-  if (missingVoters.length === 0 || voters.length - missingVoters.length > majorityOf(voters)) return undefined
-  return `${nodesInWords(missingVoters)} must ${isDurable ? 'store' : 'hold'} the state before another node may stop`
+  if (missingVoters.includes(nodeId))
+    return `this node does not ${isDurable ? 'have the latest state on disk' : 'hold the state'} yet`
+  return isReady || (isDurable && !mustStore) ? undefined : 'this node is still catching up'
+}
+
+function whyNoNodeMayStop(driver: ReplicaDriver<unknown>, expected: ReplicaExpectations): string | undefined {
+  const { control, members, voters = [] } = driver.algorithm
+  const { isDurable, missingVoters } = driver.status
+  if (control === undefined || voters.length - missingVoters.length > majorityOf(voters)) return undefined
+  if (missingVoters.length > 0)
+    return `${nodesInWords(missingVoters)} must ${isDurable ? 'store' : 'hold'} the state before another node may stop`
+  const joining = expected.voters.filter(id => !voters.includes(id) && members.some(({ nodeId }) => nodeId === id))
+  return joining.length === 0 ? undefined : `${nodesInWords(joining)} must vote before another node may stop`
 }
 
 /** One line for each text, with the services that it is about: `locks, maps: TEXT`. */
