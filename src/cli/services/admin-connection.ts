@@ -6,6 +6,7 @@ import type { ServedNodeStatus } from '../../library/access/admin-calls.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
 import { ConnectionLostError } from '../../library/core/errors.js'
 import { ArgumentError } from '../../library/core/validation/arguments.js'
+import type { ServerAddress } from '../../library/network-client/addresses.js'
 import type { ClientSettings } from '../../library/network-client/settings.js'
 import { SILENT_SECONDS_MAX, unlessFrozen } from './frozen-server.js'
 import type { Target } from './target.js'
@@ -35,20 +36,30 @@ export async function withServer<Result>(
   { avoided = [], connectMs = SILENT_SECONDS_MAX * 1000 }: ServerChoice = {},
 ): Promise<Result> {
   const { joinFailures, openCallClient } = await import('../../library/network-client/connector.js')
-  const clients = settings.servers.map(address => openCallClient(address, settings))
-  const candidate = async (client: CallClient): Promise<CallClient> => {
+  const { resolveServer } = await import('../../library/network-client/addresses.js')
+  const clients: CallClient[] = []
+  let isChosen = false
+  const candidate = async (address: ServerAddress): Promise<CallClient> => {
+    const client = openCallClient(address, settings)
+    clients.push(client)
     const timer = setTimeout(() => client.close(new ConnectionLostError(`${client.name}: no reply`)), connectMs)
     await client.ready.finally(() => clearTimeout(timer))
-    if (clients.length > 1)
+    if (clients.length > 1 || settings.servers.length > 1)
       await Promise.any([checkPreferred(client, avoided), client.closed, pause(CHOICE_MS, undefined, { ref: false })])
     if (client.end !== undefined) throw client.end
     return client
   }
+  const candidateOfName = async (listed: ServerAddress): Promise<CallClient> => {
+    const addresses = await resolveServer(listed)
+    return Promise.any(isChosen ? [] : addresses.map(candidate))
+  }
   try {
-    const server = await Promise.any(clients.map(candidate)).catch(({ errors }: AggregateError) => {
+    const server = await Promise.any(settings.servers.map(candidateOfName)).catch((failure: AggregateError) => {
+      const errors: readonly Error[] = failure.errors.flatMap(error => error.errors ?? error)
       const reasons = joinFailures(errors.map(({ message }) => message))
-      throw new ConnectionLostError(`cannot connect: ${reasons}`, { cause: errors[0].cause })
+      throw new ConnectionLostError(`cannot connect: ${reasons}`, { cause: errors[0]?.cause })
     })
+    isChosen = true
     for (const client of clients) if (client !== server) client.close()
     return await unlessFrozen(server, work(server))
   } finally {

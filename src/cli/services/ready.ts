@@ -6,6 +6,7 @@ import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { ConnectionLostError, WaitTimeoutError } from '../../library/core/errors.js'
 import { ConfiguredNodes } from '../../library/core/nodelist/configured-nodes.js'
+import type { ServerAddress } from '../../library/network-client/addresses.js'
 import type { ClientSettings } from '../../library/network-client/settings.js'
 import { completeStatus, statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
 import { SERVICE_NAMES } from '../../library/operations/services.js'
@@ -35,22 +36,36 @@ export async function waitUntilReady(target: Target | undefined, waitMs: number,
 /** Every server must be ready. One that cannot be reached may be restarting. */
 async function findMissingOnServers(settings: ClientSettings): Promise<string | undefined> {
   const reasons = await Promise.all(
-    settings.servers.map(async address => {
-      try {
-        const status = await withServer({ ...settings, servers: [address] }, nodeStatusOf, { connectMs: CONNECT_MS })
-        const missing = status.hasStarted ? whatIsMissing(status.services) : 'the node is starting'
-        return missing && `${address.text}: ${missing}`
-      } catch (error) {
-        if (!(error instanceof ConnectionLostError)) throw error
-        if (/ACCES|CERT|UNABLE_TO_VERIFY/.test((error.cause as NodeJS.ErrnoException | undefined)?.code ?? ''))
-          throw error
-        return error.message
-      }
-    }),
+    settings.servers.map(listed => findMissingOnName(listed, settings).catch(reasonToWait)),
   )
   if (!reasons.some(Boolean)) return undefined
   await pause(RECONNECT_MS)
   return reasons.filter(Boolean).join('; ')
+}
+
+async function findMissingOnName(listed: ServerAddress, settings: ClientSettings): Promise<string | undefined> {
+  const { byIpVersion, resolveServer } = await import('../../library/network-client/addresses.js')
+  const servers = await Promise.all(
+    (await resolveServer(listed)).map(async address => ({
+      address,
+      missing: await findMissingOnServer(address, settings).catch(reasonToWait),
+    })),
+  )
+  if (byIpVersion(servers).some(ofVersion => ofVersion.every(({ missing }) => missing === undefined))) return undefined
+  return servers.flatMap(({ missing }) => missing ?? []).join('; ')
+}
+
+async function findMissingOnServer(address: ServerAddress, settings: ClientSettings): Promise<string | undefined> {
+  const status = await withServer({ ...settings, servers: [address] }, nodeStatusOf, { connectMs: CONNECT_MS })
+  const missing = status.hasStarted ? whatIsMissing(status.services) : 'the node is starting'
+  return missing && `${address.text}: ${missing}`
+}
+
+/** Throws the error unless waiting may help. */
+function reasonToWait(error: unknown): string {
+  if (!(error instanceof ConnectionLostError)) throw error
+  if (/ACCES|CERT|UNABLE_TO_VERIFY/.test((error.cause as NodeJS.ErrnoException | undefined)?.code ?? '')) throw error
+  return error.message
 }
 
 async function findMissing(cluster: Cluster): Promise<string | undefined> {

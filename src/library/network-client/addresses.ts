@@ -1,14 +1,18 @@
 // The addresses of servers. In: their text. Out: sockets, on which a server beyond loopback is always verified.
 
+import { lookup } from 'node:dns/promises'
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
+import { isNodeJs } from '../../base/sys/runtime.js'
 import { CALLS_PORT, loopbackAddressOf } from '../call-protocol/network.js'
+import { ConnectionLostError } from '../core/errors.js'
 import { ArgumentError, describeValue } from '../core/validation/arguments.js'
 
-export type ServerAddress = { readonly text: string } & (
-  | { readonly kind: 'socket' }
-  | { readonly kind: 'tls' | 'tcp'; readonly host: string; readonly port: number }
-)
+export type ServerAddress = {
+  readonly text: string
+  /** One address of a host name. The certificate is still verified against that name. */
+  readonly ip?: string
+} & ({ readonly kind: 'socket' } | { readonly kind: 'tls' | 'tcp'; readonly host: string; readonly port: number })
 
 export function parseServerAddress(text: string): ServerAddress {
   if (!text.includes('://') && /[/\\]|\.sock$/.test(text)) return { kind: 'socket', text }
@@ -25,13 +29,46 @@ export function parseServerAddress(text: string): ServerAddress {
   throw new ArgumentError(`${text} would send the credential unencrypted: tcp:// is only for loopback addresses`)
 }
 
+export type HostLookup = (host: string) => Promise<readonly string[]>
+
+export async function lookUpHost(host: string): Promise<readonly string[]> {
+  return (await lookup(host, { all: true })).map(({ address }) => address)
+}
+
+export function hasHostName(address: ServerAddress): address is ServerAddress & { readonly host: string } {
+  return address.kind === 'tls' && address.ip === undefined && isIP(address.host) === 0
+}
+
+/** Returns one server for each address of a host name. Rejects with ConnectionLostError. */
+export async function resolveServer(
+  address: ServerAddress,
+  lookUp: HostLookup = lookUpHost,
+): Promise<readonly ServerAddress[]> {
+  if (!hasHostName(address)) return [address]
+  const found = await lookUp(address.host).catch((cause: NodeJS.ErrnoException) => {
+    throw new ConnectionLostError(`${address.text}: ${cause.code ?? cause.message}`, { cause })
+  })
+  const ips = [...new Set(found)]
+  if (ips.length > 1) return ips.map(ip => ({ ...address, ip, text: `${address.text} (${ip})` }))
+  // Deno may have the permission for the name only.
+  return [ips[0] !== undefined && isNodeJs() ? { ...address, ip: ips[0] } : address]
+}
+
+/** Splits the servers of one name by IP version. Its hosts may listen on only one, as is usual for `localhost`. */
+export function byIpVersion<Item extends { readonly address: ServerAddress }>(
+  servers: readonly Item[],
+): readonly (readonly Item[])[] {
+  const ipv6 = servers.filter(({ address }) => address.ip?.includes(':'))
+  return [servers.filter(server => !ipv6.includes(server)), ipv6].filter(({ length }) => length > 0)
+}
+
 /** Calls `onReady` when the server is verified. Nothing may be written earlier. */
 export function dialServer(address: ServerAddress, ca: string | Uint8Array | undefined, onReady: () => void): Socket {
   if (address.kind === 'socket') return connect({ path: address.text }, onReady)
   const { host, port } = address
   if (address.kind === 'tcp') return connect({ host, port }, onReady).setNoDelay()
   const options = {
-    host,
+    host: address.ip ?? host,
     port,
     // Overrides NODE_TLS_REJECT_UNAUTHORIZED.
     rejectUnauthorized: true,

@@ -47,6 +47,8 @@ export class ClientConnection {
   readonly #services = new Map<string, SessionAccess<unknown, WriteTable>>()
   /** The latest connection, which may be closed. */
   #client: CallClient | undefined
+  /** Its server, as the settings list it. */
+  #server: string | undefined
   #leaseMs = LEASE_MS
   #opened: (error?: Error) => void = () => {}
   #closing: Promise<void> | undefined
@@ -60,14 +62,15 @@ export class ClientConnection {
       isStrict: settings.strict === true,
     })
     this.#connector = new Connector(settings, environment, {
-      connected: (client, hello) => this.#connected(client, hello),
+      connected: (client, hello, server) => this.#connected(client, hello, server),
+      mayMoveTo: client => this.#mayMoveTo(client),
       disconnected: error => this.#disconnected(error),
       refused: error => this.#stop(error),
     })
   }
 
   get server(): string | undefined {
-    return this.#client?.end === undefined ? this.#client?.name : undefined
+    return this.#client?.end === undefined ? this.#server : undefined
   }
 
   /** Resolves when a server has accepted the client. */
@@ -163,7 +166,7 @@ export class ClientConnection {
       this.#alert(this.emit('end', error), `The client has closed: ${error.message}.`)
   }
 
-  #connected(client: CallClient, { maxLeaseMs }: CallMessage): void {
+  #connected(client: CallClient, { maxLeaseMs }: CallMessage, server: string): void {
     const { leaseMs } = this.#settings
     const isFirst = this.#client === undefined
     if (typeof maxLeaseMs !== 'number')
@@ -172,11 +175,20 @@ export class ClientConnection {
       throw new ArgumentError(`leaseMs is ${leaseMs}, but ${client.name} allows at most ${maxLeaseMs} (maxLeaseMs)`)
     this.#leaseMs = leaseMs ?? Math.min(LEASE_MS, maxLeaseMs)
     this.#client = client
+    this.#server = server
     client.onEvent = event => (event.event === 'closing' ? this.#leave(client) : this.#handle(event as SessionEvent))
     for (const access of this.#services.values()) access.connected(client)
     this.context.log('info', `Connected to ${client.name}.`)
     if (isFirst) this.#opened()
-    else this.emit('reconnect', client.name)
+    else this.emit('reconnect', server)
+  }
+
+  async #mayMoveTo(client: CallClient): Promise<boolean> {
+    const services = this.#services
+    await Promise.all([...services.keys()].map(service => client.call('service.probe', { service })))
+    // Subscriptions would lose events, and publications cannot be repeated.
+    if (services.has('events') || this.#end !== undefined) return false
+    return [...services.values()].every(({ blockingReason }) => blockingReason === undefined)
   }
 
   #disconnected(error: Error): void {

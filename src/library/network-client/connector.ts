@@ -1,5 +1,6 @@
 // Keeps one connection to one of the servers. In: their addresses. Out: each new connection, and its end. It tries the
-// servers in turn, without waiting for one that is frozen. Must not know what the calls mean.
+// servers in turn, without waiting for one that is frozen, and returns to its preferred server after a restart. Must
+// not know what the calls mean.
 
 import type { Socket } from 'node:net'
 import { CsError } from '../../base/cs-errors.js'
@@ -8,7 +9,8 @@ import { type CallMessage, encodeCallMessage } from '../call-protocol/messages.j
 import { NO_MAJORITY } from '../coordination/common/session-protocol.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
 import { SYSTEM_TIMERS, type Timer, type Timers } from '../core/timers.js'
-import { dialServer, type ServerAddress } from './addresses.js'
+import { dialServer, type HostLookup, lookUpHost, type ServerAddress } from './addresses.js'
+import { type Server, ServerList } from './server-list.js'
 import type { ClientSettings } from './settings.js'
 
 /** While an attempt is pending, the next server is tried after about this long. */
@@ -19,29 +21,36 @@ const RETRY_MIN_MS = 50
 const RETRY_MAX_MS = 1000
 /** A connection that ends sooner counts as a failed attempt. */
 const STABLE_MS = 1000
+/** The range of the delay before preferred servers are tested. It doubles each time, in case one keeps failing. */
+const REBALANCE_MIN_MS = 10_000
+const REBALANCE_MAX_MS = 300_000
+/** A server that needs longer to pass that test is not worth a move. */
+const REBALANCE_TEST_MS = 1000
 
 /** The simulator replaces these. */
 export interface ClientEnvironment {
   readonly timers: Timers
   random(): number
+  /** Without it, `dial` gets the host names. */
+  readonly lookUp?: HostLookup
   dial(address: ServerAddress, ca: ClientSettings['ca'], onReady: () => void): Socket
 }
 
-export const SYSTEM_ENVIRONMENT: ClientEnvironment = { timers: SYSTEM_TIMERS, random: Math.random, dial: dialServer }
+export const SYSTEM_ENVIRONMENT: ClientEnvironment = {
+  timers: SYSTEM_TIMERS,
+  random: Math.random,
+  lookUp: lookUpHost,
+  dial: dialServer,
+}
 
 export interface ConnectorListener {
   /** Throws to refuse the server. */
   connected(client: CallClient, hello: CallMessage, server: string): void
   disconnected(error: Error): void
+  /** Resolves with true if that server works, and a move would cost the application nothing. */
+  mayMoveTo(client: CallClient): Promise<boolean>
   /** Most servers have refused this client, so there will be no further attempt. */
   refused(error: Error): void
-}
-
-interface Server {
-  readonly address: ServerAddress
-  attempt?: CallClient | undefined
-  failure?: Error | undefined
-  refusal?: Error | undefined
 }
 
 /** Opens a connection, and authenticates if it is not to a Unix socket. */
@@ -64,9 +73,10 @@ export class Connector {
   #settings: ClientSettings
   readonly #environment: ClientEnvironment
   readonly #listener: ConnectorListener
-  #servers: readonly Server[]
+  readonly #servers: ServerList
+  readonly #attempts = new Map<Server, CallClient>()
   #current: Server | undefined
-  #index: number
+  #rebalanceMs = REBALANCE_MIN_MS
   #failures = 0
   #timer: Timer | undefined
   #hasConnected = false
@@ -78,20 +88,23 @@ export class Connector {
     this.#settings = settings
     this.#environment = environment
     this.#listener = listener
-    this.#servers = settings.servers.map(address => ({ address }))
-    this.#index = Math.floor(environment.random() * this.#servers.length)
+    this.#servers = new ServerList(settings.servers, environment.random, environment.lookUp)
   }
 
   /** The last failure of each server. */
   get reasons(): string {
-    const messages = this.#servers.map(({ address, failure }) => failure?.message ?? `${address.text}: no reply`)
+    const messages = this.#servers.all.map(
+      ({ listed, address, failure }) =>
+        failure?.message ?? (address ? `${address.text}: no reply` : `${listed.text}: not resolved yet`),
+    )
     return joinFailures(messages.concat(this.#reloadFailure ?? []))
   }
 
   start(): void {
-    const server = this.#servers[this.#index++ % this.#servers.length]!
+    const server = this.#servers.next()
     this.#retryAfter(NEXT_SERVER_MS)
-    if (server.attempt === undefined) this.#use(server)
+    this.#resolve(server)
+    if (server.address !== undefined && !this.#attempts.has(server)) this.#use(server, server.address)
   }
 
   stop(): void {
@@ -99,12 +112,28 @@ export class Connector {
     this.#cancelExcept(undefined)
   }
 
+  get #isSearching(): boolean {
+    return this.#current === undefined && !this.#isStopped
+  }
+
+  /** Only the first attempt waits for the lookup, so a failover does not depend on the name server. */
+  async #resolve(server: Server): Promise<void> {
+    try {
+      const added = await this.#servers.refresh(server.listed)
+      if (server.address !== undefined || added.length === 0 || !this.#isSearching) return
+      added.reduce((a, b) => (b.rank < a.rank ? b : a)).turn = -1
+      this.start()
+    } catch (error) {
+      if (server.address === undefined && this.#isSearching) this.#failed(server, error as Error)
+    }
+  }
+
   #cancelExcept(kept: Server | undefined): void {
     this.#timer?.cancel()
-    for (const server of this.#servers) {
+    for (const [server, client] of this.#attempts) {
       if (server === kept) continue
-      server.attempt?.close()
-      server.attempt = undefined
+      client.close()
+      this.#attempts.delete(server)
     }
   }
 
@@ -114,43 +143,83 @@ export class Connector {
     this.#timer = timers.after(Math.ceil(ms * (0.5 + random())), () => this.start())
   }
 
-  async #use(server: Server): Promise<void> {
+  async #use(server: Server, address: ServerAddress): Promise<void> {
     const { timers, dial } = this.#environment
-    const { address } = server
     let client: CallClient | undefined
     const silence = (): void => client?.close(new ConnectionLostError(`${address.text}: no reply`))
     const timer = timers.after(ATTEMPT_MS, silence)
     try {
       client = openCallClient(address, this.#settings, dial)
-      server.attempt = client
+      this.#attempts.set(server, client)
       const hello = await client.ready
       timer.cancel()
-      if (server.attempt === client) throw await this.#serve(server, client, hello)
+      if (this.#attempts.get(server) === client) throw await this.#serve(server, client, hello)
     } catch (error) {
       timer.cancel()
       client?.close()
-      if (server.attempt === client && !this.#isStopped) this.#failed(server, error as Error)
+      if (this.#attempts.get(server) === client && !this.#isStopped) this.#failed(server, error as Error)
     }
   }
 
   /** Resolves with the reason when the connection has closed. */
   async #serve(server: Server, client: CallClient, hello: CallMessage): Promise<Error> {
     const { timers } = this.#environment
-    this.#listener.connected(client, hello, server.address.text)
+    this.#listener.connected(client, hello, server.listed.text)
     this.#cancelExcept(server)
     this.#current = server
-    this.#index = this.#servers.indexOf(server) + 1
+    this.#servers.reorder(server, 'last')
+    if (this.#hasConnected && !this.#isStopped) this.#rebalanceLater(server, client)
     this.#hasConnected = true
-    for (const each of this.#servers) each.refusal = undefined
+    for (const each of this.#servers.all) each.refusal = undefined
     const since = timers.now()
     const error = await client.closed
     if (timers.now() - since >= STABLE_MS) this.#failures = 0
+    if (timers.now() - since >= REBALANCE_MAX_MS) this.#rebalanceMs = REBALANCE_MIN_MS
     return error
   }
 
+  #rebalanceLater(server: Server, client: CallClient): void {
+    const { timers, random } = this.#environment
+    const delayMs = Math.ceil(this.#rebalanceMs * (0.5 + random()))
+    this.#timer = timers.after(delayMs, () => this.#rebalance(server, client)).unref()
+  }
+
+  /** Without this, the server that restarts last would stay without clients. */
+  async #rebalance(current: Server, client: CallClient): Promise<void> {
+    const servers = this.#servers
+    this.#rebalanceMs = Math.min(2 * this.#rebalanceMs, REBALANCE_MAX_MS)
+    await Promise.allSettled(this.#settings.servers.map(listed => servers.refresh(listed)))
+    const preferred = servers.all.filter(({ rank }) => rank < current.rank).sort((a, b) => a.rank - b.rank)
+    for (const server of preferred) {
+      if (client.end !== undefined || !(await this.#isWorthMove(server, client)) || client.end !== undefined) continue
+      servers.reorder(server, 'first')
+      client.close(new ConnectionLostError(`${client.name}: the client moves to balance the load`))
+    }
+    // A restarting server may be missing from its name for a while.
+    const mayImprove = preferred.length > 0 || this.#rebalanceMs < REBALANCE_MAX_MS
+    if (mayImprove && client.end === undefined) this.#rebalanceLater(current, client)
+  }
+
+  async #isWorthMove({ address }: Server, current: CallClient): Promise<boolean> {
+    if (address === undefined) return false
+    const { timers, dial } = this.#environment
+    let client: CallClient | undefined
+    const timer = timers.after(REBALANCE_TEST_MS, () => client?.close())
+    try {
+      client = openCallClient(address, this.#settings, dial)
+      return (await client.ready).nodeId !== (await current.ready).nodeId && (await this.#listener.mayMoveTo(client))
+    } catch {
+      return false
+    } finally {
+      timer.cancel()
+      client?.close()
+    }
+  }
+
   #failed(server: Server, error: Error): void {
-    const { length } = this.#servers
-    server.attempt = undefined
+    const { all } = this.#servers
+    const { length } = all
+    this.#attempts.delete(server)
     server.failure = error
     server.refusal = this.#refusalOf(error)
     if (server === this.#current) {
@@ -158,10 +227,9 @@ export class Connector {
       this.#listener.disconnected(error)
     }
     if (this.#isStopped) return
-    // One server may be misconfigured, and one that works is enough.
-    const refusals = this.#servers.flatMap(({ refusal }) => refusal ?? [])
-    if (2 * refusals.length > length && (this.#hasConnected || this.#servers.every(({ failure }) => failure))) {
-      this.#listener.refused(refusals[0]!)
+    const { refusal } = this.#servers
+    if (refusal !== undefined && (this.#hasConnected || all.every(({ failure }) => failure))) {
+      this.#listener.refused(refusal)
       return
     }
     this.#reload()
@@ -176,11 +244,7 @@ export class Connector {
     this.#isReloading = true
     try {
       this.#settings = { ...(await reload()), reload }
-      const known = this.#servers
-      const listed = this.#settings.servers.map(
-        address => known.find(each => each.address.text === address.text) ?? { address },
-      )
-      this.#servers = [...new Set([...listed, ...known.filter(({ attempt }) => attempt !== undefined)])]
+      this.#servers.update(this.#settings.servers)
       this.#reloadFailure = undefined
     } catch (error) {
       this.#reloadFailure = (error as Error).message
