@@ -109,6 +109,7 @@ export class Daemon {
     this.#monitor = this.#parts.serveStatus?.({
       snapshot: () => executive.snapshot(),
       stalls: () => this.#watch,
+      ringIdProblem: () => executive.ringId?.problem,
       isLeaving: () => this.#leaving,
     })
     this.#heartbeat = executive.heartbeat

@@ -7,7 +7,8 @@ import { createDeathNotice } from '../../runtime/executive/death-notice.js'
 import { DeathNoticeKeeper } from '../../runtime/executive/death-notice-keeper.js'
 import { NameLookups } from '../../runtime/executive/name-service.js'
 import { PauseRecord } from '../../runtime/executive/pause-record.js'
-import { type ExecutiveSetup, openRingIdStore, ringIdFileName } from '../../runtime/executive/setup.js'
+import { RingIdWriter } from '../../runtime/executive/ring-id-writer.js'
+import { clockRingIdStore, type ExecutiveSetup, ringIdFileName } from '../../runtime/executive/setup.js'
 import { sleepMaxMs } from '../../runtime/executive/stall-watch.js'
 import { LogFilter } from '../../runtime/log/filter.js'
 import type { LogRecord } from '../../runtime/log/record.js'
@@ -16,7 +17,6 @@ import type { EngineRecording } from '../../runtime/recorder/engine-recording.js
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { EngineError } from '../core/errors.js'
 import { DgramDriver } from './dgram-driver.js'
-import { DgramRingId } from './dgram-ring-id.js'
 import { forgetSignal, leaveAtSignal } from './exit-signals.js'
 import { InlineMonitor } from './inline-monitor.js'
 import { createInlineNode } from './inline-node.js'
@@ -55,10 +55,9 @@ export function createDgramConnection(
     connection.ended()
   }
   const fail = (error: Error): Promise<void> => end(new EngineError(error.message, { cause: error }))
-  const warn = (message: string): void => sink('warning', 'MAIN', message)
   const { stateDir } = setup
-  const file = stateDir === undefined ? undefined : new DgramRingId(join(stateDir, ringIdFileName(setup)), warn)
-  const ringId = file ?? openRingIdStore(setup)
+  const file = stateDir === undefined ? undefined : new RingIdWriter(join(stateDir, ringIdFileName(setup)), sink)
+  const ringId = file ?? clockRingIdStore()
   let driver: DgramDriver
   try {
     driver = new DgramDriver({
@@ -96,6 +95,7 @@ export function createDgramConnection(
       rings: () => undefined,
     },
     log: sink,
+    ringIdProblem: () => file?.problem,
   })
 
   const leave = async (): Promise<void> => {

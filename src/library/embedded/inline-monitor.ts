@@ -17,12 +17,17 @@ export interface InlineMonitorOptions {
   readonly node: () => ClusterNode
   readonly transport: ExplanationsOptions['transport'] & SnapshotSources['transport']
   readonly log: LogSink
+  readonly ringIdProblem?: () => string | undefined
 }
 
 export type RingHooks = Pick<NodeOptions, 'totemEvent' | 'tokenReceived'>
 
 export class InlineMonitor {
-  readonly monitor = new NodeMonitor({ snapshot: async () => this.#snapshot(), stalls: () => undefined })
+  readonly monitor: NodeMonitor = new NodeMonitor({
+    snapshot: async () => this.#snapshot(),
+    stalls: () => undefined,
+    ringIdProblem: () => this.#options.ringIdProblem?.(),
+  })
   readonly hooks: RingHooks = {
     totemEvent: (now, event) => this.#explanations.take(now, event),
     tokenReceived: now => this.#intervals.mark(now),

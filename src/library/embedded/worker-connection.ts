@@ -46,12 +46,15 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
   ) {
     this.nodeId = setup.nodeId
     this.peers = new LocalPeers(setup, message => this.#executive.peers(message))
-    let ended: () => void = () => {}
+    let ended: (closing: Promise<void> | undefined) => void = () => {}
     this.#ended = new Promise(resolve => {
       ended = resolve
     })
-    const atExit = () => {
-      this.#executive.stopNow(EXIT_TIMEOUT_MS)
+    const atExit = (): boolean => this.#executive.stopNow(EXIT_TIMEOUT_MS)
+    let isExiting = false
+    const atSignal = (): unknown => {
+      isExiting = true
+      return atExit() && this.#executive.ringId?.close()
     }
     const embedded: EmbeddedListener = {
       log,
@@ -62,24 +65,30 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
       service: message => this.services.take(message),
       peers: message => this.peers.take(message),
       ended: end => {
+        // Rejected calls could end the process with an error, before the signal does.
+        if (isExiting) return
         process.off('exit', atExit)
-        forgetSignal(atExit)
+        forgetSignal(atSignal)
         clearInterval(this.#stallTimer)
         this.monitor.close()
         this.#died = end.kind === 'died'
         listener.ended(this.#errorOf(end))
         this.services.end()
         this.peers.end()
-        ended()
+        ended(this.#executive.ringId?.close())
       },
     }
     this.#executive = new ExecutiveThread(setup, embedded, recording)
     this.pauses = new PauseRecord(setup.totem.tokenTimeoutMs, this.#executive.pauseSlots)
-    this.monitor = new NodeMonitor({ snapshot: () => this.#executive.snapshot(), stalls: () => this.#stallWatch })
+    this.monitor = new NodeMonitor({
+      snapshot: () => this.#executive.snapshot(),
+      stalls: () => this.#stallWatch,
+      ringIdProblem: () => this.#executive.ringId?.problem,
+    })
     this.#mailboxes = new Mailboxes(this, mailboxBells(this.#executive.bells))
     this.services = new LocalAccess(message => this.#executive.program(message))
     process.on('exit', atExit)
-    leaveAtSignal(atExit)
+    leaveAtSignal(atSignal)
   }
 
   get configuredNodeIds(): readonly number[] {

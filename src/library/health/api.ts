@@ -152,12 +152,16 @@ export class Health {
   }
 
   #whyUnready(ring: RingStanding, replicas: readonly ReplicaReading[]): readonly string[] {
-    return whyUnready(ring, replicas).concat(this.#source.listenerProblem ?? [])
+    return whyUnready(ring, replicas).concat(
+      this.#source.listenerProblem ?? [],
+      this.#source.monitor?.ringIdProblem ?? [],
+    )
   }
 
   #localProblem(): string | undefined {
-    const { endReason, isStopping } = this.#source
-    return endReason ?? (isStopping ? 'this node is shutting down' : this.#stall(1))
+    const { endReason, isStopping, monitor } = this.#source
+    const stall = this.#stall(1)?.concat(monitor?.ringIdProblem ? `: ${monitor.ringIdProblem}` : '')
+    return endReason ?? (isStopping ? 'this node is shutting down' : stall)
   }
 
   #stall(minMs: number): string | undefined {

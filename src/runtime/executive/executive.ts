@@ -36,6 +36,7 @@ import { PauseRecord } from './pause-record.js'
 import { Peers } from './peers.js'
 import { type FromExecutive, StopWish, type ToExecutive, type WorkerData } from './protocol.js'
 import { Reconfiguration } from './reconfiguration.js'
+import { RingIdReserve } from './ring-id-reserve.js'
 import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore } from './setup.js'
 import { sleepMaxMs } from './stall-watch.js'
 import { TokenPacer } from './token-pacer.js'
@@ -78,10 +79,10 @@ export class Executive {
   #isTuned = false
   #hasSynchronised = false
 
-  constructor({ setup, bells, recording }: WorkerData, main: MainThreadPort, log: RemoteLog) {
+  constructor({ setup, bells, recording, ringIds }: WorkerData, main: MainThreadPort, log: RemoteLog) {
     this.#main = main
     this.#log = log
-    this.#ringId = openRingIdStore(setup)
+    this.#ringId = openRingIdStore(setup, new RingIdReserve(ringIds), () => main.tell({ type: 'ringIdUsed' }))
     const config = nodeConfig(setup)
     this.#loop = this.#createLoop(setup, config.wire)
     this.#expectedVotes = setup.stateDir === undefined ? undefined : new ExpectedVotesFile(setup.stateDir, log.log)

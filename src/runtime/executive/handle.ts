@@ -2,7 +2,9 @@
 // Used by both the daemon and the embedded library. In: a setup and a listener. Out: a handle. Does not depend on what
 // runs in the worker.
 
+import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
+import type { LogSink } from '../../base/log-types.js'
 import { openEventFd, signalEventFd } from '../../base/sys/eventfd.js'
 import { BUNDLE_ADVICE, hasPackageFile, packageFile } from '../../base/sys/package-files.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
@@ -27,7 +29,8 @@ import {
   WAITS_ON_WORD,
   type WorkerData,
 } from './protocol.js'
-import type { ExecutiveSetup } from './setup.js'
+import { RingIdWriter } from './ring-id-writer.js'
+import { type ExecutiveSetup, ringIdFileName } from './setup.js'
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from './types.js'
 
 /** The additional events that the embedded library listens for. */
@@ -61,6 +64,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   readonly pauseSlots: BigInt64Array
   /** Shared memory for the queues of changed mailboxes (mailbox-bell.ts). */
   readonly bells = new SharedArrayBuffer(BELLS_BYTES)
+  readonly ringId: RingIdWriter | undefined
   readonly #worker: Worker
   readonly #words: Int32Array
   readonly #wakerFd: number
@@ -91,8 +95,11 @@ export class ExecutiveThread implements ExecutiveHandle {
     this.#listener = listener
     this.#recording = recording
     this.#isDaemon = setup.ipc !== undefined
+    const log: LogSink = (level, subsystem, message) => listener.log({ timeMs: Date.now(), level, subsystem, message })
+    if (setup.stateDir !== undefined)
+      this.ringId = new RingIdWriter(join(setup.stateDir, ringIdFileName(setup)), log, this.#isDaemon)
     this.#deathNotice = new DeathNoticeKeeper(
-      (level, subsystem, message) => listener.log({ timeMs: Date.now(), level, subsystem, message }),
+      log,
       (this.#isDaemon && process.env.COROSYNC_DEATH_NOTICE_FILE) || undefined,
     )
     this.#wakerFd = openEventFd()
@@ -101,6 +108,7 @@ export class ExecutiveThread implements ExecutiveHandle {
       setup,
       shared,
       bells: this.bells,
+      ringIds: this.ringId?.reserve.memory,
       wakerFd: this.#wakerFd,
       mainWakerFd: this.#wakeUps?.writeFd,
       ...(recording === undefined ? {} : { recording: recording.memory }),
@@ -205,6 +213,9 @@ export class ExecutiveThread implements ExecutiveHandle {
         if (message.message.kind === 'datagram') Atomics.sub(this.#words, SharedWord.SIDE_WAITING, 1)
         this.#listener.peers?.(message.message)
         break
+      case 'ringIdUsed':
+        this.ringId?.refill()
+        break
       case 'lookUp':
         this.#lookups.start(message.name)
         break
@@ -278,7 +289,10 @@ export class ExecutiveThread implements ExecutiveHandle {
     if (end.kind === 'left') this.#recording?.end('left', end.reason)
     else if (end.kind === 'killed') this.#recording?.end('failed', end.reason)
     else this.#recording?.end('failed', end.kind === 'fatal' ? end.message : end.error?.message)
-    this.#listener.ended(end)
+    const closing = this.ringId?.close()
+    // The daemon exits in `ended`. An application must learn at once that its node is gone.
+    if (closing !== undefined && this.#isDaemon && end.kind === 'left') closing.then(() => this.#listener.ended(end))
+    else this.#listener.ended(end)
   }
 
   #closeWakers(): void {

@@ -52,6 +52,8 @@ export interface WorkerData {
   readonly shared: SharedArrayBuffer
   /** Shared memory for the queues of changed mailboxes (mailbox-bell.ts). */
   readonly bells: SharedArrayBuffer
+  /** The memory of ring-id-reserve.ts, if the node has a state directory. */
+  readonly ringIds?: SharedArrayBuffer | undefined
   /** Shared memory into which the executive writes the data for a recording. */
   readonly recording?: SharedArrayBuffer
   /** The eventfd that wakes the executive. The main thread owns it, and closes it after the worker exits. */
@@ -96,6 +98,7 @@ export type FromExecutive =
   | { readonly type: 'lookUp'; readonly name: string }
   /** An administrator has requested a dump of the flight data. */
   | { readonly type: 'flightDataWanted' }
+  | { readonly type: 'ringIdUsed' }
   /** Requests for the main thread; see MainThreadTasks. */
   | { readonly type: 'readConfiguration' }
   | { readonly type: 'reopenLogFiles' }

@@ -17,6 +17,7 @@ import type { RingIdStore } from '../net/driver.js'
 import { knetSettings, type TransportConfig } from '../net/transport.js'
 import { createRingsGeneration, ringsTransportConfig } from './legacy-setup.js'
 import { RingIdFile } from './ring-id-file.js'
+import { type RingIdReserve, sequenceOfClock } from './ring-id-reserve.js'
 
 export interface ExecutiveSetup {
   readonly nodeId: number
@@ -136,17 +137,30 @@ export function nodeConfig(setup: ExecutiveSetup): NodeConfig {
   return { nodeId, memberNodeIds, totem, wire }
 }
 
-/**
- * Without a state directory, the ring sequence is derived from the time of day, so that ring ids still increase across
- * restarts.
- */
-const SEQUENCE_PER_SECOND = 4
-
 export function ringIdFileName({ nodeId, legacyWire }: ExecutiveSetup): string {
   return legacyWire?.ringIdFile ?? `ringid_${nodeId}`
 }
 
-export function openRingIdStore(setup: ExecutiveSetup): RingIdStore & { close(): void } {
-  if (setup.stateDir !== undefined) return new RingIdFile(setup.stateDir, ringIdFileName(setup))
-  return { sequence: Math.floor(Date.now() / 1000) * SEQUENCE_PER_SECOND, write() {}, close() {} }
+/** For a node without a state directory. */
+export function clockRingIdStore(): RingIdStore & { close(): void } {
+  return { sequence: sequenceOfClock(), write() {}, close() {} }
+}
+
+/** For the ring's thread, which writes only a number beyond the reserve. `refill` asks the main thread for the rest. */
+export function openRingIdStore(
+  setup: ExecutiveSetup,
+  reserve: RingIdReserve,
+  refill: () => void,
+): RingIdStore & { close(): void } {
+  if (setup.stateDir === undefined) return clockRingIdStore()
+  const file = new RingIdFile(setup.stateDir, ringIdFileName(setup))
+  const write = (sequence: number): void => {
+    const isReserved = reserve.use(sequence)
+    // First, so that the main thread can report a disk that blocks this one.
+    refill()
+    if (isReserved) return
+    file.write(reserve.wanted)
+    reserve.written(reserve.wanted)
+  }
+  return { sequence: file.sequence, write, close: () => file.close() }
 }

@@ -55,6 +55,7 @@ export interface ExecutiveListener {
 export interface ExecutiveHandle {
   /** A counter in shared memory that the executive increments at every turn. If it stops, the executive has stalled. */
   readonly heartbeat: Int32Array
+  readonly ringId?: { readonly problem: string | undefined } | undefined
   /** Takes a snapshot of the node's state. Does not resolve while the executive is stalled. */
   snapshot(): Promise<NodeSnapshot>
   /** Replaces this node's host report. */

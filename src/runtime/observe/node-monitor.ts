@@ -19,6 +19,8 @@ export interface MonitoredEngine {
   readonly snapshot: () => Promise<NodeSnapshot>
   /** The stalls of the ring's thread. Undefined until they are watched, and for an engine without its own thread. */
   readonly stalls: () => { readonly count: number; readonly stalledMs: number } | undefined
+  /** Why the ring id file cannot be written. */
+  readonly ringIdProblem?: () => string | undefined
 }
 
 export class NodeMonitor {
@@ -47,6 +49,10 @@ export class NodeMonitor {
   /** How long the ring's thread has been stalled; 0 while it runs. */
   get stalledMs(): number {
     return this.#engine.stalls()?.stalledMs ?? 0
+  }
+
+  get ringIdProblem(): string | undefined {
+    return this.#engine.ringIdProblem?.()
   }
 
   snapshot(): Promise<NodeSnapshot> {
