@@ -33,6 +33,7 @@ function allow(role: Credential['role'], scope: Scope, calls: string, more: Part
 
 export const ACCESS_RULES: AccessRules = {
   ...allow('read', 'service', 'service.attach service.sync service.heartbeat service.probe service.list'),
+  ...allow('read', 'service', 'service.checkPosition'),
   ...allow('read', 'name', 'election.leader election.observe service.holder channel.open'),
   ...allow('read', 'map', 'map.get map.has map.entries map.page map.watch service.entry'),
   ...allow('read', 'queue', 'queue.info queue.counts queue.get queue.deadLetters'),

@@ -16,6 +16,7 @@ import {
   isCallMessage,
   REQUEST_TEXT_BYTES_MAX,
 } from './messages.js'
+import type { Positions } from './positions.js'
 
 const SERVER = 'the coordination server (corosync-services)'
 const REPLY_BYTES_MAX = 2 ** 30
@@ -64,6 +65,7 @@ export class CallClient {
   readonly closed: Promise<Error>
   /** Receives the messages that are not replies. */
   onEvent: (message: CallMessage) => void = () => {}
+  onPositions: (positions: Positions) => void = () => {}
   /** Called whenever bytes arrive. */
   onData: () => void = () => {}
   readonly #frames = new FrameReader(REPLY_BYTES_MAX)
@@ -173,8 +175,9 @@ export class CallClient {
   }
 
   #handle(message: CallMessage): void {
-    const { event, id, error, result, maxRequestBytes } = message
+    const { event, id, error, result, maxRequestBytes, positions } = message
     if (typeof maxRequestBytes === 'number') this.#requestBytesMax = maxRequestBytes
+    if (positions !== undefined) this.onPositions(positions as Positions)
     if (event === 'busy') this.transfers++
     if (event === 'hello') this.#settle(0)?.resolve(message as never)
     else if (event === 'error') {

@@ -243,7 +243,7 @@ export class CallDispatcher {
       const args = request.args ?? {}
       if (!isCallObject(args)) throw new TypeError(`args must be an object, not ${describeValue(args)}`)
       const result = (await this.#handlerOf(request.call)(args, call)) ?? {}
-      this.#send({ id, result }, this.#running.size === 1)
+      this.#send({ id, result, positions: this.#session.positions.take() }, this.#running.size === 1)
     } catch (error) {
       this.#send({ id, error: callFailureOf(error) })
     }

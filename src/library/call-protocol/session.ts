@@ -8,6 +8,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import { memoryOf } from '../core/node-memory.js'
 import { describeValue } from '../core/validation/arguments.js'
 import type { CallMessage } from './messages.js'
+import { SentPositions } from './positions.js'
 import type { PostReceiver } from './posts.js'
 
 export const SESSION_HANDLES_MAX = 65_536
@@ -89,6 +90,7 @@ export class CallSession implements CallSessionOptions {
   readonly acceptPosts: CallSessionOptions['acceptPosts']
   /** While this returns true, no further request is read. It is asked again after each reply, and every second. */
   isBacklogged: () => boolean = () => false
+  readonly positions = new SentPositions()
   readonly #handles = new Map<number, SessionResource>()
   readonly #states = new Map<string, SessionResource>()
   #lastHandle = 0

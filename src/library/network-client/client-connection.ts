@@ -6,6 +6,7 @@ import { traitsOf } from '../../base/service-traits.js'
 import type { CallClient } from '../call-protocol/client.js'
 import type { CallMessage } from '../call-protocol/messages.js'
 import { CLIENT_LEAVE_MS } from '../call-protocol/network.js'
+import { SeenPositions } from '../call-protocol/positions.js'
 import { NO_SESSIONS_SERVED, type SessionEvent } from '../coordination/common/session-protocol.js'
 import type { WriteTable } from '../coordination/common/store-access.js'
 import { ClusterContext } from '../core/context.js'
@@ -43,6 +44,7 @@ export class ClientConnection {
   emit: Emit = () => false
   readonly #settings: ClientSettings
   readonly #connector: Connector
+  readonly #positions = new SeenPositions()
   readonly #periods = new OwnershipPeriods()
   readonly #services = new Map<string, SessionAccess<unknown, WriteTable>>()
   /** The latest connection, which may be closed. */
@@ -176,6 +178,7 @@ export class ClientConnection {
     this.#leaseMs = leaseMs ?? Math.min(LEASE_MS, maxLeaseMs)
     this.#client = client
     this.#server = server
+    this.#positions.follow(client, (service, message) => this.#stateLost(service, message))
     client.onEvent = event => (event.event === 'closing' ? this.#leave(client) : this.#handle(event as SessionEvent))
     for (const access of this.#services.values()) access.connected(client)
     this.context.log('info', `Connected to ${client.name}.`)
@@ -185,10 +188,12 @@ export class ClientConnection {
 
   async #mayMoveTo(client: CallClient): Promise<boolean> {
     const services = this.#services
+    // Without a session, each event reports trouble: the server is busy, blocked or stopping.
+    client.onEvent = () => client.close()
     await Promise.all([...services.keys()].map(service => client.call('service.probe', { service })))
     // Subscriptions would lose events, and publications cannot be repeated.
     if (services.has('events') || this.#end !== undefined) return false
-    return [...services.values()].every(({ blockingReason }) => blockingReason === undefined)
+    return [...services.values()].every(({ session }) => session.blockingReason === undefined && session.lease.isFresh)
   }
 
   #disconnected(error: Error): void {

@@ -34,6 +34,7 @@ import { attachmentOf, ServiceAttachment } from './attachment.js'
 import { CallScheduler } from './call-scheduler.js'
 import { checkCallBytes, defineCall } from './define.js'
 import { entriesResult, turnForValue } from './maps.js'
+import { sendPositions } from './positions.js'
 import { calledReplica, SERVICE_CHECKS } from './services.js'
 import { ConnectionShare } from './share.js'
 import { sinkOf, ticketCalls } from './writes.js'
@@ -85,6 +86,7 @@ export const LIBRARY_CALLS: CallTable = {
       const attachment = new ServiceAttachment(session, calledReplica(session.cluster, service))
       CallScheduler.of(session).attachedService = service
       await attachment.open()
+      sendPositions(session, service, attachment.replica)
       return { ...attachment.self, namedWrites: true } satisfies AttachReply
     },
   }),

@@ -23,6 +23,7 @@ import { grantPauseMs, grantsResumed } from '../replica/grant-keeper.js'
 import { GrantsPausedError, isOutOfTokens } from '../state/grant-gate.js'
 import type { SessionCommand, SessionConnection } from '../state/session-commands.js'
 import type { Owner } from '../state/tickets.js'
+import { sendPositions } from './positions.js'
 import { type SessionMember, SessionService } from './session-service.js'
 import { TicketFeed } from './ticket-feed.js'
 
@@ -156,6 +157,7 @@ export class ServedSession implements SessionMember {
     if (this.#isClosed) throw new ClosedError('the connection')
     this.#service ??= service
     this.#service.members.add(this)
+    sendPositions(this.client, this.#name, this.replica)
     return this.#service
   }
 

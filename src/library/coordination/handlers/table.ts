@@ -7,6 +7,7 @@ import { LOCK_CALLS } from './locks.js'
 import { LIST_CALLS } from './long-results.js'
 import { MAP_CALLS } from './maps.js'
 import { OWNERSHIP_CALLS } from './ownership.js'
+import { POSITION_CALLS } from './positions.js'
 import { QUEUE_CALLS } from './queues.js'
 import { RAW_COMMAND_CALLS } from './raw-commands.js'
 import { SESSION_CALLS } from './sessions.js'
@@ -22,5 +23,6 @@ export const COORDINATION_CALLS: CallTable = {
   ...CHANNEL_CALLS,
   ...LIBRARY_CALLS,
   ...SESSION_CALLS,
+  ...POSITION_CALLS,
   ...RAW_COMMAND_CALLS,
 }

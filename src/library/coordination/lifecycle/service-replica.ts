@@ -15,7 +15,7 @@ import type { Timers } from '../../core/timers.js'
 import { BASE_LEVEL, type FeatureRule, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import { isOtherClusterError } from '../../replication/majority/halt-errors.js'
+import { isAheadError, isOtherClusterError } from '../../replication/majority/halt-errors.js'
 import { Lease, type LeaseHolder } from '../common/lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
 import type { ServiceView, StateListener } from '../common/store-access.js'
@@ -485,7 +485,9 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.#losses.remember(this.identity)
     this.#released = Promise.allSettled([this.driver?.release()])
     if (isRefusal(error) && error.message !== this.lifecycle.failure?.message) {
-      this.cluster.context.alert('error', `The service '${this.#service}' has stopped on this node: ${error.message}`)
+      const message = `The service '${this.#service}' has stopped on this node: ${error.message}`
+      this.cluster.context.alert('error', message)
+      if (isAheadError(error) && !traitsOf(this.#service).isTransient) this.#losses.report(message, true)
     }
     this.#connected = undefined
     this.clients.replica = undefined

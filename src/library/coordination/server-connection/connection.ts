@@ -3,7 +3,9 @@
 
 import { ShortLivedMap } from '../../../base/short-lived-map.js'
 import { CallClient } from '../../call-protocol/client.js'
+import { SeenPositions } from '../../call-protocol/positions.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
+import { FeatureKey } from '../../core/context.js'
 import { ClosedError, ConnectionLostError, QueueFullError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
@@ -59,6 +61,8 @@ export function localServerCaller(
   )
 }
 
+const SEEN_POSITIONS = new FeatureKey<SeenPositions>()
+
 export class ThinConnection {
   readonly server: ServerCaller
   /** This client's requests for locks or jobs, as the replicated state has them. */
@@ -83,6 +87,9 @@ export class ThinConnection {
     this.#clock = new ServiceClock(cluster.context.timers)
     this.server = localServerCaller(cluster, path, error => this.#closed(error))
     this.server.client.onEvent = event => this.#handle(event as AttachmentEvent)
+    cluster.context
+      .feature(SEEN_POSITIONS, () => new SeenPositions())
+      .follow(this.server.client, (_, message) => options.lost?.(message))
     cluster.once('end', this.#clusterEnded)
     cluster.once('disconnect', this.#clusterEnded)
   }

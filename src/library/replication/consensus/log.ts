@@ -146,6 +146,10 @@ export class ReplicaLog {
     return this.#written
   }
 
+  get writtenAt(): number {
+    return this.#writtenAt
+  }
+
   /** True if no command has been committed. */
   get isUnused(): boolean {
     return this.#writtenAt === 0

@@ -156,6 +156,9 @@ export interface UpgradeState {
 /** The operations of the majority algorithm that concern its lifecycle, not its commands. */
 export interface MajorityControl {
   readonly status: ReplicaHealth
+  /** See consensus/positions.ts. */
+  readonly position: string
+  lacksPosition(position: string): boolean
   /** Undefined while this replica follows no log. */
   readonly upgrade: UpgradeState | undefined
   /** Proposes the feature level of this release in spite of holds, unless there is a `finalizeRefusal`. */

@@ -5,10 +5,16 @@ import { PACKAGE_VERSION } from '../../../base/version.js'
 import { ClusterError } from '../../core/errors.js'
 import type { HaltReason } from '../consensus/context.js'
 
+const BACKUP_ADVICE =
+  'Make a backup first: stop this node, and copy the directory or, for the coordination services, run ' +
+  "'corosync-services backup FILE --stopped-node STATE_DIR'. Then either restore the cluster from it, or move the " +
+  'directory away to get the state of the other nodes'
+
 const HALT_TEXTS: Record<HaltReason, string> = {
-  diverged:
-    'its committed history differs from that of the other replicas. Keep a copy of its directory for analysis, then ' +
-    'move the directory away: the replica then gets the state from the others',
+  diverged: `its committed history differs from that of the other replicas, which may lack its writes. ${BACKUP_ADVICE}`,
+  ahead:
+    'it has committed writes that the other nodes lack, and may be their only copy. The committed history differs ' +
+    `like this if an old copy of a directory was put back, or a disk has lost synced data. ${BACKUP_ADVICE}`,
   outdated: `the state uses features of a later release. Upgrade this process, which runs version ${PACKAGE_VERSION}`,
   'old cluster':
     'the cluster was restored from a backup, and the directory of this replica belongs to the old cluster. Move the ' +
@@ -34,4 +40,9 @@ export function haltError(reason: HaltReason): ClusterError {
 
 export function isOtherClusterError(error: Error): boolean {
   return reasons.get(error) === 'other cluster'
+}
+
+/** True if the replica has stopped because the other nodes have lost acknowledged writes. */
+export function isAheadError(error: Error): boolean {
+  return reasons.get(error) === 'ahead'
 }

@@ -22,6 +22,7 @@ import type { ConsensusOutput, HaltReason, ServiceOptions, StateReceiver, WriteL
 import { ConsensusCore, type HandoverState } from '../consensus/core.js'
 import type { ReplicaStorage, StoredState } from '../consensus/journal.js'
 import type { CommittedEntry } from '../consensus/log.js'
+import { lacksPosition, positionOf } from '../consensus/positions.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { type Fingerprint, type LogPoint, NO_FINGERPRINT, sameFingerprint } from '../consensus/term.js'
 import { majorityOf } from '../consensus/voters.js'
@@ -301,6 +302,14 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   get status(): ReplicaHealth {
     return replicaHealth(this.#core, this.#state === 'active')
+  }
+
+  get position(): string {
+    return positionOf(this.#core.memory.log)
+  }
+
+  lacksPosition(position: string): boolean {
+    return lacksPosition(this.#core.memory.log, position)
   }
 
   get upgrade(): UpgradeState | undefined {

@@ -22,7 +22,8 @@ const words = (text: string): readonly string[] => text.split(/\s+/)
 const PERMITTED = {
   read: words(`more next stop lock.list election.list election.leader election.observe map.get map.has map.entries
     map.page map.watch queue.info queue.deadLetters channel.open channel.subscribe service.attach service.sync
-    service.heartbeat service.probe service.holder service.entry service.retained service.list
+    service.heartbeat service.probe service.checkPosition
+    service.holder service.entry service.retained service.list
     service.inUse node.status
     queue.counts queue.get`),
   write:

@@ -231,8 +231,9 @@ export class TransferReceiver {
     if (byRestore === 0 && hasDurableWrites(this.#context.memory) && this.#isOfOtherCluster(log)) return 'other cluster'
     if (!sameFingerprint(own.stateId, log.stateId)) return undefined
     const common = Math.min(own.committedIn(log), log.point.length)
+    const reason = common < own.writtenAt ? 'ahead' : 'diverged'
     // rule: stop-when-diverged
-    return common < own.committed || own.differsFrom(log) ? 'diverged' : undefined
+    return common < own.committed || own.differsFrom(log) ? reason : undefined
   }
 
   #isOfOtherCluster(log: ReplicaLog): boolean {
