@@ -55,9 +55,11 @@ export function replicaStatus(
 
 /** The definition of a ready replica, for health checks, metrics and `ready()` alike. Undefined if it is ready. */
 export function whyNotReady(driver: ReplicaDriver<unknown>, expected: ReplicaExpectations): string | undefined {
-  const { nodeId, mustStore, failure = driver.diskError?.message } = expected
+  const { nodeId, mustStore } = expected
   const { state, blockingReason, control, voters = [] } = driver.algorithm
   const { isReady, isDurable, missingVoters, settledVoters } = driver.status
+  // A state that works in memory needs no directory. `memoryOnlyReason` and a metric report the failure.
+  const failure = (isDurable || state !== 'active' ? expected.failure : undefined) ?? driver.diskError?.message
   if (failure !== undefined) return `this node cannot write the state to disk: ${failure}`
   if (state !== 'active') return blockingReason?.text ?? 'this node does not have the state yet'
   // A replica without `control` runs the algorithm of older releases, which has no voters.

@@ -29,6 +29,8 @@ describe('the node list of an embedded node', { timeout: 120_000 }, () => {
 
     await one.addNode({ nodeId: 2, address: '127.0.0.2' })
     const two = await site.join(2)
+    await two.ready()
+    assert.doesNotMatch((await two.health.readiness()).reasons.join(), /voter/)
     await untilVoters([1, 2], one, two)
     await one.removeNode(1)
     assert.equal(await two.map('orders').get('first'), 1)

@@ -50,7 +50,8 @@ describe('an embedded node with stored state', () => {
     const lines: string[] = []
     const cluster = await startNode({ config, engine: 'dgram', log: ({ message }) => lines.push(message) })
     try {
-      await cluster.ready()
+      await cluster.ready({ waitMs: 60_000 })
+      assert.deepEqual((await cluster.health.readiness()).reasons, [])
       await cluster.map('orders').set('first', 'open')
       assert.equal(lines.filter(line => /in memory only: .*services-new-1\/.* cannot be used/.test(line)).length, 1)
       assert.match((await cluster.serviceStatus())[0]!.memoryOnlyReason!, /services-new-1/)

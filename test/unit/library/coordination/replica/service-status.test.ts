@@ -1,0 +1,33 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { replicaStatus, whyNotReady } from '../../../../../src/library/coordination/replica/service-status.js'
+import type { ReplicaDriver } from '../../../../../src/library/replication/driver.js'
+
+/** The reasons of the health check and of `ready()`, on a node that has the state. Nodes 1 to 3 must vote. */
+function reasons(nodeId: number, running: number[], voters: number[], isCommitted = true) {
+  const missingVoters = voters.filter(id => !running.includes(id))
+  const driver = {
+    algorithm: { state: 'active', control: {}, voters, members: running.map(id => ({ nodeId: id })) },
+    status: { isReady: true, isDurable: true, missingVoters, settledVoters: isCommitted ? voters : undefined },
+  } as unknown as ReplicaDriver<unknown>
+  const expected = { nodeId, voters: [1, 2, 3], mustStore: true }
+  return `${whyNotReady(driver, expected) ?? 'ok'}; ${replicaStatus('maps', driver, expected).notReadyReason ?? 'ok'}`
+}
+
+describe('readiness', () => {
+  it('waits until the vote of a new voter is committed', () => {
+    assert.match(reasons(3, [1, 2, 3], [1, 2]), /^(.*not a voter yet); \1$/)
+    assert.match(reasons(3, [1, 2, 3], [1, 2, 3], false), /^(.*not committed yet); \1$/)
+    assert.equal(reasons(3, [1, 2, 3], [1, 2, 3]), 'ok; ok')
+  })
+
+  it('needs no vote of a non-voter, or of a node that has never run', () => {
+    assert.equal(reasons(4, [1, 2, 3, 4], [1, 2, 3]), 'ok; ok')
+    assert.equal(reasons(1, [1, 2], [1, 2]), 'ok; ok')
+  })
+
+  it('depends on other nodes only for the decision to stop one', () => {
+    assert.match(reasons(1, [1, 2, 3], [1, 2]), /^ok; node 3 must vote/)
+    assert.match(reasons(1, [1, 2], [1, 2, 3]), /^ok; node 3 must store/)
+  })
+})
