@@ -16,7 +16,7 @@ import socket
 import ssl
 from contextlib import suppress
 from time import monotonic
-from typing import Awaitable, Callable
+from typing import AsyncIterator, Awaitable, Callable
 
 from corosync_client import GREETING, CallError, encode, take_message
 
@@ -103,6 +103,39 @@ class Settings:
         names = [name.strip() for name in (servers.split(",") if isinstance(servers, str) else servers)]
         self.addresses = {name: self._parse(name) for name in names}
         self.last_server: str | None = None
+        self.ips: dict[str, list[str]] = {}  # of each host name, from its last successful lookup
+
+    def servers_of(self, name: str) -> dict[str, dict]:
+        """Each address of a host name counts as a server, and is verified against that name."""
+        address, ips = self.addresses[name], self.ips.get(name, [])
+        if len(ips) < 2:
+            return {name: address}
+        return {f"{name} ({ip})": {**address, "host": ip, "server_hostname": address["host"]} for ip in ips}
+
+    async def servers(self) -> AsyncIterator[tuple[str, dict]]:
+        """Yields the servers in turn, without end, and starts with the last one that worked."""
+        last, salt = self.last_server, random.random()
+        names = sorted(self.addresses, key=lambda name: (last not in self.servers_of(name), random.random()))
+        for name in itertools.cycle(names):
+            if "ssl" in self.addresses[name]:
+                await asyncio.wait([spawn(self._look_up(name))], timeout=0 if name in self.ips else SILENCE_MIN)
+            for server in sorted(self.servers_of(name), key=lambda server: (server != last, hash((salt, server)))):
+                if address := self.servers_of(name).get(server):
+                    yield server, address
+
+    async def _look_up(self, name: str) -> None:
+        with suppress(OSError, ValueError):  # The attempt to connect reports it.
+            found = await asyncio.get_running_loop().getaddrinfo(self.addresses[name]["host"], None)
+            self.ips[name] = list({info[4][0] for info in found})
+
+    def are_most(self, servers: set[str]) -> bool:
+        """A name counts with most addresses of one IP version, because its hosts may listen on only one."""
+
+        def counts(name: str, is_ipv6: bool) -> bool:
+            own = {each for each, to in self.servers_of(name).items() if (":" in to.get("host", "")) == is_ipv6}
+            return 2 * len(own & servers) > len(own)
+
+        return 2 * sum(counts(name, False) or counts(name, True) for name in self.addresses) > len(self.addresses)
 
     def reload_ca(self) -> None:
         """Follows a change of the CA. While the credential file is invalid, the previous one stays in use."""
@@ -321,11 +354,11 @@ class Session:
 
     async def _run(self) -> None:
         settings, attempts = self.settings, 0
-        servers = sorted(settings.addresses, key=lambda server: (server != settings.last_server, random.random()))
-        for server in itertools.cycle(servers):
-            connection, backoff = Connection(self.notify), 2 ** min(attempts // len(servers), 6)
+        async for server, address in settings.servers():
+            count = sum(len(settings.servers_of(name)) for name in settings.addresses)
+            connection, backoff = Connection(self.notify), 2 ** min(attempts // count, 6)
             try:
-                await within(self._silence(backoff), connection.open(settings.addresses[server], settings.token))
+                await within(self._silence(backoff), connection.open(address, settings.token))
                 await self._heartbeat(connection, backoff)
                 log.info("%s: connected to %s", self.service, server)
                 self.connection, self.failures, settings.last_server, attempts = connection, {}, server, 0
@@ -341,10 +374,10 @@ class Session:
             finally:
                 connection.close(ConnectionError(f"the connection to {server} has failed"))
             # One server may be misconfigured. A running client waits for a certificate to be repaired.
-            errors = self.failures.values()
-            denied = sum(getattr(error, "code", None) == "CS_ERR_ACCESS" for error in errors)
-            unverified = 0 if settings.last_server else sum(isinstance(error, ssl.CertificateError) for error in errors)
-            if 2 * (denied + unverified) > len(servers):
+            errors = self.failures.items()
+            denied = {each for each, error in errors if getattr(error, "code", None) == "CS_ERR_ACCESS"}
+            unverified = {each for each, error in errors if isinstance(error, ssl.CertificateError)}
+            if settings.are_most(denied if settings.last_server else denied | unverified):
                 self.end = failure("ACCESS" if denied else "SECURITY", f"{server}: {self.failures[server]}")
                 return self.notify()
             attempts += 1

@@ -193,7 +193,7 @@ export class ClientConnection {
     await Promise.all([...services.keys()].map(service => client.call('service.probe', { service })))
     // Subscriptions would lose events, and publications cannot be repeated.
     if (services.has('events') || this.#end !== undefined) return false
-    return [...services.values()].every(({ session }) => session.blockingReason === undefined && session.lease.isFresh)
+    return [...services.values()].every(({ session }) => session.mayMove)
   }
 
   #disconnected(error: Error): void {

@@ -107,6 +107,11 @@ export class ServiceSession {
     return this.#connection?.state === 'ready'
   }
 
+  /** True if a move would neither risk the lease nor repeat calls on an overloaded service. */
+  get mayMove(): boolean {
+    return this.blockingReason === undefined && this.lease.isFresh && this.#overload === undefined
+  }
+
   get blockingReason(): string | undefined {
     const connection = this.#connection
     if (connection?.reason !== undefined) return `${connection.client.name}: ${connection.reason}`

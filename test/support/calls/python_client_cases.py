@@ -39,6 +39,13 @@ class Cases(unittest.TestCase):
             action(*args, **options)
         self.assertIn(kind, (caught.exception.code, caught.exception.name), caught.exception)
 
+    def test_addresses_of_one_name(self):
+        port = int(next(iter(PIDS)).split(":")[1])
+        found = [(socket.AF_INET, socket.SOCK_STREAM, 6, "", (ip, port)) for ip in ("127.0.0.2", "127.0.0.1")]
+        # The first address accepts connections and stays silent, like a frozen server.
+        with socket.create_server(("127.0.0.2", port)), patch("socket.getaddrinfo", return_value=found):
+            self.assertEqual(self.connect(f"coord:{port}")._sessions.settings.last_server, f"coord:{port} (127.0.0.1)")
+
     def test_bad_settings(self):
         self.fails("CS_ERR_ACCESS", self.connect, token="wrong")
         self.fails("CS_ERR_SECURITY", self.connect, ca=CLUSTER["otherCa"])

@@ -10,6 +10,8 @@ import { type ClientOptions, type ClusterClient, connect } from '../../../../src
 import { type Cluster, restoreBackup, type StartOptions, startNode } from '../../../../src/index.js'
 import { ClientListener } from '../../../../src/library/access/listener.js'
 import { sessionsOf } from '../../../../src/library/coordination/lifecycle/session-list.js'
+import { parseServerAddress, resolveServer } from '../../../../src/library/network-client/addresses.js'
+import { openCallClient } from '../../../../src/library/network-client/connector.js'
 import { usageOf } from '../../../../src/library/operations/usage/reading.js'
 import { createTestCluster } from '../../../../src/testing.js'
 import { makeSecrets } from '../../../support/access/secrets.js'
@@ -55,6 +57,18 @@ describe('connect', () => {
     await assert.rejects(open({ leaseMs: 30_001 }), /leaseMs is 30001, but .* allows at most 30000/)
     await assert.rejects(open({ servers: `tcp://${address}` }), /this port requires TLS/)
     await open({ leaseMs: 30_000 })
+  })
+
+  it('verifies the addresses of a host name against that name', async () => {
+    const named = makeSecrets(join(folder, 'named'), ['coord'])
+    await start({ listen: { ...named.listen, address } })
+    const greet = async (name: string) => {
+      const [server] = await resolveServer(parseServerAddress(`${name}:${port}`), async () => ['127.0.0.1'])
+      const client = openCallClient(server!, { ca: named.ca, token: named.app.token })
+      await client.ready.finally(() => client.close())
+    }
+    await greet('coord')
+    await assert.rejects(greet('other'), /certificate was rejected/)
   })
 
   it('names TLS as the cause if only the client uses it', async () => {
