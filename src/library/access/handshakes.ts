@@ -41,7 +41,7 @@ interface Handshake {
   socket: Socket
   state: 'silent' | 'queued' | 'reading' | 'verifying' | 'refused'
   sweeps: number
-  /** What has arrived while it is queued. */
+  /** The bytes that have arrived while it is queued. */
   readonly chunks: Buffer[]
 }
 

@@ -2,7 +2,7 @@
 
 import { lookup } from 'node:dns/promises'
 import { connect, isIP, type Socket } from 'node:net'
-import { connect as connectTls } from 'node:tls'
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls'
 import { isNodeJs } from '../../base/sys/runtime.js'
 import { CALLS_PORT, loopbackAddressOf } from '../call-protocol/network.js'
 import { ConnectionLostError } from '../core/errors.js'
@@ -62,6 +62,14 @@ export function byIpVersion<Item extends { readonly address: ServerAddress }>(
   return [servers.filter(server => !ipv6.includes(server)), ipv6].filter(({ length }) => length > 0)
 }
 
+let lastTrusted: { readonly ca: string; readonly context: SecureContext } | undefined
+
+/** Parsing the CA takes a sixth of a handshake, and more of an attempt that is given up. */
+function contextFor(ca: string): SecureContext {
+  if (lastTrusted?.ca !== ca) lastTrusted = { ca, context: createSecureContext({ ca }) }
+  return lastTrusted.context
+}
+
 /** Calls `onReady` when the server is verified. Nothing may be written earlier. */
 export function dialServer(address: ServerAddress, ca: string | Uint8Array | undefined, onReady: () => void): Socket {
   if (address.kind === 'socket') return connect({ path: address.text }, onReady)
@@ -72,7 +80,7 @@ export function dialServer(address: ServerAddress, ca: string | Uint8Array | und
     port,
     // Overrides NODE_TLS_REJECT_UNAUTHORIZED.
     rejectUnauthorized: true,
-    ...(ca === undefined ? {} : { ca: Buffer.from(ca as string).toString() }),
+    ...(ca === undefined ? {} : { secureContext: contextFor(Buffer.from(ca as string).toString()) }),
     ...(isIP(host) === 0 ? { servername: host } : {}),
   }
   const socket = connectTls(options, () => {

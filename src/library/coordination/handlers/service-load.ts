@@ -171,6 +171,6 @@ export class ServiceLoad {
     this.#congestion = undefined
     const seconds = Math.round((lastSeenAt - since) / 1000)
     if (isReported)
-      this.#context.log('notice', `The overload of the service '${this.#service}' has ended after ${seconds} s.`)
+      this.#context.log('notice', `The service '${this.#service}' is no longer overloaded. duration_s=${seconds}`)
   }
 }

@@ -56,7 +56,7 @@ describe('an overloaded service', () => {
     assert.deepEqual(quiet.events, [])
     assert.equal(loadReadings(context)[0]!.credentialName, 'shop')
     await pass(7000)
-    assert.match(lines.join('\n'), /^.*'maps' is overloaded.*'shop'.*\n.*has ended.*$/)
+    assert.match(lines.join('\n'), /^.*'maps' is overloaded.*'shop'.*\n.*no longer.*$/)
     assert.equal(loadReadings(context)[0]!.isOverloaded, false)
   })
 })
