@@ -91,6 +91,12 @@ await runNamed(
       usage: HISTORIES_USAGE,
     },
     {
+      name: 'transfers',
+      what: 'transactions without conditions under a lock, with the faults of `sessions` and paused holders',
+      file: 'dist/test/support/sessions/transfer-campaign.js',
+      usage: HISTORIES_USAGE,
+    },
+    {
       name: 'amf',
       what: 'applications under the availability manager',
       file: 'dist/test/support/availability/amf-campaign.js',

@@ -11,6 +11,7 @@ import weakref
 GREETING = struct.pack("<IIII", 18, 1, 1, 6) + b"?calls"
 TAG = 64
 TEXT_BYTES_MAX = 1 << 20
+HOLDER_WRITES = "map.set map.swap map.delete map.clear map.increment map.transaction queue.put".split()
 # The socket of this user's standalone node.
 STANDALONE = os.path.join(os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "corosync-ts.sock")
 
@@ -77,7 +78,10 @@ class Client:
 
     def call(self, call: str, timeout: float | None = None, **args) -> dict:
         """Returns the result, with values as bytes. After an OSError, such as a timeout, a write may be applied or
-        not, and a client without sessions must be closed."""
+        not, and a client without sessions must be closed. `holder` is the handle of the lock, leadership or job under
+        which a map is used or a job is added."""
+        if "holder" in args:
+            return self._call_as(args.pop("holder"), call, timeout, args)
         if self._sessions:
             return self._sessions.call(call, timeout, args)
         self.last_id += 1
@@ -95,6 +99,18 @@ class Client:
                 if "error" in message:
                     raise CallError(message["error"])
                 return message["result"]
+
+    def _call_as(self, holder: int, call: str, timeout: float | None, args: dict) -> dict:
+        if holder is None or args.get("local") or not call.startswith(("map.", "queue.put")):
+            raise ValueError("holder must be a handle, in queue.put or in a call of a map without local")
+        service, mark = "maps" if call.startswith("map.") else "queues", None
+        while True:
+            mark = self.call("mark", timeout, handle=holder, service=service, refused=mark)["mark"]
+            try:
+                return self.call(call, timeout, **args, **({"mark": mark} if call in HOLDER_WRITES else {}))
+            except CallError as error:
+                if error.name != "OwnershipLostError":  # otherwise only the mark may be lost
+                    raise
 
     def close(self) -> None:
         """Releases the client's locks, jobs and ephemeral entries."""

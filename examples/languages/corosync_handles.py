@@ -15,7 +15,7 @@ from typing import Awaitable, Callable
 
 from corosync_client import CallError
 from corosync_sessions import PROBE_INTERVAL, Connection, Session, Settings
-from corosync_sessions import check_number, failure, numbers, spawn, unknown_result, within
+from corosync_sessions import check_number, failure, numbers, ownership_lost, spawn, unknown_result, within
 
 LAST_REPLY = 5  # seconds that a reply may take after `waitMs`, or in `close`
 SLOW_REPLY = 0.25  # seconds; a shorter `ttlMs` may never outlast a round trip
@@ -23,6 +23,7 @@ DRIFT = 0.001  # by how much a server's clock may run faster
 JOB_ERROR_LENGTH_MAX = 1000
 
 SERVICES = {"lock": "locks", "election": "locks", "map": "maps", "queue": "queues", "channel": "events"}
+MARK_CALLS = {"maps": "map.mark", "queues": "queue.mark"}
 # A call that is in neither list is never repeated.
 READS = """ping lock.list election.list election.leader map.get map.has map.entries map.page queue.info queue.counts
     queue.get queue.deadLetters""".split()
@@ -37,7 +38,7 @@ def as_bytes(value: str | bytes) -> bytes:
 class Claim:
     """A request for a lock, a leadership or a job, and then its handle. `CALLS` are the calls on a handle."""
 
-    CALLS: tuple[str, ...] = ("lease", "renew", "lost", "close")
+    CALLS: tuple[str, ...] = ("lease", "renew", "lost", "mark", "close")
     RENEW = ""
 
     def __init__(self, session: Session, _call: str):
@@ -46,6 +47,10 @@ class Claim:
         self.ttl = self.expires_at = math.inf
         self.grant: object = None
         self.reason: str | None = None  # why it has ended
+        self.holder: dict = {}  # the arguments of map.mark
+        self._marks: dict[Session, str] = {}
+        self._marking = asyncio.Lock()
+        self._loss: str | None = None
 
     def _release(self) -> tuple[str, dict]:
         raise NotImplementedError
@@ -111,7 +116,29 @@ class Claim:
         if not self.reason and (self.session.end or left_ms <= 0 or self._current_grant() != self.grant):
             cause = "its lease or its ttlMs has ended" if left_ms <= 0 else "the cluster has released it"
             self._end(f"the ownership was lost: {self.session.end or cause}")
+            if not (self.session.id and self.session.connection.is_usable and self.session.lease_left() >= 0.001):
+                self._loss = self.reason
         return 0 if self.reason else left_ms
+
+    def loss(self) -> str | None:
+        """Why it was lost, if that has happened with the lease or during an outage."""
+        self.valid_ms()
+        return self._loss or (self.reason if self.session.lease_left() <= 0 else None)
+
+    async def mark(self, service: Session, refused: str | None = None) -> dict:
+        """Places a mark, and then confirms the claim, so that the mark of each later holder replaces it."""
+        async with self._marking:
+            while self.valid_ms() and self._marks.get(service, refused) == refused:
+                try:
+                    mark = (await service.write(MARK_CALLS[service.service], self.holder))["mark"]
+                    await self.session.write("session.renew", {"service": self.session.service})
+                    self._marks[service], refused = mark, None
+                except CallError as error:
+                    if error.name != "ResultUnknownError":
+                        raise
+            if not self.valid_ms():
+                raise ownership_lost(self.reason)
+            return {"mark": self._marks[service]}
 
     def _end(self, reason: str, *write) -> Awaitable[dict]:
         """The release continues after a timeout. Otherwise the session would keep the claim for ever."""
@@ -163,6 +190,7 @@ class Lock(Claim):
     async def open(self, name: str, shared: bool = False, waitMs: float = math.inf, ttlMs: int | None = None) -> dict:
         args = {"name": name, "kind": 0, "isShared": shared}
         ticket = await self._request("lock.request", args, waitMs, ttlMs, f"the lock '{name}' was not free in time")
+        self.holder = {"kind": "lock", "name": name, "shared": shared}
         return {"fence": ticket["fence"], "validMs": self.valid_ms()}
 
     def _release(self) -> tuple[str, dict]:
@@ -179,6 +207,7 @@ class Leadership(Lock):
         if value is not None:
             call, args = "lock.campaign", {"name": name, "value": as_bytes(value)}
         ticket = await self._request(call, args, waitMs, ttlMs, f"the election '{name}' was not won in time")
+        self.holder = {"kind": "election", "name": name}
         return {"term": ticket["fence"], "validMs": self.valid_ms()}
 
     async def publish(self, value: str | bytes) -> dict:
@@ -195,6 +224,7 @@ class Job(Claim):
     async def open(self, queue: str, waitMs: float = math.inf, ttlMs: int | None = None) -> dict:
         ticket = await self._request("queue.request", {"queue": queue}, waitMs, ttlMs, f"there was no job in '{queue}'")
         job = ticket["job"]
+        self.holder = {"kind": "job", "name": queue, "id": job["id"]}
         result = {name: job[name] for name in ("id", "value", "lastError") if name in job}
         return {**result, "attempts": job["grants"] - job["unseen"], "validMs": self.valid_ms()}
 
@@ -419,15 +449,19 @@ class SessionClient:
             raise ConnectionError("the client is closed")
         if "handle" in args:
             return await self._call_handle(call, args.pop("handle"), args)
-        service = SERVICES.get(call.split(".")[0], "maps")
-        session = self.sessions[service] = self.sessions.get(service) or Session(service, self.settings)
+        session = self._session(SERVICES.get(call.split(".")[0], "maps"))
         if call in HANDLES:
             return await self._open(call, HANDLES[call](session, call), args)
         if call in WRITES:
-            return await session.write(call, args)
+            held = [each for each in self.handles.values() if isinstance(each, Claim) and not each.reason]
+            return await session.write(call, args, lambda: next(filter(None, map(Claim.loss, held)), None))
         if call in READS:
             return await session.repeat(lambda connection: connection.call(call, args))
         return await self._call_once(await session.connected(), call, args)
+
+    def _session(self, service: str) -> Session:
+        self.sessions[service] = self.sessions.get(service) or Session(service, self.settings)
+        return self.sessions[service]
 
     async def _open(self, call: str, handle: Claim | Reopened, args: dict) -> dict:
         result = {**await invoke(call, handle.open, args), "handle": next(numbers)}
@@ -438,6 +472,10 @@ class SessionClient:
         handle = self.handles.get(number)
         if not handle or call not in handle.CALLS:
             raise failure("BAD_HANDLE", f"{number} is not an open handle for {call}")
+        if call == "mark":
+            if args.get("service") not in MARK_CALLS:
+                raise failure("INVALID_PARAM", "service must be maps or queues")
+            args["service"] = self._session(args["service"])
         if call == "channel.subscribe":
             return await self._open(call, Subscription(handle), args)
         if call.startswith("channel."):

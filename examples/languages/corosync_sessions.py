@@ -25,6 +25,8 @@ PROBE_INTERVAL = 0.5  # between heartbeats while a call is pending
 SILENCE_MIN, SILENCE_MAX = 1.5, 10  # before a move; it doubles whenever all servers have failed
 UPLOAD_BYTES_PER_SECOND = 1e6  # a heartbeat waits behind a large request
 INTERRUPTIONS = {f"CS_ERR_{code}" for code in ("TRY_AGAIN", "INTERRUPT", "LIBRARY", "BAD_HANDLE", "BAD_OPERATION")}
+REFUSALS = ("WriteSkippedError", "OwnershipLostError")  # no other server would decide otherwise
+EARLY_REFUSALS = ("CS_ERR_ACCESS", "CS_ERR_TOO_BIG")  # a server has not looked for a stored result
 
 log = logging.getLogger("corosync")
 numbers = itertools.count(1)
@@ -37,6 +39,10 @@ def failure(code: str, message: str, name: str = "ClusterError", applied: str | 
 
 def unknown_result(cause: object) -> CallError:
     return failure("INTERRUPT", f"{cause}; the call may have been applied", "ResultUnknownError", "unknown")
+
+
+def ownership_lost(reason: object) -> CallError:
+    return failure("INTERRUPT", str(reason), "OwnershipLostError", "no")
 
 
 def check_number(name: str, value: object, least: float) -> None:
@@ -194,7 +200,7 @@ class Connection(asyncio.Protocol):
         reply = await self._exchange(number, frame)
         if "error" in reply:
             error = CallError(reply["error"])
-            if error.name == "ReplicaFilesError" or (error.code in INTERRUPTIONS and error.name != "WriteSkippedError"):
+            if error.name == "ReplicaFilesError" or (error.code in INTERRUPTIONS and error.name not in REFUSALS):
                 self.close(error)
                 raise ConnectionError(error)
             raise error
@@ -299,8 +305,9 @@ class Session:
             with suppress(ConnectionError):
                 return await attempt(await self.connected())
 
-    async def write(self, call: str, args: dict) -> dict:
-        """Applies a write once. Only one is in flight, so each acknowledges all earlier ones."""
+    async def write(self, call: str, args: dict, loss: Callable[[], str | None] = lambda: None) -> dict:
+        """Applies a write once. Only one is in flight, so each acknowledges all earlier ones. It is not sent once
+        `loss` names a lock or job that the client has lost."""
         async with self._writing:
             sequence, first_id = next(numbers), None
             while True:
@@ -310,13 +317,17 @@ class Session:
                     if is_repeated and first_id != self.id:
                         raise failure("NOT_EXIST", "the session has expired", "SessionExpiredError")
                     first_id = self.id or await self._open(connection)
+                    if reason := loss():
+                        raise unknown_result(reason) if is_repeated else ownership_lost(reason)
                     return await connection.call(call, args, sequence=sequence, acknowledged=sequence - 1)
                 except ConnectionError:
                     continue
                 except CallError as error:
                     if error.name == "SessionExpiredError":
                         self._expired(first_id)
-                    elif not (is_repeated and error.code in ("CS_ERR_ACCESS", "CS_ERR_TOO_BIG")):
+                    elif error.name == "ResultUnknownError":
+                        raise
+                    elif error.applied != "unknown" and not (is_repeated and error.code in EARLY_REFUSALS):
                         raise
                     raise unknown_result(error) from None
 

@@ -61,6 +61,7 @@ class Cases(unittest.TestCase):
             with self.subTest(name), client:
                 self.check_streams(client.call, name)
                 self.check_jobs(client.call, name)
+                self.check_holders(client.call, f"held {name}")
                 self.check_locks(client.call, name)
             self.assertRaises(OSError, client.call, "ping")
             self.connect().call("lock.acquire", name=name, waitMs=WAIT * 1000)
@@ -103,6 +104,39 @@ class Cases(unittest.TestCase):
         call("election.publish", handle=call("election.campaign", name=name, value="1")["handle"], value="2")
         leaders = call("election.observe", name=name)["handle"]
         self.assertEqual(call("next", handle=leaders)["events"][0]["leader"]["value"], b"2")
+
+    def check_holders(self, call, name: str) -> None:
+        lock = call("lock.acquire", name=name)["handle"]
+        call("map.set", holder=lock, map=name, key="k", value="1")
+        call("map.mark", kind="lock", name=name)  # the late mark of a former holder
+        self.assertEqual(call("map.increment", holder=lock, map=name, key="k")["count"], 2)
+        call("queue.put", holder=lock, queue=name, value="1")
+        job = call("queue.take", queue=name)["handle"]
+        self.assertEqual(call("map.increment", holder=job, map=name, key="k")["count"], 3)
+        mark = call("mark", handle=lock, service="maps")["mark"]
+        call("close", handle=lock)
+        lock = call("lock.acquire", name=name)["handle"]
+        self.assertEqual(call("map.get", holder=lock, map=name, key="k")["value"], b"3")
+        self.fails("OwnershipLostError", call, "map.delete", map=name, key="k", mark=mark)
+        lead = call("election.campaign", name=name, ttlMs=300)["handle"]
+        call("lost", handle=lead)
+        self.fails("OwnershipLostError", call, "map.delete", holder=lead, map=name, key="k")
+        self.assertRaises(ValueError, call, "map.get", holder=lock, map=name, key="k", local=True)
+
+    def test_end_of_lease_drops_pending_writes(self):
+        client, connected = self.connect(), Session.connected
+        client.call("lock.acquire", name="outage")
+
+        async def outage(session: Session) -> Connection:
+            connection = await connected(session)
+            if session.service == "maps":
+                client._sessions.sessions["locks"].confirmed_at -= LEASE_MS / 1000
+            return connection
+
+        client.call("map.set", map="m", key="outage", value="1")
+        with patch.object(Session, "connected", outage):
+            self.fails("OwnershipLostError", client.call, "map.set", map="m", key="outage", value="2")
+        self.assertEqual(client.call("map.increment", map="m", key="outage")["count"], 2)
 
     def test_changed_ca(self):
         with open(CLUSTER["credential"]) as original, tempfile.NamedTemporaryFile("w") as file:

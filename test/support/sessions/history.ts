@@ -14,6 +14,7 @@ import { SessionLocks } from './locks.js'
 import { SessionMaps } from './maps.js'
 import { type SessionWorkload, Site, type Worker } from './site.js'
 import { observeTables } from './table-observer.js'
+import { SessionTransfers } from './transfers.js'
 
 const WORKLOADS = { locks: SessionLocks, maps: SessionMaps, queues: SessionJobs } as const
 const FAULTS_MAX = 3
@@ -35,7 +36,9 @@ export class SessionHistory {
     const site = new Site(seed, tell, focus)
     this.#site = site
     this.#faults = new SessionFaults(site, () => this.#spawn())
-    this.#workloads = site.stage.setup.services.map(service => new WORKLOADS[service](site))
+    this.#workloads = site.transfers
+      ? [new SessionTransfers(site)]
+      : site.stage.setup.services.map(service => new WORKLOADS[service](site))
   }
 
   get counts(): Readonly<Record<string, number>> {

@@ -2,8 +2,15 @@
 
 import type { BrokenRule } from '../mutants/broken-rules.js'
 import { force, set, skip } from '../mutants/edits.js'
+import { TRANSFERS } from './transfers.js'
 
 export const SESSION_RULES: readonly BrokenRule[] = [
+  {
+    words: 'a write applies without its mark',
+    change: force('marked-write-needs-its-mark', true),
+    fault: /transfer \d+ is lost/,
+    focus: TRANSFERS,
+  },
   {
     words: 'a repeated write is applied again',
     change: [...force('session-write-applies-once', true), ...force('session-keeps-invariants', true)],

@@ -52,6 +52,7 @@ export class Site {
   /** One server fails at a time, and clients have the default settings. No call may fail, and nothing may be lost. */
   readonly isTolerable: boolean
   readonly maxLeaseMs: number
+  readonly transfers: Focus['transfers']
   readonly workers: Worker[] = []
   /** The client of each session that the cluster has expired. */
   readonly expired = new Map<number, string>()
@@ -62,6 +63,7 @@ export class Site {
 
   constructor(seed: number, tell?: (line: string) => void, focus: Focus = {}) {
     const prng = new Prng(seed, 'sessions')
+    this.transfers = focus.transfers
     this.isTolerable = focus.isTolerable ?? prng.chance(0.35)
     this.maxLeaseMs = this.isTolerable ? 20_000 : prng.pick([3000, 6000, 12_000])
     const { services = prng.chance(0.1) ? SERVICES : [prng.pick([...SERVICES, 'locks', 'maps'] as const)] } = focus

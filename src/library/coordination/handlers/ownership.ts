@@ -2,12 +2,17 @@
 // its handle. Out: how long the client may rely on it. After a loss, the server does not hand it on before that time.
 
 import type { CallTable } from '../../call-protocol/session.js'
+import { withFate } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
+import { checkText, checkWord } from '../../core/validation/arguments.js'
 import { unlessAborted } from '../../core/validation/wait-options.js'
 import type { Claim, ClaimRequest } from '../lifecycle/claim.js'
 import type { ExpiringClaims, ExpiringTicket } from '../lifecycle/expiring-claims.js'
+import { confirmedMark } from '../lifecycle/holder-access.js'
+import { placeMark } from '../lifecycle/mark-writes.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
+import { calledReplica } from './services.js'
 
 export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTicket> {
   readonly claim: Claim<Request, Held>
@@ -18,6 +23,7 @@ export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTick
   /** The end of the longest validity that the client was given, on the monotonic clock. */
   #promisedUntil = Number.NEGATIVE_INFINITY
   #releaseTimer: Timer | undefined
+  readonly #marks = new Map<AnyServiceReplica, Promise<string>>()
 
   constructor(
     { service, replica }: { readonly service: ExpiringClaims<Request, Held>; readonly replica: AnyServiceReplica },
@@ -43,6 +49,24 @@ export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTick
 
   async renew(): Promise<void> {
     await this.#service.renew(this.claim)
+  }
+
+  /** The mark for writes to that service. Concurrent calls share one, because each would replace the other's. */
+  async markIn(service: AnyServiceReplica, refused: string | undefined): Promise<string> {
+    const held = this.#service.heldClaim(this.claim)
+    const known = this.#marks.get(service)
+    const mark = await known?.catch(() => undefined)
+    try {
+      held.check()
+    } catch (error) {
+      throw withFate(error as Error, 'no')
+    }
+    if ((mark ?? refused) === refused && known === this.#marks.get(service)) {
+      const place = (): ReturnType<typeof placeMark> =>
+        placeMark({ service, submit: command => service.submit(command) }, held.holder)
+      this.#marks.set(service, confirmedMark(held, place, refused !== undefined))
+    }
+    return this.#marks.get(service)!
   }
 
   /** Resolves when the claim is lost or released. */
@@ -103,6 +127,13 @@ export const OWNERSHIP_CALLS: CallTable = {
     required: HANDLE_CHECKS,
     kind: 'urgent',
     run: ({ handle }, { session, signal }) => session.get(handle, ServedClaim).ended(signal),
+  }),
+  ...defineCall<HandleArguments & { readonly service: string; readonly refused?: string }>('mark', {
+    required: { ...HANDLE_CHECKS, service: (name, value) => checkWord(name, value, ['maps', 'queues']) },
+    optional: { refused: checkText },
+    async run({ handle, service, refused }, { session }) {
+      return { mark: await session.get(handle, ServedClaim).markIn(calledReplica(session.cluster, service), refused) }
+    },
   }),
   ...defineCall<HandleArguments>('renew', {
     required: HANDLE_CHECKS,

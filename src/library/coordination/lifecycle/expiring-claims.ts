@@ -8,6 +8,7 @@ import type { TimedTicket } from '../state/tickets.js'
 import type { Claim, ClaimRequest } from './claim.js'
 import { Claims } from './claims.js'
 import type { HeldClaim } from './holder-access.js'
+import type { HolderName } from './mark-writes.js'
 
 export type ExpiringTicket = Pick<TimedTicket, 'expiresAt'>
 
@@ -16,6 +17,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
   Held
 > {
   protected abstract override restartTtl(claim: Claim<Request, Held>): Promise<void>
+  protected abstract holderOf(claim: Claim<Request, Held>): HolderName
 
   protected override ttlLeftMs({ request }: Claim<Request, Held>, ticket: Held | undefined): number | undefined {
     if (!this.access.supports('serviceTime')) return request.ttlMs
@@ -57,7 +59,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
       if (ticket === undefined || !this.isGranted(ticket))
         throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: the other nodes have released it`)
     }
-    return { check, confirm }
+    return { holder: this.holderOf(claim), check, confirm }
   }
 
   checkHeld(claim: Claim<Request, Held>): void {

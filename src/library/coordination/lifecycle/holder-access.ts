@@ -17,8 +17,10 @@ import {
 } from '../../core/errors.js'
 import type { DataAccess, WriteArguments, WriteTable, WriteTerms } from '../common/store-access.js'
 import { MARK_LOST } from '../state/holder-marks.js'
+import type { HolderName } from './mark-writes.js'
 
 export interface HeldClaim {
+  readonly holder: HolderName
   /** Throws if this process knows that the claim is lost or released. */
   check(): void
   /** Resolves if the claim was held at some time after the call. */
@@ -110,14 +112,9 @@ export class HolderAccess<Store, Writes extends WriteTable> implements DataAcces
   async #renewMark(): Promise<void> {
     this.#isMarking = true
     try {
-      // The mark of a former holder is harmless, but makes the current one repeat its writes.
-      if (this.#refused.length > 0) await this.#claim.confirm()
-      const { mark } = await this.#placeMark()
-      // rule: holder-confirms-after-mark
-      await this.#claim.confirm()
-      this.#mark = mark
+      this.#mark = await confirmedMark(this.#claim, this.#placeMark, this.#refused.length > 0)
     } catch (error) {
-      this.#rejectWaiting(failureOfMark(error as Error))
+      this.#rejectWaiting(error as Error)
     }
     this.#isMarking = false
     this.#advance()
@@ -146,11 +143,28 @@ export class HolderAccess<Store, Writes extends WriteTable> implements DataAcces
   }
 }
 
+/** Resolves with a mark that precedes those of all later holders. Its errors are for the calls that wait for it. */
+export async function confirmedMark(
+  claim: HeldClaim,
+  place: () => Promise<{ readonly mark: string }>,
+  wasRefused: boolean,
+): Promise<string> {
+  try {
+    // The mark of a former holder is harmless, but makes the current one repeat its writes.
+    if (wasRefused) await claim.confirm()
+    const { mark } = await place()
+    // rule: holder-confirms-after-mark
+    await claim.confirm()
+    return mark
+  } catch (error) {
+    throw withFate(failureOfMark(error as Error), 'no')
+  }
+}
+
 function isMarkRefusal(error: unknown): boolean {
   return error instanceof OwnershipLostError && error.message === MARK_LOST
 }
 
-/** The error for the calls that have waited for a mark, none of which was applied. */
 function failureOfMark(error: Error): Error {
   if (error instanceof ResultUnknownError) return new NoQuorumError(0, 0, quorumFailureOf(error) ?? error.reason)
   if (!error.message.startsWith('there is no call')) return error

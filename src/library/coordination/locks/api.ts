@@ -10,7 +10,7 @@ import { checkOptions, unchecked } from '../../core/validation/options.js'
 import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
 import { checkName } from '../../core/validation/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/validation/wait-options.js'
-import { Holder, type HolderParts } from '../queues/holder.js'
+import { Holder } from '../queues/holder.js'
 import { LockKind } from './kind.js'
 import { encodeLeaderValue } from './leader-value.js'
 import type { LockClaim, LockService } from './service.js'
@@ -42,7 +42,7 @@ class Ownership extends Holder {
   readonly #claim: LockClaim
 
   constructor(service: LockService, claim: LockClaim) {
-    super()
+    super(service.data, () => service.heldClaim(claim))
     this.name = claim.request.name
     this.#service = service
     this.#claim = claim
@@ -56,13 +56,6 @@ class Ownership extends Holder {
   /** False after a release, and as soon as this process knows of a loss. Use it as the condition of a loop. */
   get isHeld(): boolean {
     return this.#service.isHeld(this.#claim)
-  }
-
-  /** @internal */
-  protected parts(): HolderParts {
-    const { kind, name, isShared } = this.#claim.request
-    const holder = { kind: kind === LockKind.ELECTION ? 'election' : 'lock', name, shared: isShared } as const
-    return { services: this.#service.data, claim: this.#service.heldClaim(this.#claim), holder }
   }
 
   protected get number(): number {

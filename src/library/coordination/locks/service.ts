@@ -11,6 +11,7 @@ import { unlessAborted, type WaitOptions } from '../../core/validation/wait-opti
 import type { CreateSink, EventSink } from '../common/event-sink.js'
 import type { Claim, ClaimRequest } from '../lifecycle/claim.js'
 import { ExpiringClaims } from '../lifecycle/expiring-claims.js'
+import type { HolderName } from '../lifecycle/mark-writes.js'
 import type { DataServices } from '../queues/service.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
@@ -195,6 +196,10 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
 
   protected isGranted({ fence }: OwnLockTicket): boolean {
     return fence > 0
+  }
+
+  protected holderOf({ request: { kind, name, isShared } }: LockClaim): HolderName {
+    return { kind: kind === LockKind.ELECTION ? 'election' : 'lock', name, shared: isShared }
   }
 
   protected nameOf({ kind, name }: Request): string {

@@ -4,7 +4,6 @@
 import type { CallOptions } from '../../core/validation/call-options.js'
 import { type ByteOptions, type JsonOptions, type ValueOptions, valueFormatOf } from '../../core/validation/values.js'
 import { type HeldClaim, HolderAccess } from '../lifecycle/holder-access.js'
-import type { HolderName } from '../lifecycle/mark-writes.js'
 import { SharedMap } from '../maps/api.js'
 import type { MapCalls } from '../maps/store.js'
 import type { PutOptions } from './options.js'
@@ -17,18 +16,16 @@ export interface HolderQueue<Value> {
   put(value: Value, options?: PutOptions & CallOptions): Promise<number>
 }
 
-export interface HolderParts {
-  readonly services: DataServices
-  readonly claim: HeldClaim
-  readonly holder: HolderName
-}
-
 export abstract class Holder {
+  readonly #services: DataServices
+  readonly #claim: () => HeldClaim
   #maps: MapCalls | undefined
   #queues: QueueCalls | undefined
 
-  /** @internal */
-  protected abstract parts(): HolderParts
+  constructor(services: DataServices, claim: () => HeldClaim) {
+    this.#services = services
+    this.#claim = claim
+  }
 
   /**
    * The map of that name, for use while this is held. The cluster refuses its writes with OwnershipLostError once a
@@ -37,10 +34,10 @@ export abstract class Holder {
   map(name: string, options: ByteOptions): SharedMap<Uint8Array>
   map<Value>(name: string, options?: JsonOptions): SharedMap<Value>
   map(name: string, options?: ValueOptions): SharedMap<unknown> {
-    const { services, claim, holder } = this.parts()
-    const format = valueFormatOf(name, options, 'map', services.context)
-    const maps = services.maps()
-    this.#maps ??= new HolderAccess(maps.access, claim, () => maps.access.write('map.mark', holder))
+    const claim = this.#claim()
+    const format = valueFormatOf(name, options, 'map', this.#services.context)
+    const maps = this.#services.maps()
+    this.#maps ??= new HolderAccess(maps.access, claim, () => maps.access.write('map.mark', claim.holder))
     return new SharedMap(maps, name, format, this.#maps)
   }
 
@@ -48,10 +45,11 @@ export abstract class Holder {
   queue(name: string, options: ByteOptions): HolderQueue<Uint8Array>
   queue<Value>(name: string, options?: JsonOptions): HolderQueue<Value>
   queue(name: string, options?: ValueOptions): HolderQueue<unknown> {
-    const { services, claim, holder } = this.parts()
-    const format = valueFormatOf(name, options, 'queue', services.context)
-    const jobs = services.jobs()
-    const calls = this.#queues ?? new HolderAccess(jobs.access, claim, () => jobs.access.write('queue.mark', holder))
+    const claim = this.#claim()
+    const format = valueFormatOf(name, options, 'queue', this.#services.context)
+    const jobs = this.#services.jobs()
+    const calls =
+      this.#queues ?? new HolderAccess(jobs.access, claim, () => jobs.access.write('queue.mark', claim.holder))
     this.#queues = calls
     return { name, put: (...given) => jobs.put(calls, name, format, given) }
   }

@@ -4,7 +4,7 @@
 
 import { abortableWait } from '../../core/abortable.js'
 import { type CallOptions, signalIn, trailingSignal } from '../../core/validation/call-options.js'
-import { Holder, type HolderParts } from './holder.js'
+import { Holder } from './holder.js'
 import { type FailOptions, failureOf } from './options.js'
 import { attemptsOf, type DeliveryEnd, deliveryEnd, PUT_BACK } from './records.js'
 import type { JobClaim, Jobs } from './service.js'
@@ -24,7 +24,7 @@ export class Job<Value> extends Holder {
 
   /** Use `queue.take()` to get a job. */
   constructor(jobs: Jobs, claim: JobClaim, value: Value) {
-    super()
+    super(jobs.data, () => jobs.heldClaim(claim))
     const job = claim.ticket!.job!
     this.id = job.id
     this.value = value
@@ -32,12 +32,6 @@ export class Job<Value> extends Holder {
     this.lastError = job.lastError
     this.#jobs = jobs
     this.#claim = claim
-  }
-
-  /** @internal */
-  protected parts(): HolderParts {
-    const holder = { kind: 'job', name: this.#claim.request.queue, id: this.id } as const
-    return { services: this.#jobs.data, claim: this.#jobs.heldClaim(this.#claim), holder }
   }
 
   /** Aborts when the job may be redelivered; `signal.reason` says why. */

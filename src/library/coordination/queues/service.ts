@@ -11,6 +11,7 @@ import { checkSurplusArguments } from '../../core/validation/surplus-arguments.j
 import type { ValueFormat } from '../../core/validation/values.js'
 import type { Claim, ClaimRequest } from '../lifecycle/claim.js'
 import { ExpiringClaims } from '../lifecycle/expiring-claims.js'
+import type { HolderName } from '../lifecycle/mark-writes.js'
 import type { MapService } from '../maps/service.js'
 import { checkedPutOptions, jobErrorText, type PutOptions, type TakeOptions } from './options.js'
 import { type DeliveryEnd, deliveryEnd, UNSEEN } from './records.js'
@@ -197,6 +198,10 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
 
   protected isGranted({ job }: OwnJobTicket): boolean {
     return job !== undefined
+  }
+
+  protected holderOf({ request, ticket }: JobClaim): HolderName {
+    return { kind: 'job', name: request.queue, id: ticket?.job?.id }
   }
 
   protected nameOf({ queue }: Request): string {

@@ -265,7 +265,9 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   #applyCommand(command: Uint8Array, owner: Owner, number: number): Result {
-    if (!concernsMark(command) || !hasRule(this.#level, 'holderMarks')) return this.#applyOwn(command, owner, number)
+    // A client that numbers its commands computes their results on a copy of its own, which has no marks.
+    if (number !== 0 || !concernsMark(command) || !hasRule(this.#level, 'holderMarks'))
+      return this.#applyOwn(command, owner, number)
     return this.#marks.apply(command, own => this.#applyOwn(own, owner, number)) as Result
   }
 
