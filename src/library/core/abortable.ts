@@ -54,12 +54,14 @@ export function abortableWrite<Value>(
   )
 }
 
-/** For a write that counts as sent from its start. */
-export function abortableWait<Value>(signal: AbortSignal | undefined, write: () => Promise<Value>): Promise<Value> {
-  return abortableWrite(signal, sending => {
-    sending()
-    return write()
-  })
+/** Ends only the wait for a release, which must happen in a `finally` block although the signal has aborted. */
+export function abortableWait(signal: AbortSignal | undefined, release: Promise<void>): Promise<void> {
+  if (signal?.aborted) release.catch(() => {})
+  return abortable(
+    signal,
+    () => release,
+    aborted => abortedWriteError(aborted, true),
+  )
 }
 
 /** An unsent write gets a copy of the reason, which other calls with another fate may share. */

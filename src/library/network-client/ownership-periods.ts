@@ -6,6 +6,7 @@ import type { SessionLease } from './session-lease.js'
 
 interface WritingSession {
   readonly lease: SessionLease
+  readonly isReady: boolean
   rejectOutdatedWrites(): void
 }
 
@@ -14,6 +15,7 @@ export class OwnershipPeriods {
   readonly sessions: WritingSession[] = []
   /** The leases of the claims that `close` has ended. They cover the writes that it completes. */
   readonly #closing = new Map<SessionLease, Error>()
+  readonly #expiries = new Map<SessionLease, { readonly loss: Error; readonly at: number }>()
 
   end(loss: Error): void {
     this.current.loss = loss
@@ -25,10 +27,25 @@ export class OwnershipPeriods {
     this.#closing.set(lease, loss)
   }
 
+  /** A time to live has ended. That is a part of an outage, unless a server confirms the lease afterwards. */
+  endUnlessRenewed(lease: SessionLease, loss: Error, at: number): void {
+    this.#expiries.set(lease, { loss, at })
+    for (const session of this.sessions) this.#reviewExpiry(session)
+  }
+
+  #reviewExpiry({ lease, isReady }: WritingSession): void {
+    const expiry = this.#expiries.get(lease)
+    if (expiry === undefined) return
+    if (lease.confirmedAt >= expiry.at) this.#expiries.delete(lease)
+    else if (!(isReady && lease.isValid) && this.#expiries.delete(lease)) this.end(expiry.loss)
+  }
+
   /** Call it before sending. After a pause of the process, the timer of an expired lease may not have fired yet. */
   review(): void {
-    for (const { lease } of this.sessions) {
+    for (const session of this.sessions) {
+      const { lease } = session
       lease.review()
+      this.#reviewExpiry(session)
       const loss = this.#closing.get(lease)
       if (loss !== undefined && !(lease.isValid && lease.hasSession) && this.#closing.delete(lease)) this.end(loss)
     }

@@ -199,6 +199,7 @@ export class ServiceSession {
   disconnected(): void {
     this.leave()
     this.#connection = undefined
+    this.#options.periods.review()
     this.rejectOutdatedWrites()
     this.#watch()
   }

@@ -106,8 +106,8 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
   claimLost(error: Error, isAlone: boolean): void {
     const { periods, context } = this.#options
     if (context.departure.isClosed) periods.endWithLease(this.session.lease, error)
-    // During an outage, a time to live only anticipates the end of the lease.
-    else if (!isAlone || !this.isActive) periods.end(error)
+    else if (isAlone) periods.endUnlessRenewed(this.session.lease, error, this.timers.now())
+    else periods.end(error)
   }
 
   /** Ends the claims and watches of the service. */

@@ -3,6 +3,7 @@
 
 import { HOLDER_FAULTS, playLostHolders } from './lost-holders.js'
 import { playServerFaults, SERVER_FAULTS } from './server-faults.js'
+import { playTransfers } from './transfers.js'
 
 const [rounds = '10', pattern = ''] = process.argv.slice(2)
 
@@ -12,11 +13,17 @@ function planOf<Name extends string>(faults: Record<Name, unknown>): Name[] {
 }
 
 const [faults, holderFaults] = [planOf(SERVER_FAULTS), planOf(HOLDER_FAULTS)]
-if (faults.length + holderFaults.length === 0) {
+const transfers = planOf({ transfers: true }).length
+if (faults.length + holderFaults.length + transfers === 0) {
   console.error(
-    `Pass a number of rounds, and a pattern for: ${Object.keys({ ...SERVER_FAULTS, ...HOLDER_FAULTS }).join(', ')}`,
+    `Pass a number of rounds, and a pattern for: ${Object.keys({ ...SERVER_FAULTS, ...HOLDER_FAULTS, transfers }).join(', ')}`,
   )
   process.exit(2)
+}
+for (const kind of transfers > 0 ? (['marked', 'plain'] as const) : []) {
+  const { all, lost } = await playTransfers(kind, transfers)
+  console.log(`with ${kind === 'marked' ? 'lock' : 'client'}.map(), ${lost} of ${all} transfers are lost`)
+  if (lost > 0 !== (kind === 'plain')) process.exitCode = 1
 }
 if (holderFaults.length > 0) await playLostHolders(holderFaults, console.log)
 if (faults.length > 0) {

@@ -113,4 +113,7 @@ export interface StoreAccess<Store, Writes extends WriteTable> extends ServiceVi
 }
 
 /** The part that a holder's map or queue replaces. */
-export type DataAccess<Store, Writes extends WriteTable> = Pick<StoreAccess<Store, Writes>, 'read' | 'write'>
+export type DataAccess<Store, Writes extends WriteTable> = Pick<StoreAccess<Store, Writes>, 'read' | 'write'> & {
+  /** Counts a write of several steps as pending. */
+  track?<Result>(write: Promise<Result>): Promise<Result>
+}

@@ -204,7 +204,10 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   }
 
   #loseAll(reason: string): void {
-    for (const claim of this.#claims.values()) if (claim.state === 'held') this.#lose(claim, reason, false)
+    const held = [...this.#claims.values()].filter(({ state }) => state === 'held')
+    if (held.length > 0) this.access.claimLost?.(this.#lossOf(held[0]!, reason), false)
+    // A listener of one signal may release another claim.
+    for (const claim of held) if (claim.state === 'held') this.#lose(claim, reason, false)
   }
 
   /**
@@ -333,11 +336,11 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   }
 
   /** Restarts the time to live in the replicated state. */
-  protected async restartTtl(_claim: Claim<Request, Held>): Promise<void> {}
+  protected async restartTtl(_claim: Claim<Request, Held>, _signal?: AbortSignal): Promise<void> {}
 
-  protected async renewTtl(claim: Claim<Request, Held>): Promise<void> {
+  protected async renewTtl(claim: Claim<Request, Held>, signal?: AbortSignal): Promise<void> {
     const sentAt = this.access.timers.now()
-    await this.restartTtl(claim)
+    await this.restartTtl(claim, signal)
     claim.renewedAtMs = sentAt
   }
 
@@ -356,9 +359,13 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     claim.expiresAtMs = this.access.timers.now() + delayMs
   }
 
+  #lossOf({ request }: Claim<Request, Held>, reason: string): Error {
+    return new OwnershipLostError(`${this.nameOf(request)} was lost: ${reason}`)
+  }
+
   #lose(claim: Claim<Request, Held>, reason: string, isAlone = true): void {
-    const error = new OwnershipLostError(`${this.nameOf(claim.request)} was lost: ${reason}`)
-    this.access.claimLost?.(error, isAlone)
+    const error = this.#lossOf(claim, reason)
+    if (isAlone) this.access.claimLost?.(error, true)
     claim.lose(error)
     if (claim.request.clientPid === undefined) this.#abandon(claim.number)
   }

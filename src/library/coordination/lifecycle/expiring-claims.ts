@@ -16,7 +16,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
   Request,
   Held
 > {
-  protected abstract override restartTtl(claim: Claim<Request, Held>): Promise<void>
+  protected abstract override restartTtl(claim: Claim<Request, Held>, signal?: AbortSignal): Promise<void>
   protected abstract holderOf(claim: Claim<Request, Held>): HolderName
 
   protected override ttlLeftMs({ request }: Claim<Request, Held>, ticket: Held | undefined): number | undefined {
@@ -26,9 +26,9 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
   }
 
   /** Restarts the time to live. Rejects as soon as the claim is lost. */
-  async renew(claim: Claim<Request, Held>): Promise<void> {
+  async renew(claim: Claim<Request, Held>, signal?: AbortSignal): Promise<void> {
     this.checkHeld(claim)
-    await unlessAborted(claim.signal, this.renewTtl(claim))
+    await unlessAborted(claim.signal, this.renewTtl(claim, signal))
     this.checkHeld(claim)
     this.startTtl(claim)
   }
@@ -59,7 +59,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
       if (ticket === undefined || !this.isGranted(ticket))
         throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: the other nodes have released it`)
     }
-    return { holder: this.holderOf(claim), check, confirm }
+    return { holder: this.holderOf(claim), signal: claim.signal, check, confirm }
   }
 
   checkHeld(claim: Claim<Request, Held>): void {

@@ -21,6 +21,8 @@ import type { HolderName } from './mark-writes.js'
 
 export interface HeldClaim {
   readonly holder: HolderName
+  /** Aborts when the claim is lost. */
+  readonly signal: AbortSignal
   /** Throws if this process knows that the claim is lost or released. */
   check(): void
   /** Resolves if the claim was held at some time after the call. */
@@ -37,6 +39,8 @@ interface HolderCall {
 }
 
 export class HolderAccess<Store, Writes extends WriteTable> implements DataAccess<Store, Writes> {
+  /** The writes that the application still waits for. */
+  readonly pending = new Set<Promise<unknown>>()
   readonly #access: DataAccess<Store, Writes>
   readonly #claim: HeldClaim
   readonly #placeMark: () => Promise<{ readonly mark: string }>
@@ -86,7 +90,14 @@ export class HolderAccess<Store, Writes extends WriteTable> implements DataAcces
         this.#advance()
       })
     if (!isWrite) return abortable(signal, start)
-    return abortable(signal, start, aborted => (call?.isSent ? undefined : abortedWriteError(aborted, false)))
+    return this.track(
+      abortable(signal, start, aborted => (call?.isSent ? undefined : abortedWriteError(aborted, false))),
+    )
+  }
+
+  track<Result>(write: Promise<Result>): Promise<Result> {
+    this.pending.add(write)
+    return write.finally(() => this.pending.delete(write))
   }
 
   #advance(): void {
@@ -153,11 +164,10 @@ export async function confirmedMark(
     // The mark of a former holder is harmless, but makes the current one repeat its writes.
     if (wasRefused) await claim.confirm()
     const { mark } = await place()
-    // rule: holder-confirms-after-mark
     await claim.confirm()
     return mark
   } catch (error) {
-    throw withFate(failureOfMark(error as Error), 'no')
+    throw withFate(claim.signal.reason ?? failureOfMark(error as Error), 'no')
   }
 }
 

@@ -78,10 +78,7 @@ export class StoreReplica<
     if (terms?.signal === undefined)
       return this.lifecycle.write(() => this.#send(name, args)) as ReturnType<Writes[Name]>
     return abortableWrite(terms.signal, sending =>
-      this.lifecycle.write(() => {
-        sending()
-        return this.#send(name, args)
-      }),
+      this.lifecycle.write(() => this.#sendUnlessAborted(name, args, sending)),
     ) as ReturnType<Writes[Name]>
   }
 
@@ -93,10 +90,31 @@ export class StoreReplica<
     if (this.lifecycle.isOpen) await this.lifecycle.write(() => this.#send(name, args, placed))
   }
 
+  /** A replica asks for the command when it is ready to submit it. */
+  #sendUnlessAborted(name: string, args: { readonly mark?: string }, sending: () => void): Promise<unknown> {
+    if (this.#remote !== undefined) {
+      sending()
+      return this.#send(name, args)
+    }
+    return this.#submit(name, args, source =>
+      this.copy.submit(level => {
+        sending()
+        return typeof source === 'function' ? source(level) : source
+      }),
+    )
+  }
+
   #send(name: string, args: { readonly mark?: string }, placed?: () => void): Promise<unknown> {
     const connection = this.#remote?.connection
     if (connection?.canName(args)) return connection.write(name, args)
-    const submit = (command: CommandSource): Promise<Result> => this.copy.submit(command, placed)
+    return this.#submit(name, args, command => this.copy.submit(command, placed))
+  }
+
+  #submit(
+    name: string,
+    args: { readonly mark?: string },
+    submit: (command: CommandSource) => Promise<Result>,
+  ): Promise<unknown> {
     return this.#options.writes[name]!(withMark({ submit, service: this }, args.mark), args as never)
   }
 }

@@ -3,7 +3,7 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
-import { abortable, abortableWait, abortedWriteError } from '../../core/abortable.js'
+import { abortableWait } from '../../core/abortable.js'
 import { ArgumentError, checkBoolean } from '../../core/validation/arguments.js'
 import { type CallOptions, signalIn, trailingSignal } from '../../core/validation/call-options.js'
 import { checkOptions, unchecked } from '../../core/validation/options.js'
@@ -68,7 +68,7 @@ class Ownership extends Holder {
   async renew(): Promise<void> {
     const advice = 'It restarts the ttlMs that was passed to lock or elect.'
     const signal = trailingSignal('renew', arguments, [], this.#service.access.cluster.context, advice)
-    await abortableWait(signal, () => this.#service.renew(this.#claim))
+    await this.#service.renew(this.#claim, signal)
   }
 
   protected setValue(value: unknown, options?: CallOptions): Promise<void> {
@@ -77,14 +77,11 @@ class Ownership extends Holder {
     return this.#service.publish(this.#claim, bytes, signalIn(options, 'lead.publish', context))
   }
 
-  /** The signal ends only the wait. A release in a `finally` block must happen although it has aborted. */
   protected async free(options?: CallOptions): Promise<void> {
     const signal = signalIn(options, 'release', this.#service.data.context)
-    const releasing = this.#service.release(this.#claim)
-    await abortable(
+    await abortableWait(
       signal,
-      () => releasing,
-      aborted => abortedWriteError(aborted, true),
+      this.afterCalls(signal, () => this.#service.release(this.#claim)),
     )
   }
 

@@ -186,8 +186,8 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
     return this.access.writeIfOpen('lock.release', { numbers }, placed)
   }
 
-  protected async restartTtl({ number }: LockClaim): Promise<void> {
-    await this.access.write('lock.renew', { number })
+  protected async restartTtl({ number }: LockClaim, signal?: AbortSignal): Promise<void> {
+    await this.access.write('lock.renew', { number }, signal && { signal })
   }
 
   protected ticketOf(number: number): OwnLockTicket | undefined {

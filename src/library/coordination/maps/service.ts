@@ -119,7 +119,8 @@ export class MapService {
       }
     }
     const errorOf = (signal: AbortSignal): unknown => (isWriting ? undefined : abortedWriteError(signal, false))
-    return abortable(terms.signal, () => this.#turns.run(id, prepare, attempt), errorOf)
+    const modifying = abortable(terms.signal, () => this.#turns.run(id, prepare, attempt), errorOf)
+    return calls.track?.(modifying) ?? modifying
   }
 
   activeChanged(isActive: boolean, reason: string, keepsOwnership: boolean): void {

@@ -1,14 +1,17 @@
 // What locks, leaderships and jobs have in common: maps and queues that refuse their writes once a later holder has
 // used that service. ../lifecycle/holder-access.ts makes the calls.
 
+import { abortable } from '../../core/abortable.js'
 import type { CallOptions } from '../../core/validation/call-options.js'
 import { type ByteOptions, type JsonOptions, type ValueOptions, valueFormatOf } from '../../core/validation/values.js'
 import { type HeldClaim, HolderAccess } from '../lifecycle/holder-access.js'
 import { SharedMap } from '../maps/api.js'
-import type { MapCalls } from '../maps/store.js'
+import type { MapStore } from '../maps/store.js'
+import type { MAP_WRITES } from '../maps/writes.js'
 import type { PutOptions } from './options.js'
 import type { DataServices } from './service.js'
-import type { QueueCalls } from './store.js'
+import type { QueueStore } from './store.js'
+import type { QUEUE_WRITES } from './writes.js'
 
 export interface HolderQueue<Value> {
   readonly name: string
@@ -19,12 +22,22 @@ export interface HolderQueue<Value> {
 export abstract class Holder {
   readonly #services: DataServices
   readonly #claim: () => HeldClaim
-  #maps: MapCalls | undefined
-  #queues: QueueCalls | undefined
+  #maps: HolderAccess<MapStore, typeof MAP_WRITES> | undefined
+  #queues: HolderAccess<QueueStore, typeof QUEUE_WRITES> | undefined
 
   constructor(services: DataServices, claim: () => HeldClaim) {
     this.#services = services
     this.#claim = claim
+  }
+
+  /**
+   * Ends the ownership after the pending calls, which would otherwise fail, or when the signal aborts.
+   * @internal
+   */
+  protected afterCalls(signal: AbortSignal | undefined, end: () => Promise<void>): Promise<void> {
+    const pending = [...(this.#maps?.pending ?? []), ...(this.#queues?.pending ?? [])]
+    if (pending.length === 0) return end()
+    return abortable(signal, () => Promise.allSettled(pending)).then(end, end)
   }
 
   /**
@@ -37,7 +50,9 @@ export abstract class Holder {
     const claim = this.#claim()
     const format = valueFormatOf(name, options, 'map', this.#services.context)
     const maps = this.#services.maps()
-    this.#maps ??= new HolderAccess(maps.access, claim, () => maps.access.write('map.mark', claim.holder))
+    this.#maps ??= new HolderAccess(maps.access, claim, () =>
+      maps.access.write('map.mark', claim.holder, { signal: claim.signal }),
+    )
     return new SharedMap(maps, name, format, this.#maps)
   }
 
@@ -49,7 +64,10 @@ export abstract class Holder {
     const format = valueFormatOf(name, options, 'queue', this.#services.context)
     const jobs = this.#services.jobs()
     const calls =
-      this.#queues ?? new HolderAccess(jobs.access, claim, () => jobs.access.write('queue.mark', claim.holder))
+      this.#queues ??
+      new HolderAccess(jobs.access, claim, () =>
+        jobs.access.write('queue.mark', claim.holder, { signal: claim.signal }),
+      )
     this.#queues = calls
     return { name, put: (...given) => jobs.put(calls, name, format, given) }
   }

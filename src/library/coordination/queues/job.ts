@@ -48,7 +48,8 @@ export class Job<Value> extends Holder {
   done(options?: CallOptions): Promise<void>
   done(): Promise<void>
   async done(options?: CallOptions): Promise<void> {
-    await abortableWait(signalIn(options, 'job.done', this.#jobs.context), () => this.#jobs.acknowledge(this.#claim))
+    const signal = signalIn(options, 'job.done', this.#jobs.context)
+    await this.afterCalls(signal, () => this.#jobs.acknowledge(this.#claim, signal))
   }
 
   /**
@@ -75,7 +76,10 @@ export class Job<Value> extends Holder {
   }
 
   #end(end: DeliveryEnd, signal: AbortSignal | undefined): Promise<void> {
-    return abortableWait(signal, () => this.#jobs.end(this.#claim, end))
+    return abortableWait(
+      signal,
+      this.afterCalls(signal, () => this.#jobs.end(this.#claim, end)),
+    )
   }
 
   /** Restarts the time to live (`ttlMs`). Rejects with OwnershipLostError if the job may have been redelivered. */
@@ -89,7 +93,7 @@ export class Job<Value> extends Holder {
       this.#jobs.context,
       'It restarts the ttlMs that was passed to take.',
     )
-    await abortableWait(signal, () => this.#jobs.renew(this.#claim))
+    await this.#jobs.renew(this.#claim, signal)
   }
 
   /** Ends the attempt as a crash would, unless the job is done. */

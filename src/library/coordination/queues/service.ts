@@ -130,10 +130,12 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
   }
 
   /** Acknowledges a job. Rejects if the claim on it was already lost. */
-  async acknowledge(claim: JobClaim): Promise<void> {
+  async acknowledge(claim: JobClaim, signal?: AbortSignal): Promise<void> {
     this.checkHeld(claim)
     this.#acknowledged.add(claim)
-    const { state } = await this.finish(claim, () => this.access.write('queue.acknowledge', { number: claim.number }))
+    const { state } = await this.finish(claim, () =>
+      this.access.write('queue.acknowledge', { number: claim.number }, signal && { signal }),
+    )
     this.#deliveries.delete(claim.number)
     if (state === 'gone')
       throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before it was acknowledged`)
@@ -188,8 +190,8 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
     )
   }
 
-  protected async restartTtl({ number }: JobClaim): Promise<void> {
-    await this.access.write('queue.renew', { number })
+  protected async restartTtl({ number }: JobClaim, signal?: AbortSignal): Promise<void> {
+    await this.access.write('queue.renew', { number }, signal && { signal })
   }
 
   protected ticketOf(number: number): OwnJobTicket | undefined {

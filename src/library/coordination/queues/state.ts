@@ -238,6 +238,10 @@ export class QueueTable {
     this.#lastId = Math.max(this.#lastId, floorMicros)
   }
 
+  workers(): readonly Owner[] {
+    return this.#set.tickets.owners
+  }
+
   #decode(bytes: Uint8Array): JobCommand {
     if (this.#hasRemovals) return decodeWith(QUEUE_COMMAND, bytes)
     // rule: job-options-begin-at-switch

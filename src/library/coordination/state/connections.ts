@@ -368,7 +368,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const isRestart = hasRule(this.#level, 'restartRecovery') && joined.length > 0 && joined.length === members.length
     // Pause grants first, so that the departures below grant no lock.
     // rule: restart-pauses-grants
-    if (isRestart) this.recovered()
+    if (isRestart) this.#doubtHolders()
     if (isRestart) this.#stopTime()
     this.offsets.membersChanged(members)
     const keeps = hasRule(this.#level, 'absentOwners') && this.keepsAbsentOwners && ids !== undefined
@@ -424,7 +424,14 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     this.#left(owners)
   }
 
+  /** A forced recovery. */
   recovered(): void {
+    // Otherwise a worker could confirm a job that a lost part of the log has delivered to another.
+    if (hasRule(this.#level, 'holderMarks') && this.#machine.workers !== undefined) this.#left(this.#machine.workers())
+    this.#doubtHolders()
+  }
+
+  #doubtHolders(): void {
     // This state may lack the marks of later holders.
     this.#marks.state = []
     if (this.gate === undefined) return

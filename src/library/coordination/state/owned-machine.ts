@@ -13,6 +13,8 @@ export interface OwnedMachine<Result> {
   checkSessionLimits?(command: Uint8Array, session: Owner): void
   /** Releases everything that these owners held. */
   left(owners: readonly Owner[]): void
+  /** The owners that have a job, or wait for one. */
+  workers?(): readonly Owner[]
   snapshot(): Uint8Array
   restore(snapshot: Uint8Array): void
   /** Replicas use this instead of `snapshot`. */

@@ -6,6 +6,7 @@ import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
 import { listService } from '../../../../src/library/operations/service-listing.js'
 import { STORE_KINDS, StoreCluster } from '../../../support/coordination/store-cluster.js'
 import { channelBehaviour } from './channels/behaviour.js'
+import { holderBehaviour, signalBehaviour } from './holder-behaviour.js'
 import { lockBehaviour } from './locks/behaviour.js'
 import { mapBehaviour } from './maps/behaviour.js'
 import { queueBehaviour } from './queues/behaviour.js'
@@ -20,6 +21,9 @@ for (const kind of STORE_KINDS) {
     describe('of queues', () => queueBehaviour(stores))
     describe('of maps', () => mapBehaviour(stores))
     describe('of channels', () => channelBehaviour(stores))
+    describe('with a signal', () => signalBehaviour(stores))
+    // Only a server below feature level 6 has replicating clients.
+    if (kind !== 'replicating') describe('for holders', () => holderBehaviour(stores))
 
     if (kind === 'tls') return
     it('list what another node lists, and hold a copy only if they must', async () => {

@@ -1,0 +1,107 @@
+// The marks of holders in the replicated state, and the order of a holder's steps.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { confirmedMark } from '../../../../../src/library/coordination/lifecycle/holder-access.js'
+import {
+  CREDENTIALS_MAP,
+  changesCredentials,
+  clearCommand,
+} from '../../../../../src/library/coordination/maps/commands.js'
+import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
+import { putCommand, takeCommand } from '../../../../../src/library/coordination/queues/commands.js'
+import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
+import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
+import { directCommand } from '../../../../../src/library/coordination/state/envelope.js'
+import {
+  HOLDER_MARKS_MAX,
+  markedCommand,
+  placeMarkCommand,
+} from '../../../../../src/library/coordination/state/holder-marks.js'
+import type { OwnedMachine } from '../../../../../src/library/coordination/state/owned-machine.js'
+import { OwnershipLostError } from '../../../../../src/library/core/errors.js'
+import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
+
+const OWNER = { nodeId: 1, pid: 1 }
+const REFUSED = { name: 'OwnershipLostError', applied: 'no' }
+const ignore = () => {}
+
+function service(level = FEATURE_LEVEL, state: OwnedMachine<unknown> = new MapTable(ignore)) {
+  const machine = new ConnectedMachine(state, { applied: ignore, left: ignore }, ignore)
+  machine.featureLevelChanged(level)
+  const apply = (command: Uint8Array) => machine.apply(directCommand(command), OWNER)
+  return {
+    machine,
+    apply,
+    place: (key: string, id: string, isShared = false) =>
+      apply(placeMarkCommand({ key, id, isShared })) as { mark: string },
+    write: (id: string) => apply(markedCommand(id, clearCommand('m'))),
+  }
+}
+
+describe('a mark', () => {
+  it('is replaced by the next of its name, unless both are shared', () => {
+    const { place, write } = service()
+    place('other', 'kept')
+    const marks = [false, true, true, false, true].map((isShared, i) => place('a', `${i}`, isShared).mark)
+    assert.deepEqual(marks, ['0', '1', '1', '3', '4'])
+    for (const id of '0123') assert.throws(() => write(id), REFUSED)
+    for (const id of ['4', 'kept']) write(id)
+  })
+
+  it('readmits no former holder when it is dropped, on any replica', () => {
+    const [first, second] = [service(), service()]
+    first.place('0', 'former')
+    for (let i = 0; i < HOLDER_MARKS_MAX; i++) first.place(`${i}`, `${i}`)
+    second.machine.restore(first.machine.snapshot())
+    for (const { place, write } of [first, second]) {
+      write('0')
+      place('last', 'last')
+      for (const id of ['former', '0']) assert.throws(() => write(id), REFUSED)
+      write('last')
+    }
+    assert.deepEqual(second.machine.snapshot(), first.machine.snapshot())
+  })
+
+  it('ends with a restore and with a forced recovery', () => {
+    for (const method of ['prepareRestore', 'recovered'] as const) {
+      const { machine, place, write } = service()
+      place('a', 'x')
+      machine[method](0)
+      assert.throws(() => write('x'), REFUSED)
+    }
+  })
+
+  it('is an unknown command below level 6, and hides no change of credentials', () => {
+    assert.throws(() => service(V0_2_LEVEL).place('a', 'x'), RangeError)
+    assert.ok(changesCredentials(markedCommand('x', clearCommand(CREDENTIALS_MAP))))
+  })
+
+  it('is not used if the lock was lost before the mark was committed', async () => {
+    let isHeld = true
+    const confirm = async () => assert.ok(isHeld, new OwnershipLostError('lost'))
+    const claim = {
+      holder: { kind: 'lock', name: 'a' },
+      signal: new AbortController().signal,
+      check: ignore,
+      confirm,
+    } as const
+    const place = async () => {
+      isHeld = false
+      return { mark: 'x' }
+    }
+    await assert.rejects(confirmedMark(claim, place, true), REFUSED)
+  })
+})
+
+it('a forced recovery ends the deliveries of jobs from level 6 on', () => {
+  const areHeld = [V0_2_LEVEL, FEATURE_LEVEL].map(level => {
+    const queues = new QueueTable({ given: ignore, ended: ignore })
+    const { machine, apply } = service(level, queues)
+    apply(putCommand('q', new Uint8Array(1), 1))
+    apply(takeCommand({ number: 1, queue: 'q', mayWait: true, pid: 1, ttlMs: 0, clock: 2 }))
+    machine.recovered()
+    return queues.find(OWNER, 1) !== undefined
+  })
+  assert.deepEqual(areHeld, [true, false])
+})
