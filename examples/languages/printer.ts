@@ -6,7 +6,7 @@ import { connect } from 'corosync-ts'
 const cluster = await connect()
 const lock = await cluster.lock('printer')
 while (!lock.signal.aborted) {
-  const page = await cluster.map<number>('printer').increment('page')
+  const page = await lock.map<number>('printer').increment('page')
   console.log(`node: page ${page}, fencing token ${lock.fence}`)
   await sleep(1000)
 }

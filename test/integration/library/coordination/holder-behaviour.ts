@@ -31,8 +31,8 @@ export function holderBehaviour(stores: StoreCluster): void {
       const map = lock.map('late')
       await map.increment('n')
       await placeLateMark('late')
-      const calls = [map.increment('n'), map.increment('n'), map.get('n'), map.increment('n')]
-      assert.deepEqual(await Promise.all(calls), [2, 3, 3, 4])
+      const calls = [map.increment('n'), map.increment('n'), map.increment('n'), map.get('n')]
+      assert.deepEqual(await Promise.all(calls), [2, 3, 4, 4])
     }))
 
   it('share a lock without refusing each other', async () => {

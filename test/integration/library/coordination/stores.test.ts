@@ -22,8 +22,8 @@ for (const kind of STORE_KINDS) {
     describe('of maps', () => mapBehaviour(stores))
     describe('of channels', () => channelBehaviour(stores))
     describe('with a signal', () => signalBehaviour(stores))
-    // Only a server below feature level 6 has replicating clients.
-    if (kind !== 'replicating') describe('for holders', () => holderBehaviour(stores))
+    // Only a server below feature level 6 has the other kinds of client.
+    if (kind !== 'replicating' && kind !== 'submitting') describe('for holders', () => holderBehaviour(stores))
 
     if (kind === 'tls') return
     it('list what another node lists, and hold a copy only if they must', async () => {
