@@ -132,6 +132,10 @@ export class CallDispatcher {
     return this.#socket.writableLength + this.#requestBytes + items * ITEM_BYTES
   }
 
+  get requestBytes(): number {
+    return this.#requestBytes
+  }
+
   /** Starts the calls that have arrived, as far as the limits allow. */
   read(): void {
     const socket = this.#socket

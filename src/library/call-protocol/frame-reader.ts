@@ -62,10 +62,8 @@ export class FrameReader {
   }
 
   /** The length of the first frame; 0 until it is known. */
-  protected get firstLength(): number {
-    const length = this.#bytes < 4 ? 0 : readU32(this.#peek(4), this.#offset, true)
-    if (length > this.#maxBytes) throw new RangeError(`a frame of ${length} bytes is too long`)
-    return length
+  get firstLength(): number {
+    return this.#bytes < 4 ? 0 : readU32(this.#peek(4), this.#offset, true)
   }
 
   /** The start of the first frame, without its length. Undefined until that much has arrived. */
@@ -88,6 +86,7 @@ export class FrameReader {
   /** Removes the first frame, and returns it without its length. Undefined if it is incomplete. */
   next(): Uint8Array | undefined {
     const length = this.firstLength
+    if (length > this.#maxBytes) throw new RangeError(`a frame of ${length} bytes is too long`)
     const frame = this.head(length)
     if (frame === undefined) return undefined
     this.count++

@@ -7,9 +7,10 @@ import { type ClusterContext, FeatureKey } from './context.js'
 const MIB = 2 ** 20
 /** An idle node needs about this much. A lower setting is taken for a number that lacks its unit. */
 export const MEMORY_BYTES_MIN = 128 * MIB
-/** Node.js, the ring, the watch history and the buffers of the logs. */
-const BASE_BYTES = 192 * MIB
-const SPARE_BYTES_MIN = 64 * MIB
+/** Node.js, the ring, the watch history, the buffers of the logs, and garbage that is not yet collected. */
+const BASE_BYTES = 256 * MIB
+/** With less memory, the budgets shrink no further, and a node that uses them all may be killed. */
+const SPARE_BYTES_MIN = 96 * MIB
 /** The largest message of a group, with the fields of a request around it. */
 export const REQUEST_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024
 
@@ -59,7 +60,7 @@ export function replicaBudgetsOf(memoryBytes: number): ReplicaBudgets {
   return {
     requestBytes: shareOf(memoryBytes, 32, REQUEST_BYTES_MAX),
     // Queues and tickets are on the heap of Node.js, which has at most 4 GiB on any host.
-    dataBytes: shareOf(memoryBytes, 4, 4608 * MIB),
+    dataBytes: shareOf(memoryBytes, 6, 4608 * MIB),
     ticketBytes: shareOf(memoryBytes, 12, 2048 * MIB),
     sessions: shareOf(memoryBytes, 32 << 10),
   }

@@ -10,3 +10,9 @@ it('--quota takes a size with or without a unit, and refuses an ambiguous one', 
     assert.throws(() => quotaOf(text), /--quota must be a size of at least 16KiB/)
   }
 })
+
+it('--memory takes a size, and differs from --memory-only', () => {
+  const { memoryBytes, stateDir } = parseServeOptions(['--memory', '1GiB'], '') as ServeOptions
+  assert.deepEqual([memoryBytes, stateDir], [2 ** 30, undefined])
+  assert.throws(() => parseServeOptions(['--memory', '512'], ''), /--memory must be a size of at least 128MiB/)
+})

@@ -22,7 +22,7 @@ export class RequestReader extends FrameReader {
   /** Throws if a frame is too long, and no reply to it is possible. */
   override next(): Uint8Array | undefined {
     const { requestBytes } = this.#memory.shared
-    while (this.firstLength > requestBytes) {
+    while (this.firstLength > requestBytes && this.firstLength <= REQUEST_BYTES_MAX) {
       const start = this.head(START_BYTES)
       const head = start && isCallMessage(start) ? this.head(headLengthOf(start)) : start
       if (head === undefined) return undefined

@@ -12,10 +12,12 @@ import { CallDispatcher } from '../../call-protocol/dispatcher.js'
 import { CHUNK_OVERHEAD_BYTES } from '../../call-protocol/frame-reader.js'
 import { MemoryBudget } from '../../call-protocol/memory-budget.js'
 import { CALLS_QUERY } from '../../call-protocol/messages.js'
+import { GATED_BYTES_MIN, RequestGate } from '../../call-protocol/request-gate.js'
 import type { CallSessionOptions, CallTable } from '../../call-protocol/session.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { NodeMemory } from '../../core/node-memory.js'
+import { SYSTEM_TIMERS } from '../../core/timers.js'
 import { settledWithin } from '../../core/validation/wait-options.js'
 import {
   CLIENT_LEVELS,
@@ -47,6 +49,10 @@ const BLOCKED_MS = 250
 /** With this many commands or bytes in flight, the server stops reading from that client. */
 const COMMANDS_AHEAD = 4096
 const BYTES_AHEAD = 16 << 20
+/** The part of the clients' budget that large requests may fill. */
+const REQUEST_SHARE = 1 / 3
+/** A sender that is silent for this long no longer keeps others waiting. */
+const SILENT_SENDER_MS = 1000
 /** A process that leaks connections must not use up the server's file descriptors. */
 const PROCESS_CONNECTIONS_MAX = 1024
 /** While a long request arrives, the client's probes wait behind it, so the server reports progress this often. */
@@ -93,6 +99,7 @@ export interface CoordinationServerOptions extends SocketPermissions {
 /** The limits that all clients of a server share. */
 interface SharedLimits {
   readonly budget: MemoryBudget
+  readonly gate: RequestGate
   readonly memory: NodeMemory
   /** Logs with a rate limit. */
   warn(message: string): void
@@ -113,11 +120,12 @@ export class CoordinationServer {
   constructor(options: CoordinationServerOptions) {
     this.#options = options
     this.#server = createServer({ pauseOnConnect: true }, socket => this.#accept(socket))
-    const { memory = new NodeMemory() } = options
+    const { memory = new NodeMemory(), heldBytesMax = memory.own.heldBytes } = options
     memory.listeners.add(this.#announceLimits)
     const warnings = new SenderLog((_level, _tag, line) => options.log(line), 'warning', 'MAIN')
     this.#limits = {
-      budget: new MemoryBudget(options.heldBytesMax ?? memory.own.heldBytes, this.#clients),
+      budget: new MemoryBudget(heldBytesMax, this.#clients),
+      gate: new RequestGate(heldBytesMax * REQUEST_SHARE, this.#clients, SYSTEM_TIMERS),
       memory,
       warn: message => {
         const now = performance.now()
@@ -185,6 +193,7 @@ export class CoordinationServer {
 
   #end(client: ServedClient): void {
     this.#clients.delete(client)
+    this.#limits.gate.leave(client)
     const posting = client.end()
     if (posting === undefined) return
     this.#posting.add(posting)
@@ -217,6 +226,9 @@ class ServedClient {
   #replica: AnyServiceReplica | undefined
   #feed: ClientFeed | undefined
   #calls: CallDispatcher | undefined
+  /** The number of the last frame that has passed the gate, and when a part of it last arrived. */
+  readonly #admitted = { frame: -1, at: 0 }
+  #isGated = false
   #isOpening = false
   #mayHaveSessions = false
   /** When to report that a request is still arriving. Undefined between requests. */
@@ -311,7 +323,32 @@ class ServedClient {
       this.drop((error as Error).message)
     }
     this.#calls?.read()
+    this.#passGate()
     if (this.#mayHaveSessions) this.#reportProgress()
+  }
+
+  /** A waiting client gets no `busy`. Its renewals wait too, so it must move, which resumes its sessions. */
+  #passGate(): void {
+    const { gate, memory } = this.#limits
+    const { firstLength: length, count } = this.#frames
+    if (length < GATED_BYTES_MIN || length > memory.shared.requestBytes || this.#socket.destroyed) return
+    this.#admitted.at = performance.now()
+    if (this.#admitted.frame !== count) gate.enter(this, length)
+    this.#isGated = this.#admitted.frame !== count
+    if (this.#isGated) this.#socket.pause()
+  }
+
+  admit(): void {
+    this.#admitted.frame = this.#frames.count
+    this.#admitted.at = performance.now()
+    if (this.#isGated) this.#socket.resume()
+    this.#isGated = false
+  }
+
+  get requestBytes(): number {
+    const { frame, at } = this.#admitted
+    const isArriving = frame === this.#frames.count && performance.now() < at + SILENT_SENDER_MS
+    return (isArriving ? this.#frames.firstLength : 0) + (this.#calls?.requestBytes ?? this.#commandBytes)
   }
 
   drop(reason: string): void {

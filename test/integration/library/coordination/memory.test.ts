@@ -73,18 +73,18 @@ describe('the memory of the smallest node', { timeout: 120_000 }, () => {
       await assert.rejects(cluster.advanceUntil(set(17)), FULL)
 
       const first = await cluster.advanceUntil(node.lock(long(9)))
-      assert.equal(await cluster.advanceUntil(countStored(3, i => node.lock(long(i)))), 1)
+      assert.equal(await cluster.advanceUntil(countStored(3, i => node.lock(long(i)))), 2)
       await first.release()
       const client = connect()
       await client.call('service.attach', { service: 'locks' })
       const lock = { kind: LockKind.LOCK, name: long(8), isShared: false, mayWait: true, pid: 1, ttlMs: 0 }
       for (const number of [1, 1]) await client.call('lock.request', { ...lock, number })
       await assert.rejects(client.call('lock.request', { ...lock, number: 2 }), FULL)
-      await assert.rejects(Promise.all(Array.from({ length: 6 }, (_, i) => node.queue(long(i)).take())), FULL)
+      await assert.rejects(Promise.all(Array.from({ length: 8 }, (_, i) => node.queue(long(i)).take())), FULL)
 
       const watch = () => client.call('map.watch', { map: 'w', prefix: long(0) })
       const { handle } = await watch()
-      for (let i = 0; i < 6; i++) await watch()
+      for (let i = 0; i < 10; i++) await watch()
       await assert.rejects(watch(), FULL)
       await client.call('close', { handle })
       await watch()

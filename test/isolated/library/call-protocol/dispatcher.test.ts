@@ -119,6 +119,15 @@ describe('the call protocol', { timeout: 120_000 }, () => {
     assert.deepEqual(await modest.call('ping'), {})
   })
 
+  it('lets large requests take turns, beside a sender that has stopped halfway', async t => {
+    const { seen, connect } = await serve(t, { heldBytesMax: 8 * MIB })
+    const [frozen, ...clients] = await Promise.all(Array.from({ length: 9 }, connect))
+    const value = new Uint8Array(2 * MIB)
+    frozen!.socket.write(encodeCallMessage({ value }).subarray(0, 100))
+    const replies = await Promise.allSettled(clients.map(client => client.call('peer', { value })))
+    assert.deepEqual([seen.log, replies.filter(({ status }) => status === 'rejected')], [[], []])
+  })
+
   it('names the cause when it closes a connection for a malformed request', async t => {
     const { connect } = await serve(t)
     const cases: [object, RegExp][] = [
