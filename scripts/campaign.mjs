@@ -145,6 +145,12 @@ await runNamed(
       usage: '[ROUNDS [NAME]]',
     },
     {
+      name: 'memory',
+      what: 'the sizing rule, with many small and few large items of each kind; --guest caps the memory in qemu',
+      file: 'dist/test/support/memory/campaign.js',
+      usage: '[--memory MIB] [--nodes N] [--guest [--cache DIR]] [SHAPE[+SHAPE]...]',
+    },
+    {
       name: 'power-cuts',
       what: 'acknowledged writes across power cuts of a qemu guest with three nodes',
       file: 'dist/test/support/power-cuts/campaign.js',

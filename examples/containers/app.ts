@@ -18,7 +18,7 @@ const self = podOf(Number(hostname().split('.')[0]!.split('-').at(-1)))
 const options: Omit<StartOptions, 'config'> = {
   encryption: { keyFile: KEY_FILE },
   stateDir: STATE_DIR,
-  quotaBytes: Number(process.env.QUOTA_MIB ?? 256) * 2 ** 20,
+  quotaBytes: Number(process.env.QUOTA_MIB ?? 128) * 2 ** 20,
   log: ({ level, message }) => console.log(`${level}: ${message}`),
   logLevel: 'notice',
 }

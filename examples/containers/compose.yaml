@@ -20,7 +20,7 @@ x-app: &app
     PEER_DOMAIN: ""
     KEY_FILE: /run/secrets/authkey
     # A full state needs up to 1 GiB of memory and of disk. See docs/how-to/storage.md.
-    QUOTA_MIB: "256"
+    QUOTA_MIB: "128"
   healthcheck:
     test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/readyz').then(reply => process.exit(reply.ok ? 0 : 1))"]
     interval: 5s

@@ -92,9 +92,9 @@ spec:
               value: /etc/app/authkey
             - name: STATE_DIR
               value: /var/lib/corosync
-            # At most a quarter of the memory limit and of the volume. See docs/how-to/storage.md.
+            # It must fit the memory limit and the volume. See docs/how-to/storage.md.
             - name: QUOTA_MIB
-              value: "256"
+              value: "128"
           ports:
             - name: ring
               containerPort: 5405

@@ -1,0 +1,70 @@
+// The shapes of data with which the memory campaign fills a node: many small and few large items of each kind.
+
+import type { ClusterClient } from 'corosync-ts/client'
+
+export interface ShapeSite {
+  readonly client: ClusterClient
+  /** A value just below the limit of a request. */
+  readonly large: Uint8Array
+  /** Each is closed after the shape. */
+  connect(): Promise<ClusterClient>
+}
+
+export interface Shape {
+  /** The calls in flight. */
+  readonly width: number
+  /** Set if no limit ends the shape. */
+  readonly count?: number
+  add(site: ShapeSite, i: number): Promise<unknown>
+}
+
+const BYTES = { bytes: true } as const
+const NAME_LENGTH = 1000
+const TEXT_LENGTH = 500_000
+
+function padded(i: number, length: number): string {
+  return `${i}`.padEnd(length, '.')
+}
+
+export const SHAPES: Readonly<Record<string, Shape>> = {
+  entries: { width: 500, add: ({ client }, i) => client.map('m').set(`${i}`, 1, { ttlMs: 3_600_000 }) },
+  maps: { width: 500, add: ({ client }, i) => client.map(`m${i}`).set('k', 1) },
+  'long-keys': { width: 8, add: ({ client }, i) => client.map('m').set(padded(i, TEXT_LENGTH), 1) },
+  'large-entries': { width: 8, add: ({ client, large }, i) => client.map('m', BYTES).set(`${i}`, large) },
+  overwrites: { width: 8, count: 30, add: ({ client, large }, i) => client.map('m', BYTES).set(`${i % 5}`, large) },
+  'large-writers': {
+    width: 24,
+    count: 24,
+    add: async ({ connect, large }, i) => (await connect()).map('m', BYTES).set(`${i % 5}`, large),
+  },
+  jobs: { width: 500, add: ({ client }) => client.queue('q').put(1) },
+  queues: { width: 500, add: ({ client }, i) => client.queue(`q${i}`).put(1) },
+  'queues-with-ids': {
+    width: 500,
+    add: ({ client }, i) => client.queue(`q${i}`).put(1, { deduplicationId: 'a', delayMs: 3_600_000 }),
+  },
+  'large-jobs': { width: 8, add: ({ client, large }) => client.queue('q', BYTES).put(large) },
+  'taken-jobs': {
+    width: 200,
+    add: ({ client }, i) =>
+      client
+        .queue(`t${i}`)
+        .put(1)
+        .then(() => client.queue(`t${i}`).take()),
+  },
+  locks: { width: 200, add: ({ client }, i) => client.lock(`${i}`) },
+  'large-elections': {
+    width: 50,
+    add: ({ client }, i) => client.elect(padded(i, NAME_LENGTH), { value: padded(i, 4000) }),
+  },
+  watches: { width: 50, add: ({ client }, i) => client.map('w').watch(`${i}/`) },
+  'long-watches': { width: 4, add: ({ client }, i) => client.map('w').watch(padded(i, TEXT_LENGTH)) },
+  sessions: {
+    width: 16,
+    count: 450,
+    async add({ connect }) {
+      const client = await connect()
+      await Promise.all([client.map('s').clear(), client.queue('s').clear(), client.lock('s', { shared: true })])
+    },
+  },
+}
