@@ -32,7 +32,7 @@ export type CallTable = Readonly<Record<string, CallHandler>>
 
 /** Anything that a handle stands for. */
 export interface SessionResource {
-  /** What it takes of the server's budget for watches. */
+  /** Its part of the server's budget for watches. */
   readonly watchBytes?: number
   close(): unknown
 }

@@ -16,7 +16,7 @@ export const REQUEST_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024
 
 const NODE_MEMORY = new FeatureKey<NodeMemory>()
 
-/** What the clients of one server may use together. */
+/** The limits for all clients of one server together. */
 export interface ServerBudgets {
   /** Requests, handles and unread replies. It has room for several requests of the largest size. */
   readonly heldBytes: number
@@ -30,9 +30,9 @@ export interface ServerBudgets {
   readonly connections: number
 }
 
-/** What every replica must be able to hold. */
+/** The limits on what every replica must hold. */
 export interface ReplicaBudgets {
-  /** A request is copied about ten times on its way through the ring, the log and the state. */
+  /** A request is copied about ten times by the ring, the log and the state. */
   readonly requestBytes: number
   /** The data of all services, as the quota counts it. */
   readonly dataBytes: number

@@ -41,6 +41,7 @@ const unknown = runs.flatMap(each => each.split('+')).find(name => !Object.hasOw
 if (unknown !== undefined) throw new Error(`'${unknown}' is none of: ${Object.keys(SHAPES).join(', ')}`)
 
 async function runHere(): Promise<boolean> {
+  console.log(`nodes: ${nodes}, each with ${memoryMib} MiB`)
   let fits = true
   for (const shapes of runs) {
     const { counts, peakMib, clientCount } = await fillNodes(shapes.split('+'), {

@@ -51,7 +51,7 @@ export class EntryStore {
   readonly totals = new EntryTotals()
   readonly copies = new EntryCopies()
   readonly owners = new EntryOwners()
-  /** What the quota counts for the maps themselves. */
+  /** The bytes that the quota counts for the maps themselves. */
   overheadBytes = 0
   /** (map id, position) to an entry. Position 0 has the name of the map. */
   readonly #records = new RecordTree()

@@ -34,7 +34,7 @@ export class QueueContent {
   /** The dead letters, by id. */
   dead: JobOrder
   ids: DeduplicationIds | undefined
-  /** What the quota counts for the queue itself. */
+  /** The bytes that the quota counts for the queue itself. */
   overheadBytes = 0
   /** The delayed jobs, ranked by their due time: those that are also in `returned`, and the others. */
   #backingOff: JobOrder

@@ -127,7 +127,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     return this.#machine.stored
   }
 
-  /** What the quota counts beside the data at this level. */
+  /** The bytes that the quota counts beside the data at this level. */
   get overhead(): StateSize['overhead'] {
     return hasRule(this.#level, 'memoryCounts') ? this.stored?.overhead : undefined
   }

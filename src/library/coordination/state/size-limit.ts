@@ -38,7 +38,7 @@ export type Quota = Decoded<typeof QUOTA>
 export type MemoryCount = Pick<StateSize, 'bytes' | 'growthOf'>
 
 export interface StateSize {
-  /** What queues and maps take in memory beside their content. Only the quota counts it: snapshots do not have it. */
+  /** The memory of queues and maps, beside their content. Only the quota counts it: snapshots do not have it. */
   readonly overhead?: MemoryCount | undefined
   /** The size of the stored data. It depends only on the replicated state, and is at least its size in a snapshot. */
   readonly bytes: number

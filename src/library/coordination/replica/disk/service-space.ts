@@ -240,7 +240,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     return this.#otherQuotaBytes + (this.stored?.bytes ?? 0) + this.overheadBytes + this.admission.growthBytes
   }
 
-  /** What the quota will count from feature level 6 on. */
+  /** The bytes that the quota will count from feature level 6 on. */
   get #nextCountBytes(): number {
     let bytes = 0
     for (const { stored } of this.#node.services.values())
