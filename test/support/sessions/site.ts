@@ -106,7 +106,11 @@ export class Site {
       }
       const worker: Worker = { name, client: new ClusterClient(connection), process, expiries: [], isClosing: false }
       worker.client.on('reconnect', () => stage.count('moves'))
-      worker.client.on('stateLost', () => this.check(!isTolerable, `${name} is notified of a lost state`))
+      worker.client.on('disconnect', ({ message }) => /balance/.test(message) && stage.count('moves by choice'))
+      worker.client.on('stateLost', ({ message }) => {
+        // No simulated disk goes back in time, so no position is ever lost.
+        this.check(!isTolerable && !/has seen/.test(message), `${name} is notified of a lost state: ${message}`)
+      })
       worker.client.on('sessionExpired', ({ service }) => {
         this.check(!isTolerable, `the session of ${name} expires in a tolerable fault`)
         // Sessions of locks also end with their state.

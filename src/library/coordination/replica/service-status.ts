@@ -16,7 +16,7 @@ export interface ServiceStatus {
   readonly memoryOnlyReason?: string
 }
 
-/** What the configuration expects of the replica in this process. */
+/** The duties of the replica in this process, from the configuration. */
 export interface ReplicaExpectations {
   readonly nodeId: number
   /** The nodes that must become voters. Empty if the application chooses them. */

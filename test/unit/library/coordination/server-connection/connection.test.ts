@@ -1,9 +1,11 @@
 // What only the clients of a coordination server meet: its limits, and its checks of their calls.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { after, before, describe, it } from 'node:test'
 import { CallClient } from '../../../../../src/library/call-protocol/client.js'
 import { CallStream } from '../../../../../src/library/coordination/handlers/streams.js'
+import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import { SERVER_CALLS } from '../../../../../src/library/operations/server-calls.js'
 import { StoreCluster } from '../../../../support/coordination/store-cluster.js'
 
@@ -53,11 +55,27 @@ describe('a thin client', { timeout: 120_000 }, () => {
       ['queue.release', ends({ delayMs: 0.5 }), /ends\[0\].delayMs must be/],
       ['queue.release', ends({ error: 'e'.repeat(100_000) }), /length of ends\[0\].error/],
       ['queue.release', ends({ delay: 1 }), /'delay'/],
+      ['service.checkPosition', { service: 'maps', position: '1/2' }, /position must be/],
       ['map.swap', { map: 'm', key: 'k' }, /needs the argument 'version'/],
       ['retained.add', { channel: 'c', id: '1', value: 5 }, /value must be a byte string/],
     ]
     for (const [name, args, message] of cases) await assert.rejects(client.call(name, args), message)
     assert.deepEqual(await client.call('queue.request', request), { state: 'empty' })
+  })
+
+  it('learns on its next connection that writes it has seen are lost', async t => {
+    const client = stores.on(2)
+    const sends = t.mock.method(CallClient.prototype, 'send').mock
+    await client.map('seen').set('k', 1)
+    const control = mapsOf(stores.cluster.node(2)).replica.driver!.algorithm.control!
+    const { position } = control
+    t.mock.method(control, 'lacksPosition', (asked: string) => asked === position)
+    const lost = once(client, 'stateLost')
+    const connection = sends.calls.find(call => call.arguments[0].call === 'map.set')!.this as CallClient
+    connection.close()
+    await connection.closed
+    await client.map('seen').get('k')
+    assert.match((await lost)[0].message, /'maps' has lost writes/)
   })
 
   it('owns its ephemeral entries, whichever call has written them', async () => {
