@@ -135,7 +135,7 @@ const STEPS = {
   /** Breaks all connections, and waits. Returns the seconds until the last reconnection. */
   async reconnect(seconds: number): Promise<number> {
     const start = performance.now()
-    moves.count = 0
+    Object.assign(moves, { count: 0, lastAt: Number.NaN })
     for (const socket of [...sockets]) socket.destroy()
     await sleep(seconds * 1000)
     return (moves.lastAt - start) / 1000

@@ -10,6 +10,7 @@ import { NO_MAJORITY } from '../coordination/common/session-protocol.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
 import { SYSTEM_TIMERS, type Timer, type Timers } from '../core/timers.js'
 import { dialServer, type HostLookup, lookUpHost, type ServerAddress } from './addresses.js'
+import { dialInTurn } from './dial-turns.js'
 import { type Server, ServerList } from './server-list.js'
 import type { ClientSettings } from './settings.js'
 
@@ -31,6 +32,8 @@ const REBALANCE_TEST_MS = 1000
 export interface ClientEnvironment {
   readonly timers: Timers
   random(): number
+  /** Without it, a repeated attempt starts as soon as it is due. */
+  readonly inTurn?: typeof dialInTurn
   /** Without it, `dial` gets the host names. */
   readonly lookUp?: HostLookup
   dial(address: ServerAddress, ca: ClientSettings['ca'], onReady: () => void): Socket
@@ -40,6 +43,7 @@ export const SYSTEM_ENVIRONMENT: ClientEnvironment = {
   timers: SYSTEM_TIMERS,
   random: Math.random,
   lookUp: lookUpHost,
+  inTurn: dialInTurn,
   dial: dialServer,
 }
 
@@ -78,7 +82,7 @@ export class Connector {
   #current: Server | undefined
   #rebalanceMs = REBALANCE_MIN_MS
   #failures = 0
-  #timer: Timer | undefined
+  #timer: Pick<Timer, 'cancel'> | undefined
   #hasConnected = false
   #isReloading = false
   #reloadFailure: string | undefined
@@ -138,9 +142,12 @@ export class Connector {
   }
 
   #retryAfter(ms: number): void {
-    const { timers, random } = this.#environment
+    const { timers, random, inTurn } = this.#environment
     this.#timer?.cancel()
-    this.#timer = timers.after(Math.ceil(ms * (0.5 + random())), () => this.start())
+    this.#timer = timers.after(Math.ceil(ms * (0.5 + random())), () => {
+      if (inTurn === undefined) this.start()
+      else this.#timer = inTurn(() => this.start())
+    })
   }
 
   async #use(server: Server, address: ServerAddress): Promise<void> {
