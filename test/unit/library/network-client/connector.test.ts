@@ -144,6 +144,14 @@ describe('clients after a rolling restart', () => {
     })
   }
 
+  it('are shared by the remaining servers meanwhile', async () => {
+    const site = new Site()
+    await site.start(90)
+    const before = site.counts()
+    await site.set(IPS[2], 'down')
+    for (const i of [0, 1]) assert.ok(site.counts()[i]! - before[i]! > before[2]! / 4)
+  })
+
   it('find a server that returns with another address', async () => {
     const site = new Site()
     await site.start(45)
