@@ -88,6 +88,8 @@ export class CallDispatcher {
   readonly #session: CallSession
   readonly #running = new ShortLivedMap<number, Call>()
   #requestBytes = 0
+  /** The part of one unread reply that no budget counts, so that a value from a time with more memory is readable. */
+  #exemptBytes = 0
   /** The running requests that count for a pause: those that have started since the last stall. */
   #recent = { bytes: 0 }
   /** Runs while the socket is paused. */
@@ -129,7 +131,7 @@ export class CallDispatcher {
   /** The memory that this connection occupies, without `frames`. */
   get heldBytes(): number {
     const items = this.#running.size + this.#session.handleCount
-    return this.#socket.writableLength + this.#requestBytes + items * ITEM_BYTES
+    return Math.max(0, this.#socket.writableLength - this.#exemptBytes) + this.#requestBytes + items * ITEM_BYTES
   }
 
   get requestBytes(): number {
@@ -282,6 +284,8 @@ export class CallDispatcher {
       process.nextTick(() => socket.uncork())
     }
     const frame = encodeCallMessage(message)
+    if (socket.writableLength === 0) this.#exemptBytes = 0
+    this.#exemptBytes = Math.max(this.#exemptBytes, frame.length - this.#options.memory.own.heldBytes / 2)
     socket.write(frame)
     this.#options.grew(frame.length)
   }

@@ -86,12 +86,12 @@ export class WatchProgress {
   }
 
   *#turns(): Generator<void, void> {
-    const { backlog } = mapsOf(this.#cluster).service.watchers
+    const { watchers } = mapsOf(this.#cluster).service
     for (const map of [...this.#changed]) {
       this.#changed.delete(map)
       for (const watcher of [...map.watchers]) {
-        // A queued report may be a gap, which voids the revision.
-        if (backlog.has(map.name)) this.#changed.add(map)
+        // A queued report may be a gap, which voids the revision. A suspended watch has missed changes.
+        if (watchers.backlog.has(map.name) || watchers.needsResume) this.#changed.add(map)
         else if (watcher.advance(map.revision)) watcher.stream.progress(map.revision)
         yield
       }

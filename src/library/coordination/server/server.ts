@@ -316,7 +316,7 @@ class ServedClient {
     try {
       while (this.#calls === undefined && !this.#socket.destroyed) {
         const bytes = this.#frames.next()
-        if (bytes === undefined) return
+        if (bytes === undefined) break
         this.#handle(decodeFrame(bytes) as ClientFrame | undefined)
       }
     } catch (error) {
@@ -335,7 +335,9 @@ class ServedClient {
     this.#admitted.at = performance.now()
     if (this.#admitted.frame !== count) gate.enter(this, length)
     this.#isGated = this.#admitted.frame !== count
-    if (this.#isGated) this.#socket.pause()
+    if (!this.#isGated) return
+    this.#socket.pause()
+    this.#limits.warn('The server is overloaded: large requests wait for memory. Send fewer at once, or add memory.')
   }
 
   admit(): void {

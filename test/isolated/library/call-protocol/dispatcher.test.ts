@@ -14,6 +14,7 @@ import {
 } from '../../../../src/library/coordination/server/server.js'
 import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import type { ClusterHandle } from '../../../../src/library/core/handle.js'
+import { NodeMemory } from '../../../../src/library/core/node-memory.js'
 import { fuzzCalls } from '../../../support/calls/fuzz.js'
 import { eventually } from '../../../support/processes/eventually.js'
 
@@ -125,7 +126,15 @@ describe('the call protocol', { timeout: 120_000 }, () => {
     const value = new Uint8Array(2 * MIB)
     frozen!.socket.write(encodeCallMessage({ value }).subarray(0, 100))
     const replies = await Promise.allSettled(clients.map(client => client.call('peer', { value })))
-    assert.deepEqual([seen.log, replies.filter(({ status }) => status === 'rejected')], [[], []])
+    assert.ok(replies.every(({ status }) => status === 'fulfilled'))
+    assert.match(seen.log.join(), /overloaded/)
+  })
+
+  it('sends one reply that exceeds the budget of all clients', async t => {
+    const memory = new NodeMemory()
+    memory.own = { ...memory.own, heldBytes: MIB / 2 }
+    const client = await (await serve(t, { memory })).connect()
+    assert.equal((await client.call<{ value: Uint8Array }>('large')).value.length, MIB)
   })
 
   it('names the cause when it closes a connection for a malformed request', async t => {
