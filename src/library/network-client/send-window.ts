@@ -7,6 +7,8 @@ import type { Timers } from '../core/timers.js'
 
 /** Twice what a server executes at once. More would only make it stop reading, which delays renewals. */
 export const WINDOW_BYTES = 1 << 20
+/** The bytes start low too: many clients may send before the first advice arrives. */
+const START_BYTES = 64 << 10
 /** Advice expires unless the server repeats it. */
 const ADVICE_MS = 1000
 
@@ -15,6 +17,7 @@ export class SendWindow {
   bytes = 0
   readonly #timers: Timers
   #calls = START_CALLS
+  #bytesMax = START_BYTES
   #advisedAt = Number.NEGATIVE_INFINITY
 
   constructor(timers: Timers) {
@@ -26,7 +29,7 @@ export class SendWindow {
   }
 
   hasRoom(callsInFlight: number): boolean {
-    return callsInFlight === 0 || (callsInFlight < this.#calls && this.bytes < WINDOW_BYTES)
+    return callsInFlight === 0 || (callsInFlight < this.#calls && this.bytes < this.#bytesMax)
   }
 
   advise(calls: number): void {
@@ -34,12 +37,16 @@ export class SendWindow {
     this.#advisedAt = this.#timers.now()
   }
 
-  replied(): void {
-    if (!this.isOverloaded) this.#calls++
+  replied(requestBytes: number): void {
+    this.bytes -= requestBytes
+    if (this.isOverloaded) return
+    this.#calls++
+    this.#bytesMax = Math.min(this.#bytesMax + requestBytes, WINDOW_BYTES)
   }
 
   /** Call it periodically: a window that is not used says nothing about what the server can take. */
   shrinkTo(pendingCalls: number): void {
+    if (pendingCalls === 0) this.#bytesMax = START_BYTES
     if (!this.isOverloaded) this.#calls = Math.max(START_CALLS, Math.min(this.#calls, 2 * pendingCalls))
   }
 }

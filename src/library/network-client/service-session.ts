@@ -298,8 +298,7 @@ export class ServiceSession {
     }
     if (connection !== this.#connection) return
     this.#calls.inFlight--
-    window.bytes -= bytes
-    window.replied()
+    window.replied(bytes)
     this.#continue()
   }
 

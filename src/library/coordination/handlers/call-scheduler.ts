@@ -44,6 +44,8 @@ export class CallScheduler {
   private constructor(session: CallSession) {
     this.#session = session
     session.isBacklogged = () => {
+      // Its renewals would stay unread. If the memory runs out, it is disconnected, and resumes its session at once.
+      if (this.#calls.has('locks') || this.#heartbeats.has('locks')) return false
       for (const queue of this.#calls.values()) if (queue.isBacklogged) return true
       return false
     }

@@ -51,7 +51,8 @@ describe('the window of a client', () => {
   })
 
   it('has few large requests', async () => {
-    assert.equal(await (await flooded(WINDOW_BYTES / 2)).roundTrip(), 2)
+    const { inFlight, roundTrip } = await flooded(WINDOW_BYTES / 2)
+    assert.deepEqual([inFlight.length, await roundTrip(), await roundTrip()], [1, 2, 2])
   })
 
   it('leaves no write of an overload with an unknown result', async () => {

@@ -62,7 +62,7 @@ describe('an overloaded service', () => {
 })
 
 describe('a server that is short of memory', () => {
-  it('stops reading from clients that ignore their window, unless the service is stalled', async () => {
+  it('stops reading from clients that ignore their window, unless they use locks or the service is stalled', async () => {
     const { context, connect, pass } = setUp()
     memoryOf({ context }).set(256 << 20)
     const clients = [connect('a', 3000), connect('b', 1000), connect('c', 64)]
@@ -70,6 +70,8 @@ describe('a server that is short of memory', () => {
     assert.deepEqual(paused(), [false, false, false])
     await pass(50)
     assert.deepEqual(paused(), [true, true, false])
+    await clients[0]!.scheduler.execute({ service: 'locks', kind: 'heartbeat', work: () => {} })
+    assert.deepEqual(paused(), [false, true, false])
     clients[0]!.session.close()
     assert.deepEqual(paused(), [false, false, false])
   })
