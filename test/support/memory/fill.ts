@@ -69,10 +69,7 @@ export async function fillNodes(
     child.stderr.on('data', text => {
       log = `${log}${text}`.slice(-2000)
     })
-    child.on(
-      'exit',
-      (code, signal) => child.killed || fail(new Error(`node ${i + 1} exited: ${signal ?? code}\n${log}`)),
-    )
+    child.on('exit', (code, signal) => child.killed || fail(new Error(`node ${i + 1} exited: ${signal ?? code}`)))
     servers[i] = /clients at (\S+)/.exec(`${await once(child.stdout, 'data')}`)![1]!
   }
   const kill = (child: ChildProcess): unknown => child.kill('SIGKILL') && once(child, 'exit')
@@ -113,6 +110,8 @@ export async function fillNodes(
       fail = reject
       fill().then(resolve, reject)
     })
+  } catch (cause) {
+    throw new Error(`${shapes.join('+')} failed. The nodes have logged:\n${log}`, { cause })
   } finally {
     await Promise.all([...children.map(kill), closeClients()])
     rmSync(cwd, { recursive: true })
