@@ -134,7 +134,8 @@ export class Site {
     if (!(error instanceof ClusterError)) throw error
     const line = `${name} gets ${error.name}: ${error.message}`
     this.stage.report(error.name, line)
-    const isRequested = error instanceof WaitTimeoutError || isClosing
+    // Pending writes end with a time to live that passes while the client changes its server.
+    const isRequested = error instanceof WaitTimeoutError || isClosing || error.message.includes('held for longer than')
     assert.ok(!this.isTolerable || isRequested, `in a tolerable fault, ${line}`)
     return error.applied === 'no' ? 'no' : 'unknown'
   }
