@@ -89,7 +89,7 @@ options of serve:
   --state-dir DIR       where to store the state (the daemon's state directory)
   --memory-only         keep the state in memory only
   --quota SIZE          the most data that all services may store, such as 256MiB (what fits the memory)
-  --memory SIZE         the memory from which all limits for clients follow (that of the container or host)
+  --total-memory SIZE   the memory from which all limits for clients follow (that of the container or host)
   --hand-over SECONDS   time limit for handing over the state on SIGTERM (${HAND_OVER_MS / MS_PER_S})
   --listen HOST[:PORT]  also serve clients over TLS (port 5410)
   --secrets-dir DIR     the folder 'node' of init, with the defaults of the next three

@@ -21,7 +21,7 @@ const SIZE_OPTIONS = {
     least: QUOTA_BYTES_MIN,
     hint: `${QUOTA_BYTES_MIN >> 10}KiB, such as 256MiB`,
   },
-  memory: {
+  'total-memory': {
     variable: 'COROSYNC_SERVICES_MEMORY',
     least: MEMORY_BYTES_MIN,
     hint: `${MEMORY_BYTES_MIN >> 20}MiB, such as 2GiB`,
@@ -58,7 +58,15 @@ export function parseServeOptions(args: readonly string[], usage: string): Serve
   const commandLine = getopt(SERVICES_PROGRAM, args, {
     short: 'h',
     long: { help: 'h', 'memory-only': 'memory-only', sessions: 'sessions' },
-    longWithArgument: [...Object.values(LISTEN_FLAGS), 'mode', 'group', 'state-dir', 'hand-over', 'quota', 'memory'],
+    longWithArgument: [
+      ...Object.values(LISTEN_FLAGS),
+      'mode',
+      'group',
+      'state-dir',
+      'hand-over',
+      'quota',
+      'total-memory',
+    ],
   })
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
@@ -86,7 +94,7 @@ export function parseServeOptions(args: readonly string[], usage: string): Serve
     stateDir: options.has('memory-only') ? '' : stateDir,
     handOverMs: durationOption(options, 'hand-over'),
     quotaBytes: sizeOption(options, 'quota'),
-    memoryBytes: sizeOption(options, 'memory'),
+    memoryBytes: sizeOption(options, 'total-memory'),
   }
 }
 

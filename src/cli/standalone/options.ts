@@ -44,7 +44,7 @@ this node:
   --state-dir DIR          where to store the state (~/.local/state/corosync-ts)
   --restore FILE           write this backup to the empty state directory, and exit
   --quota SIZE             the most data that all services may store, such as 256MiB (what fits the memory)
-  --memory SIZE            the memory from which all limits for clients follow (that of the container or host)
+  --total-memory SIZE      the memory from which all limits for clients follow (that of the container or host)
   --status [IP:]PORT       serve the status page, health checks and metrics (on 127.0.0.1)
   --status-names           show the names of locks, queues, maps and clients there
   --status-token-file FILE the token for that port, which is required beyond loopback
@@ -66,7 +66,7 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
 }
 const VALUE_OPTIONS = [
   ...['nodes', 'node-id', 'join', 'address', 'ring-port', 'next-key-file', ...Object.values(LISTEN_FLAGS)],
-  ...['state-dir', 'restore', 'quota', 'memory', 'status', 'status-token-file', 'engine'],
+  ...['state-dir', 'restore', 'quota', 'total-memory', 'status', 'status-token-file', 'engine'],
 ]
 
 export type StandaloneRing =
@@ -152,7 +152,7 @@ function nodeOf(options: OptionValues): StandaloneOptions['node'] {
   const engine = (options.get('engine') ?? 'auto') as NonNullable<StartOptions['engine']>
   checkWord('--engine', engine, ['auto', 'native', 'dgram'])
   const quotaBytes = sizeOption(options, 'quota')
-  const memoryBytes = sizeOption(options, 'memory')
+  const memoryBytes = sizeOption(options, 'total-memory')
   const keyFile = listen.secretsDir && resolve(listen.secretsDir, 'ring.key')
   const address = options.get('status')?.replace(/^\d+$/, '127.0.0.1:$&')
   const tokenFile = options.get('status-token-file')

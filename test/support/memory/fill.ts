@@ -15,7 +15,7 @@ import { SHAPES, type Shape, type ShapeSite } from './shapes.js'
 export interface FillOptions {
   readonly memoryMib: number
   readonly nodes: number
-  /** A program that runs its arguments under a cap, which the node must detect. Without it, the node gets --memory. */
+  /** A program that runs its arguments under a cap, which the node must detect. Without it, the node gets --total-memory. */
   readonly launcher: string | undefined
 }
 
@@ -63,7 +63,7 @@ export async function fillNodes(
       '--state-dir',
       `${i}`,
     )
-    const [program, ...args] = launcher ? [launcher, ...words] : [...words, '--memory', `${memoryMib}MiB`]
+    const [program, ...args] = launcher ? [launcher, ...words] : [...words, '--total-memory', `${memoryMib}MiB`]
     const child = spawn(program!, args, { cwd })
     children[i] = child
     child.stderr.on('data', text => {
