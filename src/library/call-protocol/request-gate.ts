@@ -1,6 +1,6 @@
 // Lets large requests into the server as fast as earlier ones finish. In: the length of a request that has begun to
-// arrive. Out: when to read the rest. Without it, memory-budget.ts would disconnect concurrent writers just before their
-// requests are complete, and they would all start again.
+// arrive. Out: when to read the rest. Without it, memory-budget.ts would disconnect concurrent writers just before
+// their requests are complete, and they would all start again.
 
 import type { Timer, Timers } from '../core/timers.js'
 

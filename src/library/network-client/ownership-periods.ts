@@ -1,5 +1,5 @@
-// Keeps the writes of a client from outliving its locks and jobs. Any pending write may depend on them, so all fail when
-// the client loses them with a session. In: losses. Out: the end of a period, in the sessions of all services.
+// Keeps the writes of a client from outliving its locks and jobs. Any pending write may depend on them, so all fail
+// when the client loses them with a session. In: losses. Out: the end of a period, in the sessions of all services.
 
 import type { OwnershipPeriod } from '../coordination/common/store-access.js'
 import type { SessionLease } from './session-lease.js'

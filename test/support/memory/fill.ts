@@ -15,7 +15,7 @@ import { SHAPES, type Shape, type ShapeSite } from './shapes.js'
 export interface FillOptions {
   readonly memoryMib: number
   readonly nodes: number
-  /** A program that runs its arguments under a cap, which the node must detect. Without it, the node gets --total-memory. */
+  /** Runs its arguments under a cap, which the node must detect. Without it, the node gets --total-memory. */
   readonly launcher: string | undefined
 }
 

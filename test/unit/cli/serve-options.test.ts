@@ -14,5 +14,8 @@ it('--quota takes a size with or without a unit, and refuses an ambiguous one', 
 it('--total-memory takes a size, and differs from --memory-only', () => {
   const { memoryBytes, stateDir } = parseServeOptions(['--total-memory', '1GiB'], '') as ServeOptions
   assert.deepEqual([memoryBytes, stateDir], [2 ** 30, undefined])
-  assert.throws(() => parseServeOptions(['--total-memory', '512'], ''), /--memory must be a size of at least 128MiB/)
+  assert.throws(
+    () => parseServeOptions(['--total-memory', '512'], ''),
+    /--total-memory must be a size of at least 128MiB/,
+  )
 })

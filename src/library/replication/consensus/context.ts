@@ -76,8 +76,8 @@ export type WriteLoss =
  * Why a replica must not join the group. `diverged`: its committed history differs from the group's. `outdated`: the
  * group uses a higher feature level. `old cluster`: the group has since been restored from a backup. `restored`: this
  * replica was restored from a backup, and the group was not. `other cluster`: this replica has a durable state with
- * writes, and the group's state was created independently of it. `ahead`: it has diverged, and has committed writes that
- * the group lacks.
+ * writes, and the group's state was created independently of it. `ahead`: it has diverged, and has committed writes
+ * that the group lacks.
  */
 export type HaltReason = 'diverged' | 'ahead' | 'outdated' | 'old cluster' | 'restored' | 'other cluster'
 
