@@ -60,6 +60,7 @@ export const GATE_RULES: readonly GateRule[] = [
     TWICE,
   ),
   rule('a voter outside the model runs nothing', skip('join-awaits-unnamed-voters'), CASES.unnamedVoter, TWICE),
+  rule('a voter that has returned runs nothing', skip('idle-voter-has-no-records'), CASES.busyVoter, TWICE),
   rule('a load removes a lost node', force('lost-node-stays-in-model', false), CASES.droppedNode, TWICE),
   rule('a lease replaces the fence', force('fenced-node-needs-confirmation', false), CASES.unguarded, TWICE),
   rule('a failed fence counts', force('only-success-releases', true), CASES.failedFence, TWICE),

@@ -68,7 +68,7 @@ function adviceOnFencing({ nodes, applications, fenceDelayMs }: AmfModel): reado
     ({ name }): Advice => [`node ${name} has no fencing, unlike other nodes`, 'give it a fence agent or a watchdog'],
   )
   for (const { name } of fenced.filter(node => !hosts.includes(node.name))) {
-    advice.push([`the fencing of node ${name} has no effect, because it runs no service`, 'check its name'])
+    advice.push([`node ${name} has fencing, but runs no service`, 'check its name'])
   }
   if (fenceDelayMs !== undefined && nodes.every(({ fence }) => fence === undefined)) {
     advice.push(['fence_delay has no effect without a fence agent', 'remove it'])

@@ -98,8 +98,6 @@ export class AmfAgent {
   #isActive = false
   /** True if the agent has joined since this node was last partitioned. */
   #hasJoined = false
-  /** Until its first join, other nodes may have taken this one for stopped. */
-  #isNew = true
   #joining: Promise<unknown> | undefined
   /** The last logged reason why this agent could not join. */
   #refusal: string | undefined
@@ -530,7 +528,7 @@ export class AmfAgent {
     if (this.#failures.length === 0 && !(await this.#useWatchdog())) return undefined
     const start = { since: hostClock(), times: this.#times }
     const failed = this.#failures.map(({ component, reason }) => ({ component, reason }))
-    const absentVoters = this.#isNew ? this.#ringChange.absentVoters : []
+    const { otherVoters } = this.#ringChange
     const request = {
       node: this.#node,
       ...this.#facts,
@@ -540,13 +538,10 @@ export class AmfAgent {
       ...this.#components.findings.fields,
       probed,
       ...(held.length > 0 && { held }),
-      ...(absentVoters.length > 0 && { absentVoters }),
+      ...(otherVoters.length > 0 && { otherVoters }),
     }
     const { isDone, reason } = await this.submit({ do: 'join', ...request })
-    // A voter that has left meanwhile may not know of the join.
-    if (this.#isNew && this.#ringChange.absentVoters.some(id => !absentVoters.includes(id))) return undefined
     if (isDone) {
-      this.#isNew = false
       this.#refusal = undefined
       return start
     }

@@ -18,6 +18,7 @@ import type { CopyKind } from '../manager/model/model-copies.js'
 import { newerKeysOf } from '../manager/model/model-level.js'
 import { asReplicated } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
+import { hasRunRecords } from './guard/leftovers.js'
 import { LeaseExpiries } from './leases/lease-expiries.js'
 
 const AMF_SERVICE = new FeatureKey<AmfService>()
@@ -38,6 +39,7 @@ export class AmfService {
   readonly #expiries = new LeaseExpiries(command => this.submit(command))
   #unstopped: readonly string[] = []
   #isActive = false
+  #isReportingIdle = false
   /** True once the cluster handle has closed. */
   #isOver = false
 
@@ -48,6 +50,7 @@ export class AmfService {
     })
     const changed = () => {
       this.#reviewExpiries()
+      this.#reportIdle(cluster)
       for (const listener of this.#listeners) listener.changed()
     }
     const create = (): AmfManager => new AmfManager(changed, this.replica.violations.report)
@@ -70,6 +73,25 @@ export class AmfService {
   #reviewExpiries(): void {
     const leases = this.replica.clients.replica?.memoryLeases
     if (leases !== undefined && this.manager.state !== undefined) this.#expiries.review(this.manager.state, leases)
+  }
+
+  /** Answers an agent that waits for this voter. That agent repeats its join, which repeats this check. */
+  #reportIdle(cluster: ClusterHandle): void {
+    if (!this.#isActive || this.#isReportingIdle || this.replica.clients.replica === undefined) return
+    const awaited = [...(this.manager.state?.nodes.values() ?? [])]
+      .map(({ awaitedVoters }) => awaitedVoters)
+      .find(each => each?.ids.includes(cluster.nodeId))
+    if (awaited === undefined) return
+    const report = async (): Promise<void> => {
+      // rule: idle-voter-has-no-records
+      if (await hasRunRecords(cluster)) return
+      await this.submit({ do: 'idle', guard: awaited.guard })
+    }
+    const done = (): void => {
+      this.#isReportingIdle = false
+    }
+    this.#isReportingIdle = true
+    report().then(done, done)
   }
 
   listen(listener: AmfListener): void {

@@ -19,6 +19,7 @@ const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['strays', 'possibleCopies'],
   ['file', 'modelCopies'],
   ['swap', 'swapTargets'],
+  ['idle', 'runStates'],
 ])
 
 const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive' | 'hasNotRun', FeatureRule>([
@@ -32,7 +33,7 @@ const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive' | 'hasNotRun', 
   ['copies', 'possibleCopies'],
   ['probed', 'possibleCopies'],
   ['isInconclusive', 'runStates'],
-  ['absentVoters', 'runStates'],
+  ['otherVoters', 'runStates'],
   ['hasNotRun', 'runStates'],
 ])
 

@@ -123,7 +123,7 @@ export function lostRival(context: ManagerContext, { units }: CatalogGroup): str
 }
 
 export function unnamedVotersText(ids: readonly number[]): string {
-  return `node id ${ids.join(' and ')} is absent and not in amf.conf, and may be active on the other side of a partition`
+  return `node id ${ids.join(' and ')} is not in amf.conf, and has not reported that it runs no service`
 }
 
 /** The reason for fencing the node, as a clause for the log and the history. */

@@ -54,6 +54,8 @@ export type AmfCommand =
   | ({ readonly do: 'join' } & JoinRequest)
   /** Before its join, an agent reports the components that it has found, and is still stopping. */
   | ({ readonly do: 'strays' } & EarlyReport)
+  /** A voter outside the model runs no component, so the agent with that guard need not wait for it. */
+  | { readonly do: 'idle'; readonly guard: string | undefined }
   | ({ readonly do: 'copies' } & CopyReport)
   /** The heartbeat of an agent. `isBusy`: its node has active work, so its side should win a merge. */
   | ({ readonly do: 'alive'; readonly isBusy?: boolean } & AgentFacts)
@@ -144,6 +146,7 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'join',
   'copies',
   'strays',
+  'idle',
   'withdraw',
   'leave',
   'time',

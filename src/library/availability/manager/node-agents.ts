@@ -48,8 +48,8 @@ export interface JoinRequest extends AgentFacts, CopyReport {
    * exited.
    */
   readonly guard?: string
-  /** The node ids of the voters outside the ring, in an agent's first join where both sides can be quorate. */
-  readonly absentVoters?: readonly number[]
+  /** The node ids of the other voters, where both sides can be quorate. */
+  readonly otherVoters?: readonly number[]
   /** Components that the node has left running in maintenance mode. */
   readonly held?: readonly string[]
   /** Components whose cleanup has failed. All others have stopped. */
@@ -79,13 +79,9 @@ export class NodeAgents {
     // Refuse the join during a fence, because the fence's result would release the work that this agent starts.
     // rule: no-join-during-fence
     if (node.fencer !== undefined) return `${nodeDn} is being fenced`
-    const awaited = this.#unnamedVoters(node, request)
-    delete node.awaitedVoters
+    const awaited = this.#awaitUnnamedVoters(node, request)
     // rule: join-awaits-unnamed-voters
-    if (awaited.length > 0) {
-      node.awaitedVoters = awaited
-      return unnamedVotersText(awaited)
-    }
+    if (awaited.length > 0) return unnamedVotersText(awaited)
     const isSure = request.isUnsure !== true && node.lastNodeId === owner.nodeId
     if ((context.state.timers.has(lostTimer(nodeDn)) || node.isUnconfirmed) && !isSure) {
       return `what the last agent of ${nodeDn} has started may still run`
@@ -116,12 +112,25 @@ export class NodeAgents {
   }
 
   /** Such a voter may run any service under another model, and could be neither fenced nor confirmed down. */
-  #unnamedVoters(joining: AmfNodeState, { absentVoters = [] }: JoinRequest): readonly number[] {
+  #awaitUnnamedVoters(joining: AmfNodeState, { otherVoters = [], guard }: JoinRequest): readonly number[] {
     const { nodes, model } = this.#context.state
     const ids = [...nodes.values()].filter(node => node !== joining).map(({ lastNodeId }) => lastNodeId)
-    const unknown = absentVoters.filter(id => !ids.includes(id))
+    const unknown = otherVoters.filter(id => !ids.includes(id))
     // The id of a node that has never joined is unknown, and that node counts as lost.
-    return model.acceptSplitBrain || unknown.length <= ids.filter(id => id === undefined).length ? [] : unknown
+    const areAllNamed = unknown.length <= ids.filter(id => id === undefined).length
+    const earlier = joining.awaitedVoters
+    delete joining.awaitedVoters
+    if (areAllNamed || model.acceptSplitBrain || joining.lastGuard === guard) return []
+    joining.awaitedVoters = {
+      guard,
+      ids: unknown.filter(id => !earlier || earlier.guard !== guard || earlier.ids.includes(id)),
+    }
+    return joining.awaitedVoters.ids
+  }
+
+  idle(guard: string | undefined, { nodeId }: AmfOwner): void {
+    for (const { awaitedVoters: awaited } of this.#context.state.nodes.values())
+      if (awaited !== undefined && awaited.guard === guard) awaited.ids = awaited.ids.filter(id => id !== nodeId)
   }
 
   /**

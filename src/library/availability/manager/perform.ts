@@ -41,6 +41,9 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
       return swapTo(context, lifecycleOf(context), command.name, command.to)
     case 'join':
       return answerOf(new NodeAgents(context).join(command, owner))
+    case 'idle':
+      new NodeAgents(context).idle(command.guard, owner)
+      return DONE
     case 'strays':
       context.copies.reportedEarly(command, owner)
       return DONE

@@ -118,8 +118,8 @@ export interface AmfNodeState extends Level5NodeFields {
   reportsProbes?: boolean
   /** Set if the node has never joined, and is known to be down. */
   isConfirmed?: true
-  /** Why its last join was refused: these voters are absent, and the model does not name them. */
-  awaitedVoters?: readonly number[]
+  /** The agent with that guard joins when these voters, which the model does not name, have reported to be idle. */
+  awaitedVoters?: { readonly guard: string | undefined; ids: readonly number[] }
   /** The agent that is fencing this node. */
   fencer?: AmfOwner
   /** The number of failed attempts to fence this node, and the reason of the last one. */

@@ -171,6 +171,12 @@ const COMPOUND = { isCompound: true } as const
 const LATE = { isLate: true } as const
 const LATE_SPLIT = { ...LATE, appliesTo: (_: ComponentType, { quorum }: Site) => quorum === 'split' }
 const WITH_SERVER = { appliesTo: ({ keys }: ComponentType) => keys.length > 0 }
+/** Ends the partition, and keeps the state of this node's side, even if the other side is active. */
+function winMerge({ world, nodeId }: Host): void {
+  world.log.preferSide(nodeId)
+  for (const host of world.hosts) if (host.isPartitioned) host.restore()
+}
+
 /** A standby has no engine with which to start a copy. */
 const WITH_COPIES = { appliesTo: ({ managesEngine }: ComponentType) => !managesEngine }
 
@@ -246,6 +252,8 @@ export const EVENTS = {
   'confirm-exited': { ...LATE, act: confirmExited },
   'administer-n1': on(1, administerOnly, LATE_SPLIT),
   'administer-n2': on(2, administerOnly, LATE_SPLIT),
+  'win-merge-n1': on(1, winMerge, LATE_SPLIT),
+  'win-merge-n2': on(2, winMerge, LATE_SPLIT),
   upgrade: {
     appliesTo: type => !hasKey(type, 'probe', 'monitor_stopped_codes'),
     act: ({ log }) => log.setLevel(GATE_LEVEL),

@@ -177,6 +177,10 @@ export const NAMED_CASES = {
     'daemon/two/only-n1,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,confirm-exited,after,restart-apart-n1',
     UP,
   ),
+  busyVoter: named(
+    'after a merge, a node waits until a voter outside its model has stopped',
+    'container/two/only-n1,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,confirm-exited,after,restart-apart-n1,after,win-merge-n1/n2:ok,fail,ok',
+  ),
   droppedNode: named(
     'a load does not remove a lost node that has no service',
     'daemon/two/only-n1-naming-all,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,restart-apart-n1,after,administer-n1,after,only-n1',

@@ -187,6 +187,12 @@ export class OrderedLog {
     return this.#environment.createManager()
   }
 
+  /** Makes this node's side the last to have written. */
+  preferSide(nodeId: number): void {
+    const side = this.#sides.get(nodeId)
+    if (side) side.writtenAt = Math.max(...[...this.#sides.values()].map(({ writtenAt }) => writtenAt)) + 1
+  }
+
   setLevel(level: number): void {
     this.level = level
     for (const { manager } of this.#sides.values()) manager.featureLevelChanged(level)

@@ -31,7 +31,7 @@ import {
   sweepProcesses,
 } from '../guard/process-guard.js'
 import { findRecordFile, runFolder } from '../guard/record-files.js'
-import { type Leftover, openRunFolder, readLeftovers } from '../guard/run-records.js'
+import { type Leftover, openRunFolder, readLeftovers, recordPrefixOf } from '../guard/run-records.js'
 import { awaitUntil } from '../guard/stop-deadlines.js'
 import { hostClock } from '../processes/host-clock.js'
 import { resultWithin } from '../processes/long-timer.js'
@@ -116,7 +116,7 @@ export class ComponentCleanups {
    * host. Returns false while an earlier agent's guard is still responsible for a component, or that is unknown.
    */
   adopt(scope: readonly string[]): boolean {
-    this.#prefix = scope.map(name => `${name.replace(/[^\w.-]/g, '_').slice(-90)}+`).join('')
+    this.#prefix = recordPrefixOf(scope)
     this.recordPath = join(this.#folder(), this.#prefix)
     const leftovers = this.#leftovers()
     if (leftovers === undefined) return false

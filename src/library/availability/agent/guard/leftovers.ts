@@ -3,6 +3,8 @@
 import type { ClusterHandle } from '../../../core/handle.js'
 import { backoffMs } from '../../manager/fencing.js'
 import type { ComponentCleanups } from '../components/component-cleanups.js'
+import { runFolder } from './record-files.js'
+import { readLeftovers, recordPrefixOf } from './run-records.js'
 
 /** A name that distinguishes this cluster node from others on the same host. */
 export async function runScopeOf({ engine, cmap, nodeId }: ClusterHandle): Promise<string> {
@@ -10,6 +12,11 @@ export async function runScopeOf({ engine, cmap, nodeId }: ClusterHandle): Promi
   const keys = ['totem.cluster_name', 'totem.interface.0.mcastport', 'nodelist.node.0.ring0_addr']
   const entries = await Promise.all(keys.map(async key => cmap.get(key))).catch(() => undefined)
   return ['embedded', nodeId, ...(entries?.map(entry => entry?.value ?? '') ?? [process.pid])].join('-')
+}
+
+/** True if a component may be running on this cluster node. Rejects if that is unknown. */
+export async function hasRunRecords(cluster: ClusterHandle): Promise<boolean> {
+  return readLeftovers(runFolder(), recordPrefixOf([await runScopeOf(cluster)]), () => {}).length > 0
 }
 
 /**

@@ -92,6 +92,10 @@ export function restoreRunRecord(copy: string, recordPath: string): boolean {
   return true
 }
 
+export function recordPrefixOf(scope: readonly string[]): string {
+  return scope.map(name => `${name.replace(/[^\w.-]/g, '_').slice(-90)}+`).join('')
+}
+
 /** The records whose names start with `prefix`, the oldest first. Throws if a file cannot be read. */
 export function readLeftovers(folder: string, prefix: string, warn: (line: string) => void): readonly Leftover[] {
   const names = listRecordFiles(folder).filter(name => name.startsWith(prefix) && name.endsWith('.json'))

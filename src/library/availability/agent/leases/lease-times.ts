@@ -77,10 +77,10 @@ export class RingChangeTime {
     this.#cluster = cluster
   }
 
-  /** The voters that may be quorate outside this ring. */
-  get absentVoters(): readonly number[] {
+  /** The voters that may be quorate without this node. */
+  get otherVoters(): readonly number[] {
     const voters = this.quorum === 'split' ? (this.#voters?.lists?.voters ?? []) : []
-    return voters.filter(id => !this.#cluster.members.includes(id))
+    return voters.filter(id => id !== this.#cluster.nodeId)
   }
 
   /** The time after which an agent that hangs is killed. */

@@ -69,10 +69,10 @@ export class Blockers {
 
   /** The reason why a node is blocked: its agent is missing or shutting down, or it was disabled after failures. */
   ofNode(nodeDn: string): UnitBlocker | undefined {
-    const { awaitedVoters } = this.#context.state.nodes.get(nodeDn)!
-    if (awaitedVoters !== undefined) {
+    const awaitedVoters = this.#context.state.nodes.get(nodeDn)!.awaitedVoters?.ids ?? []
+    if (awaitedVoters.length > 0) {
       const step =
-        "Start that node. If it is powered off, add an empty block 'node = NAME' for it to amf.conf, load that, and confirm it down."
+        "Start that node with amf.mode, and look for a failed cleanup in its log. If it is powered off, add an empty block 'node = NAME' for each missing voter to amf.conf, load that, and confirm it down."
       return { cause: `${this.words(nodeDn)} does not join, because ${unnamedVotersText(awaitedVoters)}`, step }
     }
     const { owner, isEnabled, isRepairing, isLeaving } = this.#context.state.nodes.get(nodeDn)!

@@ -99,7 +99,7 @@ describe('the short form', () => {
       [file('run = /a', 'fence_delay = 1'), /^warning 0: fence_delay has no effect without a fence agent$/],
       [
         file('run = /a', 'node = n1 {\nfence = f\n}\nnode = m2 {\nfence = f\n}'),
-        /n2 has no fencing.*\n.*fencing of node m2 has no effect/,
+        /n2 has no fencing.*\n.*node m2 has fencing, but runs no service/,
       ],
     ] as const) {
       assert.match(remarks(text), expected)

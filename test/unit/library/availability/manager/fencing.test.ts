@@ -194,14 +194,27 @@ describe('two nodes that can both be quorate', () => {
     const side = new ManagerSide(alone, { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
     const explain = () => `${explainAmf(side.manager.state!, 'safSi=s,safApp=s')}`
     side.lose(1)
-    side.join(1, { guard: 'second', absentVoters: [2] })
-    assert.match(explain(), /node id 2 is absent and not in amf.conf.*add an empty block/)
+    side.join(1, { guard: 'second', otherVoters: [2] })
+    assert.match(explain(), /node id 2 is not in amf.conf.*add an empty block/)
     side.submit(1, { do: 'replace', model: readModel(`${alone}\nnode = n2 {\n}`) })
-    side.join(1, { guard: 'second', absentVoters: [2] })
+    side.join(1, { guard: 'second', otherVoters: [2] })
     assert.deepEqual(side.obey(), [])
     assert.match(explain(), /confirm-down n2/)
     side.submit(1, { do: 'confirm-down', node: 'n2' })
     assert.deepEqual(side.obey(), ['n1 instantiate a'])
+  })
+
+  it('start beside a voter outside the model once it has answered the current agent', () => {
+    const side = new ManagerSide(SERVICE.replace(' n2', ''), { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
+    const ordersAfter = (guard: string) => {
+      side.submit(2, { do: 'idle', guard })
+      side.join(1, { guard: 'second', otherVoters: [2] })
+      return side.obey()
+    }
+    side.lose(1)
+    side.join(1, { guard: 'second', otherVoters: [2] })
+    assert.deepEqual(ordersAfter('first'), [])
+    assert.deepEqual(ordersAfter('second'), ['n1 instantiate a'])
   })
 
   it('explain what a load waits for while no unit is active', () => {
