@@ -13,7 +13,7 @@ function amountsOf({ stdout }: HostProcess): readonly number[] {
 
 async function transfersBy(client: HostProcess): Promise<void> {
   const goal = amountsOf(client).length + 3
-  await until('three transfers', 2 * WAIT_MS, () => amountsOf(client).length >= goal)
+  await until('three transfers', 2 * WAIT_MS, () => amountsOf(client).length >= goal || undefined)
 }
 
 /** Resolves with the numbers of acknowledged transfers, and of those among them that are lost. */
@@ -28,7 +28,7 @@ export async function playTransfers(kind: 'marked' | 'plain', rounds: number): P
       const id = SERVERS[round % SERVERS.length]!
       const pauseHolder = async (): Promise<void> => {
         holder.child.stdin!.write('\n')
-        await until('the pause', WAIT_MS, () => holder.stdout.includes('paused'))
+        await until('the pause', WAIT_MS, () => holder.stdout.includes('paused') || undefined)
       }
       const faults: readonly (readonly [inject: () => unknown, repair: () => unknown])[] = [
         [pauseHolder, () => holder.signal('SIGCONT')],
