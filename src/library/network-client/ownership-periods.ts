@@ -13,7 +13,7 @@ interface WritingSession {
 export class OwnershipPeriods {
   current: OwnershipPeriod = {}
   readonly sessions: WritingSession[] = []
-  /** The leases of the claims that `close` has ended. They cover the writes that it completes. */
+  /** The leases of the claims that `close` has released. They cover the writes that it completes. */
   readonly #closing = new Map<SessionLease, Error>()
   readonly #expiries = new Map<SessionLease, { readonly loss: Error; readonly at: number }>()
 
@@ -27,7 +27,7 @@ export class OwnershipPeriods {
     this.#closing.set(lease, loss)
   }
 
-  /** A time to live has ended. That is a part of an outage, unless a server confirms the lease afterwards. */
+  /** A time to live has expired. That is a part of an outage, unless a server confirms the lease afterwards. */
   endUnlessRenewed(lease: SessionLease, loss: Error, at: number): void {
     this.#expiries.set(lease, { loss, at })
     for (const session of this.sessions) this.#reviewExpiry(session)

@@ -212,7 +212,7 @@ export interface MaintenanceState {
   stopped: readonly string[]
   /** While `ending`: all nodes know of the mode, and none has begun its probe, so no side of a partition can end it. */
   isReversible?: true
-  /** Those of `stopped` that were restarted by hand, and work in their place. */
+  /** The components in `stopped` that were restarted by hand, and work in their place. */
   replaced?: readonly string[]
   /** Set in the second round of probes at the end: the components that count as started. */
   mayHaveMoved?: readonly string[]

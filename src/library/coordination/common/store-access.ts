@@ -74,7 +74,7 @@ export type WriteTable<Result = never> = Readonly<
 >
 export type WriteArguments<Write extends WriteTable[string]> = Parameters<Write>[1] & object
 
-/** The time between two losses of a client's locks or jobs. The writes of a period that has ended are not sent. */
+/** The time between two losses of a client's locks or jobs. The writes of a closed period are not sent. */
 export interface OwnershipPeriod {
   loss?: Error
 }

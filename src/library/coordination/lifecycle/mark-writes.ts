@@ -14,9 +14,9 @@ export const HOLDER_KINDS = ['lock', 'election', 'job'] as const
 
 export interface HolderName {
   readonly kind: (typeof HOLDER_KINDS)[number]
-  /** Of the lock, the election, or the job's queue. */
+  /** The name of the lock, the election, or the job's queue. */
   readonly name: string
-  /** Of the job. */
+  /** The id of the job. */
   readonly id?: number | undefined
   readonly shared?: boolean | undefined
 }

@@ -48,7 +48,7 @@ export function withoutMark(bytes: Uint8Array): Uint8Array {
   return command?.kind === 'marked' ? command.command : bytes
 }
 
-/** What a command adds to the data, whether or not it has a mark. Marks themselves count toward no quota. */
+/** The bytes that a command adds to the data, with or without a mark. Marks themselves count toward no quota. */
 export function growthWithMark(size: StateSize, command: Uint8Array): number {
   return isPlacement(command) ? 0 : size.growthOf(withoutMark(command))
 }
