@@ -34,7 +34,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
 
   it('pass promtool check rules', async () => {
     const { isOk, output } = await promtool(['check', 'rules', '--lint-fatal', ALERT_RULES])
-    assert.ok(isOk && output.includes('25 rules found'), output)
+    assert.ok(isOk && output.includes('26 rules found'), output)
   })
 
   it('blame only the partitioned node, even beside a healthy cluster', async () => {
