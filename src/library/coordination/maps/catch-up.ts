@@ -4,7 +4,7 @@
 
 import { FieldPacker, FieldUnpacker } from '../../codecs/packing.js'
 import { RecordTree } from '../../codecs/record-tree.js'
-import { entryWork, type PlacedEntry, packKey } from './entry-record.js'
+import { entryWork, isSameWrite, type PlacedEntry, packKey } from './entry-record.js'
 import type { EntryStore } from './entry-store.js'
 import type { MapView } from './entry-view.js'
 import type { StoredChange, VersionedValue } from './history.js'
@@ -43,16 +43,6 @@ const TEXT = new FieldPacker()
 
 export function copiedValue(entry: VersionedValue | undefined): VersionedValue | undefined {
   return entry && { version: entry.version, value: new Uint8Array(entry.value) }
-}
-
-/** True if both are the same write. Values are compared too, because two states may have used the same version. */
-export function isSameWrite(a: VersionedValue | undefined, b: VersionedValue | undefined): boolean {
-  if (a === b) return true
-  if (a === undefined || b === undefined || a.version !== b.version) return false
-  const [first, second] = [a.value, b.value]
-  if (first.length !== second.length) return false
-  for (let i = 0; i < first.length; i++) if (first[i] !== second[i]) return false
-  return true
 }
 
 export class CatchUpReport implements ChangeReport {

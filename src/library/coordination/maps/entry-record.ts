@@ -4,6 +4,7 @@ import { pooledCopy } from '../../../base/pooled-bytes.js'
 import { FieldPacker, FieldUnpacker } from '../../codecs/packing.js'
 import { ITEM_BYTES, utf8Length } from '../state/size-limit.js'
 import { type Owner, ownerKey } from '../state/tickets.js'
+import type { VersionedValue } from './history.js'
 
 export interface SharedEntry {
   readonly map: string
@@ -162,4 +163,14 @@ export class EntryTotals {
     if (this.count <= 0 || this.bytes <= 0 || this.withTtl < 0) throw new Error('the totals of a map are inconsistent')
     return fields.uint(this.count).uint(this.bytes).uint(this.withTtl).finish()
   }
+}
+
+/** True if both are the same write. Values are compared too, because two states may have used the same version. */
+export function isSameWrite(a: VersionedValue | undefined, b: VersionedValue | undefined): boolean {
+  if (a === b) return true
+  if (a === undefined || b === undefined || a.version !== b.version) return false
+  const [first, second] = [a.value, b.value]
+  if (first.length !== second.length) return false
+  for (let i = 0; i < first.length; i++) if (first[i] !== second[i]) return false
+  return true
 }
