@@ -26,6 +26,7 @@ export const GATE_RULES: readonly GateRule[] = [
   rule('a start does not wait for probes', skip('gate-awaits-probe'), CASES.unlock, TWICE),
   rule('a start does not wait for the checks of addresses', skip('gate-awaits-address-check'), CASES.newAddress, TWICE),
   rule('a start that has waited ignores a new copy', skip('gate-applies-at-execution'), CASES.lateCopy, TWICE),
+  rule('a start trusts a stale replica', skip('start-follows-read-barrier'), CASES.staleReplica, TWICE),
   rule('a node starts over its own copy', skip('gate-own-copy-stops-first'), CASES.localCopy, OTHER_RESULT),
   rule(
     'the copy of a running component blocks the others',

@@ -15,7 +15,7 @@ import type { EarlyReport } from '../manager/copies/records.js'
 import { FAILED_CLEANUP } from '../manager/copies/run-state.js'
 import { seconds } from '../manager/explanations/words.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
-import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
+import { type AmfAnswer, type AmfCommand, AmfManager } from '../manager/manager.js'
 import { type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
 import type { AgentFacts } from '../manager/node-agents.js'
 import { isSameOwner } from '../manager/state.js'
@@ -26,7 +26,6 @@ import { NodeComponents } from './components/node-components.js'
 import { Fencer } from './fencing/fencer.js'
 import { NodeWatchdog } from './fencing/node-watchdog.js'
 import { FitnessReporter } from './fitness-reporter.js'
-import type { StopVerdict } from './guard/guard-messages.js'
 import { runScopeOf } from './guard/leftovers.js'
 import { GUARD_NAME, guardReady, isGuarded } from './guard/process-guard.js'
 import { BOOT_ID, HOST } from './guard/run-records.js'
@@ -38,6 +37,7 @@ import { NodeTimes, WATCHDOG_TIMEOUTS } from './leases/node-times.js'
 import { type AmfListener, type AmfService, amfServiceOf } from './manager-service.js'
 import { ManagerTimers } from './manager-timers.js'
 import { NodeMaintenance } from './node-maintenance.js'
+import { OrderRunner } from './order-runner.js'
 import { hostClock } from './processes/host-clock.js'
 import { resultWithin } from './processes/long-timer.js'
 import { CoordinationSocket } from './registration/coordination-socket.js'
@@ -56,8 +56,7 @@ export class AmfAgent {
   readonly #node: string
   readonly #service: AmfService
   readonly #components: NodeComponents
-  /** The numbers of the orders that this agent has started to execute. */
-  readonly #begun = new Set<number>()
+  readonly #orders: OrderRunner
   readonly #timers = new ManagerTimers(command => this.submit(command))
   readonly #listener: AmfListener = {
     changed: () => this.#review(),
@@ -118,6 +117,7 @@ export class AmfAgent {
     this.#nodeTimes = new NodeTimes(node, this.#ringChange)
     const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(cluster, openService)
     this.#components = new NodeComponents(node, this, path, sharing)
+    this.#orders = new OrderRunner(this, this.#components)
     this.#fitness = new FitnessReporter(node, this, this.#components.addresses, () => this.mayReport)
     this.#events = new EventLog(node, (level, message) => cluster.context.log(level, message))
     this.#fencer = new Fencer(node, this, { members: () => cluster.members, isJoined: () => this.#isJoined })
@@ -152,6 +152,10 @@ export class AmfAgent {
 
   submit(command: AmfCommand): Promise<AmfAnswer> {
     return this.#service.submit(command)
+  }
+
+  sync(): Promise<AmfManager> {
+    return this.#service.sync()
   }
 
   warn(words: string): void {
@@ -334,7 +338,7 @@ export class AmfAgent {
   }
 
   #endAll(): Promise<boolean> {
-    this.#begun.clear()
+    this.#orders.forgetAll()
     this.#ending ??= this.#components.endAll().then(failures => {
       this.#ending = undefined
       this.#retryAfter(failures)
@@ -371,6 +375,7 @@ export class AmfAgent {
 
   #stopRetries(): void {
     this.#isClosed = true
+    this.#orders.close()
     this.#stopMonitoring()
     clearTimeout(this.#nextCleanup)
     clearTimeout(this.#nextJoin)
@@ -411,14 +416,7 @@ export class AmfAgent {
     if (!this.#isProbing && probeIdOf(this.manager.state) !== this.#probeId) this.#probeAgain()
     if (this.#isProbing) return
     this.#maintenance.review()
-    const orders = this.manager.ordersOf(this.#service.self)
-    for (const number of this.#begun) if (orders.every(order => order.number !== number)) this.#begun.delete(number)
-    for (const order of orders) {
-      if (this.#begun.has(order.number) || (order.kind === 'instantiate' && !isCovered)) continue
-      if (!this.manager.mayExecute(order)) continue
-      this.#begun.add(order.number)
-      this.#obey(order)
-    }
+    this.#orders.review(this.manager.ordersOf(this.#service.self), isCovered)
   }
 
   /**
@@ -576,23 +574,5 @@ export class AmfAgent {
     await this.#adopting
     this.#components.held.abandonUnless(() => false)
     await this.#endAll()
-  }
-
-  async #obey(order: AmfOrder): Promise<void> {
-    const { number } = order
-    const answer = await this.#components.perform(order).then(
-      () => ({ isDone: true }),
-      ({ message, isInconclusive, hasNotRun }: Error & Partial<StopVerdict>) => ({
-        isDone: false,
-        reason: message,
-        ...(isInconclusive && { isInconclusive }),
-        ...(hasNotRun && { hasNotRun }),
-      }),
-    )
-    // Repeat the result, not the order: a component that has started must keep running while nothing is committed.
-    do {
-      if (await this.submit({ do: 'answer', number, ...answer }).catch(() => undefined)) return
-      await pause(AGAIN_MS, undefined, { ref: false })
-    } while (this.#begun.has(number) && !this.#isClosed)
   }
 }

@@ -15,6 +15,8 @@ export type Administration = (availability: Availability, service: AmfService) =
 const AGENT = 'library/availability/agent'
 const FENCE_AGENT = '/app/fence'
 const FENCE_MS = 200
+/** Shorter than a lease. */
+const PAUSE_MS = 8000
 
 function noService(): never {
   throw new Error('the coordination services are not simulated')
@@ -31,6 +33,7 @@ export class Host implements Machine {
   isLeaving = false
   /** When its agent has started, or begun to leave. Both include a probe. */
   probesSince = 0
+  #pause: object | undefined
   #handle: NodeHandle | undefined
   #agent: AmfAgent | undefined
   #availability: Promise<Availability> | undefined
@@ -116,7 +119,22 @@ export class Host implements Machine {
     this.world.log.setLink(this.nodeId, this.daemon?.isBlocked === false ? 'alone' : 'down')
   }
 
+  /** Pauses only the agent, so the other nodes keep committing. */
+  pause(): void {
+    const { daemon, world } = this
+    if (!this.isConnected) return
+    world.scheduler.block(daemon!)
+    world.log.fallBehind(this.nodeId)
+    const pause = world.scheduler.after(PAUSE_MS, undefined, () => {
+      if (this.#pause !== pause || !daemon!.isAlive || !daemon!.isBlocked) return
+      world.progress(`${this.name} resumes`)
+      world.scheduler.unblock(daemon!, true)
+    })
+    this.#pause = pause
+  }
+
   freeze(): void {
+    this.#pause = undefined
     if (this.daemon !== undefined) this.world.scheduler.block(this.daemon)
     this.world.log.setLink(this.nodeId, 'down')
   }

@@ -218,6 +218,14 @@ export const NAMED_CASES = {
     'a start that has waited on its node heeds a copy reported meanwhile',
     'ocf/none/only-n1-naming-all,after,kill-both-n1,after,all-nodes,before,boot-copy-n2/n2:ok,fail,ok',
   ),
+  staleReplica: named(
+    'an agent that was paused heeds a copy reported meanwhile',
+    'container-codes/none/swap-n2,during,pause-n2,after,copy-n1',
+  ),
+  failedRead: named(
+    'a start waits if the read before it fails',
+    'container-codes/none/swap-n2,during,pause-n2,after,copy-n1/commit:fail',
+  ),
   lastUnit: named('one of two nodes restarts its own service', 'daemon/two/power-n2,after,crash-n1', UP),
   engineRestart: named('a container survives a restart of its engine', 'engine-container/fence/engine-crash-n1', UP),
   refusedShutdown: named(

@@ -15,6 +15,8 @@ import type { Site } from './sites.js'
 export const RING_CHANGE_MS = 10_000
 const MAJORITY = 2
 const REFUSAL_MS = 1000
+/** The time in which a replica applies one entry of its backlog after a pause. */
+const CATCH_UP_MS = 20
 const ADMINISTRATIVE = ['administer', 'swap', 'replace', 'maintenance', 'confirm-down']
 const DEVICE_KEYS: Readonly<Record<string, unknown>> = { 'quorum.device.model': 'net', 'quorum.device.timeout': 1000 }
 
@@ -89,7 +91,10 @@ class Replica {
   readonly #listener: StateListener
   /** Has no state. A departure of no process makes it notify the agent, as each command of a real replica does. */
   #notifier: AmfManager | undefined
-  machine: AmfManager
+  /** What a paused process has yet to see, in the order of the log. */
+  readonly #backlog: (() => void)[] = []
+  #stale: AmfManager | undefined
+  committed: AmfManager
   level = 0
   isActive = false
 
@@ -97,19 +102,48 @@ class Replica {
     this.cluster = cluster
     this.self = { nodeId: cluster.nodeId, pid: cluster.process.pid }
     this.#listener = listener
-    this.machine = cluster.log.createManager()
+    this.committed = cluster.log.createManager()
     cluster.process.after(0, () => {
       this.#notifier = create()
     })
     cluster.log.add(this)
   }
 
+  get machine(): AmfManager {
+    return this.#stale ?? this.committed
+  }
+
+  /** Stops applying entries, until its process runs again. */
+  fallBehind(): void {
+    if (this.#stale !== undefined) return
+    this.#stale = this.cluster.log.copyOf(this.committed)
+    this.#catchUp()
+  }
+
+  #catchUp(): void {
+    this.cluster.process.after(CATCH_UP_MS, () => {
+      const entry = this.#backlog.shift()
+      if (entry === undefined) this.#stale = undefined
+      else this.#catchUp()
+      entry?.()
+    })
+  }
+
+  deliver(act: () => void): void {
+    if (this.#stale === undefined) return void this.cluster.process.after(0, act)
+    const state = this.cluster.log.copyOf(this.committed)
+    this.#backlog.push(() => {
+      this.#stale = state
+      act()
+    })
+  }
+
   readonly notify = (): void => this.#notifier!.left([])
 
   setActive(isActive: boolean, machine: AmfManager): void {
     this.isActive = isActive
-    this.machine = machine
-    this.cluster.process.after(0, () => {
+    this.committed = machine
+    this.deliver(() => {
       if (isActive) this.#listener.replaced()
       this.#listener.activeChanged(isActive, 'this node is partitioned from the majority', false)
     })
@@ -124,7 +158,7 @@ class Replica {
   }
 
   sync(): Promise<AmfManager> {
-    return this.cluster.log.inOrder(this, () => this.machine)
+    return this.cluster.log.sync(this)
   }
 
   heartbeat(): Promise<void> {
@@ -173,7 +207,7 @@ export class OrderedLog {
 
   #createSide(origin?: Side): Side {
     const manager = this.#environment.createManager(() => {
-      for (const { isActive, cluster, notify } of side.members) if (isActive) cluster.process.after(0, notify)
+      for (const each of side.members) if (each.isActive) each.deliver(each.notify)
     })
     const side: Side = { members: [], writtenAt: 0, ...origin, manager }
     this.#fill(manager, origin?.manager)
@@ -185,11 +219,19 @@ export class OrderedLog {
   }
 
   managerOf(nodeId: number): AmfManager {
-    return this.#activeOn(nodeId)?.machine ?? this.manager
+    return this.#activeOn(nodeId)?.committed ?? this.manager
   }
 
   createManager(): AmfManager {
     return this.#environment.createManager()
+  }
+
+  copyOf(manager: AmfManager): AmfManager {
+    return this.#fill(this.createManager(), manager)
+  }
+
+  fallBehind(nodeId: number): void {
+    this.#activeOn(nodeId)?.fallBehind()
   }
 
   /** Makes this node's side the last to have written. */
@@ -239,7 +281,8 @@ export class OrderedLog {
   }
 
   submit(replica: Replica, command: Uint8Array): Promise<AmfAnswer> {
-    if (this.#isRefused(replica.self.nodeId, command)) return Promise.reject(this.#environment.noQuorumError())
+    if (this.#isRefused(replica.self.nodeId, () => JSON.parse(Buffer.from(command).toString()).do))
+      return Promise.reject(this.#environment.noQuorumError())
     return this.inOrder(replica, () => {
       const side = this.#sides.get(replica.self.nodeId)!
       if (this.quorum === 'split' && !side.manager.isBookkeeping(command))
@@ -250,9 +293,16 @@ export class OrderedLog {
     })
   }
 
-  #isRefused(nodeId: number, command: Uint8Array): boolean {
+  sync(replica: Replica): Promise<AmfManager> {
+    // The reads of an administrator must not fail, so only those of a replica that is behind do.
+    if (replica.machine !== replica.committed && this.#isRefused(replica.self.nodeId, () => 'read'))
+      return Promise.reject(this.#environment.noQuorumError())
+    return this.inOrder(replica, () => replica.committed)
+  }
+
+  #isRefused(nodeId: number, kindOf: () => string): boolean {
     if (this.#environment.outcomes.of('commit') === 'ok') return false
-    const kind: string = JSON.parse(Buffer.from(command).toString()).do
+    const kind = kindOf()
     // An administrator would repeat the command, so its failure would only remove an event from the case.
     if (ADMINISTRATIVE.includes(kind) || this.#refused.delete(`${nodeId} ${kind}`)) return false
     this.#refused.add(`${nodeId} ${kind}`)
@@ -265,7 +315,7 @@ export class OrderedLog {
       this.#enqueue(() => {
         if (replica.isActive && this.#sides.get(replica.self.nodeId)!.members.includes(replica)) {
           const result = act()
-          process.after(0, () => resolve(result))
+          replica.deliver(() => resolve(result))
         } else process.after(REFUSAL_MS, () => reject(this.#environment.noQuorumError()))
       }),
     )
@@ -313,7 +363,7 @@ export class OrderedLog {
     const departed = side.members.filter(each => !group.includes(each))
     side.members = group
     this.#main = side
-    for (const each of group) if (each.isActive && each.machine !== side.manager) this.#deactivate(each)
+    for (const each of group) if (each.isActive && each.committed !== side.manager) this.#deactivate(each)
     if (departed.length > 0) side.manager.left(departed.map(({ self }) => self))
     for (const each of group) {
       this.#sides.set(each.self.nodeId, side)
@@ -324,7 +374,7 @@ export class OrderedLog {
   }
 
   #deactivate(replica: Replica): void {
-    replica.setActive(false, this.#fill(this.createManager(), replica.machine))
+    replica.setActive(false, this.copyOf(replica.committed))
   }
 
   #fill(manager: AmfManager, origin: AmfManager | undefined): AmfManager {

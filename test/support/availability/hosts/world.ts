@@ -130,8 +130,8 @@ export class World {
   }
 
   /** True if what the host commits reaches every node that may start the service. */
-  canReport({ nodeId }: Host): boolean {
-    return this.log.canCommit(nodeId) && !this.isSplit
+  canReport({ nodeId, daemon }: Host): boolean {
+    return this.log.canCommit(nodeId) && !this.isSplit && !daemon?.isBlocked
   }
 
   hasJoined({ name }: Host): boolean {

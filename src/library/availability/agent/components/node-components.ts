@@ -48,7 +48,13 @@ export interface ManagerAccess {
   warn(words: string): void
 }
 
+interface ReplicaAccess extends ManagerAccess {
+  /** Resolves when the replica has applied every command committed before the call. */
+  sync(): Promise<AmfManager>
+}
+
 const AGAIN_MS = 1000
+const SYNC_AGAIN_MS = 200
 const ANSWER_POLL_MS = 20
 /** The environment variables that let components find their agent's daemon if it is not the default one. */
 const DAEMON_VARIABLES = ['COROSYNC_IPC_PREFIX', 'COROSYNC_SERVICES_SOCKET']
@@ -62,7 +68,7 @@ const REFUSALS = {
 export class NodeComponents {
   readonly addresses = new NodeAddresses(words => this.#access.warn(words))
   readonly #nodeDn: string
-  readonly #access: ManagerAccess
+  readonly #access: ReplicaAccess
   readonly #path: string | undefined
   /** The folder that holds the socket for components. */
   #folder: string | undefined
@@ -100,7 +106,7 @@ export class NodeComponents {
    * `path`: the socket for clients that this agent did not start. `sharing`: the coordination server of an embedded
    * node.
    */
-  constructor(node: string, access: ManagerAccess, path?: string, sharing?: CoordinationSocket) {
+  constructor(node: string, access: ReplicaAccess, path?: string, sharing?: CoordinationSocket) {
     this.#sharing = sharing
     this.#nodeDn = nodeDnOf(node)
     this.#access = access
@@ -235,30 +241,8 @@ export class NodeComponents {
     if (order.kind === 'instantiate') this.#followModel(dn)
     const program = this.#programOf(dn)
     switch (order.kind) {
-      case 'instantiate': {
-        this.probes.forget(dn)
-        const ends = this.#ends.get(dn)
-        // Ignore socket errors here, because only some components need the sockets.
-        await Promise.allSettled([this.#listenToComponents(), this.#sharing?.listen()])
-        // With an unknown user, the stop command would fail too, and block the service or get the node fenced.
-        await checkUser(this.#runnable.get(dn)!)
-        checkMonitor(evidenceMonitorOf(dn, this.#runnable.get(dn)!))
-        // The stop of a copy must not hit the new processes.
-        await this.#cleaning.get(dn)?.catch(() => {})
-        if (this.#ends.get(dn) !== ends) throw new Error('it has to end before it has started')
-        const context = AmfManager.contextOf(this.#access.manager)
-        const copy = context && copyAgainst(context, dn)
-        // rule: gate-applies-at-execution
-        if (copy !== undefined) throw new Error(`it was not started, because ${copy} may be running`)
-        this.#failedOrders.delete(dn)
-        this.#cleanups.starting(dn, this.#runnable.get(dn)!)
-        await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
-        this.#failures.started(dn, hostClock())
-        if (this.#ends.get(dn) !== ends) return
-        this.#cleanups.started(dn, this.#runnable.get(dn)!, program.launched?.pid)
-        this.#running.add(dn)
-        return
-      }
+      case 'instantiate':
+        return this.#instantiate(order, program)
       case 'terminate': {
         const stop = this.#terminate(dn, program)
         this.#cleanups.stopping(dn, stop)
@@ -276,6 +260,36 @@ export class NodeComponents {
         return program.assign({ work, to, isGraceful, standbyRank, ...before })
       }
     }
+  }
+
+  async #instantiate(order: Exclude<AmfOrder, { kind: 'assign' }>, program: ComponentProgram): Promise<void> {
+    const { component: dn } = order
+    this.probes.forget(dn)
+    const ends = this.#ends.get(dn)
+    const isCancelled = (): boolean => this.#ends.get(dn) !== ends
+    // Ignore socket errors here, because only some components need the sockets.
+    await Promise.allSettled([this.#listenToComponents(), this.#sharing?.listen()])
+    // With an unknown user, the stop command would fail too, and block the service or get the node fenced.
+    await checkUser(this.#runnable.get(dn)!)
+    checkMonitor(evidenceMonitorOf(dn, this.#runnable.get(dn)!))
+    // The stop of a copy must not hit the new processes.
+    await this.#cleaning.get(dn)?.catch(() => {})
+    // After a pause, this replica may have the order, but not yet the reports that followed it.
+    // rule: start-follows-read-barrier
+    while (!isCancelled() && !(await this.#access.sync().catch(() => undefined)))
+      await pause(SYNC_AGAIN_MS, undefined, { ref: false })
+    if (isCancelled()) throw new Error('its start was cancelled')
+    const context = AmfManager.contextOf(this.#access.manager)
+    const copy = context && copyAgainst(context, dn)
+    // rule: gate-applies-at-execution
+    if (copy !== undefined) throw new Error(`it was not started, because ${copy} may be running`)
+    this.#failedOrders.delete(dn)
+    this.#cleanups.starting(dn, this.#runnable.get(dn)!)
+    await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
+    this.#failures.started(dn, hostClock())
+    if (isCancelled()) return
+    this.#cleanups.started(dn, this.#runnable.get(dn)!, program.launched?.pid)
+    this.#running.add(dn)
   }
 
   async #terminate(dn: string, program: ComponentProgram): Promise<void> {

@@ -87,7 +87,7 @@ export class Blockers {
       }
       if (isLost(this.#context, nodeDn) && this.#awaitsConfirmation(nodeDn)) return this.#ofUnconfirmed(nodeDn)
       const timer = this.#context.state.timers.get(lostTimer(nodeDn))
-      const step = `Start corosync on ${node}, or the process that acts as its agent.`
+      const step = `Start corosync on ${node}, or the process that acts as its agent. If it runs, see its log.`
       const last = this.#context.state.events.findLast(
         ({ name, what }) => name === nodeDn && (what === 'fenced' || what === 'joined'),
       )

@@ -48,7 +48,7 @@ function standby(t: TestContext, setup: Setup = {}) {
     node.review()
     return answer
   }
-  const access = { manager: side.manager, mayReport: true, submit, warn: () => {} }
+  const access = { manager: side.manager, mayReport: true, submit, sync: async () => side.manager, warn: () => {} }
   const node = new NodeComponents('n2', access)
   t.after(() => {
     access.mayReport = false

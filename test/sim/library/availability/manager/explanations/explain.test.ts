@@ -73,14 +73,14 @@ describe('an explanation', () => {
       'Instance w has no active unit (since 0).',
       'Work is assigned when all units are running, or at the latest 5 s after the first start.',
       'Node n2 has no agent (since 0).',
-      'Start corosync on node n2, or the process that acts as its agent.',
+      'Start corosync on node n2, or the process that acts as its agent. If it runs, see its log.',
     ])
     world.run(5 * SECOND_MS)
     assert.deepEqual(told(world, instance('w')), [
       'Instance w is active on unit u1 on node n1 (since 5).',
       'No other unit can take over.',
       'Node n2 has no agent (since 0).',
-      'Start corosync on node n2, or the process that acts as its agent.',
+      'Start corosync on node n2, or the process that acts as its agent. If it runs, see its log.',
     ])
   })
 

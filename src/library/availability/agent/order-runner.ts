@@ -1,0 +1,60 @@
+// Executes each of the manager's orders once, and reports its result. In: this node's pending orders. Out: `answer`
+// commands.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import type { AmfOrder } from '../manager/manager.js'
+import type { ManagerAccess, NodeComponents } from './components/node-components.js'
+import type { StopVerdict } from './guard/guard-messages.js'
+
+const AGAIN_MS = 1000
+
+export class OrderRunner {
+  readonly #access: ManagerAccess
+  readonly #components: NodeComponents
+  /** The numbers of the orders that this agent has started to execute. */
+  readonly #begun = new Set<number>()
+  #isClosed = false
+
+  constructor(access: ManagerAccess, components: NodeComponents) {
+    this.#access = access
+    this.#components = components
+  }
+
+  /** Executes the new ones among the pending orders. Starts wait until `mayStart` is true. */
+  review(orders: readonly AmfOrder[], mayStart: boolean): void {
+    for (const number of this.#begun) if (orders.every(order => order.number !== number)) this.#begun.delete(number)
+    for (const order of orders) {
+      if (this.#begun.has(order.number) || (order.kind === 'instantiate' && !mayStart)) continue
+      if (!this.#access.manager.mayExecute(order)) continue
+      this.#begun.add(order.number)
+      this.#execute(order)
+    }
+  }
+
+  forgetAll(): void {
+    this.#begun.clear()
+  }
+
+  /** Results are no longer repeated. */
+  close(): void {
+    this.#isClosed = true
+  }
+
+  async #execute(order: AmfOrder): Promise<void> {
+    const { number } = order
+    const answer = await this.#components.perform(order).then(
+      () => ({ isDone: true }),
+      ({ message, isInconclusive, hasNotRun }: Error & Partial<StopVerdict>) => ({
+        isDone: false,
+        reason: message,
+        ...(isInconclusive && { isInconclusive }),
+        ...(hasNotRun && { hasNotRun }),
+      }),
+    )
+    // Repeat the result, not the order: a component that has started must keep running while nothing is committed.
+    do {
+      if (await this.#access.submit({ do: 'answer', number, ...answer }).catch(() => undefined)) return
+      await pause(AGAIN_MS, undefined, { ref: false })
+    } while (this.#begun.has(number) && !this.#isClosed)
+  }
+}
