@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import { V0_2_LEVEL } from '../../src/library/replication/consensus/feature-rules.js'
 import { searchAttempts } from '../support/primary/attempts.js'
 import { PrimaryCluster } from '../support/primary/cluster.js'
-import { runEmptiedStart, runFirstStart, runSequence, SEQUENCES } from '../support/primary/sequences.js'
+import { runEmptiedStart, runFirstStart, runLateMerge, runSequence, SEQUENCES } from '../support/primary/sequences.js'
 
 function started(nodes: string, options = {}): PrimaryCluster {
   const cluster = new PrimaryCluster(nodes, options)
@@ -33,6 +33,7 @@ describe('a primary component', () => {
 
   it('keeps the longer history, whenever its replicas join', () => {
     for (const seed of [1, 2, 3, 6, 36, 47, 110, 351, 547, 1120]) runEmptiedStart(seed)
+    for (const seed of [106, 123, 197]) runLateMerge(seed)
   })
 
   it('shrinks to one node, and breaks ties by the lowest id', () => {

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { searchAttempts } from './attempts.js'
-import { runEmptiedStart, runFirstStart, runSequence, SEQUENCES } from './sequences.js'
+import { runEmptiedStart, runFirstStart, runLateMerge, runSequence, SEQUENCES } from './sequences.js'
 
 const FIRST_STARTS = 2000
 const round = Number(process.argv[2] ?? 1)
@@ -26,6 +26,7 @@ function runAll(what: string, count: number, run: (index: number, seed: number) 
 
 runAll('first starts', FIRST_STARTS, (_, seed) => runFirstStart(seed))
 runAll('starts with an emptied node', FIRST_STARTS, (_, seed) => runEmptiedStart(seed))
+runAll('merges with frozen nodes', FIRST_STARTS, (_, seed) => runLateMerge(seed))
 runAll('sequences with logs', SEQUENCES.length, (index, seed) => runSequence(SEQUENCES[index]!, seed))
 const { cases, states } = searchAttempts(5, 3)
 console.log(`interrupted attempts: ${cases} cases from ${states} distinct states, 0 failed`)

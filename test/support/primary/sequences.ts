@@ -89,3 +89,22 @@ export function runEmptiedStart(seed: number): void {
   cluster.settle(8).isChecked = true
   assert.equal(cluster.serving(), '123')
 }
+
+/** Node 1 starts alone, and writes. The processes of the others may be frozen when it meets them. */
+export function runLateMerge(seed: number): void {
+  const prng = new Prng(seed, 'late merge')
+  const cluster = new PrimaryCluster('23', { seed, hasDisks: prng.chance(0.5) }).settle()
+  for (let i = 0; i < 60; i++) cluster.write()
+  assert.equal(cluster.serving(), '23')
+  cluster.isChecked = false
+  assert.equal(cluster.start(1).partition('1|23').serving(), '1|23')
+  for (let i = 0; i < 3; i++) {
+    cluster.frozenNodes = prng.pick([[], [1], [2], [3], [2, 3], [2, 3]])
+    if (i === 0 || prng.chance(0.5)) cluster.partition('123')
+    cluster.run(prng.int(20))
+    if (prng.chance(0.5)) cluster.settle(prng.int(10))
+  }
+  cluster.frozenNodes = []
+  cluster.settle(8).isChecked = true
+  assert.equal(cluster.serving(), '123')
+}

@@ -4,7 +4,7 @@
 
 import { Fifo } from '../../../../base/fifo.js'
 import type { HaltReason, ReplicaContext } from '../context.js'
-import { isOfLaterEra, outlasts, winsMerge } from '../election/precedence.js'
+import { isOfLaterEra, outlasts, restoredAtOf, winsMerge } from '../election/precedence.js'
 import { hasDurableWrites, reportedLog } from '../election/status.js'
 import { areUnrelated } from '../election/unrelated.js'
 import { BASE_LEVEL, supportsLevel } from '../feature-rules.js'
@@ -243,18 +243,25 @@ export class TransferReceiver {
 
   /** True if the given log was founded independently, and has won only because its election has missed this one. */
   #winsMerge(log: ReplicaLog): boolean {
-    const { memory, options } = this.#context
-    const logs = [reportedLog(memory.log), reportedLog(log)] as const
-    const mayMerge = options.service?.followsQuorum || options.service?.primary !== undefined
-    return mayMerge && hasDurableWrites(memory) && areUnrelated(...logs) && winsMerge(...logs)
+    const { memory } = this.#context
+    const [own, given] = [reportedLog(memory.log), reportedLog(log)]
+    // These rules come first in an election, which would choose the given log again.
+    const isOutranked = outlasts(given, own) || restoredAtOf(given) > restoredAtOf(own)
+    const hasWrites = hasDurableWrites(memory) || (memory.remembers && !own.isUnused)
+    return this.#mayMerge && hasWrites && !isOutranked && areUnrelated(own, given) && winsMerge(own, given)
+  }
+
+  /** True if nodes may found states independently, so that two of them are no mistake. */
+  get #mayMerge(): boolean {
+    const { service } = this.#context.options
+    return service?.followsQuorum === true || service?.primary !== undefined
   }
 
   #isOfOtherCluster(log: ReplicaLog): boolean {
     const { memory, options } = this.#context
     const { service, self } = options
     const { voters } = memory.log
-    if (service?.followsQuorum || service?.primary || !areUnrelated(reportedLog(memory.log), reportedLog(log)))
-      return false
+    if (this.#mayMerge || !areUnrelated(reportedLog(memory.log), reportedLog(log))) return false
     // A non-voter has only a copy, and follows its voters if they have all started again with new directories.
     // rule: directory-of-non-voter-yields
     const yields = service !== undefined && !voters.includes(self.nodeId) && voters.every(id => log.voters.includes(id))
