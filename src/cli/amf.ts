@@ -9,6 +9,7 @@ import { possibleCopiesOf } from '../library/availability/manager/copies/run-sta
 import type { AmfOverview } from '../library/availability/manager/explanations/overview.js'
 import { AmfManager } from '../library/availability/manager/manager.js'
 import { awaitsAbsentNode, groupsOf } from '../library/availability/manager/progress.js'
+import { isNamedBy } from '../library/availability/manager/swap-target.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { NoQuorumError } from '../library/core/errors.js'
 import { runCheck } from './amf-check.js'
@@ -258,14 +259,17 @@ async function awaitResult(
     if (!isPrompt) for (const line of await explain()) terminal.out(line)
   }
   const isDone = await availability.settled(subject, { signal })
-  const events = (await availability.state()).events.filter(({ number }) => number > last)
+  const after = await availability.state()
+  const events = after.events.filter(({ number }) => number > last)
   // A repair only ends the manager's doubt about a copy, so it is for the monitor to say that the copy has stopped.
   const copies = command === 'repair' ? possibleCopies(cluster) : []
   for (const { text, what, name: dn } of events)
     if (what !== 'administered' && !(what === 'terminated' && copies.includes(dn))) terminal.out(escapeControls(text))
   const kills = killLines(events, movedGroups(cluster, command!, name)).map(escapeControls)
   const lines = [...kills, ...(await explain())]
-  const hasFailed = events.some(({ what }) => what === 'instantiation_failed' || what === 'termination_failed')
+  const hasFailed =
+    events.some(({ what }) => what === 'instantiation_failed' || what === 'termination_failed') ||
+    (command === 'swap' && isChanged && !hasMoved(cluster, request, after))
   if (isDone && hasFailed && (command === 'swap' || command === 'restart')) {
     throw new Failure([`${PROGRAM}: ${command} ${name} has failed`, ...lines].join('\n'))
   }
@@ -289,6 +293,18 @@ function subjectOf(cluster: Cluster, command: string, name: string): string {
   } catch {
     return findName(catalog, name, command === 'repair' ? 'repaired' : (command.split(' ')[0] as NameUse))
   }
+}
+
+/** The target of a swap may be lost before it is active, so that the service returns, or moves to a third node. */
+function hasMoved(cluster: Cluster, { name, before, target }: AcceptedRequest, after: AmfOverview): boolean {
+  const catalog = amfServiceOf(cluster).manager.catalog!
+  const dn = findName(catalog, name, 'swap')
+  const activeIn = ({ applications }: AmfOverview): readonly string[] =>
+    applications.flatMap(({ instances }) => instances.find(each => each.dn === dn)?.active ?? [])
+  const { units } = groupsOf(catalog, dn)[0]!
+  return units
+    .filter(each => target === undefined || isNamedBy(each, target))
+    .some(({ unit }) => activeIn(after).includes(unit.name) && !activeIn(before).includes(unit.name))
 }
 
 function possibleCopies(cluster: Cluster): readonly string[] {

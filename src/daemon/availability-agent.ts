@@ -142,7 +142,8 @@ export class AvailabilityAgent {
       clearInterval(watching)
       this.#child = undefined
       if (performance.now() - begun > PAUSE_MAX_MS) this.#pauseMs = this.#options.pauseMs ?? PAUSE_MS
-      this.#review(how)
+      // Its guard may kill it just before this timer would.
+      this.#review(this.#leftMs <= WATCH_MS ? `was unresponsive, and ${how}` : how)
     }
     child.on('error', error => ended(`could not be started: ${error.message}`))
     child.on('exit', (code, signal) => ended(signal === null ? `exited with status ${code}` : `exited on ${signal}`))

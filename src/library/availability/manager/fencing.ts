@@ -158,19 +158,27 @@ export function needsFence(context: ManagerContext, nodeDn: string): boolean {
 
 /**
  * How long the agent of `fromDn` waits before it claims a fence. If both sides are quorate, they would fence each
- * other: the side with active work goes first, and otherwise the node that the model lists first.
+ * other: the node with the higher priority goes first, and otherwise the node that the model lists first.
  */
 export function fenceDelayMs(context: ManagerContext, fromDn: string, targetDn: string): number {
   if (quorumRuleOf(context) !== 'split') return 0
-  const isActive = (nodeDn: string): boolean =>
-    context.unitsOn(nodeDn).some(({ dn }) => context.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
   const order = [...context.catalog.nodes.keys()]
-  const goesFirst =
-    isActive(fromDn) === isActive(targetDn) ? order.indexOf(fromDn) < order.indexOf(targetDn) : isActive(fromDn)
+  const lead = fencePriorityOf(context, fromDn) - fencePriorityOf(context, targetDn)
+  const goesFirst = lead === 0 ? order.indexOf(fromDn) < order.indexOf(targetDn) : lead > 0
   // A target that still has an agent is on this side and is fenced for a failed cleanup, so no delay is needed.
   return goesFirst || context.state.nodes.get(targetDn)!.owner !== undefined
     ? 0
     : configuredDelayMs(context.state.model)
+}
+
+/** A node that may keep serving outranks one that is locked or shutting down, and an active one outranks a standby. */
+function fencePriorityOf(context: ManagerContext, nodeDn: string): number {
+  const units = context.unitsOn(nodeDn)
+  const isActive = units.some(({ dn }) => context.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
+  const mayServe =
+    !context.state.nodes.get(nodeDn)!.isLeaving && units.some(({ around }) => context.adminOf(...around) === 'unlocked')
+  // Both sides must agree, and earlier releases consider only whether a node is active.
+  return (mayServe && context.has('runStates') ? 2 : 0) + Number(isActive)
 }
 
 export function configuredDelayMs({ fenceDelayMs = FENCE_DELAY_MS }: AmfModel): number {

@@ -15,7 +15,7 @@ export function swapTo(context: ManagerContext, lifecycle: Lifecycle, dn: string
   const known = context.catalog.instances.get(dn)
   if (known === undefined) return refused(`there is no ${dn}`)
   const group = context.catalog.groups.get(known.groupDn)!
-  const named = group.units.filter(each => [each.dn, each.unit.name, each.nodeDn, each.unit.node].includes(target))
+  const named = group.units.filter(each => isNamedBy(each, target))
   if (named.length !== 1) {
     const units = group.units.map(({ unit }) => `${unit.name} on ${unit.node}`)
     return refused(`'${target}' must name one of its units or their nodes: ${units.join(', ')}`)
@@ -49,6 +49,10 @@ export function swapTo(context: ManagerContext, lifecycle: Lifecycle, dn: string
   if (!wanted.every(isPlanned)) return refused(`${to} has no capacity for it`)
   context.state.plans.set(group.dn, next)
   return { isDone: true }
+}
+
+export function isNamedBy({ dn, nodeDn, unit }: CatalogUnit, target: string): boolean {
+  return [dn, unit.name, nodeDn, unit.node].includes(target)
 }
 
 function refused(reason: string): AmfAnswer {

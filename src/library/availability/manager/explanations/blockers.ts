@@ -16,6 +16,7 @@ import {
 import { awaitsFitness, fitnessProblemOf } from '../fitness.js'
 import { Lifecycle } from '../lifecycle.js'
 import type { CatalogComponent, CatalogUnit } from '../model/catalog.js'
+import { hasStopped, stoppingComponents } from '../model/model-change.js'
 import type { AmfNames } from '../model/names.js'
 import type { AdminState } from '../state.js'
 import { readinessOf, unitsWith } from './overview.js'
@@ -175,6 +176,12 @@ export class Blockers {
   #ofModel(unit: CatalogUnit): UnitBlocker | undefined {
     const outdated = unit.components.find(({ dn }) => this.#context.isOutdated(dn))
     if (outdated === undefined && !this.#context.isEnding(unit)) return undefined
+    const { catalog, stopping } = this.#context
+    const awaited = (stopping ? stoppingComponents(catalog, stopping) : []).filter(
+      each => !hasStopped(this.#context, each),
+    )
+    if (awaited.length > 0 && awaited.every(({ unitDn }) => unitDn !== unit.dn))
+      return { cause: `the new model applies once ${this.words(awaited[0]!.dn)} has stopped` }
     const dn = this.#context.ending.has(unit.groupDn) ? unit.groupDn : (outdated ?? unit).dn
     return { cause: `${this.words(dn)} is stopping, because the new model changes or removes it` }
   }

@@ -241,6 +241,17 @@ describe('two nodes that can both be quorate', () => {
     assert.match(`${explainAmf(second.manager.state!, 'safSi=s,safApp=s')}`, /not in force yet: node n1 is lost/)
   })
 
+  it('name the other service for whose stop a load waits', () => {
+    const both = `${SERVICE}\n${SERVICE.replace('= s ', '= t ').replace('n1 n2', 'n2 n1')}`
+    const side = new ManagerSide(both, { quorum: 'split' }, FEATURE_LEVEL).start()
+    side.submit(1, { do: 'replace', model: readModel(both.replaceAll('= a ', '= b ')) })
+    for (const { number } of side.manager.ordersOf({ nodeId: 1, pid: 1 }))
+      side.submit(1, { do: 'answer', number, isDone: true })
+    const text = `${explainAmf(side.manager.state!, 'safSi=s,safApp=s')}`
+    assert.match(text, /applies once component a of t-n2 has stopped/)
+    assert.doesNotMatch(text, /s-n1 is stopping/)
+  })
+
   it('trust neither their right to restart nor a confirmation after a restart of their agent', () => {
     for (const isConfirmed of [false, true]) {
       const side = new ManagerSide(SERVICE, { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
@@ -286,6 +297,18 @@ describe('two nodes that can both be quorate', () => {
       ],
       [0, 700],
     )
+  })
+
+  it('let the standby fence first while the active node is being locked or shuts down', () => {
+    for (const command of [{ do: 'administer', operation: 'lock', name: N1 }, { do: 'withdraw' }] as const) {
+      const delayOf = (lost: number, from: string, target: string) => {
+        const side = new ManagerSide(`${FENCED}fence_delay = 700`, { quorum: 'split' }, FEATURE_LEVEL).start()
+        side.submit(1, command)
+        side.lose(lost)
+        return fenceDelayMs(side.context, from, target)
+      }
+      assert.deepEqual([delayOf(2, N1, N2), delayOf(1, N2, N1)], [700, 0])
+    }
   })
 
   it('wait for a node that has never joined', () => {
