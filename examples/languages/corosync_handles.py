@@ -10,6 +10,7 @@ import math
 import os
 import threading
 from contextlib import suppress
+from queue import SimpleQueue
 from time import monotonic
 from typing import Awaitable, Callable
 
@@ -86,8 +87,13 @@ class Claim:
                     raise failure("TIMEOUT", reason, "WaitTimeoutError")
                 self.number = next(numbers)
         except BaseException:
-            self._end("the request was cancelled")
+            self.cancel()
             raise
+
+    def cancel(self) -> Awaitable[dict]:
+        """Releases a claim that the program has not seen."""
+        self.grant = None
+        return self._end("the request was cancelled")
 
     async def _attempt(self, call: str, args: dict, deadline: float) -> bool:
         def is_decided() -> object:
@@ -378,7 +384,8 @@ class SessionClient:
     def __init__(self, settings: Settings):
         self.settings, self.pid = settings, os.getpid()
         self.sessions: dict[str, Session] = {}
-        self.is_closing = False
+        self.is_closing = self.is_stopped = False
+        self.callers: set[SimpleQueue] = set()
         self.handles: dict[int, Claim | Reopened] = {}
         self.stopped: concurrent.futures.Future = concurrent.futures.Future()
         started: concurrent.futures.Future = concurrent.futures.Future()
@@ -413,6 +420,9 @@ class SessionClient:
     def stop(self) -> None:
         """Ends the thread, and releases nothing."""
         if os.getpid() == self.pid:
+            self.is_stopped = True
+            for replies in self.callers.copy():
+                replies.put(None)
             with suppress(concurrent.futures.InvalidStateError):
                 self.stopped.set_result(None)
 
@@ -423,15 +433,44 @@ class SessionClient:
 
         if os.getpid() != self.pid:
             raise ConnectionError("the client belongs to the parent process: create one after the fork")
-        if not self.stopped.done():
-            result = asyncio.run_coroutine_threadsafe(within(seconds, work(), reason), self.loop)
-            try:
-                concurrent.futures.wait([result, self.stopped], return_when="FIRST_COMPLETED")
-            finally:
-                result.cancel()
-            if not result.cancelled():
-                return result.result()
-        raise ConnectionError("the client is closed")
+        # The exception of a signal handler may interrupt any line, so this thread takes no lock that the loop needs.
+        replies: SimpleQueue[asyncio.Future | None] = SimpleQueue()
+        started: list[asyncio.Future] = []
+
+        def start() -> None:
+            started.append(spawn(work()))
+            spawn(within(seconds, started[0], reason)).add_done_callback(replies.put)
+
+        def abandon() -> None:
+            self.callers.discard(replies)
+            for task in started:
+                task.cancel()
+                task.add_done_callback(self._discard)
+
+        try:
+            self.callers.add(replies)
+            reply = replies.get() if self._schedule(start) else None
+            self.callers.discard(replies)
+            if reply is None or reply.cancelled():
+                raise ConnectionError("the client is closed")
+            return reply.result()
+        except BaseException:
+            self._schedule(abandon)
+            raise
+
+    def _schedule(self, callback: Callable[[], None]) -> bool:
+        try:
+            return not self.is_stopped and bool(self.loop.call_soon_threadsafe(callback))
+        except RuntimeError:
+            if self.is_stopped:
+                return False
+            raise
+
+    def _discard(self, task: asyncio.Future) -> None:
+        """Closes a handle that its caller has not received."""
+        result = None if task.cancelled() or task.exception() else task.result()
+        if result and (handle := self.handles.pop(result.get("handle"), None)):
+            spawn(handle.cancel() if isinstance(handle, Claim) else handle.close())
 
     async def _close(self) -> None:
         self.is_closing = True

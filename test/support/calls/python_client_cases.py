@@ -1,6 +1,8 @@
 """The cases of test/interop/python-client.test.ts. They run in alphabetical order, and the last ends the cluster."""
 
 import asyncio
+import gc
+import itertools
 import json
 import os
 import signal
@@ -65,6 +67,28 @@ class Cases(unittest.TestCase):
                 self.check_locks(client.call, name)
             self.assertRaises(OSError, client.call, "ping")
             self.connect().call("lock.acquire", name=name, waitMs=WAIT * 1000)
+
+    def test_interrupted_calls_leak_no_lock(self):
+        call, other = self.connect().call, self.connect().call
+        self.addCleanup(sys.settrace, None)
+        self.addCleanup(gc.enable)
+        gc.disable()  # a finalizer would swallow the interruption
+        for step in itertools.count():
+            lines = itertools.count()
+
+            def interrupt(frame, event, _arg):
+                if event == "line" and "corosync_" in frame.f_globals["__name__"] and next(lines) == step:
+                    raise KeyboardInterrupt
+                return interrupt
+
+            with suppress(KeyboardInterrupt):
+                sys.settrace(interrupt)
+                call("lock.acquire", name=f"interrupted {step}")
+                sys.settrace(None)
+                break
+            call("lock.list")
+            other("lock.acquire", name=f"interrupted {step}", waitMs=WAIT * 1000)
+        self.assertGreater(step, 10)
 
     def check_streams(self, call, name: str) -> None:
         watch = call("map.watch", map=name)["handle"]
