@@ -3,7 +3,7 @@
 
 import { Fifo } from '../../base/fifo.js'
 import { ShortLivedMap } from '../../base/short-lived-map.js'
-import type { OwnershipPeriod } from '../coordination/common/store-access.js'
+import type { OwnershipPeriod, WriteTerms } from '../coordination/common/store-access.js'
 import { SESSION_RESULT_BYTES_MAX } from '../coordination/state/session-commands.js'
 import { abortedWriteError, onAbort } from '../core/abortable.js'
 import { WAITING_COMMANDS_MAX } from '../core/command-limit.js'
@@ -13,6 +13,7 @@ import { QueueFullError } from '../core/errors.js'
 const WINDOW_CALLS = 1024
 /** An upper bound of what a session stores for an ordinary write. */
 const RESULT_BYTES = 160
+const WITHDRAWN = new Error('the call was withdrawn before it was sent')
 
 export interface QueueTerms {
   readonly signal?: AbortSignal | undefined
@@ -21,6 +22,7 @@ export interface QueueTerms {
   readonly resultBytes?: number | undefined
   /** For a call that sends its request only after a wait. */
   readonly requestBytes?: number | undefined
+  readonly queued?: WriteTerms['queued'] | undefined
 }
 
 export interface QueuedCall {
@@ -85,7 +87,7 @@ export class CallQueue {
     isWrite: boolean,
     calledAt: number,
     send: (call: QueuedCall) => Promise<Result>,
-    { signal, period, resultBytes = 0, requestBytes = 0 }: QueueTerms = {},
+    { signal, period, resultBytes = 0, requestBytes = 0, queued }: QueueTerms = {},
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
       if (signal?.aborted) throw isWrite ? abortedWriteError(signal, false) : signal.reason
@@ -116,7 +118,14 @@ export class CallQueue {
       this.#pending.set(call, call)
       this.#unsent.push(call)
       if (isWrite) this.#writes.push(call)
+      queued?.(() => this.#withdraw(call))
     })
+  }
+
+  #withdraw(call: QueuedCall): boolean {
+    if (call.attempts > 0) return false
+    this.settle(call).reject(WITHDRAWN)
+    return true
   }
 
   /** Counts `next` as sent. */

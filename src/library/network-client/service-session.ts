@@ -149,7 +149,7 @@ export class ServiceSession {
       true,
       ({ sequence }) =>
         this.#connection!.client.send<Result>({ call: name, args, sequence, acknowledged: this.#calls.acknowledged }),
-      terms && { signal: terms.signal, period, resultBytes: terms.resultBytes?.() },
+      terms && { signal: terms.signal, period, resultBytes: terms.resultBytes?.(), queued: terms.queued },
     )
   }
 

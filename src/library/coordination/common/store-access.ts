@@ -86,6 +86,8 @@ export interface WriteTerms {
   readonly period?: OwnershipPeriod | undefined
   /** The most room that a session needs for the result, beyond that of an ordinary one. */
   readonly resultBytes?: () => number
+  /** Called if the write waits in a client. `withdraw` rejects it and returns true, unless it has been sent. */
+  readonly queued?: (withdraw: () => boolean) => void
 }
 
 export interface StoreAccess<Store, Writes extends WriteTable> extends ServiceView {

@@ -2,6 +2,7 @@
 // the promise that the caller awaits, and the signal that reports a loss. claims.ts changes its state.
 
 import type { Timer } from '../../core/timers.js'
+import type { WriteTerms } from '../common/store-access.js'
 
 export interface ClaimRequest {
   /** How long the claim may be held; 0 for no limit. */
@@ -27,6 +28,15 @@ export class Claim<Request extends ClaimRequest, Held> {
   expiresAtMs = Number.POSITIVE_INFINITY
   /** When the last successful renewal was sent. The time to live has started no earlier. */
   renewedAtMs = Number.NEGATIVE_INFINITY
+  /** Drops the request and returns true, if it still waits in this client. */
+  withdraw: (() => boolean) | undefined
+  /** For the write of the request. */
+  readonly terms: WriteTerms = {
+    signal: undefined,
+    queued: withdraw => {
+      this.withdraw = withdraw
+    },
+  }
   /** Resolves when the claim is granted. */
   readonly held: Promise<void>
   /** Aborts when the claim is lost. Created on demand, because it costs more than the rest of a claim. */

@@ -377,8 +377,11 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
 
   #cancel(claim: Claim<Request, Held>, error: unknown): void {
     if (claim.state === 'held' || claim.state === 'over') return
+    // Otherwise callers that time out and retry would queue requests and releases faster than they are sent.
+    const isUnsent = claim.state === 'asking' && claim.withdraw?.()
     claim.close(error)
-    this.#abandon(claim.number)
+    if (isUnsent) this.#claims.delete(claim.number)
+    else this.#abandon(claim.number)
   }
 
   /** Rejects a claim whose request left no trace in the replicated state. */

@@ -16,6 +16,7 @@ const RETRY_MS = 100
 export class RemoteLockStore implements LockStore {
   readonly #connection: StoreConnection
   readonly #timers: Timers
+  readonly #holderCalls = new Map<string, Promise<object>>()
 
   constructor(connection: StoreConnection, timers: Timers, onTicketChange: (number: number) => void) {
     this.#connection = connection
@@ -39,10 +40,23 @@ export class RemoteLockStore implements LockStore {
   async describeHolder(kind: LockKindCode, name: string): Promise<string | undefined> {
     const { text } = await new Promise<{ text?: string }>(resolve => {
       const timer = this.#timers.after(HOLDER_MS, () => resolve({}))
-      const asking = this.#connection.server.call('service.holder', { kind, name })
-      asking.then(resolve, () => resolve({})).finally(() => timer.cancel())
+      this.#askForHolder(kind, name)
+        .then(resolve, () => resolve({}))
+        .finally(() => timer.cancel())
     })
     return text
+  }
+
+  /** The waiters of one lock often time out together, so they share a call. */
+  #askForHolder(kind: LockKindCode, name: string): Promise<object> {
+    const key = `${kind} ${name}`
+    const asking =
+      this.#holderCalls.get(key) ??
+      this.#connection.server
+        .call<object>('service.holder', { kind, name })
+        .finally(() => this.#holderCalls.delete(key))
+    this.#holderCalls.set(key, asking)
+    return asking
   }
 
   observe(name: string, known: StoredLeader | undefined, changed: () => void): LeaderObserver {

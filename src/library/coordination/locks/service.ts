@@ -173,12 +173,12 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
     follower.report(leader)
   }
 
-  protected async ask({ request, number, mayWait }: LockClaim): Promise<boolean> {
+  protected async ask({ request, number, mayWait, terms }: LockClaim): Promise<boolean> {
     const { kind, name, isShared, ttlMs, value, clientPid: pid = process.pid } = request
     const args = { number, kind, name, isShared, mayWait, pid, ttlMs }
     const { state } = await (value === undefined
-      ? this.access.write('lock.request', args)
-      : this.access.write('lock.campaign', { number, name, mayWait, pid, ttlMs, value }))
+      ? this.access.write('lock.request', args, terms)
+      : this.access.write('lock.campaign', { number, name, mayWait, pid, ttlMs, value }, terms))
     return state !== 'busy'
   }
 

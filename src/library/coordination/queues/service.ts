@@ -167,9 +167,9 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
     this.#deliveries.clear()
   }
 
-  protected async ask({ request, number, mayWait }: JobClaim): Promise<boolean> {
+  protected async ask({ request, number, mayWait, terms }: JobClaim): Promise<boolean> {
     const { queue, ttlMs, clientPid: pid = process.pid } = request
-    return (await this.access.write('queue.request', { number, queue, mayWait, pid, ttlMs })).state !== 'empty'
+    return (await this.access.write('queue.request', { number, queue, mayWait, pid, ttlMs }, terms)).state !== 'empty'
   }
 
   protected async free(numbers: readonly number[], placed: () => void): Promise<void> {

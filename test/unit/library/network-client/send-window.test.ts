@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { START_CALLS } from '../../../../src/library/coordination/common/session-protocol.js'
+import { LockKind } from '../../../../src/library/coordination/locks/kind.js'
+import { LockService } from '../../../../src/library/coordination/locks/service.js'
 import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import { SYSTEM_TIMERS } from '../../../../src/library/core/timers.js'
 import { OwnershipPeriods } from '../../../../src/library/network-client/ownership-periods.js'
@@ -29,8 +31,10 @@ async function flooded(requestBytes = 100) {
   const server = {
     name: 'node1',
     sentBytes: 0,
+    calls: [] as string[],
     batch() {},
     async send({ call }: { call: string }) {
+      server.calls.push(call)
       if (call !== 'map.set') return call === 'session.open' ? { session: 1, leaseMs: 20_000 } : {}
       server.sentBytes += requestBytes
       return new Promise(resolve => inFlight.push(resolve))
@@ -46,10 +50,24 @@ async function flooded(requestBytes = 100) {
     return inFlight.length
   }
   await roundTrip()
-  return { session, inFlight, errors, roundTrip }
+  return { session, server, timers, inFlight, errors, roundTrip }
 }
 
 describe('the window of a client', () => {
+  it('sends neither the request for a lock that times out behind it, nor a release', async () => {
+    const { session, server, timers, roundTrip } = await flooded()
+    const write = session.write.bind(session)
+    const locks = new LockService({ timers, write, writeIfOpen: write, grantPauseOf() {} } as never, {} as never)
+    const request = { kind: LockKind.LOCK, name: 'a', isShared: false, ttlMs: 0 }
+    const timedOut = assert.rejects(locks.claim(request, { waitMs: 100 }), { name: 'WaitTimeoutError' })
+    while ((await roundTrip()) > 0);
+    await timedOut
+    assert.deepEqual(
+      server.calls.filter(call => call.startsWith('lock.')),
+      [],
+    )
+  })
+
   it('doubles with each round trip, except for a second after advice', async () => {
     const { session, inFlight, roundTrip } = await flooded()
     const sizes = [inFlight.length, await roundTrip()]
