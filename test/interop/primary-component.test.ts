@@ -1,6 +1,7 @@
 // The multicast file of the original manuals with `vsftype: ykd`, on real daemons and coordination servers.
 
 import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { it } from 'node:test'
 import { allReady, SERVICES_TOOL, useYkdFile } from '../support/primary/testbed.js'
 import { startServerOn } from '../support/saforum/c-programs.js'
@@ -32,4 +33,28 @@ it('a primary component survives a cut and a clean stop, and a restarted node ne
   const forced = await cluster.host(1).run(process.execPath, [SERVICES_TOOL, '--force-recovery'])
   assert.equal(forced.code, 0, forced.stderr)
   await allReady(cluster, [1])
+})
+
+it('a node whose id has changed starts no primary component beside its old state', async t => {
+  const cluster = await ServiceCluster.create(['ours'])
+  t.after(() => cluster.down())
+  const host = cluster.host(1)
+  useYkdFile(cluster)
+  cluster.start(1)
+  await cluster.settled()
+  const first = await startServerOn(host)
+  await allReady(cluster)
+  await first.stop('SIGTERM')
+  await cluster.stop(1)
+
+  writeFileSync(host.configFile, readFileSync(host.configFile, 'utf8').replace('nodeid: 1', 'nodeid: 7'))
+  cluster.start(1)
+  await until('the ring', 60_000, () => /Members joined: 7/.test(host.log()) || undefined)
+  const second = await startServerOn(host)
+  const isRefused = async () => {
+    const { code, stderr } = await host.run(process.execPath, [SERVICES_TOOL, '--ready', '--timeout', '1'])
+    assert.notEqual(code, 0)
+    return (/primary component has not been read/.test(stderr) && /"nodeid: 1"/.test(second.stderr)) || undefined
+  }
+  await until('the refusal', 60_000, isRefused, () => second.stderr)
 })

@@ -97,6 +97,14 @@ describe('a primary component', () => {
     assert.equal(cluster.partition('12').serving(), '12')
   })
 
+  it('waits while the replicas that have the state in memory are frozen', () => {
+    const cluster = started('123', { hasDisks: false }).stop(1).settle()
+    cluster.frozenLogs = [2, 3]
+    assert.equal(cluster.start(1).partition().serving(60), '')
+    cluster.frozenLogs = []
+    assert.equal(cluster.serving(8), '123')
+  })
+
   it('continues after a forced recovery, which a returning node follows', () => {
     const cluster = started('123').kill(1).kill(2).partition('3').settle()
     for (const { replica } of cluster.nodes.get(3)!.logs) assert(replica.forceRecovery())

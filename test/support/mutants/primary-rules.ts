@@ -19,6 +19,7 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
       ['a silent node gives up its record', skip('unheard-history-is-kept')],
       ['an emptied voter gets a second vote', force('step-needs-recorded-directories', true)],
     ],
+    'in memory are frozen': [['a frozen replica counts as empty', set('new-state-needs-frozen-replicas', '[]')]],
     'breaks ties': [['the tie-breaker has one vote', force('tie-breaker-votes-twice', false)]],
     'restarts alone': [['a restarted node founds a primary', force('restarted-node-founds-nothing', true)]],
     'at clean stops': [

@@ -17,6 +17,8 @@ export class PrimaryCluster {
   /** The process groups that deliver nothing: 0 for the voting, 1 and 2 for the logs. */
   stalledGroups: readonly number[] = []
   frozenNodes: readonly number[] = []
+  /** The nodes whose logs are frozen, while another of their processes still votes. */
+  frozenLogs: readonly number[] = []
   maxLevel = FEATURE_LEVEL
   /** False while the nodes may belong to independent primaries. */
   isChecked = true
@@ -169,7 +171,12 @@ export class PrimaryCluster {
   #tick(): void {
     this.#ticks++
     for (const node of this.#running)
-      for (const [i, part] of node.parts.entries()) if (!this.stalledGroups.includes(i)) part.tick(this.#ticks)
+      for (const [i, part] of node.parts.entries())
+        if (!this.stalledGroups.includes(i) && !this.#isFrozen(node, i)) part.tick(this.#ticks)
+  }
+
+  #isFrozen({ nodeId }: PrimaryNode, group: number): boolean {
+    return this.frozenNodes.includes(nodeId) || (group > 0 && this.frozenLogs.includes(nodeId))
   }
 
   get #running(): readonly PrimaryNode[] {
@@ -185,7 +192,7 @@ export class PrimaryCluster {
         const part = i === 0 ? node : node.logs[i - 1]!
         if (this.#prng.chance(0.25)) continue
         while (bus.receive(host) || bus.tell(host)) steps++
-        if (this.frozenNodes.includes(node.nodeId)) continue
+        if (this.#isFrozen(node, i)) continue
         for (const event of part.inbox.splice(0)) part.handle(event)
         for (let bytes = part.take(); bytes !== undefined; bytes = part.take()) bus.send(host, part, bytes)
         while (bus.number(host)) steps++

@@ -233,6 +233,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       nodeId: this.cluster.nodeId,
       voters: this.clients.replica?.configured.lists?.voters ?? [],
       mustStore: storage.isResponsibleFor(this.#service),
+      isMemoryOnly: storage.marksHost && !storage.keepsState,
       failure: storage.failureOf(this.#service),
     }
   }

@@ -2,6 +2,7 @@
 // group, the node's folder, the close of the cluster. Out: the decision for the replicas, and log lines.
 
 import { randomInt } from 'node:crypto'
+import { dirname } from 'node:path'
 import { PRIMARY_GROUP } from '../../../engine/services/cpg/shared-groups.js'
 import { encodeWith, tryDecodeWith } from '../../codecs/codecs.js'
 import { FeatureKey } from '../../core/context.js'
@@ -14,7 +15,7 @@ import { settledWithin } from '../../core/validation/wait-options.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { PRIMARY_MESSAGE, type PrimaryMessage, type PrimaryRecord } from '../../replication/primary/records.js'
 import { PRIMARY_TICK_MS, PrimaryVoting, type RecordSource } from '../../replication/primary/voting.js'
-import { newRecord, PrimaryFile } from './disk/primary-file.js'
+import { formerNodeIds, newRecord, PrimaryFile } from './disk/primary-file.js'
 import { storageOf } from './disk/service-storage.js'
 
 const PRIMARY_COMPONENT = new FeatureKey<PrimaryComponent>()
@@ -144,15 +145,24 @@ export class PrimaryComponent implements Leaver {
         `${message}. This node votes again once the primary component has admitted it.`,
       )
     this.#opening = PrimaryFile.open(path!, damaged).then(
-      file => {
-        this.#file = file
-        if (file !== undefined)
-          this.voting.adopt({ record: file.found, isDurable: true, hasDirectory: true, mayHaveRecord: false })
-      },
+      file => file && this.#useFile(file, path!),
       error => this.#diskFailed(error),
     )
     await this.#opening
     this.#opening = undefined
+  }
+
+  async #useFile(file: PrimaryFile, path: string): Promise<void> {
+    // Embedded nodes may share a directory.
+    const mayHaveMoved = file.found.history === undefined && this.#cluster.engine === 'daemon'
+    const ids = mayHaveMoved ? await formerNodeIds(path).catch(() => []) : []
+    if (ids.length > 0) {
+      const remedy = `To use that state, set "nodeid: ${ids[0]}" in the totem section; to discard it, move its folder away`
+      const cause = `${dirname(path)} has a state of node ${ids.join(' and ')}, but this node's id is ${this.#cluster.nodeId}`
+      this.#log('node id', 'warning', `${cause}, so it starts no new primary component. ${remedy}.`)
+    }
+    this.#file = file
+    this.voting.adopt({ record: file.found, isDurable: true, hasDirectory: true, mayHaveRecord: ids.length > 0 })
   }
 
   async #store(record: PrimaryRecord): Promise<void> {

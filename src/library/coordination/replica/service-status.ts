@@ -23,6 +23,8 @@ export interface ReplicaExpectations {
   readonly voters: readonly number[]
   /** False if another process keeps this node's copy on disk. */
   readonly mustStore: boolean
+  /** True if this node's server or agent runs without a state directory. */
+  readonly isMemoryOnly?: boolean
   /** Why the directory could not be opened. */
   readonly failure?: string | undefined
 }
@@ -64,7 +66,9 @@ export function whyNotReady(driver: ReplicaDriver<unknown>, expected: ReplicaExp
   if (state !== 'active') return blockingReason?.text ?? 'this node does not have the state yet'
   // A replica without `control` runs the algorithm of older releases, which has no voters.
   if (expected.voters.includes(nodeId) && control !== undefined && !settledVoters?.includes(nodeId)) {
-    if (!voters.includes(nodeId)) return 'this node is not a voter yet'
+    const lacksDirectory = isDurable && expected.isMemoryOnly
+    if (!voters.includes(nodeId))
+      return `this node is not a voter yet${lacksDirectory ? ', because it has no state directory' : ''}`
     const cause = missingVoters.length === 0 ? '' : `; it waits for ${nodesInWords(missingVoters)}`
     return blockingReason?.text ?? `a change of the voters is not committed yet${cause}`
   }

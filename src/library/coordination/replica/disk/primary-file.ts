@@ -2,18 +2,33 @@
 // the lock of its directory. In: records. Out: the stored record. A write needs no free space.
 
 import { randomInt } from 'node:crypto'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
+import { hostDisk } from '../../../../base/sys/disk.js'
 import { emptyRecord, PRIMARY_RECORD, type PrimaryRecord } from '../../../replication/primary/records.js'
 import { BlockKind } from '../../../replication/storage/blocks.js'
 import { Damage } from '../../../replication/storage/damage.js'
 import { DirectoryFiles } from '../../../replication/storage/files.js'
 import { MirroredRecord } from '../../../replication/storage/mirrored-record.js'
+import { isAbsence } from './host-marker.js'
 
 const FILE = 'decision'
 const CODEC = { ...PRIMARY_RECORD, kind: BlockKind.PRIMARY }
 
 export function newRecord(): PrimaryRecord {
   return emptyRecord(randomInt(2 ** 32))
+}
+
+/** The other node ids under which this cluster has a record beside `folder`, as after a change of the address. */
+export async function formerNodeIds(folder: string): Promise<readonly string[]> {
+  const own = basename(folder)
+  const prefix = own.replace(/\d+$/, '')
+  const ids: string[] = []
+  for (const name of await hostDisk.readdir(dirname(folder))) {
+    const id = name.slice(prefix.length)
+    if (name === own || !name.startsWith(prefix) || !/^\d+$/.test(id)) continue
+    if (!(await hostDisk.access(join(dirname(folder), name, 'primary', FILE)).catch(isAbsence))) ids.push(id)
+  }
+  return ids
 }
 
 export class PrimaryFile {

@@ -165,8 +165,11 @@ export class Election {
     // Later members of the primary cannot tell whether there is a state.
     // rule: new-state-needs-founders
     const absent = choice.kind === 'new' && !this.#isForced ? primary.absentFounders : []
-    if (isInPrimary)
-      return absent.length === 0 ? choice : { kind: 'none', blockingReason: { kind: 'nodes', nodes: absent } }
+    const lacksState = choice.kind === 'new' || (choice.kind === 'log' && choice.isLeft)
+    // rule: new-state-needs-frozen-replicas
+    const frozen = lacksState && !this.#isForced ? (options.excluded?.() ?? []) : []
+    const nodes = [...new Set([...absent, ...frozen])]
+    if (isInPrimary) return nodes.length === 0 ? choice : { kind: 'none', blockingReason: { kind: 'nodes', nodes } }
     if (isInPrimary === undefined && choice.kind === 'none') return choice
     return {
       kind: 'none',
