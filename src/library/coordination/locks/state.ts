@@ -213,6 +213,7 @@ export class LockTable {
       command => (isRequest(command) ? TICKET_BYTES + command.length * NAME_FACTOR : 0),
     ),
     {
+      countOf: (owner: Owner): number => this.#tickets.countOf(owner),
       isRepeated: (request: Uint8Array, owner: Owner): boolean =>
         this.find(owner, (decodeWith(COMMAND, request) as Decoded<typeof ACQUIRE>).number) !== undefined,
     },

@@ -82,6 +82,7 @@ export class QueueTable {
       bytes => (isTake(bytes) ? jobTicketBytes(bytes.length) : 0),
     ),
     {
+      countOf: (owner: Owner): number => this.#set.tickets.countOf(owner),
       isRepeated: (request: Uint8Array, owner: Owner): boolean =>
         this.find(owner, (this.#decode(request) as TakeRequest).number) !== undefined,
     },

@@ -27,6 +27,10 @@ export interface ServiceMemoryOptions {
 /** All that the sender knows, so that a restarted replica learns of a stopped voter. */
 const MEMORIES = listOf(recordOf({ node: U32, bytes: U53 }))
 
+/** The last part of the budget is for owners with few tickets, so that one client cannot shut out the others. */
+const RESERVED_TICKET_SHARE = 1 / 8
+const FEW_TICKETS = 64
+
 type Budget = 'ticketBytes' | 'sessions'
 type Send = () => Promise<unknown>
 
@@ -88,7 +92,14 @@ export class ServiceMemory {
     const growth = ticketMemory?.growthOf(command)
     if (!growth) return send()
     const { bytes } = ticketMemory!
-    if (!this.#fits('ticketBytes', bytes + growth) && owner && ticketMemory!.isRepeated(command, owner)) return send()
+    const reserve = RESERVED_TICKET_SHARE * this.#node.shared.ticketBytes
+    if (owner && !this.#fits('ticketBytes', bytes + growth + reserve)) {
+      if (ticketMemory!.isRepeated(command, owner)) return send()
+      const count = ticketMemory!.countOf(owner)
+      const label = this.#options.machine.sessions.of(owner)?.label
+      const client = label === undefined ? `a process on node ${owner.nodeId}` : `the client '${label}'`
+      if (count >= FEW_TICKETS) this.#exceeded('ticketBytes', `, and ${client} has ${count} such requests`)
+    }
     return this.#spend('ticketBytes', bytes, growth, send)
   }
 
@@ -102,13 +113,7 @@ export class ServiceMemory {
   }
 
   #spend(budget: Budget, used: number, growth: number, send: Send): Promise<unknown> {
-    if (!this.#fits(budget, used + growth)) {
-      const max = this.#node.shared[budget]
-      const what = budget === 'sessions' ? budget : 'bytes of granted and waiting requests'
-      const limit = `the memory of node ${this.dataLimit!.nodeId} allows at most ${max} ${what}`
-      const message = `${limit} in the service '${this.#options.service}'; end some, or add memory`
-      this.#refuse(withFate(new ClusterError(CsError.NO_RESOURCES, message), 'no'))
-    }
+    if (!this.#fits(budget, used + growth)) this.#exceeded(budget)
     const result = send()
     const settled = (): void => {
       this.#inFlight[budget] -= growth
@@ -116,6 +121,13 @@ export class ServiceMemory {
     this.#inFlight[budget] += growth
     result.then(settled, settled)
     return result
+  }
+
+  #exceeded(budget: Budget, detail = ''): never {
+    const what = budget === 'sessions' ? budget : 'bytes of granted and waiting requests'
+    const limit = `the memory of node ${this.dataLimit!.nodeId} allows at most ${this.#node.shared[budget]} ${what}`
+    const message = `${limit} in the service '${this.#options.service}'${detail}; end some, or add memory`
+    this.#refuse(withFate(new ClusterError(CsError.NO_RESOURCES, message), 'no'))
   }
 
   #refuse(error: Error): never {

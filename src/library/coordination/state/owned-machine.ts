@@ -39,7 +39,10 @@ export interface OwnedMachine<Result> {
   /** The size of the state. Present only if the size limit applies to the service. */
   readonly stored?: StateSize
   /** An estimate for the granted and waiting requests, which no quota counts. Its `growthOf` never throws. */
-  readonly ticketMemory?: MemoryCount & { isRepeated(request: Uint8Array, owner: Owner): boolean }
+  readonly ticketMemory?: MemoryCount & {
+    countOf(owner: Owner): number
+    isRepeated(request: Uint8Array, owner: Owner): boolean
+  }
   /** The interface to the grant gate, which pauses grants and bounds fencing tokens. Present only in lock services. */
   readonly gated?: GatedLocks
   /**

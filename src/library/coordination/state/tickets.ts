@@ -86,6 +86,10 @@ export class TicketBook<Entry extends Ticket> {
     return this.#size
   }
 
+  countOf(owner: Owner): number {
+    return this.#byOwner.get(ownerKey(owner))?.size ?? 0
+  }
+
   find(owner: Owner, number: number): Entry | undefined {
     return this.#byOwner.get(ownerKey(owner))?.get(number)
   }
@@ -117,7 +121,7 @@ export class TicketBook<Entry extends Ticket> {
 
   /** Throws if a session may not add a ticket. `numberOf` decodes the request, and is called only at a limit. */
   checkRoom(session: Owner, what: string, numberOf: () => number): void {
-    const isFull = (this.#byOwner.get(ownerKey(session))?.size ?? 0) >= SESSION_TICKETS_MAX
+    const isFull = this.countOf(session) >= SESSION_TICKETS_MAX
     if (!isFull && this.#sessionTickets < ALL_SESSION_TICKETS_MAX) return
     if (this.find(session, numberOf()) !== undefined) return
     const [who, max] = isFull ? ['a session', SESSION_TICKETS_MAX] : ['all sessions together', ALL_SESSION_TICKETS_MAX]
