@@ -6,6 +6,7 @@
 
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { ManagerContext } from './context.js'
+import { fitnessProblemOf } from './fitness.js'
 import type { CatalogGroup, CatalogUnit } from './model/catalog.js'
 import { type AmfOwner, isSameOwner, type QuorumRule } from './state.js'
 
@@ -157,28 +158,35 @@ export function needsFence(context: ManagerContext, nodeDn: string): boolean {
 }
 
 /**
- * How long the agent of `fromDn` waits before it claims a fence. If both sides are quorate, they would fence each
- * other: the node with the higher priority goes first, and otherwise the node that the model lists first.
+ * The time between the turns of two quorate sides, which would otherwise fence each other. A target that still has an
+ * agent is on this side, so it needs none.
  */
-export function fenceDelayMs(context: ManagerContext, fromDn: string, targetDn: string): number {
-  if (quorumRuleOf(context) !== 'split') return 0
-  const order = [...context.catalog.nodes.keys()]
-  const lead = fencePriorityOf(context, fromDn) - fencePriorityOf(context, targetDn)
-  const goesFirst = lead === 0 ? order.indexOf(fromDn) < order.indexOf(targetDn) : lead > 0
-  // A target that still has an agent is on this side and is fenced for a failed cleanup, so no delay is needed.
-  return goesFirst || context.state.nodes.get(targetDn)!.owner !== undefined
-    ? 0
-    : configuredDelayMs(context.state.model)
+export function fenceTurnMs(context: ManagerContext, targetDn: string): number {
+  const isRace = quorumRuleOf(context) === 'split' && context.state.nodes.get(targetDn)!.owner === undefined
+  return isRace ? configuredDelayMs(context.state.model) : 0
 }
 
-/** A node that may keep serving outranks one that is locked or shutting down, and an active one outranks a standby. */
-function fencePriorityOf(context: ManagerContext, nodeDn: string): number {
-  const units = context.unitsOn(nodeDn)
-  const isActive = units.some(({ dn }) => context.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
-  const mayServe =
-    !context.state.nodes.get(nodeDn)!.isLeaving && units.some(({ around }) => context.adminOf(...around) === 'unlocked')
-  // Both sides must agree, and earlier releases consider only whether a node is active.
-  return (mayServe && context.has('runStates') ? 2 : 0) + Number(isActive)
+/**
+ * How long the agent of `fromDn` waits before its first attempt. The side with active work goes first, and otherwise
+ * the node that the model lists first. A node that cannot serve lets both turns pass, because the other may not know.
+ */
+export function fenceDelayMs(context: ManagerContext, fromDn: string, targetDn: string): number {
+  const isActive = (nodeDn: string): boolean =>
+    context.unitsOn(nodeDn).some(({ dn }) => context.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
+  const order = [...context.catalog.nodes.keys()]
+  const yields = !canServe(context, fromDn) && canServe(context, targetDn)
+  const isByOrder = yields || isActive(fromDn) === isActive(targetDn)
+  const goesFirst = isByOrder ? order.indexOf(fromDn) < order.indexOf(targetDn) : isActive(fromDn)
+  return ((yields ? 2 : 0) + (goesFirst ? 0 : 1)) * fenceTurnMs(context, targetDn)
+}
+
+function canServe(context: ManagerContext, nodeDn: string): boolean {
+  const { isEnabled, isLeaving } = context.state.nodes.get(nodeDn)!
+  const isUsable = (unit: CatalogUnit): boolean =>
+    context.adminOf(...unit.around) === 'unlocked' &&
+    context.unit(unit).isEnabled &&
+    fitnessProblemOf(context, unit) === undefined
+  return isEnabled && !isLeaving && !cannotStopWork(context, nodeDn) && context.unitsOn(nodeDn).some(isUsable)
 }
 
 export function configuredDelayMs({ fenceDelayMs = FENCE_DELAY_MS }: AmfModel): number {

@@ -36,6 +36,18 @@ describe('on simulated hosts', () => {
     })
   })
 
+  it('two quorate nodes take turns while their fence agents fail', async () => {
+    const lines: string[] = []
+    const name = 'daemon/two-fence/partition-n1/fence:fail'
+    await runCase(code, name, line => lines.push(line))
+    const claimsOf = (node: string) =>
+      lines.filter(line => line.includes(`${node} commits {do:fence,`)).map(line => Number.parseFloat(line))
+    const [first, second] = [claimsOf('n1'), claimsOf('n2')]
+    assert.ok(first.length >= 3 && second.length >= 3)
+    // `fence_delay` is one second.
+    for (const a of first) for (const b of second) assert.ok(Math.abs(a - b) > 0.95, `claims at ${a} and ${b}`)
+  })
+
   it('a history does not depend on earlier ones', async () => {
     const [first, second]: [string[], string[]] = [[], []]
     await runCase(new ShippedCode(), NAMED_CASES.hungCopy.name, line => first.push(line))

@@ -48,7 +48,7 @@ export interface ManagerAccess {
   warn(words: string): void
 }
 
-interface ReplicaAccess extends ManagerAccess {
+export interface ReplicaAccess extends ManagerAccess {
   /** Resolves when the replica has applied every command committed before the call. */
   sync(): Promise<AmfManager>
 }

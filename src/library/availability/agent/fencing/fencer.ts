@@ -2,11 +2,13 @@
 // change, and the members of the ring. Out: claims, runs of fence agents, and their results.
 
 import type { AmfNode } from '../../../../engine/config/amf/model.js'
-import { fenceCause, fenceDelayMs, fenceTimer, lostTimer, needsFence } from '../../manager/fencing.js'
+import type { ManagerContext } from '../../manager/context.js'
+import { fenceCause, fenceDelayMs, fenceTimer, fenceTurnMs, lostTimer, needsFence } from '../../manager/fencing.js'
 import { AmfManager } from '../../manager/manager.js'
 import { nodeDnOf } from '../../manager/model/catalog.js'
 import { runToEnd } from '../components/component-commands.js'
-import type { ManagerAccess } from '../components/node-components.js'
+import type { ReplicaAccess } from '../components/node-components.js'
+import { hostClock } from '../processes/host-clock.js'
 import { startLongTimer } from '../processes/long-timer.js'
 import { fenceCommand } from './fence-commands.js'
 
@@ -24,14 +26,16 @@ export interface FencerEnvironment {
 
 export class Fencer {
   readonly #nodeDn: string
-  readonly #access: ManagerAccess
+  readonly #access: ReplicaAccess
   readonly #environment: FencerEnvironment
   /** For each target node: the timer that delays the claim, or 'running' after it has fired. */
   readonly #attempts = new Map<string, ReturnType<typeof startLongTimer> | 'running'>()
   /** For each target node: why this agent's last attempt failed. */
   readonly #failures = new Map<string, string>()
+  /** For each target node that may be fencing this one: when this agent's first attempt began. */
+  readonly #firstTurns = new Map<string, number>()
 
-  constructor(node: string, access: ManagerAccess, environment: FencerEnvironment) {
+  constructor(node: string, access: ReplicaAccess, environment: FencerEnvironment) {
     this.#access = access
     this.#nodeDn = nodeDnOf(node)
     this.#environment = environment
@@ -40,22 +44,38 @@ export class Fencer {
   review(): void {
     const context = AmfManager.contextOf(this.#access.manager)
     if (context === undefined) return
-    for (const [dn, { fenceFailure, lastNodeId }] of context.state.nodes) {
+    for (const [dn, { fenceFailure }] of context.state.nodes) {
       if (fenceFailure === undefined) this.#failures.delete(dn)
       const attempt = this.#attempts.get(dn)
       if (attempt === 'running') continue
+      if (fenceFailure === undefined || fenceTurnMs(context, dn) === 0) this.#firstTurns.delete(dn)
       if (!this.#isDue(dn)) {
         attempt?.cancel()
         this.#attempts.delete(dn)
-      } else if (attempt === undefined) {
-        const isUnseen = lastNodeId === undefined && fenceFailure === undefined
-        const extraMs = (isUnseen ? UNSEEN_MS : 0) + (this.#failures.has(dn) ? TURN_MS : 0)
-        this.#attempts.set(
-          dn,
-          startLongTimer(fenceDelayMs(context, this.#nodeDn, dn) + extraMs, () => this.#attempt(dn)),
-        )
-      }
+      } else if (attempt === undefined) this.#schedule(context, dn)
     }
+  }
+
+  #schedule(context: ManagerContext, dn: string): void {
+    const firstAt = this.#firstTurns.get(dn)
+    if (firstAt !== undefined) {
+      // Retries keep to this side's turns, so that they never coincide with those of the other side.
+      const periodMs = 2 * fenceTurnMs(context, dn)
+      this.#attemptIn(periodMs - ((hostClock() - firstAt) % periodMs), dn)
+      return
+    }
+    const { fenceFailure, lastNodeId } = context.state.nodes.get(dn)!
+    const isUnseen = lastNodeId === undefined && fenceFailure === undefined
+    const extraMs = (isUnseen ? UNSEEN_MS : 0) + (this.#failures.has(dn) ? TURN_MS : 0)
+    const delayMs = fenceDelayMs(context, this.#nodeDn, dn)
+    this.#attemptIn(delayMs + extraMs, dn, delayMs)
+  }
+
+  #attemptIn(ms: number, dn: string, delayMs = Number.POSITIVE_INFINITY): void {
+    this.#attempts.set(
+      dn,
+      startLongTimer(ms, () => this.#attempt(dn, delayMs)),
+    )
   }
 
   #isDue(dn: string): boolean {
@@ -70,9 +90,16 @@ export class Fencer {
     return !mayReturn || !this.#environment.members().includes(node.lastNodeId!)
   }
 
-  async #attempt(dn: string): Promise<void> {
+  /** `waitedMs`: the result of `fenceDelayMs` for which this attempt has waited. */
+  async #attempt(dn: string, waitedMs: number): Promise<void> {
     this.#attempts.set(dn, 'running')
     try {
+      if (fenceTurnMs(AmfManager.contextOf(this.#access.manager)!, dn) > 0) {
+        // The fault may have cost this node its carrier too, and that report may still be in flight.
+        const delayMs = fenceDelayMs(AmfManager.contextOf(await this.#access.sync())!, this.#nodeDn, dn)
+        if (delayMs > waitedMs) return this.#attemptIn(delayMs - waitedMs, dn, delayMs)
+        this.#firstTurns.set(dn, this.#firstTurns.get(dn) ?? hostClock())
+      }
       if (this.#isDue(dn)) await this.#fence(dn, this.#access.manager.catalog!.nodes.get(dn)!)
     } catch {
       // The claim or the result was not committed. An open claim expires.

@@ -151,6 +151,7 @@ export class Observations implements CopyRecords {
     for (const each of this.#on(nodeDn)) {
       const known = this.of(each)
       if (this.#context.isIdle(each) || this.#context.isComponentHeld(each.dn)) continue
+      if (known?.evidence === DOWN.evidence) continue
       // The guard knows of a failed cleanup, so the watchdog covers it.
       if (known === undefined || known.isStuck || this.#context.component(each).presence === 'termination_failed')
         this.#all.set(each.dn, PAST_LEASE)

@@ -307,7 +307,7 @@ describe('two nodes that can both be quorate', () => {
         side.lose(lost)
         return fenceDelayMs(side.context, from, target)
       }
-      assert.deepEqual([delayOf(2, N1, N2), delayOf(1, N2, N1)], [700, 0])
+      assert.deepEqual([delayOf(2, N1, N2), delayOf(1, N2, N1)], [1400, 700])
     }
   })
 

@@ -21,7 +21,7 @@ describe('an agent that may fence', { timeout: 240_000 }, () => {
     let members = [1, 2]
     const fencer = new Fencer(
       'n2',
-      { manager: side.manager, submit, warn() {} },
+      { manager: side.manager, submit, sync: async () => side.manager, warn() {} },
       { members: () => members, isJoined: () => true },
     )
     side.lose(1)
