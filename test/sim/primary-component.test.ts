@@ -125,6 +125,14 @@ describe('a primary component', () => {
     }
   })
 
+  it('survives a crash after the logs of its tie-breaker have begun to hang', () => {
+    const cluster = started('1234')
+    const disks = cluster.disks.get(1)!
+    for (const log of disks.logs) log.setFault('hung')
+    disks.hasSickLogs = true
+    assert.equal(cluster.settle(4).kill(4).partition().serving(4), '123')
+  })
+
   it('comes into force with its feature level, even in an open term', () => {
     const cluster = started('123', { maxLevel: V0_2_LEVEL })
     cluster.isChecked = false

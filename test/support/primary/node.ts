@@ -15,6 +15,8 @@ export class NodeDisks {
   readonly logs: readonly NodeDisk[]
   /** Applies to the record. */
   fault: 'hung' | 'failing' | undefined
+  /** Set once a fault of the logs has been detected. */
+  hasSickLogs = false
 
   constructor(prng: Prng) {
     this.record = emptyRecord(prng.int(2 ** 30))
@@ -154,7 +156,7 @@ export class PrimaryNode implements Part {
   }
 
   tick(): void {
-    this.voting.tick()
+    this.voting.tick(this.#options.disks?.hasSickLogs)
   }
 
   writeDisks(): void {

@@ -2,7 +2,6 @@
 // group, the node's folder, the close of the cluster. Out: the decision for the replicas, and log lines.
 
 import { randomInt } from 'node:crypto'
-import { dirname } from 'node:path'
 import { PRIMARY_GROUP } from '../../../engine/services/cpg/shared-groups.js'
 import { encodeWith, tryDecodeWith } from '../../codecs/codecs.js'
 import { FeatureKey } from '../../core/context.js'
@@ -15,7 +14,7 @@ import { settledWithin } from '../../core/validation/wait-options.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { PRIMARY_MESSAGE, type PrimaryMessage, type PrimaryRecord } from '../../replication/primary/records.js'
 import { PRIMARY_TICK_MS, PrimaryVoting, type RecordSource } from '../../replication/primary/voting.js'
-import { formerNodeIds, newRecord, PrimaryFile } from './disk/primary-file.js'
+import { formerFolders, newRecord, PrimaryFile } from './disk/primary-file.js'
 import { storageOf } from './disk/service-storage.js'
 
 const PRIMARY_COMPONENT = new FeatureKey<PrimaryComponent>()
@@ -103,7 +102,7 @@ export class PrimaryComponent implements Leaver {
     if (this.#isClosed) return
     this.#cluster.context.timers.after(PRIMARY_TICK_MS, () => this.#tick()).unref()
     this.#join()
-    this.voting.tick()
+    this.voting.tick([...this.#drivers].some(({ diskError }) => diskError !== undefined))
     if (this.voting.lacksDurableRecord) this.#openFile()
     this.#report()
   }
@@ -155,14 +154,22 @@ export class PrimaryComponent implements Leaver {
   async #useFile(file: PrimaryFile, path: string): Promise<void> {
     // Embedded nodes may share a directory.
     const mayHaveMoved = file.found.history === undefined && this.#cluster.engine === 'daemon'
-    const ids = mayHaveMoved ? await formerNodeIds(path).catch(() => []) : []
-    if (ids.length > 0) {
-      const remedy = `To use that state, set "nodeid: ${ids[0]}" in the totem section; to discard it, move its folder away`
-      const cause = `${dirname(path)} has a state of node ${ids.join(' and ')}, but this node's id is ${this.#cluster.nodeId}`
-      this.#log('node id', 'warning', `${cause}, so it starts no new primary component. ${remedy}.`)
+    const [former] = mayHaveMoved ? await formerFolders(path).catch(() => []) : []
+    if (former !== undefined) {
+      const id = Number(former.split('-').at(-1))
+      const step =
+        id === this.#cluster.nodeId
+          ? `stop this node, and replace ${path} with it`
+          : `set "nodeid: ${id}" in the totem section`
+      const remedy = `To use that state, ${step}. To discard it, move it elsewhere and restart`
+      this.#log(
+        'folder',
+        'warning',
+        `This node starts no new primary component, because ${former} has a state. ${remedy}.`,
+      )
     }
     this.#file = file
-    this.voting.adopt({ record: file.found, isDurable: true, hasDirectory: true, mayHaveRecord: ids.length > 0 })
+    this.voting.adopt({ record: file.found, isDurable: true, hasDirectory: true, mayHaveRecord: former !== undefined })
   }
 
   async #store(record: PrimaryRecord): Promise<void> {

@@ -45,6 +45,7 @@ export class PrimaryVoting implements PrimaryView {
   #writing: PrimaryRecord | undefined
   #writeTicks = 0
   #canStore = true
+  #hasSickLog = false
   #processes: readonly ReplicaAddress[] = []
   #ringSeq: number | undefined
   #round: Round | undefined
@@ -157,7 +158,10 @@ export class PrimaryVoting implements PrimaryView {
     if (processes.every(other => compareAddresses(this.#self, other) <= 0)) this.#start()
   }
 
-  tick(): void {
+  /** `hasSickLog`: a log of this process cannot write to its disk, so its vote should pass to the other nodes. */
+  tick(hasSickLog = false): void {
+    if (hasSickLog !== this.#hasSickLog) this.#start()
+    this.#hasSickLog = hasSickLog
     this.#watchWrite()
     if (this.#resignedTicks > 0 && --this.#resignedTicks === 0) this.#start()
     if (!this.isChanging) return
@@ -210,7 +214,7 @@ export class PrimaryVoting implements PrimaryView {
     this.#round = { id, reports: new Map(), awaited: new Set(), isAttemptDue: false }
     this.#ticks = 0
     const isLeaving = this.#isLeaving || this.#resignedTicks > 0
-    const flags = { canStore: this.#canStore, isLeaving, forcesRecovery: this.#forcesRecovery }
+    const flags = { canStore: this.#canStore && !this.#hasSickLog, isLeaving, forcesRecovery: this.#forcesRecovery }
     this.#output.send({ kind: 'report', round: id, report: { ...this.#source, ...flags } })
   }
 

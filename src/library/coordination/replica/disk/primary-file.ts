@@ -18,17 +18,15 @@ export function newRecord(): PrimaryRecord {
   return emptyRecord(randomInt(2 ** 32))
 }
 
-/** The other node ids under which this cluster has a record beside `folder`, as after a change of the address. */
-export async function formerNodeIds(folder: string): Promise<readonly string[]> {
-  const own = basename(folder)
-  const prefix = own.replace(/\d+$/, '')
-  const ids: string[] = []
+/** The other folders beside `folder` that have a record, as after a change of the node's id or the cluster's port. */
+export async function formerFolders(folder: string): Promise<readonly string[]> {
+  const found: string[] = []
   for (const name of await hostDisk.readdir(dirname(folder))) {
-    const id = name.slice(prefix.length)
-    if (name === own || !name.startsWith(prefix) || !/^\d+$/.test(id)) continue
-    if (!(await hostDisk.access(join(dirname(folder), name, 'primary', FILE)).catch(isAbsence))) ids.push(id)
+    if (name === basename(folder) || !/^services-.+-\d+$/.test(name)) continue
+    const path = join(dirname(folder), name)
+    if (!(await hostDisk.access(join(path, 'primary', FILE)).catch(isAbsence))) found.push(path)
   }
-  return ids
+  return found
 }
 
 export class PrimaryFile {
