@@ -210,7 +210,12 @@ export class LockTable {
         const valueBytes = (holders + waiting) * LEADER_VALUE_BYTES_MAX
         return this.#tickets.size * TICKET_BYTES + this.#nameBytes * NAME_FACTOR + valueBytes
       },
-      command => (isRequest(command) ? TICKET_BYTES + command.length * NAME_FACTOR : 0),
+      command => {
+        const request = isRequest(command) && (tryDecodeWith(COMMAND, command) as Decoded<typeof ACQUIRE> | undefined)
+        if (!request) return 0
+        const valueBytes = request.lockKind === LockKind.ELECTION ? LEADER_VALUE_BYTES_MAX : 0
+        return TICKET_BYTES + command.length * NAME_FACTOR + valueBytes
+      },
     ),
     {
       countOf: (owner: Owner): number => this.#tickets.countOf(owner),

@@ -13,7 +13,7 @@ import { MEMORY_NOTICE } from '../../replication/presence.js'
 import type { ConnectedMachine } from '../state/connections.js'
 import { growthWithMark, withoutMark } from '../state/holder-marks.js'
 import type { NodeLimit } from '../state/size-limit.js'
-import type { Owner } from '../state/tickets.js'
+import { type Owner, ownerKey } from '../state/tickets.js'
 
 export interface ServiceMemoryOptions {
   readonly service: string
@@ -41,6 +41,8 @@ export class ServiceMemory {
   readonly #node: NodeMemory
   readonly #byNode = new Map<number, number>()
   readonly #inFlight = { ticketBytes: 0, sessions: 0 }
+  /** By owner: its requests in flight that use the reserved part of the budget. */
+  readonly #inReserve = new Map<string, { count: number }>()
   #isAnnounced = false
 
   constructor(cluster: ClusterHandle, options: ServiceMemoryOptions) {
@@ -95,12 +97,29 @@ export class ServiceMemory {
     const reserve = RESERVED_TICKET_SHARE * this.#node.shared.ticketBytes
     if (owner && !this.#fits('ticketBytes', bytes + growth + reserve)) {
       if (ticketMemory!.isRepeated(command, owner)) return send()
-      const count = ticketMemory!.countOf(owner)
-      const label = this.#options.machine.sessions.of(owner)?.label
-      const client = label === undefined ? `a process on node ${owner.nodeId}` : `the client '${label}'`
-      if (count >= FEW_TICKETS) this.#exceeded('ticketBytes', `, and ${client} has ${count} such requests`)
+      return this.#spend('ticketBytes', bytes, growth, () => this.#useReserve(owner, send))
     }
     return this.#spend('ticketBytes', bytes, growth, send)
+  }
+
+  #useReserve(owner: Owner, send: Send): Promise<unknown> {
+    const { ticketMemory, sessions } = this.#options.machine
+    const key = ownerKey(owner)
+    const inFlight = this.#inReserve.get(key) ?? { count: 0 }
+    const count = ticketMemory!.countOf(owner) + inFlight.count
+    if (count >= FEW_TICKETS) {
+      const label = sessions.of(owner)?.label
+      const client = label === undefined ? `a process on node ${owner.nodeId}` : `the client '${label}'`
+      this.#exceeded('ticketBytes', `, and ${client} has ${count} such requests`)
+    }
+    const result = send()
+    const settled = (): void => {
+      if (--inFlight.count === 0) this.#inReserve.delete(key)
+    }
+    inFlight.count++
+    this.#inReserve.set(key, inFlight)
+    result.then(settled, settled)
+    return result
   }
 
   /** Calls `send` for a command that opens a session, or throws. */

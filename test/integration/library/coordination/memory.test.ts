@@ -79,6 +79,17 @@ describe('the memory of the smallest node', { timeout: 120_000 }, () => {
       await resume(versions[1])
     }))
 
+  it('counts elections in flight, so that a burst of them leaves room for another client', t =>
+    onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
+      const node = cluster.node(1)
+      const client = (await listen(t, node))()
+      await cluster.advanceUntil(node.lock('first'))
+      assert((await cluster.advanceUntil(countStored(2000, i => node.elect(`${i}`)))) < 2000)
+      await client.call('service.attach', { service: 'locks' })
+      const request = { kind: LockKind.ELECTION, name: 'other', isShared: false, mayWait: true, pid: 1, ttlMs: 0 }
+      await client.call('lock.request', { ...request, number: 1 })
+    }))
+
   it('gives data, locks, workers and watches a budget each, and lets a new client delete', t =>
     onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
       const node = cluster.node(1)
