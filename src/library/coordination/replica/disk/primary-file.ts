@@ -21,10 +21,13 @@ export function newRecord(): PrimaryRecord {
 /** The other folders beside `folder` that have a record, as after a change of the node's id or the cluster's port. */
 export async function formerFolders(folder: string): Promise<readonly string[]> {
   const found: string[] = []
-  for (const name of await hostDisk.readdir(dirname(folder))) {
-    if (name === basename(folder) || !/^services-.+-\d+$/.test(name)) continue
-    const path = join(dirname(folder), name)
-    if (!(await hostDisk.access(join(path, 'primary', FILE)).catch(isAbsence))) found.push(path)
+  // `mv` puts the old folder inside the new one, if that exists.
+  for (const parent of [dirname(folder), folder]) {
+    for (const name of await hostDisk.readdir(parent)) {
+      if (name === basename(folder) || !/^services-.+-\d+$/.test(name)) continue
+      const path = join(parent, name)
+      if (!(await hostDisk.access(join(path, 'primary', FILE)).catch(isAbsence))) found.push(path)
+    }
   }
   return found
 }

@@ -77,7 +77,7 @@ export class ServiceStorage {
     this.#existing = new Set(names)
     const others = names === undefined ? await foldersOfSameNode(path, this.#cluster.nodeId) : []
     if (others.length === 0) return
-    const advice = `If the cluster was renamed, stop this node and rename that folder to ${basename(path)}.`
+    const advice = `If the cluster was renamed, stop this node, move the new folder away, and rename that folder to ${basename(path)}.`
     const message = `${path} is new, and does not have the state in ${others.join(', ')}. ${advice}`
     this.#cluster.context.log('warning', message)
   }
