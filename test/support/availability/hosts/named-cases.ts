@@ -206,7 +206,7 @@ export const NAMED_CASES = {
   ),
   newAddress: named(
     'a new address waits for the checks of all nodes',
-    'address/fence/only-n1,after,copy-n2,after,all-nodes',
+    'address/fence/only-n1,after,copy-n2,after,all-nodes/commit:fail',
     'advised a stop by hand',
   ),
   newPrefix: named(
