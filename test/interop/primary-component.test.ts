@@ -22,7 +22,8 @@ it('a primary component survives a cut and a clean stop, and a restarted node ne
   await servers[1]!.stop('SIGTERM')
   await cluster.stop(2)
   await allReady(cluster, [3])
-  const isAlone = () => /will provide service. members=3$/m.test(servers[2]!.stderr) || undefined
+  const isAlone = () =>
+    /within the primary component and will provide service. members=3$/m.test(servers[2]!.stderr) || undefined
   await until('the last member', 60_000, isAlone, () => servers[2]!.stderr)
 
   await servers[0]!.stop('SIGKILL')
