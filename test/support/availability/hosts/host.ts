@@ -70,9 +70,9 @@ export class Host implements Machine {
     this.isOn = true
     this.isPartitioned = false
     log.setLink(this.nodeId, 'ring')
-    if (this.daemon?.isBlocked) scheduler.unblock(this.daemon, true)
-    if (this.daemon !== undefined) return
+    if (this.daemon?.isBlocked === false) return
     for (const copy of this.workload.copies.values()) copy.hasUnknownLease ||= copy.isUnguarded
+    if (this.daemon !== undefined) return void scheduler.unblock(this.daemon, true)
     this.isLeaving = false
     this.probesSince = scheduler.now
     this.#availability = undefined

@@ -43,7 +43,7 @@ export class Copy {
   wasMonitorMissing = false
   /** Its guard was killed, and has no successor. */
   isUnguarded = false
-  /** It has lost both its agent and its guard. */
+  /** Its agent and its guard were both dead or frozen. */
   hasUnknownLease = false
 
   constructor(process: HostProcess, origin: Copy['origin']) {
