@@ -194,7 +194,7 @@ export function configuredDelayMs({ fenceDelayMs = FENCE_DELAY_MS }: AmfModel): 
 }
 
 /** Claims the right to fence a node. Returns the reason if the claim is refused. */
-export function claimFence(context: ManagerContext, nodeDn: string, owner: AmfOwner): string | undefined {
+export function claimFence(context: ManagerContext, nodeDn: string, owner: AmfOwner, at?: number): string | undefined {
   const { nodes, timers } = context.state
   const target = nodes.get(nodeDn)
   if (target === undefined || !needsFence(context, nodeDn)) return 'it need not be fenced'
@@ -203,6 +203,7 @@ export function claimFence(context: ManagerContext, nodeDn: string, owner: AmfOw
   if (own === undefined || own.fencer !== undefined || owner.nodeId === target.lastNodeId)
     return 'this agent may not fence'
   target.fencer = owner
+  if (at !== undefined && context.has('runStates') && fenceTurnMs(context, nodeDn) > 0) target.firstFenceAt ??= at
   context.startTimer(fenceTimer(nodeDn), context.catalog.nodes.get(nodeDn)!.fence!.timeoutMs + RESULT_MS)
   return undefined
 }

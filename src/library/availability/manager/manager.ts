@@ -62,7 +62,7 @@ export type AmfCommand =
   /** Never submitted: it is applied in the name of an agent that has left the group, and keeps its lease. */
   | { readonly do: 'absent' }
   /** Claims the right to run the fence agent for that node. The result has the claim's number. */
-  | { readonly do: 'fence'; readonly node: string }
+  | { readonly do: 'fence'; readonly node: string; readonly startedAt?: number }
   | { readonly do: 'fenced'; readonly number: number; readonly isDone: boolean; readonly reason?: string }
   | { readonly do: 'fence-tested'; readonly node: string; readonly result: FenceTestResult | undefined }
   /** An administrator confirms that a lost node runs nothing. */

@@ -248,7 +248,9 @@ export class NodeAgents {
 
   #dropOwner(nodeDn: string): void {
     const node = this.#context.state.nodes.get(nodeDn)!
-    if (node.owner !== undefined) new Maintenance(this.#context).agentLeft(nodeDn)
+    if (node.owner === undefined) return
+    new Maintenance(this.#context).agentLeft(nodeDn)
+    delete node.firstFenceAt
     node.owner = undefined
   }
 
@@ -268,6 +270,7 @@ export class NodeAgents {
     delete node.isAbsent
     delete node.isUnconfirmed
     delete node.fenceFailure
+    delete node.firstFenceAt
     delete node.awaitedVoters
     context.copies.releasing(nodeDn)
     dropClaim(context, nodeDn)

@@ -61,7 +61,7 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
       return DONE
     case 'fence': {
       const nodeDn = nodeDnOf(command.node)
-      const refusal = claimFence(context, nodeDn, owner)
+      const refusal = claimFence(context, nodeDn, owner, command.startedAt)
       return refusal ? amfRefused(refusal) : { ...DONE, claim: context.state.timers.get(fenceTimer(nodeDn))!.number }
     }
     case 'fenced':

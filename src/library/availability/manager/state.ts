@@ -125,6 +125,11 @@ export interface AmfNodeState extends Level5NodeFields {
   fencer?: AmfOwner
   /** The number of failed attempts to fence this node, and the reason of the last one. */
   fenceFailure?: { readonly count: number; readonly reason: string }
+  /**
+   * When this side of a partition first tried to fence the node, in ms since 1970. Its later turns count from then.
+   * @internal
+   */
+  firstFenceAt?: number
   /** The results of this node's tests of fence devices, by the distinguished name of their nodes. */
   fenceTests?: Readonly<Record<string, FenceTestResult>>
 }

@@ -36,9 +36,9 @@ describe('on simulated hosts', () => {
     })
   })
 
-  it('two quorate nodes take turns while their fence agents fail', async () => {
+  it('two quorate nodes take turns while their fence agents fail, even after a restart of an agent', async () => {
     const lines: string[] = []
-    const name = 'daemon/two-fence/partition-n1/fence:fail'
+    const name = 'daemon/two-fence/partition-n1,during,kill-agent-n1,during,restart-apart-n1/fence:fail'
     await runCase(code, name, line => lines.push(line))
     const claimsOf = (node: string) =>
       lines.filter(line => line.includes(`${node} commits {do:fence,`)).map(line => Number.parseFloat(line))

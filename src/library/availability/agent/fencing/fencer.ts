@@ -8,7 +8,6 @@ import { AmfManager } from '../../manager/manager.js'
 import { nodeDnOf } from '../../manager/model/catalog.js'
 import { runToEnd } from '../components/component-commands.js'
 import type { ReplicaAccess } from '../components/node-components.js'
-import { hostClock } from '../processes/host-clock.js'
 import { startLongTimer } from '../processes/long-timer.js'
 import { fenceCommand } from './fence-commands.js'
 
@@ -32,8 +31,6 @@ export class Fencer {
   readonly #attempts = new Map<string, ReturnType<typeof startLongTimer> | 'running'>()
   /** For each target node: why this agent's last attempt failed. */
   readonly #failures = new Map<string, string>()
-  /** For each target node that may be fencing this one: when this agent's first attempt began. */
-  readonly #firstTurns = new Map<string, number>()
 
   constructor(node: string, access: ReplicaAccess, environment: FencerEnvironment) {
     this.#access = access
@@ -48,7 +45,6 @@ export class Fencer {
       if (fenceFailure === undefined) this.#failures.delete(dn)
       const attempt = this.#attempts.get(dn)
       if (attempt === 'running') continue
-      if (fenceFailure === undefined || fenceTurnMs(context, dn) === 0) this.#firstTurns.delete(dn)
       if (!this.#isDue(dn)) {
         attempt?.cancel()
         this.#attempts.delete(dn)
@@ -57,14 +53,13 @@ export class Fencer {
   }
 
   #schedule(context: ManagerContext, dn: string): void {
-    const firstAt = this.#firstTurns.get(dn)
-    if (firstAt !== undefined) {
+    const { fenceFailure, firstFenceAt, lastNodeId } = context.state.nodes.get(dn)!
+    const periodMs = 2 * fenceTurnMs(context, dn)
+    if (firstFenceAt !== undefined && periodMs > 0) {
       // Retries keep to this side's turns, so that they never coincide with those of the other side.
-      const periodMs = 2 * fenceTurnMs(context, dn)
-      this.#attemptIn(periodMs - ((hostClock() - firstAt) % periodMs), dn)
+      this.#attemptIn(periodMs - ((Date.now() - firstFenceAt) % periodMs), dn)
       return
     }
-    const { fenceFailure, lastNodeId } = context.state.nodes.get(dn)!
     const isUnseen = lastNodeId === undefined && fenceFailure === undefined
     const extraMs = (isUnseen ? UNSEEN_MS : 0) + (this.#failures.has(dn) ? TURN_MS : 0)
     const delayMs = fenceDelayMs(context, this.#nodeDn, dn)
@@ -98,7 +93,6 @@ export class Fencer {
         // The fault may have cost this node its carrier too, and that report may still be in flight.
         const delayMs = fenceDelayMs(AmfManager.contextOf(await this.#access.sync())!, this.#nodeDn, dn)
         if (delayMs > waitedMs) return this.#attemptIn(delayMs - waitedMs, dn, delayMs)
-        this.#firstTurns.set(dn, this.#firstTurns.get(dn) ?? hostClock())
       }
       if (this.#isDue(dn)) await this.#fence(dn, this.#access.manager.catalog!.nodes.get(dn)!)
     } catch {
@@ -118,7 +112,7 @@ export class Fencer {
 
   async #fence(dn: string, node: AmfNode): Promise<void> {
     const { name, fence } = node
-    const { claim } = await this.#access.submit({ do: 'fence', node: name })
+    const { claim } = await this.#access.submit({ do: 'fence', node: name, startedAt: Date.now() })
     if (claim === undefined) return
     if (!this.#failures.has(dn))
       this.#access.warn(
