@@ -14,7 +14,7 @@ import { settledWithin } from '../../core/validation/wait-options.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { PRIMARY_MESSAGE, type PrimaryMessage, type PrimaryRecord } from '../../replication/primary/records.js'
 import { PRIMARY_TICK_MS, PrimaryVoting, type RecordSource } from '../../replication/primary/voting.js'
-import { formerFolders, newRecord, PrimaryFile } from './disk/primary-file.js'
+import { newRecord, PrimaryFile, whyNotNew } from './disk/primary-file.js'
 import { storageOf } from './disk/service-storage.js'
 
 const PRIMARY_COMPONENT = new FeatureKey<PrimaryComponent>()
@@ -152,24 +152,11 @@ export class PrimaryComponent implements Leaver {
   }
 
   async #useFile(file: PrimaryFile, path: string): Promise<void> {
-    // Embedded nodes may share a directory.
-    const mayHaveMoved = file.found.history === undefined && this.#cluster.engine === 'daemon'
-    const [former] = mayHaveMoved ? await formerFolders(path).catch(() => []) : []
-    if (former !== undefined) {
-      const id = Number(former.split('-').at(-1))
-      const step =
-        id === this.#cluster.nodeId
-          ? `stop this node, and replace ${path} with it`
-          : `set "nodeid: ${id}" in the totem section`
-      const remedy = `To use that state, ${step}. To discard it, move it elsewhere and restart`
-      this.#log(
-        'folder',
-        'warning',
-        `This node starts no new primary component, because ${former} has a state. ${remedy}.`,
-      )
-    }
+    const { nodeId, engine } = this.#cluster
+    const reason = file.found.history === undefined ? await whyNotNew(path, nodeId, engine !== 'daemon') : undefined
+    this.#log('folder', 'warning', reason && `This node starts no new primary component, because ${reason}.`)
     this.#file = file
-    this.voting.adopt({ record: file.found, isDurable: true, hasDirectory: true, mayHaveRecord: former !== undefined })
+    this.voting.adopt({ record: file.found, isDurable: true, hasDirectory: true, mayHaveRecord: reason !== undefined })
   }
 
   async #store(record: PrimaryRecord): Promise<void> {

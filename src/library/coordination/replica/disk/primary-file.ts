@@ -12,6 +12,7 @@ import { MirroredRecord } from '../../../replication/storage/mirrored-record.js'
 import { isAbsence } from './host-marker.js'
 
 const FILE = 'decision'
+const DAMAGED_FILE = `${FILE}.damaged`
 const CODEC = { ...PRIMARY_RECORD, kind: BlockKind.PRIMARY }
 
 export function newRecord(): PrimaryRecord {
@@ -19,7 +20,7 @@ export function newRecord(): PrimaryRecord {
 }
 
 /** The other folders beside `folder` that have a record, as after a change of the node's id or the cluster's port. */
-export async function formerFolders(folder: string): Promise<readonly string[]> {
+async function formerFolders(folder: string): Promise<readonly string[]> {
   const found: string[] = []
   // `mv` puts the old folder inside the new one, if that exists.
   for (const parent of [dirname(folder), folder]) {
@@ -30,6 +31,25 @@ export async function formerFolders(folder: string): Promise<readonly string[]> 
     }
   }
   return found
+}
+
+/**
+ * Why a node whose record is empty may still have been in a primary component, with the remedy. Undefined if it is new.
+ * `isShared`: the folders beside this one may be those of other nodes.
+ */
+export async function whyNotNew(folder: string, nodeId: number, isShared: boolean): Promise<string | undefined> {
+  try {
+    if ((await hostDisk.readdir(join(folder, 'primary'))).includes(DAMAGED_FILE))
+      return 'its stored decision was damaged. Start the other nodes, or force a recovery if they are lost'
+    const [former] = isShared ? [] : await formerFolders(folder)
+    if (former === undefined) return undefined
+    const id = Number(former.split('-').at(-1))
+    const step =
+      id === nodeId ? `stop this node, and replace ${folder} with it` : `set "nodeid: ${id}" in the totem section`
+    return `${former} has a state. To use that state, ${step}. To discard it, move it elsewhere and restart`
+  } catch (error) {
+    return `it cannot look for an earlier state: ${(error as Error).message}. Correct that, and restart`
+  }
 }
 
 export class PrimaryFile {
@@ -46,6 +66,7 @@ export class PrimaryFile {
       const record = await MirroredRecord.read(files, FILE, CODEC).catch(async error => {
         if (!(error instanceof Damage)) throw error
         damaged(`${files.path}/${error.message}`)
+        await files.rename(FILE, DAMAGED_FILE)
         await create(files, newRecord())
         return MirroredRecord.read(files, FILE, CODEC)
       })

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { PrimaryFile } from '../../../../../../src/library/coordination/replica/disk/primary-file.js'
+import { PrimaryFile, whyNotNew } from '../../../../../../src/library/coordination/replica/disk/primary-file.js'
 
 it('stores the primary component for one process at a time, and gives a damaged record a new id', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'primary-'))
@@ -30,4 +30,24 @@ it('stores the primary component for one process at a time, and gives a damaged 
   assert.deepEqual([third.found.history, third.found.id === first.found.id], [undefined, false])
   assert.match(damages.join(), /primary\/decision is damaged/)
   await third.close()
+  assert.match((await whyNotNew(folder, 1, true))!, /decision was damaged/)
+})
+
+it('counts a node as new only if it can rule out an earlier state', async t => {
+  const parent = mkdtempSync(join(tmpdir(), 'primary-'))
+  t.after(() => rmSync(parent, { recursive: true }))
+  const folder = join(parent, 'services-a-1')
+  assert.match((await whyNotNew(folder, 1, false))!, /cannot look for an earlier state: ENOENT/)
+  mkdirSync(join(folder, 'primary'), { recursive: true })
+  assert.equal(await whyNotNew(folder, 1, false), undefined)
+  for (const [name, remedy] of [
+    ['services-a-7', /"nodeid: 7"/],
+    ['services-b-1', /replace/],
+    ['services-a-1/services-b-1', /replace/],
+  ] as const) {
+    await (await PrimaryFile.open(join(parent, name), assert.fail))!.close()
+    assert.match((await whyNotNew(folder, 1, false))!, remedy)
+    assert.equal(await whyNotNew(folder, 1, true), undefined)
+    rmSync(join(parent, name), { recursive: true })
+  }
 })
