@@ -90,6 +90,17 @@ describe('the memory of the smallest node', { timeout: 120_000 }, () => {
       await client.call('lock.request', { ...request, number: 1 })
     }))
 
+  it('names the client whose waiting takes fill the budget, and leaves room for another', () =>
+    onSmallVolumes({ sizes: THREE, memories: [128, 128, 128] }, async ({ cluster }) => {
+      const take = () => cluster.node(1).queue('q'.padEnd(4096)).take()
+      await assert.rejects(cluster.advanceUntil(Promise.all(Array.from({ length: 2000 }, take))), FULL)
+      await cluster.advance(1000)
+      await assert.rejects(cluster.advanceUntil(take()), /a process on node 1 has \d+ such/)
+      const other = cluster.node(2).queue('r'.padEnd(4096))
+      await cluster.advanceUntil(other.put(1))
+      assert.equal((await cluster.advanceUntil(other.take())).value, 1)
+    }))
+
   it('gives data, locks, workers and watches a budget each, and lets a new client delete', t =>
     onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
       const node = cluster.node(1)

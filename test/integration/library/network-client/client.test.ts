@@ -227,15 +227,3 @@ describe('a subscription', () => {
     await client.close()
   })
 })
-
-describe('the budget for requests', () => {
-  it('leaves room for others when one client fills it', async () => {
-    await start({ memoryBytes: 352 << 20 })
-    const [greedy, other] = [await open({ label: 'greedy' }), await open()]
-    const takes = Array.from({ length: 4200 }, () => greedy.queue('q').take())
-    for (const take of takes) take.catch(() => {})
-    await assert.rejects(takes.at(-1)!, { code: 'CS_ERR_NO_RESOURCES', message: /the client 'greedy' has \d+ such/ })
-    await other.queue('other').put(1)
-    assert.equal((await other.queue('other').take()).value, 1)
-  })
-})
