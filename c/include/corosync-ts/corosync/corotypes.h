@@ -1,0 +1,181 @@
+/* Error codes and flags that the CPG, quorum, confdb and SAM libraries share. */
+#ifndef COROTYPES_H_DEFINED
+#define COROTYPES_H_DEFINED
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stddef.h>
+#include <sys/time.h>
+#include <time.h>
+
+#define CS_FALSE 0
+#define CS_TRUE 1
+
+/* Flags of quorum_trackstart. */
+#define CS_TRACK_CURRENT 1
+#define CS_TRACK_CHANGES 2
+#define CS_TRACK_CHANGES_ONLY 4
+
+/* Formats for printf. A ring id takes two arguments: its node id and its sequence number. */
+#define CS_PRI_NODE_ID "%" PRIu32
+#define CS_PRI_RING_ID_SEQ "%" PRIx64
+#define CS_PRI_RING_ID "%" PRIx32 "." CS_PRI_RING_ID_SEQ
+
+typedef int64_t cs_time_t;
+#define CS_TIME_END INT64_MAX
+
+#define CS_MAX_NAME_LENGTH 256
+typedef struct {
+	uint16_t length;
+	uint8_t value[CS_MAX_NAME_LENGTH];
+} cs_name_t;
+
+typedef struct {
+	char releaseCode;
+	unsigned char majorVersion;
+	unsigned char minorVersion;
+} cs_version_t;
+
+typedef enum {
+	CS_DISPATCH_ONE = 1,
+	CS_DISPATCH_ALL = 2,
+	CS_DISPATCH_BLOCKING = 3,
+	CS_DISPATCH_ONE_NONBLOCKING = 4
+} cs_dispatch_flags_t;
+
+typedef enum {
+	CS_OK = 1,
+	CS_ERR_LIBRARY = 2,
+	CS_ERR_VERSION = 3,
+	CS_ERR_INIT = 4,
+	CS_ERR_TIMEOUT = 5,
+	CS_ERR_TRY_AGAIN = 6,
+	CS_ERR_INVALID_PARAM = 7,
+	CS_ERR_NO_MEMORY = 8,
+	CS_ERR_BAD_HANDLE = 9,
+	CS_ERR_BUSY = 10,
+	CS_ERR_ACCESS = 11,
+	CS_ERR_NOT_EXIST = 12,
+	CS_ERR_NAME_TOO_LONG = 13,
+	CS_ERR_EXIST = 14,
+	CS_ERR_NO_SPACE = 15,
+	CS_ERR_INTERRUPT = 16,
+	CS_ERR_NAME_NOT_FOUND = 17,
+	CS_ERR_NO_RESOURCES = 18,
+	CS_ERR_NOT_SUPPORTED = 19,
+	CS_ERR_BAD_OPERATION = 20,
+	CS_ERR_FAILED_OPERATION = 21,
+	CS_ERR_MESSAGE_ERROR = 22,
+	CS_ERR_QUEUE_FULL = 23,
+	CS_ERR_QUEUE_NOT_AVAILABLE = 24,
+	CS_ERR_BAD_FLAGS = 25,
+	CS_ERR_TOO_BIG = 26,
+	CS_ERR_NO_SECTIONS = 27,
+	CS_ERR_CONTEXT_NOT_FOUND = 28,
+	CS_ERR_TOO_MANY_GROUPS = 30,
+	CS_ERR_IN_SHUTDOWN = 31,
+	CS_ERR_SECURITY = 100
+} cs_error_t;
+
+/* Returns the name of a code. It is inline because an exported symbol would replace that of libcorosync_common. */
+static __inline__ const char *cs_strerror(cs_error_t code)
+{
+	static const struct {
+		cs_error_t code;
+		const char *name;
+	} names[] = {
+		{ CS_OK, "CS_OK" },
+		{ CS_ERR_LIBRARY, "CS_ERR_LIBRARY" },
+		{ CS_ERR_VERSION, "CS_ERR_VERSION" },
+		{ CS_ERR_INIT, "CS_ERR_INIT" },
+		{ CS_ERR_TIMEOUT, "CS_ERR_TIMEOUT" },
+		{ CS_ERR_TRY_AGAIN, "CS_ERR_TRY_AGAIN" },
+		{ CS_ERR_INVALID_PARAM, "CS_ERR_INVALID_PARAM" },
+		{ CS_ERR_NO_MEMORY, "CS_ERR_NO_MEMORY" },
+		{ CS_ERR_BAD_HANDLE, "CS_ERR_BAD_HANDLE" },
+		{ CS_ERR_BUSY, "CS_ERR_BUSY" },
+		{ CS_ERR_ACCESS, "CS_ERR_ACCESS" },
+		{ CS_ERR_NOT_EXIST, "CS_ERR_NOT_EXIST" },
+		{ CS_ERR_NAME_TOO_LONG, "CS_ERR_NAME_TOO_LONG" },
+		{ CS_ERR_EXIST, "CS_ERR_EXIST" },
+		{ CS_ERR_NO_SPACE, "CS_ERR_NO_SPACE" },
+		{ CS_ERR_INTERRUPT, "CS_ERR_INTERRUPT" },
+		{ CS_ERR_NAME_NOT_FOUND, "CS_ERR_NAME_NOT_FOUND" },
+		{ CS_ERR_NO_RESOURCES, "CS_ERR_NO_RESOURCES" },
+		{ CS_ERR_NOT_SUPPORTED, "CS_ERR_NOT_SUPPORTED" },
+		{ CS_ERR_BAD_OPERATION, "CS_ERR_BAD_OPERATION" },
+		{ CS_ERR_FAILED_OPERATION, "CS_ERR_FAILED_OPERATION" },
+		{ CS_ERR_MESSAGE_ERROR, "CS_ERR_MESSAGE_ERROR" },
+		{ CS_ERR_QUEUE_FULL, "CS_ERR_QUEUE_FULL" },
+		{ CS_ERR_QUEUE_NOT_AVAILABLE, "CS_ERR_QUEUE_NOT_AVAILABLE" },
+		{ CS_ERR_BAD_FLAGS, "CS_ERR_BAD_FLAGS" },
+		{ CS_ERR_TOO_BIG, "CS_ERR_TOO_BIG" },
+		{ CS_ERR_NO_SECTIONS, "CS_ERR_NO_SECTIONS" },
+		{ CS_ERR_CONTEXT_NOT_FOUND, "CS_ERR_CONTEXT_NOT_FOUND" },
+		{ CS_ERR_TOO_MANY_GROUPS, "CS_ERR_TOO_MANY_GROUPS" },
+		{ CS_ERR_IN_SHUTDOWN, "CS_ERR_IN_SHUTDOWN" },
+		{ CS_ERR_SECURITY, "CS_ERR_SECURITY" },
+	};
+	size_t i;
+
+	for (i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (names[i].code == code)
+			return names[i].name;
+	return "unknown error";
+}
+
+/* The names from before corosync 1.0. */
+#define cpg_error_t cs_error_t
+#define CPG_DISPATCH_ONE CS_DISPATCH_ONE
+#define CPG_DISPATCH_ALL CS_DISPATCH_ALL
+#define CPG_DISPATCH_BLOCKING CS_DISPATCH_BLOCKING
+#define CPG_OK CS_OK
+#define CPG_ERR_LIBRARY CS_ERR_LIBRARY
+#define CPG_ERR_TIMEOUT CS_ERR_TIMEOUT
+#define CPG_ERR_TRY_AGAIN CS_ERR_TRY_AGAIN
+#define CPG_ERR_INVALID_PARAM CS_ERR_INVALID_PARAM
+#define CPG_ERR_NO_MEMORY CS_ERR_NO_MEMORY
+#define CPG_ERR_BAD_HANDLE CS_ERR_BAD_HANDLE
+#define CPG_ERR_ACCESS CS_ERR_ACCESS
+#define CPG_ERR_NOT_EXIST CS_ERR_NOT_EXIST
+#define CPG_ERR_EXIST CS_ERR_EXIST
+#define CPG_ERR_NOT_SUPPORTED CS_ERR_NOT_SUPPORTED
+#define CPG_ERR_SECURITY CS_ERR_SECURITY
+#define CPG_ERR_BUSY CS_ERR_BUSY
+#define CPG_ERR_TOO_MANY_GROUPS CS_ERR_TOO_MANY_GROUPS
+
+#define confdb_error_t cs_error_t
+#define CONFDB_DISPATCH_ONE CS_DISPATCH_ONE
+#define CONFDB_DISPATCH_ALL CS_DISPATCH_ALL
+#define CONFDB_DISPATCH_BLOCKING CS_DISPATCH_BLOCKING
+#define CONFDB_OK CS_OK
+#define CONFDB_ERR_LIBRARY CS_ERR_LIBRARY
+#define CONFDB_ERR_TIMEOUT CS_ERR_TIMEOUT
+#define CONFDB_ERR_TRY_AGAIN CS_ERR_TRY_AGAIN
+#define CONFDB_ERR_INVALID_PARAM CS_ERR_INVALID_PARAM
+#define CONFDB_ERR_NO_MEMORY CS_ERR_NO_MEMORY
+#define CONFDB_ERR_BAD_HANDLE CS_ERR_BAD_HANDLE
+#define CONFDB_ERR_ACCESS CS_ERR_ACCESS
+#define CONFDB_ERR_NOT_EXIST CS_ERR_NOT_EXIST
+#define CONFDB_ERR_EXIST CS_ERR_EXIST
+#define CONFDB_ERR_NOT_SUPPORTED CS_ERR_NOT_SUPPORTED
+#define CONFDB_ERR_SECURITY CS_ERR_SECURITY
+
+#define quorum_error_t cs_error_t
+#define QUORUM_DISPATCH_ONE CS_DISPATCH_ONE
+#define QUORUM_DISPATCH_ALL CS_DISPATCH_ALL
+#define QUORUM_DISPATCH_BLOCKING CS_DISPATCH_BLOCKING
+#define QUORUM_OK CS_OK
+#define QUORUM_ERR_LIBRARY CS_ERR_LIBRARY
+#define QUORUM_ERR_TIMEOUT CS_ERR_TIMEOUT
+#define QUORUM_ERR_TRY_AGAIN CS_ERR_TRY_AGAIN
+#define QUORUM_ERR_INVALID_PARAM CS_ERR_INVALID_PARAM
+#define QUORUM_ERR_NO_MEMORY CS_ERR_NO_MEMORY
+#define QUORUM_ERR_BAD_HANDLE CS_ERR_BAD_HANDLE
+#define QUORUM_ERR_ACCESS CS_ERR_ACCESS
+#define QUORUM_ERR_NOT_EXIST CS_ERR_NOT_EXIST
+#define QUORUM_ERR_EXIST CS_ERR_EXIST
+#define QUORUM_ERR_NOT_SUPPORTED CS_ERR_NOT_SUPPORTED
+#define QUORUM_ERR_SECURITY CS_ERR_SECURITY
+
+#endif
