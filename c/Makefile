@@ -1,7 +1,10 @@
-# The C libraries of the SA Forum services and of EVS (docs/reference/c-libraries.md).
+# The C libraries (docs/reference/c-libraries.md). Needs GNU make.
 #
-#   make [BUILD=dir]                              builds them in BUILD/lib
+#   make [BUILD=dir] [CC=] [SYSTEM=]              builds them in BUILD/lib; SYSTEM is `uname -s` of the target
 #   make install [DESTDIR=] [PREFIX=] [LIBDIR=]   installs them, with headers and pkg-config files
+#
+# The targets sa and install-sa select the SA Forum libraries and EVS, which call the coordination server. The targets
+# ipc and install-ipc select the libraries on the daemon's stream socket.
 
 BUILD ?= build
 PREFIX ?= /usr/local
@@ -9,9 +12,17 @@ LIBDIR ?= $(PREFIX)/lib
 INCLUDEDIR ?= $(PREFIX)/include
 CFLAGS ?= -O2 -g
 WARNINGS ?= -Wall -Wextra -Werror
+SYSTEM := $(shell uname -s)
+
+# The distribution's packages have libraries and headers with the names of ours, which therefore get their own folders.
+PRIVATE := corosync-ts
+IPC_LIBRARIES := $(foreach name,cpg quorum votequorum confdb sam,$(if $(wildcard src/ipc/$(name).c),$(name)))
+IPC_HEADERS := $(wildcard include/$(PRIVATE)/corosync/*.h)
+IPC_COMMON := $(patsubst %,$(BUILD)/src/%.o,system ipc/client ipc/events ipc/handshake)
+uses_sam := quorum
 
 HEADERS := $(wildcard include/corosync/*.h)
-COMMON := $(patsubst %,$(BUILD)/src/%.o,message pushed call transport connection lease fencing service)
+COMMON := $(patsubst %,$(BUILD)/src/%.o,system wakeup message pushed call transport connection lease fencing service)
 objects = $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(1:%=src/%.c) $(1:%=src/%-*.c) $(1:%=generated/%.c)))
 
 # The symbol versions of openais 1.1 and corosync 1.4. Programs that were linked against those require them.
@@ -27,25 +38,52 @@ symbols_evs := COROSYNC_EVS_2.0 { global: evs_*; local: *; };
 symbols_ckpt += OPENAIS_CKPT_B.02.02 { global: saCkptSectionIdFree; saCkptIOVectorElementDataFree; };
 symbols_evt += OPENAIS_EVT_B.03.01 { global: saEvtEventPatternFree; saEvtLimitGet; };
 
-.PHONY: all install clean
-.DELETE_ON_ERROR:
-all:
+# Arguments of soname and file_name: the name and the major version. Of link_flags: the soname and the file of exports.
+# dlclose must not unmap the reader thread or the fork handlers. macOS never unloads code with thread-local variables.
+ifeq ($(SYSTEM),Darwin)
+SUFFIX := dylib
+soname = lib$1.$2.dylib
+file_name = lib$1.$2.0.0.dylib
+exports = printf '%s\n' $(patsubst %;,'_%',$(filter-out *; };,$(filter %;,$1)))
+link_flags = -dynamiclib -Wl,-install_name,@rpath/$1 -Wl,-exported_symbols_list,$2
+SA_RUN_PATH := -Wl,-rpath,$${libdir}
+else
+SUFFIX := so
+soname = lib$1.so.$2
+file_name = lib$1.so.$2.0.0
+exports = echo '$1'
+link_flags = -shared -Wl,-z,nodelete,-soname,$1,--version-script,$2
+endif
+LDLIBS += $(if $(filter Linux,$(SYSTEM)),-ldl)
 
-$(BUILD)/%.o: %.c $(HEADERS) $(wildcard src/*.h generated/*.h)
+.PHONY: all sa ipc install install-sa install-ipc clean
+.DELETE_ON_ERROR:
+all: sa ipc
+install: install-sa install-ipc
+
+$(BUILD)/%.o: %.c $(HEADERS) $(IPC_HEADERS) $(wildcard src/*.h src/ipc/*.h generated/*.h)
 	@mkdir -p $(@D)
-	$(CC) -std=gnu11 -D_GNU_SOURCE -fPIC -pthread -Iinclude -Isrc -Igenerated $(WARNINGS) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
+	$(CC) -std=gnu11 -D_GNU_SOURCE -fPIC -pthread -Iinclude -Iinclude/$(PRIVATE) -Isrc -Igenerated \
+		$(WARNINGS) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
+
+# Arguments: sa or ipc; the folder; the name; the major version; the names for -l; the objects; the exported symbols.
+define shared_object
+$1: $2/$(call file_name,$3,$4)
+FILES_$1 += $2/$(call file_name,$3,$4)
+LINKS_$1 += $(addprefix $2/,$(call soname,$3,$4) $(5:%=lib%.$(SUFFIX)))
+$2/$(call file_name,$3,$4): $6
+	@mkdir -p $$(@D)
+	@$(call exports,$7) > $(BUILD)/lib$3.map
+	$$(CC) -pthread $$(CFLAGS) $$(LDFLAGS) $(call link_flags,$(call soname,$3,$4),$(BUILD)/lib$3.map) -o $$@ $$^ $$(LDLIBS)
+	@for link in $(call soname,$3,$4) $(5:%=lib%.$(SUFFIX)); do ln -sf $$(@F) $$(@D)/$$$$link; done
+endef
 
 # Arguments: the names for -l, of which the first is in the soname; the major version; the services; the release whose
-# interface the library has, for pkg-config. With nodelete, dlclose does not unmap the code of the reader thread.
+# interface the library has, for pkg-config.
 define library
-$(eval soname := lib$(firstword $1).so.$2)
 PKGCONFIG += $(1:%=%:$4)
-all: $(BUILD)/lib/$(soname).0.0
-$(BUILD)/lib/$(soname).0.0: $(call objects,$3) $(COMMON)
-	@mkdir -p $$(@D)
-	@echo '$(foreach service,$3,$(symbols_$(service)))' > $(BUILD)/$(soname).map
-	$$(CC) -shared -pthread $$(CFLAGS) $$(LDFLAGS) -Wl,-z,nodelete,-soname,$(soname),--version-script,$(BUILD)/$(soname).map -o $$@ $$^ -ldl
-	@for link in $(soname) $(1:%=lib%.so); do ln -sf $$(@F) $$(@D)/$$$$link; done
+$(call shared_object,sa,$(BUILD)/lib,$(firstword $1),$2,$1,$(call objects,$3) $(COMMON),\
+	$(foreach service,$3,$(symbols_$(service))))
 endef
 
 $(eval $(call library,SaClm saClm,3,clm,1.1.4))
@@ -58,17 +96,34 @@ $(eval $(call library,SaAmf saAmf,3,amf,1.1.4))
 $(eval $(call library,ais,3,clm ckpt evt msg lck tmr amf,1.1.4))
 $(eval $(call library,evs,4,evs,1.4.10))
 
-install: all
+# The headers rename the functions. Symbol versions would not keep ours apart in a process that also loads the
+# distribution's libraries, because some of their symbols have none.
+$(foreach name,$(IPC_LIBRARIES),$(eval $(call shared_object,ipc,$(BUILD)/lib/$(PRIVATE),$(PRIVATE)-$(name),1,\
+	$(name) $(PRIVATE)-$(name),$(call objects,$(addprefix ipc/,$(name) $(uses_$(name)))) $(IPC_COMMON),\
+	COROSYNC_TS_1 { global: corosync_ts_$(name)_*; local: *; };)))
+
+FILL_IN = sed -e 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(LIBDIR)|; s|@INCLUDEDIR@|$(INCLUDEDIR)|'
+
+install-sa: sa
 	install -d "$(DESTDIR)$(LIBDIR)/pkgconfig" "$(DESTDIR)$(INCLUDEDIR)/corosync" "$(DESTDIR)$(INCLUDEDIR)/openais"
-	install -m 755 $(BUILD)/lib/*.so.?.0.0 "$(DESTDIR)$(LIBDIR)"
-	cp -Pf $(BUILD)/lib/*.so $(BUILD)/lib/*.so.? "$(DESTDIR)$(LIBDIR)"
+	install -m 755 $(FILES_sa) "$(DESTDIR)$(LIBDIR)"
+	cp -RPf $(LINKS_sa) "$(DESTDIR)$(LIBDIR)"
 	install -m 644 $(HEADERS) "$(DESTDIR)$(INCLUDEDIR)/corosync"
 	ln -sf $(HEADERS:include/%=../%) "$(DESTDIR)$(INCLUDEDIR)/openais"
 	umask 022; for each in $(PKGCONFIG); do \
-		sed -e "s|@NAME@|$${each%:*}|; s|@VERSION@|$${each#*:}|" \
-		    -e 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(LIBDIR)|; s|@INCLUDEDIR@|$(INCLUDEDIR)|' \
+		$(FILL_IN) -e "s|@NAME@|$${each%:*}|; s|@VERSION@|$${each#*:}|" -e 's|@RUN_PATH@|$(SA_RUN_PATH)|; s| $$||' \
 		    library.pc.in > "$(DESTDIR)$(LIBDIR)/pkgconfig/lib$${each%:*}.pc" || exit; \
 	done
 
+install-ipc: ipc
+	install -d "$(DESTDIR)$(LIBDIR)/pkgconfig" "$(DESTDIR)$(LIBDIR)/$(PRIVATE)" "$(DESTDIR)$(INCLUDEDIR)/$(PRIVATE)/corosync"
+	install -m 755 $(FILES_ipc) "$(DESTDIR)$(LIBDIR)/$(PRIVATE)"
+	cp -RPf $(LINKS_ipc) "$(DESTDIR)$(LIBDIR)/$(PRIVATE)"
+	install -m 644 $(IPC_HEADERS) "$(DESTDIR)$(INCLUDEDIR)/$(PRIVATE)/corosync"
+	umask 022; for name in $(IPC_LIBRARIES); do \
+		$(FILL_IN) -e "s|@NAME@|$$name|" ipc-library.pc.in > "$(DESTDIR)$(LIBDIR)/pkgconfig/$(PRIVATE)-$$name.pc" || exit; \
+	done
+
 clean:
-	rm -f $(BUILD)/src/*.o $(BUILD)/generated/*.o $(BUILD)/lib*.map $(BUILD)/lib/lib*.so*
+	rm -f $(BUILD)/src/*.o $(BUILD)/src/ipc/*.o $(BUILD)/generated/*.o $(BUILD)/lib*.map
+	rm -f $(FILES_sa) $(LINKS_sa) $(FILES_ipc) $(LINKS_ipc)

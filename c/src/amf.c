@@ -9,7 +9,7 @@
 /* At boot, the daemon may start its components before the server listens. */
 static int startup_ms(void)
 {
-	return secure_getenv("SA_AMF_COMPONENT_NAME") != NULL ? SERVER_STARTUP_MS : 0;
+	return trusted_getenv("SA_AMF_COMPONENT_NAME") != NULL ? SERVER_STARTUP_MS : 0;
 }
 
 /* The server acts for this process, so it needs the variables that the agent has set for it. */
@@ -19,7 +19,7 @@ static void put_environment(struct call *call)
 
 	begin_object(call, "environment");
 	for (size_t i = 0; i < COUNT_OF(names); i++) {
-		const char *value = secure_getenv(names[i]);
+		const char *value = trusted_getenv(names[i]);
 
 		if (value != NULL)
 			put_bytes(call, names[i], value, strlen(value));

@@ -26,4 +26,16 @@ static inline void write_u64(uint8_t *at, uint64_t value)
 	write_u32(at + 4, value >> 32);
 }
 
+static inline uint32_t to_le32(uint32_t value)
+{
+	write_u32((uint8_t *)&value, value);
+	return value;
+}
+
+static inline uint64_t to_le64(uint64_t value)
+{
+	write_u64((uint8_t *)&value, value);
+	return value;
+}
+
 #endif

@@ -8,8 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "connection.h"
 #include "fencing.h"
@@ -296,7 +294,7 @@ void put_true(struct call *call, const char *key)
 
 void put_thread(struct call *call, const char *key)
 {
-	put_number(call, key, syscall(SYS_gettid));
+	put_number(call, key, thread_id());
 }
 
 void put_number(struct call *call, const char *key, int64_t number)

@@ -8,7 +8,7 @@
 /* openais gave addresses as text, but programs for other implementations expect them in network byte order. */
 static bool wants_binary_addresses(void)
 {
-	const char *format = secure_getenv("COROSYNC_CLM_ADDRESS_FORMAT");
+	const char *format = trusted_getenv("COROSYNC_CLM_ADDRESS_FORMAT");
 
 	return format != NULL && strcmp(format, "binary") == 0;
 }

@@ -5,8 +5,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -38,7 +36,7 @@ struct connection {
 	int fd;
 	pthread_t reader;
 	/* The reader thread waits here. It is not woken while a caller reads. */
-	int epoll_fd;
+	struct watch watch;
 	struct lease lease;
 	bool is_reading;
 	struct partial_frame partial;
@@ -66,38 +64,6 @@ void unlock_state(void)
 	pthread_mutex_unlock(&state);
 }
 
-int defer_cancellation(void)
-{
-	int before;
-
-	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before);
-	return before;
-}
-
-static void init_condition(pthread_cond_t *condition)
-{
-	pthread_condattr_t attributes;
-
-	pthread_condattr_init(&attributes);
-	pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-	pthread_cond_init(condition, &attributes);
-	pthread_condattr_destroy(&attributes);
-}
-
-/* Returns false once the deadline has passed. A deadline of 0 means none. */
-static bool wait_locked(pthread_cond_t *condition, int64_t deadline_ms)
-{
-	struct timespec deadline = { .tv_sec = deadline_ms / 1000, .tv_nsec = deadline_ms % 1000 * 1000000 };
-
-	if (deadline_ms == 0)
-		pthread_cond_wait(condition, &state);
-	else if (monotonic_ms() < deadline_ms)
-		pthread_cond_timedwait(condition, &state, &deadline);
-	else
-		return false;
-	return true;
-}
-
 static struct session *find_locked(uint64_t handle)
 {
 	struct session *session = sessions;
@@ -109,16 +75,7 @@ static struct session *find_locked(uint64_t handle)
 
 static void update_selection(struct session *session)
 {
-	bool is_readable = session->is_pending || session->is_finalized || session->pushed.first != NULL;
-	eventfd_t ignored;
-
-	if (is_readable == session->is_readable)
-		return;
-	session->is_readable = is_readable;
-	if (is_readable)
-		eventfd_write(session->fd, 1);
-	else
-		eventfd_read(session->fd, &ignored);
+	flag_set(&session->selection, session->is_pending || session->is_finalized || session->pushed.first != NULL);
 }
 
 /* The sessions of a connection share one lease in the server, so the latest end counts. */
@@ -203,11 +160,6 @@ static void read_locked(struct connection *connection, int64_t deadline_ms)
 		lose_locked(connection);
 }
 
-static bool watch_socket(struct connection *connection, int operation, uint32_t events)
-{
-	return epoll_ctl(connection->epoll_fd, operation, connection->fd, &(struct epoll_event){ .events = events }) == 0;
-}
-
 static bool has_expired_locked(struct connection *connection)
 {
 	/* Unread input may renew the lease. */
@@ -221,10 +173,7 @@ static void *read_messages(void *argument)
 
 	lock_state();
 	while (!connection->is_lost) {
-		unlock_state();
-		bool has_failed = epoll_wait(connection->epoll_fd, &(struct epoll_event){ 0 }, 1, -1) < 0 && errno != EINTR;
-		lock_state();
-		if (has_failed || has_expired_locked(connection))
+		if (!watch_wait(&connection->watch, &state) || has_expired_locked(connection))
 			lose_locked(connection);
 		else if (!connection->is_reading && !connection->is_lost)
 			read_locked(connection, monotonic_ms());
@@ -254,11 +203,10 @@ __attribute__((noinline)) static void read_reply_locked(const struct call *call)
 	sigset_t before;
 
 	block_signals(&before);
-	/* A hang-up cannot be masked, but this reports it only once. */
-	watch_socket(call->connection, EPOLL_CTL_MOD, EPOLLONESHOT);
+	watch_pause(&call->connection->watch, true);
 	while (awaits_reply(call) && monotonic_ms() < deadline_ms)
 		read_locked(call->connection, deadline_ms);
-	watch_socket(call->connection, EPOLL_CTL_MOD, EPOLLIN);
+	watch_pause(&call->connection->watch, false);
 	unlock_state();
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	lock_state();
@@ -277,20 +225,18 @@ static bool start_thread(pthread_t *thread, void *(*run)(void *), void *argument
 
 static bool start_reader(struct connection *connection)
 {
-	struct epoll_event readable = { .events = EPOLLIN };
-
-	connection->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-	return watch_socket(connection, EPOLL_CTL_ADD, EPOLLIN) && lease_open(&connection->lease) &&
-	       epoll_ctl(connection->epoll_fd, EPOLL_CTL_ADD, connection->lease.fd, &readable) == 0 &&
-	       start_thread(&connection->reader, read_messages, connection);
+	if (!watch_open(&connection->watch, connection->fd))
+		return false;
+	lease_init(&connection->lease, &connection->watch);
+	if (start_thread(&connection->reader, read_messages, connection))
+		return true;
+	watch_close(&connection->watch);
+	return false;
 }
 
-static void close_descriptors(const struct connection *connection)
+static void close_descriptors(struct connection *connection)
 {
-	if (connection->epoll_fd >= 0)
-		close(connection->epoll_fd);
-	if (connection->lease.fd >= 0)
-		close(connection->lease.fd);
+	watch_close(&connection->watch);
 	close(connection->fd);
 }
 
@@ -301,8 +247,8 @@ static SaAisErrorT create_locked(struct connection **created, int64_t deadline_m
 
 	if (connection == NULL)
 		return SA_AIS_ERR_NO_MEMORY;
-	connecting_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	*connection = (struct connection){ .fd = connecting_fd, .epoll_fd = -1, .lease.fd = -1, .references = 1 };
+	connecting_fd = open_socket();
+	*connection = (struct connection){ .fd = connecting_fd, .references = 1 };
 	if (connection->fd < 0) {
 		free(connection);
 		return SA_AIS_ERR_NO_RESOURCES;
@@ -317,7 +263,7 @@ static SaAisErrorT create_locked(struct connection **created, int64_t deadline_m
 	if (rc == SA_AIS_OK) {
 		*created = current = connection;
 	} else {
-		close_descriptors(connection);
+		close(connection->fd);
 		free(connection);
 	}
 	return rc;
@@ -333,7 +279,7 @@ static struct connection *share_locked(struct connection *connection)
 static SaAisErrorT open_locked(struct connection **connection, int64_t deadline_ms)
 {
 	while (connecting_fd >= 0)
-		if (!wait_locked(&connected, deadline_ms))
+		if (!wait_for_condition(&connected, &state, deadline_ms))
 			return SA_AIS_ERR_TRY_AGAIN;
 	if (current == NULL || current->is_lost)
 		return create_locked(connection, deadline_ms);
@@ -375,7 +321,7 @@ struct connection *connection_share(struct connection *connection)
 bool connection_is_closed(const struct connection *connection)
 {
 	int cancellation = defer_cancellation();
-	bool is_closed = poll(&(struct pollfd){ .fd = connection->fd, .events = POLLRDHUP }, 1, 0) > 0;
+	bool is_closed = is_hung_up(connection->fd);
 
 	pthread_setcancelstate(cancellation, NULL);
 	return is_closed;
@@ -413,7 +359,7 @@ static bool send_locked(struct waiter *waiter)
 	struct connection *connection = waiter->call->connection;
 
 	while (waiter->phase == QUEUED && connection->is_sending)
-		if (!wait_locked(&waiter->changed, waiter->call->deadline_ms))
+		if (!wait_for_condition(&waiter->changed, &state, waiter->call->deadline_ms))
 			return false;
 	waiter->phase = SENDING;
 	connection->is_sending = true;
@@ -442,7 +388,7 @@ static bool exchange_locked(struct waiter *waiter)
 	if (is_in_time && !call->is_posted)
 		pthread_testcancel();
 	while (is_in_time && awaits_reply(call))
-		is_in_time = wait_locked(&waiter->changed, call->deadline_ms);
+		is_in_time = wait_for_condition(&waiter->changed, &state, call->deadline_ms);
 	return is_in_time;
 }
 
@@ -623,7 +569,7 @@ void session_release(struct session *session)
 		return;
 
 	int cancellation = defer_cancellation();
-	close(session->fd);
+	flag_close(&session->selection);
 	pushed_clear(&session->pushed);
 	connection_release(session->connection);
 	free(session);
@@ -635,9 +581,7 @@ void session_release(struct session *session)
 static void after_fork_in_child(void)
 {
 	for (struct session *session = sessions; session != NULL; session = session->next) {
-		if (session->fd >= 0)
-			close(session->fd);
-		session->fd = -1;
+		flag_close(&session->selection);
 		session->is_finalized = true;
 		session->references++;
 	}

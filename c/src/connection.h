@@ -5,6 +5,7 @@
 
 #include "pushed.h"
 #include "transport.h"
+#include "wakeup.h"
 
 /* The length of the longest callback structure, that of AMF. */
 #define CALLBACKS_MAX 7
@@ -18,8 +19,7 @@ struct session {
 	struct connection *connection;
 	any_callback callbacks[CALLBACKS_MAX];
 	/* The selection object. Readable while callbacks are pending, and once the session is finalized or lost. */
-	int fd;
-	bool is_readable;
+	struct flag selection;
 	/* The server has callbacks or an error for this session, or the connection is lost. */
 	_Atomic bool is_pending;
 	/* The server supports section 9 of docs/spec/sa-calls.md. */
@@ -43,8 +43,6 @@ struct session {
 /* Guards the lists and reference counts. It is never held while waiting, or by another thread across a fork. */
 void lock_state(void);
 void unlock_state(void);
-/* Disables the cancellation of this thread. Returns the state for pthread_setcancelstate to restore. */
-int defer_cancellation(void);
 
 /* These three take a reference. connection_open replaces a lost connection, and waits until the deadline, if that is
  * not 0, but at most 10 s. connection_choose gives a call the connection of its handle, even a lost one. */

@@ -1,5 +1,4 @@
 /* The EVS interface of corosync 1.x. Its error codes have the numbers of the SA Forum's. */
-#include <endian.h>
 
 #include <corosync/evs.h>
 
@@ -173,7 +172,7 @@ static cs_error_t post(struct session *session, const struct multicast *message)
 	struct call call;
 
 	post_begin(&call, session);
-	add_data(&call, &(uint32_t){ htole32(message->has_groups ? message->group_count : JOINED_GROUPS) }, 4);
+	add_data(&call, &(uint32_t){ to_le32(message->has_groups ? message->group_count : JOINED_GROUPS) }, 4);
 	add_data(&call, message->groups, message->group_count * sizeof(struct evs_group));
 	add_parts(&call, message);
 	return (cs_error_t)post_end(&call, session);

@@ -1,7 +1,6 @@
 /* saEvtEventPublish, which may be pipelined (docs/spec/sa-calls.md, section 10). */
 #include "evt-publish.h"
 
-#include <endian.h>
 #include <pthread.h>
 
 #include "evt.h"
@@ -74,7 +73,7 @@ static void update_window(const struct call *call, const struct plan *plan)
 static SaAisErrorT post(uint64_t handle, SaEvtEventHandleT event, SaEvtEventIdT id, const void *data, SaSizeT size)
 {
 	struct session *session = session_find(&evt_service, handle);
-	uint64_t fields[] = { htole64(event), htole64(id) };
+	uint64_t fields[] = { to_le64(event), to_le64(id) };
 	struct call call;
 
 	if (session == NULL)

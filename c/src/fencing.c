@@ -23,7 +23,12 @@ struct lock {
 typedef bool (*lock_query)(void);
 
 static struct lock *buckets[BUCKETS];
+#ifdef __APPLE__
+/* macOS knows a loaded library by its install name. */
+static const char *const LOCK_LIBRARIES[] = { "@rpath/libSaLck.3.dylib", "@rpath/libais.3.dylib" };
+#else
 static const char *const LOCK_LIBRARIES[] = { "libSaLck.so.3", "libais.so.3" };
+#endif
 static _Atomic lock_query queries[COUNT_OF(LOCK_LIBRARIES)];
 
 static struct lock **bucket_of(const SaNameT *resource)

@@ -1,9 +1,5 @@
 #include "lease.h"
 
-#include <sys/timerfd.h>
-
-#include "transport.h"
-
 /* A timer that is later than this shows that the process was paused, perhaps together with the server. */
 #define STALL_MS 250
 /* The time that the server then has to report. */
@@ -11,10 +7,9 @@
 /* Keeps the sums from overflowing. */
 #define TIME_MASK (INT64_MAX >> 8)
 
-bool lease_open(struct lease *lease)
+void lease_init(struct lease *lease, struct watch *watch)
 {
-	*lease = (struct lease){ .fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC), .offset_ms = INT64_MAX };
-	return lease->fd >= 0;
+	*lease = (struct lease){ .watch = watch, .offset_ms = INT64_MAX };
 }
 
 int64_t lease_end_in(struct lease *lease, const struct value *event)
@@ -30,11 +25,9 @@ int64_t lease_end_in(struct lease *lease, const struct value *event)
 
 void lease_set(struct lease *lease, int64_t end_ms)
 {
-	struct itimerspec time = { .it_value = { .tv_sec = end_ms / 1000, .tv_nsec = end_ms % 1000 * 1000000 } };
-
 	lease->end_ms = end_ms;
 	lease->is_in_grace = false;
-	timerfd_settime(lease->fd, TFD_TIMER_ABSTIME, &time, NULL);
+	watch_set_deadline(lease->watch, end_ms);
 }
 
 bool lease_check_expired(struct lease *lease)

@@ -4,17 +4,18 @@
 #define LEASE_H
 
 #include "message.h"
+#include "wakeup.h"
 
 struct lease {
-	/* A timerfd, which is readable from the end of the lease. */
-	int fd;
+	/* Wakes the reader thread at the end of the lease. */
+	struct watch *watch;
 	int64_t end_ms;
 	bool is_in_grace;
 	/* This clock minus the server's, from the event that was read soonest. */
 	int64_t offset_ms;
 };
 
-bool lease_open(struct lease *lease);
+void lease_init(struct lease *lease, struct watch *watch);
 /* The end that an event reports, on this clock. An end of 0 means that no lock is held. */
 int64_t lease_end_in(struct lease *lease, const struct value *event);
 void lease_set(struct lease *lease, int64_t end_ms);

@@ -165,11 +165,6 @@ static bool parse_value(struct parser *parser, struct value *value, int depth)
 	return take(parser, "false") || take(parser, "null") || parse_number(parser, &value->integer);
 }
 
-uint32_t read_u32(const uint8_t *bytes)
-{
-	return bytes[0] | bytes[1] << 8 | bytes[2] << 16 | (uint32_t)bytes[3] << 24;
-}
-
 bool message_decode(struct message *message, uint8_t *frame, size_t size)
 {
 	*message = (struct message){ frame, calloc(1, sizeof(struct value)) };

@@ -9,10 +9,12 @@
 
 #include <corosync/saAis.h>
 
+#include "bytes.h"
+#include "system.h"
+
 #define MESSAGE_TAG 64
 /* The tag and the length of the text. */
 #define MESSAGE_HEADER_BYTES 8
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
 /* A value has an integer, bytes or children. Booleans are integers, and strings are bytes. */
 struct value {
@@ -34,7 +36,6 @@ struct message {
 /* Takes ownership of an allocated frame without its length. Call message_free even if this returns false. */
 bool message_decode(struct message *message, uint8_t *frame, size_t size);
 void message_free(struct message *message);
-uint32_t read_u32(const uint8_t *bytes);
 
 const struct value *field(const struct value *object, const char *key);
 const struct value *item(const struct value *array, size_t index);

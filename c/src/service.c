@@ -1,12 +1,10 @@
 #include "service.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "fencing.h"
@@ -155,12 +153,11 @@ static SaAisErrorT initialize(const struct service *service, uint64_t *handle, c
 	if (session == NULL)
 		return SA_AIS_ERR_NO_MEMORY;
 	session->service = service;
-	session->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 
-	SaAisErrorT rc = session->fd < 0 ? SA_AIS_ERR_NO_RESOURCES : open_session(session, callbacks, version);
+	bool is_open = flag_open(&session->selection);
+	SaAisErrorT rc = is_open ? open_session(session, callbacks, version) : SA_AIS_ERR_NO_RESOURCES;
 	if (rc != SA_AIS_OK) {
-		if (session->fd >= 0)
-			close(session->fd);
+		flag_close(&session->selection);
 		free(session);
 		return rc;
 	}
@@ -195,7 +192,7 @@ SaAisErrorT service_select(const struct service *service, uint64_t handle, SaSel
 	struct session *session = session_find(service, handle);
 	if (session == NULL)
 		return SA_AIS_ERR_BAD_HANDLE;
-	*fd = session->fd;
+	*fd = session->selection.fd;
 	session_release(session);
 	return SA_AIS_OK;
 }
@@ -304,7 +301,7 @@ static SaAisErrorT dispatch_until_done(struct dispatch *dispatch)
 	SaAisErrorT rc = SA_AIS_OK;
 
 	while (rc == SA_AIS_OK && !dispatch->is_done && !session->is_finalized)
-		rc = !dispatch->waits || wait_until_readable(session->fd) ? step(dispatch) : SA_AIS_ERR_LIBRARY;
+		rc = !dispatch->waits || wait_until_readable(session->selection.fd) ? step(dispatch) : SA_AIS_ERR_LIBRARY;
 	return session->is_finalized ? SA_AIS_OK : rc;
 }
 
@@ -361,7 +358,7 @@ SaAisErrorT service_finalize(const struct service *service, uint64_t handle)
 void post_begin(struct call *call, const struct session *session)
 {
 	*call = (struct call){ .rc = SA_AIS_OK, .is_watched = true, .connection = connection_share(session->connection) };
-	add_data(call, &(uint64_t){ htole64(session->handle) }, 8);
+	add_data(call, &(uint64_t){ to_le64(session->handle) }, 8);
 }
 
 SaAisErrorT post_end(struct call *call, struct session *session)

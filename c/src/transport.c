@@ -1,33 +1,15 @@
 #include "transport.h"
 
-#include <endian.h>
 #include <errno.h>
-#include <poll.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/un.h>
-#include <time.h>
-#include <unistd.h>
 
 #define POST_TAG 65
 #define REPLY_BYTES_MAX (1u << 30)
 
 static const char GREETING[] = "\x12\0\0\0\x01\0\0\0\x01\0\0\0\x06\0\0\0?calls";
-
-/* Programs retry in a loop, so a hint that repeats the previous one is not printed. */
-static void hint(const char *text)
-{
-	static atomic_uint previous;
-	unsigned hash = 1;
-
-	for (const char *at = text; *at != 0; at++)
-		hash = hash * 31 + *at;
-	if (atomic_exchange(&previous, hash) != hash)
-		fprintf(stderr, "corosync: %s\n", text);
-}
 
 void hint_error(const struct value *error)
 {
@@ -39,67 +21,12 @@ void hint_error(const struct value *error)
 	hint(text);
 }
 
-int64_t monotonic_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
-bool wait_for(int fd, short events, int64_t deadline_ms)
-{
-	int64_t left_ms = deadline_ms == 0 ? INT32_MAX : deadline_ms - monotonic_ms();
-
-	if (left_ms > 0)
-		poll(&(struct pollfd){ .fd = fd, .events = events }, 1, left_ms < INT32_MAX ? left_ms : INT32_MAX);
-	return left_ms > 0;
-}
-
-/* Skips the first `total` bytes, and adds those that it sends. Returns 0, or a value of errno. */
-static int send_all(int fd, struct iovec *parts, size_t count, size_t *total, int64_t deadline_ms)
-{
-	for (size_t skipped = *total;; *total += skipped) {
-		for (; count > 0 && skipped >= parts->iov_len; parts++, count--)
-			skipped -= parts->iov_len;
-		if (count == 0)
-			return 0;
-		*parts = (struct iovec){ (char *)parts->iov_base + skipped, parts->iov_len - skipped };
-
-		struct msghdr message = { .msg_iov = parts, .msg_iovlen = count };
-		ssize_t sent = sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
-		if (sent < 0 && errno != EINTR && errno != EAGAIN)
-			return errno;
-		if (sent < 0 && !wait_for(fd, POLLOUT, deadline_ms))
-			return ETIMEDOUT;
-		skipped = sent < 0 ? 0 : sent;
-	}
-}
-
-/* Like send_all. */
-static int receive_all(int fd, uint8_t *bytes, size_t size, size_t *total, int64_t deadline_ms)
-{
-	while (*total < size) {
-		ssize_t received = recv(fd, bytes + *total, size - *total, MSG_DONTWAIT);
-
-		if (received > 0)
-			*total += received;
-		else if (received == 0)
-			return ECONNRESET;
-		else if (errno != EINTR && errno != EAGAIN)
-			return errno;
-		else if (!wait_for(fd, POLLIN, deadline_ms))
-			return ETIMEDOUT;
-	}
-	return 0;
-}
-
 bool transport_send(int fd, struct call *call, size_t *sent)
 {
 	const struct buffer *text = &call->text, *data = &call->data;
 	bool has_text = text->size > 0;
 	uint32_t header_size = has_text ? MESSAGE_HEADER_BYTES : 4, size = header_size + text->size + data->size;
-	uint32_t header[] = { htole32(size), htole32(has_text ? MESSAGE_TAG : POST_TAG), htole32(text->size) };
+	uint32_t header[] = { to_le32(size), to_le32(has_text ? MESSAGE_TAG : POST_TAG), to_le32(text->size) };
 	struct iovec parts[] = { { header, 4 + header_size }, { text->bytes, text->size }, { data->bytes, data->size } };
 	int error = send_all(fd, parts, COUNT_OF(parts), sent, call->deadline_ms);
 
@@ -129,50 +56,27 @@ int transport_receive(int fd, struct partial_frame *partial, struct message *mes
 	return error;
 }
 
-/* The same path as in the Node.js library, which escapes the prefix like a part of a URL. */
+/* The same path as in the Node.js library. */
 static void find_path(char *path, size_t capacity)
 {
-	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.!~*'()";
-	const char *given = secure_getenv("COROSYNC_SERVICES_SOCKET"), *prefix = secure_getenv("COROSYNC_IPC_PREFIX");
-	char escaped[128] = "";
+	const char *given = trusted_getenv("COROSYNC_SERVICES_SOCKET");
+	char suffix[128];
 
-	for (size_t size = 0; prefix != NULL && *prefix != 0 && size + 4 < sizeof(escaped); prefix++)
-		size += snprintf(escaped + size, 4, strchr(plain, *prefix) ? "%c" : "%%%02X", (uint8_t)*prefix);
+	get_instance_suffix(suffix, sizeof(suffix));
 	if (given != NULL)
 		snprintf(path, capacity, "%s", given);
 	else
-		snprintf(path, capacity, "/run/corosync-services%s%s.sock", *escaped != 0 ? "-" : "", escaped);
+		snprintf(path, capacity, RUN_DIRECTORY "/corosync-services%s.sock", suffix);
 }
 
-/* Waits while the server's backlog is full. Like the next function, returns 0 or a value of errno. */
-static int connect_until(int fd, const struct sockaddr_un *address, int64_t deadline_ms)
-{
-	for (int64_t left_ms; (left_ms = deadline_ms - monotonic_ms()) > 0;) {
-		struct timeval timeout = { left_ms / 1000, left_ms % 1000 * 1000 };
-
-		setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
-		if (connect(fd, (const struct sockaddr *)address, sizeof(*address)) == 0)
-			return 0;
-		if (errno != EINTR && errno != EAGAIN)
-			return errno;
-	}
-	return ETIMEDOUT;
-}
-
+/* Returns 0, or a value of errno. */
 static int greet(int fd, const char *path, int64_t deadline_ms)
 {
-	struct sockaddr_un address = { .sun_family = AF_UNIX };
 	struct iovec greeting = { (void *)GREETING, sizeof(GREETING) - 1 };
 	struct partial_frame partial = { 0 };
 	struct message hello;
 
-	if (*path == 0)
-		return ENOENT;
-	if (strlen(path) >= sizeof(address.sun_path))
-		return ENAMETOOLONG;
-	strcpy(address.sun_path, path);
-
-	int error = connect_until(fd, &address, deadline_ms);
+	int error = connect_until(fd, path, deadline_ms);
 	if (error == 0)
 		error = send_all(fd, &greeting, 1, &(size_t){ 0 }, deadline_ms);
 	if (error != 0)

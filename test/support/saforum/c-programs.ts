@@ -21,9 +21,10 @@ export class CLibraries {
     this.#flags = flags
   }
 
-  async install(): Promise<this> {
+  /** Installs the SA Forum libraries with EVS, or those on the daemon's stream socket. */
+  async install(family: 'sa' | 'ipc' = 'sa'): Promise<this> {
     const variables = [`BUILD=${this.#prefix}/build`, `PREFIX=${this.#prefix}`, `CFLAGS=${this.#flags.join(' ')}`]
-    await run('make', ['-j2', '-C', 'c', 'install', ...variables], { cwd: ROOT })
+    await run('make', ['-j2', '-C', 'c', `install-${family}`, ...variables], { cwd: ROOT })
     return this
   }
 
@@ -31,8 +32,18 @@ export class CLibraries {
   get internals(): readonly string[] {
     return ['src', 'generated'].flatMap(name => {
       const folder = join(this.#prefix, 'build', name)
-      return [`-Ic/${name}`, ...readdirSync(folder).map(file => join(folder, file))]
+      const objects = readdirSync(folder).filter(file => file.endsWith('.o'))
+      return [`-Ic/${name}`, ...objects.map(file => join(folder, file))]
     })
+  }
+
+  /** The compiler's arguments for libraries on the stream socket, such as `cpg`. */
+  async flagsOf(...names: readonly string[]): Promise<readonly string[]> {
+    const env = { ...process.env, PKG_CONFIG_PATH: join(this.#prefix, 'lib/pkgconfig') }
+    const { stdout } = await run('pkg-config', ['--cflags', '--libs', ...names.map(name => `corosync-ts-${name}`)], {
+      env,
+    })
+    return stdout.trim().split(' ')
   }
 
   /** `source` is relative to the repository. Returns the path of the program. */
