@@ -18,7 +18,7 @@ SYSTEM := $(shell uname -s)
 PRIVATE := corosync-ts
 IPC_LIBRARIES := $(foreach name,cpg quorum votequorum confdb sam,$(if $(wildcard src/ipc/$(name).c),$(name)))
 IPC_HEADERS := $(wildcard include/$(PRIVATE)/corosync/*.h)
-IPC_COMMON := $(patsubst %,$(BUILD)/src/%.o,system ipc/client ipc/events ipc/handshake)
+IPC_COMMON := $(patsubst %,$(BUILD)/src/%.o,system ipc/client ipc/events ipc/handshake ipc/requests)
 uses_sam := quorum
 
 HEADERS := $(wildcard include/corosync/*.h)

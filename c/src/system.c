@@ -48,16 +48,6 @@ const char *trusted_getenv(const char *name)
 #endif
 }
 
-void get_instance_suffix(char *suffix, size_t capacity)
-{
-	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.!~*'()";
-	const char *prefix = trusted_getenv("COROSYNC_IPC_PREFIX");
-	size_t size = snprintf(suffix, capacity, "%s", prefix != NULL && *prefix != 0 ? "-" : "");
-
-	for (; prefix != NULL && *prefix != 0 && size + 4 < capacity; prefix++)
-		size += snprintf(suffix + size, 4, strchr(plain, *prefix) ? "%c" : "%%%02X", (uint8_t)*prefix);
-}
-
 int64_t monotonic_ms(void)
 {
 	struct timespec now;

@@ -26,8 +26,6 @@
 void hint(const char *text);
 /* Returns NULL in a set-user-ID or set-group-ID program. */
 const char *trusted_getenv(const char *name);
-/* What COROSYNC_IPC_PREFIX adds to a file name: nothing, or a dash and the prefix, escaped like a part of a URL. */
-void get_instance_suffix(char *suffix, size_t capacity);
 int64_t monotonic_ms(void);
 struct timespec to_timespec(int64_t ms);
 

@@ -56,17 +56,19 @@ int transport_receive(int fd, struct partial_frame *partial, struct message *mes
 	return error;
 }
 
-/* The same path as in the Node.js library. */
+/* The same path as in the Node.js library, which escapes the prefix like a part of a URL. */
 static void find_path(char *path, size_t capacity)
 {
-	const char *given = trusted_getenv("COROSYNC_SERVICES_SOCKET");
-	char suffix[128];
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.!~*'()";
+	const char *given = trusted_getenv("COROSYNC_SERVICES_SOCKET"), *prefix = trusted_getenv("COROSYNC_IPC_PREFIX");
+	char escaped[128] = "";
 
-	get_instance_suffix(suffix, sizeof(suffix));
+	for (size_t size = 0; prefix != NULL && *prefix != 0 && size + 4 < sizeof(escaped); prefix++)
+		size += snprintf(escaped + size, 4, strchr(plain, *prefix) ? "%c" : "%%%02X", (uint8_t)*prefix);
 	if (given != NULL)
 		snprintf(path, capacity, "%s", given);
 	else
-		snprintf(path, capacity, RUN_DIRECTORY "/corosync-services%s.sock", suffix);
+		snprintf(path, capacity, RUN_DIRECTORY "/corosync-services%s%s.sock", *escaped != 0 ? "-" : "", escaped);
 }
 
 /* Returns 0, or a value of errno. */
