@@ -4,6 +4,7 @@
 
 import { closeSync, openSync } from 'node:fs'
 import { type ConfigurationSource, configurationSource } from '../daemon/configuration-source.js'
+import { withEngineLimits } from '../daemon/engine-limits.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import {
   effectiveTable,
@@ -64,10 +65,11 @@ export function testConfiguration(options: TestOptions): number {
   const invalid = statusListen && whyCredentialsInvalid(statusListen)
   const credentials = invalid === undefined ? [] : [{ message: `The status server cannot start: ${invalid}` }]
   const compression = compressionWarnings(result.configuration.knet?.compression?.model)
+  const limited = withEngineLimits(result.configuration, options.environment)
   const configuration = withHostCrypto({
-    ...result.configuration,
-    warnings: [...result.configuration.warnings, ...votes.warnings, ...unusedKey, ...credentials, ...compression],
-    refusals: [...result.configuration.refusals, ...votes.refusals],
+    ...limited,
+    warnings: [...limited.warnings, ...votes.warnings, ...unusedKey, ...credentials, ...compression],
+    refusals: [...limited.refusals, ...votes.refusals],
   })
   if (options.verbose) {
     const { effective } = configuration

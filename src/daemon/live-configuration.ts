@@ -17,6 +17,7 @@ import type { LogFilterState } from '../runtime/log/filter.js'
 import type { Logger } from '../runtime/log/logger.js'
 import { LogFileError } from '../runtime/log/targets.js'
 import { configurationSource } from './configuration-source.js'
+import { engineRefusals, withEngineLimits } from './engine-limits.js'
 
 export interface LiveConfigurationOptions {
   /** The configuration that was loaded when the daemon started. */
@@ -63,8 +64,12 @@ export class LiveConfiguration {
     }
     const votes = votesProblem(reread.configuration)
     if (votes !== undefined) return { kind: 'invalid', problem: `Configuration is not valid: ${votes}` }
+    const [refusal] = engineRefusals(reread.configuration, environment)
+    if (refusal !== undefined) return { kind: 'invalid', problem: refusal.message }
     // Omit the warnings about knet keys, because the knet transport logs them when it applies the values.
-    const { warnings } = withHostCrypto(reread.configuration)
+    const { warnings } = withHostCrypto(
+      withEngineLimits({ ...reread.configuration, scheduling: start.scheduling }, environment),
+    )
     this.#warn(warnings.flatMap(({ key, message }) => (key?.startsWith('totem.knet_') ? [] : [message])))
     return {
       kind: 'valid',

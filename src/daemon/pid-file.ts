@@ -10,7 +10,7 @@ const PID_FILE_MODE = 0o640
  * Takes a write lock on the whole file without waiting: false when another process holds it. Throws for any other
  * reason.
  */
-export type LockFunction = (fd: number) => boolean
+export type LockFunction = (fd: number) => boolean | Promise<boolean>
 
 export type PidFileResult =
   | { readonly kind: 'held'; readonly file: PidFile }
@@ -27,16 +27,18 @@ export class PidFile {
     this.#fd = fd
   }
 
-  static acquire(path: string, pid: number, lock: LockFunction): PidFileResult {
+  /** `lockFlags`: the flags with which `open` itself locks the file. */
+  static async acquire(path: string, pid: number, lock: LockFunction, lockFlags = 0): Promise<PidFileResult> {
     let fd: number
     try {
-      fd = openSync(path, constants.O_WRONLY | constants.O_CREAT, PID_FILE_MODE)
+      fd = openSync(path, constants.O_WRONLY | constants.O_CREAT | lockFlags, PID_FILE_MODE)
     } catch (error) {
+      if (asSystemError(error).code === 'EAGAIN') return { kind: 'taken' }
       const denied = ['EACCES', 'EPERM', 'EROFS'].includes(asSystemError(error).code)
       return { kind: denied ? 'denied' : 'failed', reason: errorText(error) }
     }
     try {
-      if (!lock(fd)) {
+      if (!(await lock(fd))) {
         closeSync(fd)
         return { kind: 'taken' }
       }

@@ -154,7 +154,7 @@ export class ServicePrograms {
 
   #startChild(name: string, program: string): void {
     const { logger } = this.#options
-    const file = this.#find(program)
+    const file = findProgram(program, this.#options.path)
     if (file === undefined) {
       logger.log('error', 'MAIN', `service ${name}: ${program} is not installed on this host and is not started.`)
       return
@@ -179,11 +179,14 @@ export class ServicePrograms {
     this.#options.logger.log(this.#stopping ? 'notice' : 'error', 'MAIN', `${program} ${how}`)
     if (!this.running) this.#allEnded()
   }
+}
 
-  #find(program: string): string | undefined {
-    const directories = this.#options.path.split(delimiter)
-    return directories.map(directory => join(directory, program)).find(isExecutable)
-  }
+/** `path` has the format of PATH. */
+export function findProgram(program: string, path: string): string | undefined {
+  return path
+    .split(delimiter)
+    .map(directory => join(directory, program))
+    .find(isExecutable)
 }
 
 function isExecutable(file: string): boolean {

@@ -7,10 +7,9 @@ import { hostname } from 'node:os'
 import { isAbsolute, join, resolve } from 'node:path'
 import { isBusGuardAllowed } from '../base/sys/bus-guard.js'
 import { diskThreads } from '../base/sys/disk-threads.js'
+import { isPortableEngine } from '../base/sys/engine-choice.js'
 import { isJitless } from '../base/sys/jit.js'
-import { native } from '../base/sys/native.js'
-import { lockFile, setThreadName } from '../base/sys/thread.js'
-import { openUnixDatagrams } from '../base/sys/unix-datagram.js'
+import { setThreadName } from '../base/sys/thread.js'
 import { PACKAGE_VERSION } from '../base/version.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import {
@@ -35,7 +34,7 @@ import { loadWithOwnAddress } from '../runtime/executive/own-address.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import type { LogFilterState } from '../runtime/log/filter.js'
 import { Logger } from '../runtime/log/logger.js'
-import { SYSLOG_SOCKET } from '../runtime/log/targets.js'
+import { openSystemLog } from '../runtime/log/system-log.js'
 import { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { TraceFile } from '../runtime/recorder/trace-file.js'
 import { AvailabilityAgent } from './availability-agent.js'
@@ -43,10 +42,12 @@ import { startInBackground } from './background.js'
 import { CodeLock } from './code-lock.js'
 import { type ConfigurationSource, configurationSource } from './configuration-source.js'
 import { Daemon, type DaemonParts, exitWithStatus } from './daemon.js'
+import { withEngineLimits } from './engine-limits.js'
 import { absoluteLogFiles, LiveConfiguration, mapRules } from './live-configuration.js'
 import { watchMarker } from './marker-watch.js'
 import type { DaemonOptions } from './options.js'
-import { PidFile } from './pid-file.js'
+import type { PidFile } from './pid-file.js'
+import { lockPidFile } from './pid-lock.js'
 import { ServerProcess } from './server-process.js'
 import { ServiceManager } from './service-manager.js'
 import { programPath, ServicePrograms, together } from './service-programs.js'
@@ -80,7 +81,7 @@ export async function start({
   const logger = new Logger({
     speaker: { pid: process.pid, host: hostname() },
     now: Date.now,
-    openSyslog: () => openUnixDatagrams(SYSLOG_SOCKET),
+    openSyslog: () => openSystemLog(programPath(environment.PATH)),
   })
   process.on('exit', () => logger.close())
   // Paths on the command line and log file paths are relative to the startup directory, so record it before the daemon
@@ -98,11 +99,8 @@ export async function start({
   const loaded = await loadWithOwnAddress(() => load(source, here, warn), warn)
   if (!loaded.ok) return refuseFile(loaded, directory, logger)
   const logging = absoluteLogFiles(loaded.configuration.logging, directory)
-  const configuration = withHostCrypto({
-    ...loaded.configuration,
-    logging,
-    scheduling: scheduling(loaded.configuration, options),
-  })
+  const wanted = { ...loaded.configuration, logging, scheduling: scheduling(loaded.configuration, options) }
+  const configuration = withHostCrypto(withEngineLimits(wanted, environment))
   const recordFile = options.recordFile === undefined ? undefined : resolve(directory, options.recordFile)
   const blocker = findBlocker(configuration, options, recordFile)
 
@@ -115,15 +113,21 @@ export async function start({
     for (const line of blocker.lines) logger.log('error', 'MAIN', line)
     exitWithStatus(blocker.exitCode, logger)
   }
-  if (isJitless() && !isBusGuardAllowed()) logger.log('warning', 'MAIN', NO_BUS_GUARD)
+  const isNative = !isPortableEngine()
+  if (isNative && isJitless() && !isBusGuardAllowed()) logger.log('warning', 'MAIN', NO_BUS_GUARD)
   if (leavesTerminal) return goOnInBackground(foregroundArguments, directory, logger)
 
-  setThreadName(PROCESS_NAME)
+  if (isNative) setThreadName(PROCESS_NAME)
+  else process.title = PROCESS_NAME
   const servicesFolder = configuredFolderIn(configuration.stateDir, configuration)
   // The daemon only reads the marker, and shares its thread pool with no application.
   diskThreads.isEnabled = false
   const hostReport = hostReportOf(await readMarker(servicesFolder))
-  const pidFile = takePidFile(options.lockFile && resolve(directory, options.lockFile), configuration.stateDir, logger)
+  const pidFile = await takePidFile(
+    options.lockFile && resolve(directory, options.lockFile),
+    configuration.stateDir,
+    logger,
+  )
   const recording = recordFile === undefined ? undefined : record(recordFile, configuration.nodeId, logger)
   const configFile = resolve(directory, path)
   const { services, availability, ipcPrefix } = configuration
@@ -146,16 +150,16 @@ export async function start({
       watchMarker(servicesFolder, text => executive.reportHost?.(text))
       return executive
     },
-    codeLock: new CodeLock((...line) => logger.log(...line)),
+    ...(isNative && { codeLock: new CodeLock((...line) => logger.log(...line)) }),
     serviceManager: new ServiceManager(environment, process.pid),
   }).run()
 }
 
 /** The executive's setup. Unlike an embedded node, the daemon uses realtime scheduling and serves local clients. */
 function setupOf(configuration: Configuration, filter: LogFilterState): ExecutiveSetup {
-  const { stateDir, scheduling, ipcPrefix: prefix } = configuration
+  const { stateDir, scheduling, ipcPrefix: prefix, ipcGid: gid } = configuration
   const transport = configuration.ipcType === 'socket' ? 'socket' : 'shm'
-  return executiveSetup(configuration, filter, { stateDir, scheduling, ipc: { transport, prefix } })
+  return executiveSetup(configuration, filter, { stateDir, scheduling, ipc: { transport, prefix, gid } })
 }
 
 /** Loads the HTTP server only if it is configured. */
@@ -264,15 +268,6 @@ function findBlocker(
       return { exitCode: ExitCode.RECORDING, lines: [`Cannot record to ${recordFile}. ${errorText(error)}.`] }
     }
   }
-  try {
-    native()
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error)
-    return {
-      exitCode: ExitCode.FATAL,
-      lines: [`The native binding to the C library does not work on this host: ${reason}`],
-    }
-  }
   return undefined
 }
 
@@ -324,13 +319,13 @@ function goOnInBackground(args: readonly string[], directory: string, logger: Lo
 }
 
 /** Acquires the lock file. A non-root user who cannot write to the default location gets one in the state directory. */
-function takePidFile(chosen: string | undefined, stateDirectory: string, logger: Logger): PidFile {
+async function takePidFile(chosen: string | undefined, stateDirectory: string, logger: Logger): Promise<PidFile> {
   const path = chosen ?? DEFAULT_LOCK_FILE
-  let result = PidFile.acquire(path, process.pid, lockFile)
+  let result = await lockPidFile(path)
   if (result.kind === 'denied' && chosen === undefined && process.geteuid?.() !== 0) {
     const own = join(stateDirectory, 'corosync.pid')
     logger.log('notice', 'MAIN', `Cannot create lock file ${path}: ${result.reason}. Using ${own} instead.`)
-    result = PidFile.acquire(own, process.pid, lockFile)
+    result = await lockPidFile(own)
   }
   switch (result.kind) {
     case 'held':

@@ -76,7 +76,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                              library/replication library/membership testing`,
   'daemon':                 `engine/config engine/services runtime/log runtime/recorder runtime/observe
                              runtime/executive library/daemon-ipc library/coordination library/health
-                             library/availability`,
+                             library/replication library/availability`,
   'cli':                    `engine/totem engine/config engine/services runtime/log runtime/recorder runtime/observe
                              runtime/executive library/core library/daemon-ipc library/coordination library/health
                              library/availability library/call-protocol library/replication library/network-client

@@ -3,6 +3,7 @@
 
 import { closeSync, openSync, readSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { isPortableEngine, whyPortableEngine } from './engine-choice.js'
 
 /** The bytes read from the Node.js executable to find the dynamic loader's path, which follows the program headers. */
 const HEADERS_BYTES = 4096
@@ -37,6 +38,7 @@ function usualBinary(load: NodeJS.Require): unknown {
 
 /** Loads koffi. Throws if it is missing or does not work. */
 export function loadKoffi(): unknown {
+  if (isPortableEngine()) throw new Error(`native code is not used, because ${whyPortableEngine()}`)
   // A CommonJS bundle has no `import.meta.url`, but has `__filename`.
   const load = createRequire(import.meta.url ?? __filename)
   return usualBinary(load) ?? load('koffi')

@@ -3,6 +3,7 @@
 // ordinary. Pointers are numbers (every user-space address fits a double) or, where koffi wants them, bigints that were
 // made once. Nothing here is allocated per call.
 
+import { isPortableEngine } from './engine-choice.js'
 import { SysError } from './errno.js'
 import { loadKoffi } from './koffi.js'
 
@@ -271,7 +272,8 @@ export class NativeMemory {
     this.bytes = new Uint8Array(buffer)
     this.view = new DataView(buffer)
     this.words = new Uint32Array(buffer)
-    this.pointer = library().address(this.bytes)
+    // The portable engine uses only the bytes, and cannot make a native call.
+    this.pointer = isPortableEngine() ? 0n : library().address(this.bytes)
     this.address = Number(this.pointer)
   }
 

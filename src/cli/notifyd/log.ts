@@ -1,9 +1,9 @@
 // The log of corosync-notifyd: the system's log and, if requested, the terminal. Each line names its level.
 
 import type { LogLevel } from '../../base/log-types.js'
-import { openUnixDatagrams } from '../../base/sys/unix-datagram.js'
 import { cutLine, printable, syslogEnvelope } from '../../runtime/log/format.js'
-import { SYSLOG_SOCKET, Syslog } from '../../runtime/log/targets.js'
+import { openSystemLog } from '../../runtime/log/system-log.js'
+import { Syslog } from '../../runtime/log/targets.js'
 
 const PROGRAM = 'notifyd'
 
@@ -20,7 +20,7 @@ export class NotifydLog {
     const line = cutLine(`[${level}] ${printable(text)}`)
     this.#print?.(line)
     if (this.#syslog === undefined) {
-      const port = openUnixDatagrams(SYSLOG_SOCKET)
+      const port = openSystemLog()
       if (port === undefined) return
       this.#syslog = new Syslog(port)
     }

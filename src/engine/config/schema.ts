@@ -295,6 +295,7 @@ export const SCHEMA: readonly KeySchema[] = [
   // --- system
   key('system.qb_ipc_type', 'str', '3', 'native', 'refused', 'honour', 'IPC type for client programs: shared memory (shm) or sockets (socket). native means shm.', { ro: true, words: parserWords('Invalid system.qb_ipc_type', 'native', 'shm', 'socket') }),
   key('system.ipc_prefix', 'str', 'project', '', 'refused', 'honour', 'Prefix of the IPC names of the services (cmap, cpg, ...). It lets several daemons run on one host or in one network namespace. If unset, the environment variable COROSYNC_IPC_PREFIX is used.', RO),
+  key('system.ipc_group', 'str', 'project', '', 'refused', 'honour', 'Name or number of a group whose members may connect to a daemon on the portable engine, where uidgid does not apply. They get full control of the cluster.', RO),
   key('system.sched_rr', 'str', '3', 'yes', 'refused', 'honour', 'Run the ring thread with realtime scheduling.', { ro: true, words: parserWords('Invalid system.sched_rr value', 'yes', 'no') }),
   key('system.priority', 'str', '3', '0', 'refused', 'honour', 'Nice value if realtime scheduling is off: a number, max or min.', RO),
   key('system.move_to_root_cgroup', 'str', '3', 'auto', 'refused', 'honour', 'Move the daemon to the root control group, which may allow realtime scheduling.', { ro: true, words: parserWords('Invalid system.move_to_root_cgroup', 'yes', 'no', 'auto') }),

@@ -266,6 +266,8 @@ export interface Configuration {
   readonly ipcType: 'native' | 'shm' | 'socket'
   /** The prefix of the services' IPC socket names. */
   readonly ipcPrefix: string
+  /** The id of system.ipc_group. */
+  readonly ipcGid?: number
   readonly logging: LoggingConfiguration
   readonly quorumProvider?: string
   readonly services: readonly ServiceDeclaration[]

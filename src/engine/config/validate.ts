@@ -18,7 +18,7 @@ import { errorText } from './errors.js'
 import { ExitCode } from './exit-codes.js'
 import { checkIba } from './iba.js'
 import { isLoopback, parseIp } from './ip.js'
-import { schemaOf } from './keys.js'
+import { integer, schemaOf } from './keys.js'
 import { membersOn, readKnet, runnableLinks } from './knet.js'
 import { readLegacy } from './legacy.js'
 import { countVotesForPacemaker } from './legacy-quorum.js'
@@ -43,6 +43,8 @@ import { chooseWire } from './wire-choice.js'
 const LINK_MODE_MAX = 63
 /** The maximum IPC prefix length. A Unix socket name has at most 106 characters, and service names are short. */
 const IPC_PREFIX_MAX = 64
+/** The next number means "no group" to chown. */
+const GID_MAX = 0xfffffffe
 
 export function validate(
   settings: Settings,
@@ -164,6 +166,7 @@ export function validate(
     },
     ipcType,
     ipcPrefix,
+    ...ipcGroup(settings, options),
     logging,
     ...(quorumProvider === undefined ? {} : { quorumProvider }),
     services: settings.legacy ? state.services : [],
@@ -209,6 +212,15 @@ function readIpcPrefix(settings: Settings, environment: LoadOptions['environment
     )
   }
   return prefix
+}
+
+function ipcGroup(settings: Settings, { host }: LoadOptions): Pick<Configuration, 'ipcGid'> {
+  const key = 'system.ipc_group'
+  const group = settings.given(key)
+  if (!group) return {}
+  const ipcGid = integer(group, 0, GID_MAX) ?? host.groupId(group)
+  if (ipcGid !== undefined) return { ipcGid }
+  return settings.fail(key, `${key}: this host has no group '${group}'`, 'create the group, or give its number')
 }
 
 function readTransport(settings: Settings): Transport {

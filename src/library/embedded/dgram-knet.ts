@@ -4,9 +4,8 @@
 
 import { DATAGRAM_SIZE_MAX } from '../../base/sys/datagrams.js'
 import { SOCKADDR_SIZE } from '../../base/sys/sockaddr.js'
-import { isLoopback, parseIp } from '../../engine/config/ip.js'
+import { parseIp } from '../../engine/config/ip.js'
 import { KnetEndpoint } from '../../engine/knet/endpoint.js'
-import { ipOverhead } from '../../engine/knet/mtu.js'
 import type { KnetPath, PacketCompression, PacketSecurity, ProbeResult, SentKind } from '../../engine/knet/types.js'
 import type { LinkStatusSource } from '../../engine/services/cfg/types.js'
 import type { StatsMap } from '../../engine/services/cmap/stats-map.js'
@@ -18,18 +17,10 @@ import { KnetStatus } from '../../runtime/executive/transport/knet-status.js'
 import type { ListedRefusal, MeasuredLink, TransportTuning } from '../../runtime/executive/transport/transport.js'
 import { TransportError } from '../../runtime/net/driver.js'
 import { KNET_PATHS_MAX, KnetPaths, type LocalLink } from '../../runtime/net/knet-paths.js'
+import { assumedMtu } from '../../runtime/net/portable/dgram.js'
 import { type KnetTransportConfig, knetSettings, type TransportMember } from '../../runtime/net/transport.js'
 import { LinkSockets } from './dgram-links.js'
 import type { DgramEnvironment, DgramTransport } from './dgram-transport.js'
-
-/**
- * The largest IP packet that path MTU discovery tries. node:dgram cannot forbid IP fragmentation, so a larger probe
- * would pass in fragments. This size fits the usual tunnels of cloud and container networks. totem.knet_mtu overrides
- * it.
- */
-export const NETWORK_MTU_MAX = 1400
-/** The same on loopback. By default, macOS and BSD send datagrams of at most 9216 bytes. */
-export const LOOPBACK_MTU_MAX = 9000
 
 export class DgramKnet implements DgramTransport {
   readonly cutsAreMutual = true
@@ -187,9 +178,9 @@ export class DgramKnet implements DgramTransport {
   }
 
   #probe(length: number, path: number): ProbeResult {
-    const { link, address, family } = this.#routes.get(path)!
-    const limit = isLoopback(parseIp(address)!) ? LOOPBACK_MTU_MAX : NETWORK_MTU_MAX
-    if (length + ipOverhead(family) > limit) return limit
+    const { link, address } = this.#routes.get(path)!
+    const mtu = assumedMtu(parseIp(address)!, length)
+    if (mtu > 0) return mtu
     if (this.#sockets.of(link) === undefined) return 'failed'
     this.#send(length, [path], 'pmtu')
     return 'sent'

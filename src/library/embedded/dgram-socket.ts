@@ -2,13 +2,14 @@
 // system. In: datagrams with numeric addresses. Out: received datagrams, counters and send failures. It does not
 // interpret the datagrams.
 
-import { createSocket, type Socket } from 'node:dgram'
+import type { Socket } from 'node:dgram'
 import { RateLimitedLog } from '../../base/log-rate-limit.js'
 import type { LogSink } from '../../base/log-types.js'
 import { ipFromBytes, isLinkLocal, parseIp } from '../../engine/config/ip.js'
 import { TransportError } from '../../runtime/net/driver.js'
 import { hostAddresses } from '../../runtime/net/host-addresses.js'
 import { selectAddress } from '../../runtime/net/link-state.js'
+import { createNumericSocket, growBuffer } from '../../runtime/net/portable/dgram.js'
 import type { TransportStats } from '../../runtime/net/stats.js'
 import { RECEIVE_BUFFER_BYTES, SEND_BUFFER_BYTES } from '../../runtime/net/transport.js'
 
@@ -21,8 +22,6 @@ export const SEND_QUEUE_MAX = 32_768
 const EARLIER_ERRORS: ReadonlySet<string | undefined> = new Set(['ECONNREFUSED', 'EHOSTUNREACH', 'ENETUNREACH'])
 /** The maximum send attempts per datagram. */
 const TRIES_MAX = 3
-/** The smallest buffer size that is requested. Every system's default is about this large. */
-const BUFFER_BYTES_MIN = 64 * 1024
 
 /** The part of the driver that a socket uses. */
 export interface SocketEnvironment {
@@ -74,11 +73,7 @@ export class DgramSocket {
     if (at === undefined) throw new TransportError(`no active network interface has the address ${wanted.text}`)
     const zone = isLinkLocal(at.address) ? `%${at.name}` : ''
     const own = ipFromBytes(at.address).text
-    const socket = createSocket({
-      type: at.family === 4 ? 'udp4' : 'udp6',
-      // Addresses are already numeric. Skipping the DNS lookup makes each send happen within the call.
-      lookup: (host, _options, callback) => callback(null, host, at.family),
-    })
+    const socket = createNumericSocket(at.family)
     const problem = await new Promise<string | undefined>(resolve => {
       // Stays registered: later errors concern single datagrams, whose loss the protocol tolerates.
       socket.on('error', error => resolve(error.message))
@@ -167,17 +162,5 @@ export class DgramSocket {
     failed?.()
     const now = clock()
     if (this.#failures.ready(now)) this.#failures.write(now, `sendmsg(ucast) failed (non-critical): ${problem}`)
-  }
-}
-
-/** Requests ever smaller sizes until one is accepted: Linux clamps an oversized buffer, but macOS and BSD reject it. */
-export function growBuffer(wantedBytes: number, currentBytes: number, resize: (bytes: number) => void): void {
-  for (let bytes = wantedBytes; bytes > Math.max(currentBytes, BUFFER_BYTES_MIN); bytes >>= 1) {
-    try {
-      resize(bytes)
-      return
-    } catch {
-      // Try half of it.
-    }
   }
 }

@@ -20,6 +20,7 @@ import { unknownKeyWarning } from '../../engine/config/unknown-keys.js'
 import { threadProblem } from '../../runtime/executive/handle.js'
 import { HOST_FILES, readHost, resolveHost, resolveNames } from '../../runtime/executive/host.js'
 import { loadWithOwnAddress } from '../../runtime/executive/own-address.js'
+import { portableWarnings } from '../../runtime/executive/portable-limits.js'
 import { type ExecutiveSetup, executiveSetup } from '../../runtime/executive/setup.js'
 import { printable } from '../../runtime/log/format.js'
 import type { LogRecord } from '../../runtime/log/record.js'
@@ -57,7 +58,6 @@ import { checkKnownOptions, type OptionChecks, unchecked } from '../core/validat
 import { applicationRecord } from '../embedded/application-log.js'
 import { ConfigurationError } from '../embedded/configuration-error.js'
 import { createDgramConnection } from '../embedded/dgram-connection.js'
-import { portableWarnings } from '../embedded/dgram-limits.js'
 import {
   checkEncryption,
   clearTextWarning,

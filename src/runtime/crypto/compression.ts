@@ -14,6 +14,7 @@ import {
   openZlib,
   openZstd,
 } from '../../base/sys/codecs.js'
+import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { addressOf, NativeMemory } from '../../base/sys/native.js'
 import type { PacketCompression } from '../../engine/knet/types.js'
 import { KNET_PACKET_MAX } from '../../engine/knet/types.js'
@@ -89,6 +90,7 @@ export function compressionProblem(name: string): string | undefined {
 }
 
 function missingLibrary({ name, library, packageName }: Model): string {
+  if (isPortableEngine()) return `${name} needs the native engine on Linux`
   return `${name} needs ${library}, which cannot be loaded (Debian: ${packageName})`
 }
 

@@ -3,6 +3,7 @@
 // blocks only on the loop's descriptors, and briefly to pace the token. The ways it can exit are in
 // docs/internals/runtime.md.
 
+import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { optimiseSooner, preferQuickCompiler } from '../../base/sys/jit.js'
 import { Epoll } from '../../base/sys/layout.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
@@ -34,6 +35,7 @@ import { takeSnapshot } from './node-snapshot.js'
 import { openaisNodesFile } from './openais-nodes-file.js'
 import { PauseRecord } from './pause-record.js'
 import { Peers } from './peers.js'
+import { PortableLoop } from './portable-loop.js'
 import { type FromExecutive, StopWish, type ToExecutive, type WorkerData } from './protocol.js'
 import { Reconfiguration } from './reconfiguration.js'
 import { RingIdReserve } from './ring-id-reserve.js'
@@ -148,8 +150,11 @@ export class Executive {
     })
     this.#node.onReady(() => this.#resumeRequests())
     this.#node.onMembership(membership => this.#membershipChanged(membership))
-    if (setup.scheduling !== undefined) this.#lockMemory()
-    this.#loop.addFd(main.wakerFd, Epoll.IN, () => this.#rung())
+    if (this.#loop instanceof PortableLoop) main.onMessage(this.#loop.addSignal(() => this.#rung()))
+    else {
+      if (setup.scheduling !== undefined) this.#lockMemory()
+      this.#loop.addFd(main.wakerFd!, Epoll.IN, () => this.#rung())
+    }
     this.#loop.attach(this.#node)
     // A daemon without live names has fixed addresses and no side datagrams, as the C daemon has.
     if (setup.ipc === undefined || setup.hasLiveNames) this.#peers.start()
@@ -178,7 +183,8 @@ export class Executive {
   // ---- components ------------------------------------------------------------------------------------------------
 
   #createLoop(setup: ExecutiveSetup, wire: WireGeneration): RingLoop {
-    return new RingLoop({
+    const Loop = isPortableEngine() ? PortableLoop : RingLoop
+    return new Loop({
       transport: setup.transport,
       ringId: this.#ringId,
       log: this.#log.log,

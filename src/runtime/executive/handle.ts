@@ -5,6 +5,7 @@
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import type { LogSink } from '../../base/log-types.js'
+import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { openEventFd, signalEventFd } from '../../base/sys/eventfd.js'
 import { BUNDLE_ADVICE, hasPackageFile, packageFile } from '../../base/sys/package-files.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
@@ -67,7 +68,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   readonly ringId: RingIdWriter | undefined
   readonly #worker: Worker
   readonly #words: Int32Array
-  readonly #wakerFd: number
+  readonly #wakerFd: number | undefined
   readonly #wakeUps: WakeUpPipe | undefined
   readonly #listener: ExecutiveListener & Partial<EmbeddedListener>
   /** The pending snapshot request, and the function that resolves it. */
@@ -102,7 +103,7 @@ export class ExecutiveThread implements ExecutiveHandle {
       log,
       (this.#isDaemon && process.env.COROSYNC_DEATH_NOTICE_FILE) || undefined,
     )
-    this.#wakerFd = openEventFd()
+    this.#wakerFd = isPortableEngine() ? undefined : openEventFd()
     this.#wakeUps = listener.rung && openWakeUpPipe(this.#rung)
     const data: WorkerData = {
       setup,
@@ -132,7 +133,7 @@ export class ExecutiveThread implements ExecutiveHandle {
     if (this.#ended) return
     const before = Atomics.exchange(this.#words, SharedWord.TO_EXECUTIVE, 1)
     if (before === WAITS_ON_WORD) Atomics.notify(this.#words, SharedWord.TO_EXECUTIVE)
-    else if (before === 0) signalEventFd(this.#wakerFd)
+    else if (before === 0) this.#wake()
   }
 
   /** Passes the shared-memory mailbox of a new in-process group member to the executive. */
@@ -176,7 +177,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   stopNow(timeoutMs: number): boolean {
     if (this.#ended) return true
     Atomics.store(this.#words, SharedWord.STOP, StopWish.AT_ONCE)
-    signalEventFd(this.#wakerFd)
+    this.#wake()
     Atomics.wait(this.#words, SharedWord.STOPPED, 0, timeoutMs)
     const stopped = Atomics.load(this.#words, SharedWord.STOPPED) !== 0
     if (stopped) this.#deathNotice.keep(undefined)
@@ -273,7 +274,12 @@ export class ExecutiveThread implements ExecutiveHandle {
     if (this.#ended) return
     this.#worker.postMessage(message)
     // Not `ring`: the executive reads its messages only after a wake-up through the descriptor.
-    signalEventFd(this.#wakerFd)
+    this.#wake()
+  }
+
+  #wake(): void {
+    if (this.#wakerFd === undefined) this.#worker.postMessage({ type: 'wake' } satisfies ToExecutive)
+    else signalEventFd(this.#wakerFd)
   }
 
   #exited(exitCode: number): void {
@@ -296,7 +302,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   }
 
   #closeWakers(): void {
-    closeFd(this.#wakerFd)
+    if (this.#wakerFd !== undefined) closeFd(this.#wakerFd)
     this.#wakeUps?.close()
     // Release the pending Atomics.waitAsync promise.
     Atomics.notify(this.#words, SharedWord.TO_MAIN)

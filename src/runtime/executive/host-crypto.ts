@@ -2,6 +2,7 @@
 // Out: a refusal if an algorithm is forbidden or cannot run, and a warning if packets would be encrypted outside the
 // host's OpenSSL policy.
 
+import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { HOST_OPENSSL, hostOpenSsl } from '../../base/sys/host-openssl.js'
 import { ExitCode } from '../../engine/config/exit-codes.js'
 import type { Configuration, ConfigWarning, LegacySecurity, StartRefusal } from '../../engine/config/types.js'
@@ -49,6 +50,7 @@ function policyWarnings({ crypto, legacyWire, wire }: Configuration): ConfigWarn
   const warning = (message: string): ConfigWarning[] => [{ message, key: 'totem.crypto_model' }]
   if (crypto?.model === 'openssl') {
     if (hostOpenSsl() !== undefined) return []
+    if (isPortableEngine()) return warning(`${OUTSIDE}: crypto_model: openssl needs the native engine on Linux.`)
     const reason = `${HOST_OPENSSL} cannot be loaded, so the OpenSSL of Node.js is used, without the host's FIPS module`
     return warning(`${OUTSIDE}: ${reason}. Install OpenSSL 3 to apply the policy.`)
   }

@@ -12,6 +12,7 @@ import { lockMemory } from '../../base/sys/thread.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
 import type { DrivenNode, NodeOutput } from '../../engine/node/types.js'
 import type { DriverOptions } from '../net/driver.js'
+import type { PollSet } from '../net/socket-types.js'
 import type { TransportConfig } from '../net/transport.js'
 import type { PauseRecord } from './pause-record.js'
 import { KnetTransport } from './transport/knet.js'
@@ -24,7 +25,7 @@ import type { FdHandler, RingTransport, TransportEnvironment } from './transport
  * references are processed.
  */
 const YIELD_INTERVAL_MS = 100
-const SLEEP_MAX_MS = 250
+export const SLEEP_MAX_MS = 250
 /** Maximum timer expirations per turn. A single-node ring runs on timers alone, and must not starve the sockets. */
 const EXPIRATIONS_PER_TURN = 16
 
@@ -62,7 +63,7 @@ export class RingLoop implements TransportEnvironment {
   /** The latest reading of `clock`, which is never older than the current turn's wait. */
   now = Number.NEGATIVE_INFINITY
   readonly #options: RingLoopOptions
-  readonly #poll = new EventPoll()
+  readonly #poll: PollSet
   readonly #handlers = new Map<number, FdHandler>()
   readonly #tags = new Map<number, number>()
   readonly #wakers = new Set<number>()
@@ -72,7 +73,8 @@ export class RingLoop implements TransportEnvironment {
   #node: DrivenNode | undefined
   #closed = false
 
-  constructor(options: RingLoopOptions) {
+  constructor(options: RingLoopOptions, poll: PollSet = new EventPoll()) {
+    this.#poll = poll
     const { transport, log } = options
     this.#options = options
     this.log = log
@@ -219,6 +221,11 @@ export class RingLoop implements TransportEnvironment {
     this.transport.close()
     for (const fd of this.#wakers) closeFd(fd)
     this.#poll.close()
+  }
+
+  /** How long the loop may sleep before a timer or a worker is due; 0 or less if one is. */
+  protected idleMs(maxWaitMs: number): number {
+    return this.#waitMs(Math.min(this.#node!.nextDeadline(), this.transport.nextDeadline()), this.clock(), maxWaitMs)
   }
 
   #createTransport(config: TransportConfig): RingTransport {

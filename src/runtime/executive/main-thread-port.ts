@@ -20,7 +20,7 @@ import type { MainThread } from './reconfiguration.js'
 
 export class MainThreadPort implements MainThread {
   /** Signalled by the main thread when there are messages, or when in-process members have requests. */
-  readonly wakerFd: number
+  readonly wakerFd: number | undefined
   readonly heartbeat: Int32Array
   readonly pauseSlots: BigInt64Array
   readonly linesWaiting: Int32Array
@@ -28,10 +28,12 @@ export class MainThreadPort implements MainThread {
   leaveReason: string | undefined
   killedReason: string | undefined
   readonly #port: MessagePort
+  /** Messages that Node.js has passed to the listener of `onMessage`. */
+  readonly #delivered: ToExecutive[] = []
   readonly #words: Int32Array
   readonly #mainWakerFd: number | undefined
 
-  constructor(port: MessagePort, shared: SharedArrayBuffer, wakerFd: number, mainWakerFd?: number) {
+  constructor(port: MessagePort, shared: SharedArrayBuffer, wakerFd: number | undefined, mainWakerFd?: number) {
     this.#mainWakerFd = mainWakerFd
     this.#port = port
     this.#words = new Int32Array(shared)
@@ -45,10 +47,19 @@ export class MainThreadPort implements MainThread {
     this.#port.postMessage(message)
   }
 
+  /** For a loop without `wakerFd`: calls `wake` when there is a message to take. */
+  onMessage(wake: () => void): void {
+    this.#port.on('message', (message: ToExecutive) => {
+      this.#delivered.push(message)
+      wake()
+    })
+  }
+
   /** Calls `handle` for each message that the main thread has sent since the last call. */
   take(handle: (message: ToExecutive) => void): void {
-    clearEventFd(this.wakerFd)
+    if (this.wakerFd !== undefined) clearEventFd(this.wakerFd)
     Atomics.store(this.#words, SharedWord.TO_EXECUTIVE, 0)
+    while (this.#delivered.length > 0) handle(this.#delivered.shift()!)
     for (;;) {
       const received = receiveMessageOnPort(this.#port) as { readonly message: ToExecutive } | undefined
       if (received === undefined) return

@@ -8,6 +8,7 @@ import { SysError } from '../../base/sys/errno.js'
 import { Epoll } from '../../base/sys/layout.js'
 import { readU32, writeU32 } from '../../base/wire/cursor.js'
 import { parseIp } from '../../engine/config/ip.js'
+import { socketLayer } from '../net/socket-layer.js'
 import type { TransportEnvironment } from './transport/transport.js'
 
 export const IP_PACKET_MAX = 65535
@@ -53,7 +54,7 @@ export class MtuEcho implements MtuProber {
 
   send({ address, scope, search, roundBytes, bytes }: MtuProbe, answered: ProbeAnswered): void {
     const ip = parseIp(address)
-    if (ip === undefined) return
+    if (ip === undefined || !socketLayer().hasIcmp) return
     if (this.#sockets.size === 0) this.#mark = randomInt(2 ** 32)
     if (!this.#sockets.has(ip.family)) this.#sockets.set(ip.family, this.#open(ip.family, answered))
     const data = new Uint8Array(bytes - HEADER_BYTES[ip.family])

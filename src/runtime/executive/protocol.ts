@@ -56,8 +56,11 @@ export interface WorkerData {
   readonly ringIds?: SharedArrayBuffer | undefined
   /** Shared memory into which the executive writes the data for a recording. */
   readonly recording?: SharedArrayBuffer
-  /** The eventfd that wakes the executive. The main thread owns it, and closes it after the worker exits. */
-  readonly wakerFd: number
+  /**
+   * The eventfd that wakes the executive. The main thread owns it, and closes it after the worker exits. The portable
+   * engine has none, and is woken by messages.
+   */
+  readonly wakerFd: number | undefined
   /** The pipe that wakes the main thread, with the same owner. Without one, that thread waits on TO_MAIN. */
   readonly mainWakerFd?: number | undefined
 }
@@ -79,6 +82,7 @@ export type ToExecutive =
   | { readonly type: 'hostReport'; readonly text: string }
   /** Requests a `snapshot` message. */
   | { readonly type: 'snapshotWanted' }
+  | { readonly type: 'wake' }
 
 /** A message from the executive to the main thread. */
 export type FromExecutive =

@@ -3,6 +3,7 @@
 // system calls. Out: warnings for requests that failed. Memory is not locked here: see docs/reference/daemon.md.
 
 import { existsSync, writeFileSync } from 'node:fs'
+import { setPriority } from 'node:os'
 import type { LogSink } from '../../base/log-types.js'
 import { errorText } from '../../engine/config/errors.js'
 import type { SchedulingConfiguration } from '../../engine/config/types.js'
@@ -29,7 +30,7 @@ interface SystemCallFailure {
 /** Applies the scheduling configuration. Returns true if the thread now uses round-robin scheduling. */
 export function applyScheduling(wish: SchedulingConfiguration, calls: SchedulingCalls, log: LogSink): boolean {
   if (!wish.roundRobin) {
-    const nice = wish.priority === 'max' ? NICE_HIGHEST : wish.priority === 'min' ? NICE_LOWEST : wish.priority
+    const nice = niceOf(wish.priority)
     if (nice !== 0) setNice(nice, calls, log)
     return false
   }
@@ -43,6 +44,20 @@ export function applyScheduling(wish: SchedulingConfiguration, calls: Scheduling
   log('warning', 'MAIN', `Could not set SCHED_RR at priority ${ROUND_ROBIN_PRIORITY}: ${describe(failure)}`)
   setNice(NICE_HIGHEST, calls, log)
   return false
+}
+
+/** Without native code, only the nice value can be set. Outside Linux, it applies to the whole process. */
+export function applyPortableScheduling(wish: SchedulingConfiguration, log: LogSink): void {
+  const nice = wish.roundRobin ? NICE_HIGHEST : Math.max(NICE_HIGHEST, Math.min(niceOf(wish.priority), NICE_LOWEST))
+  try {
+    if (nice !== 0) setPriority(nice)
+  } catch (error) {
+    log('warning', 'MAIN', `Could not set priority ${nice}: ${errorText((error as { info?: unknown }).info)}`)
+  }
+}
+
+function niceOf(priority: SchedulingConfiguration['priority']): number {
+  return priority === 'max' ? NICE_HIGHEST : priority === 'min' ? NICE_LOWEST : priority
 }
 
 function move(calls: SchedulingCalls, log: LogSink): void {

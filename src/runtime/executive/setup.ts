@@ -49,6 +49,8 @@ export interface IpcSetup {
   readonly transport: IpcTransport
   /** The prefix of the services' socket names. */
   readonly prefix: string
+  /** The group that the portable engine admits, besides the daemon's user. */
+  readonly gid?: number | undefined
 }
 
 export function executiveSetup(

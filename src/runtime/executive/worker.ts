@@ -2,13 +2,14 @@
 // Out: messages to the main thread. The ways it can exit are in docs/internals/runtime.md.
 
 import { parentPort, workerData } from 'node:worker_threads'
+import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { setNice, setRoundRobin, setThreadName } from '../../base/sys/thread.js'
 import { LogFilter } from '../log/filter.js'
 import { RemoteLog } from '../log/remote.js'
 import { Executive } from './executive.js'
 import { MainThreadPort } from './main-thread-port.js'
 import type { FromExecutive, WorkerData } from './protocol.js'
-import { applyScheduling, moveToRootCgroup } from './scheduling.js'
+import { applyPortableScheduling, applyScheduling, moveToRootCgroup } from './scheduling.js'
 
 /** The thread name shown by ps -L and top -H; at most 15 bytes. */
 const THREAD_NAME = 'corosync-ring'
@@ -20,13 +21,18 @@ const remoteLog = new RemoteLog(new LogFilter(data.setup.logFilter), main.linesW
 )
 
 async function run(): Promise<FromExecutive> {
+  const { scheduling } = data.setup
+  if (!isPortableEngine()) setUpNativeThread()
+  else if (scheduling !== undefined) applyPortableScheduling(scheduling, remoteLog.log)
+  return new Executive(data, main, remoteLog).run()
+}
+
+function setUpNativeThread(): void {
   setThreadName(THREAD_NAME)
   const { scheduling } = data.setup
-  if (scheduling !== undefined) {
-    const calls = { setRoundRobin, setNice, moveToRootCgroup: () => moveToRootCgroup(process.pid) }
-    applyScheduling(scheduling, calls, remoteLog.log)
-  }
-  return new Executive(data, main, remoteLog).run()
+  if (scheduling === undefined) return
+  const calls = { setRoundRobin, setNice, moveToRootCgroup: () => moveToRootCgroup(process.pid) }
+  applyScheduling(scheduling, calls, remoteLog.log)
 }
 
 function fatal(error: unknown): FromExecutive {

@@ -20,12 +20,20 @@ export const SYSLOG_FACILITIES = [
   'ftp',
 ] as const
 
+const LOCAL0 = 16
+
 /** Returns the number of a syslog facility. An unknown name is treated as `daemon`. */
 export function facilityNumber(facility: string): number {
   const local = /^local([0-7])$/.exec(facility)
-  if (local !== null) return 16 + Number(local[1])
+  if (local !== null) return LOCAL0 + Number(local[1])
   const place = (SYSLOG_FACILITIES as readonly string[]).indexOf(facility)
   return place < 0 ? SYSLOG_FACILITIES.indexOf('daemon') : place
+}
+
+/** The priority of a syslog datagram as logger(1) takes it, such as `daemon.err`. */
+export function syslogPriorityName(priority: number): string {
+  const [facility, level] = [priority >> 3, LOG_LEVELS[priority & 7]]
+  return `${SYSLOG_FACILITIES[facility] ?? `local${facility - LOCAL0}`}.${level === 'error' ? 'err' : level}`
 }
 
 /** The logging settings used until a configuration file has been read. */

@@ -2,10 +2,12 @@
 // carrier. If the native binding is unavailable, node:os is the fallback.
 
 import { networkInterfaces } from 'node:os'
+import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { type InterfaceAddress, listAddresses } from '../../base/sys/netlink.js'
 import { isLinkLocal, parseIp, sameIp } from '../../engine/config/ip.js'
 
 export function hostAddresses(): InterfaceAddress[] {
+  if (isPortableEngine()) return addressesOfNode()
   try {
     return listAddresses()
   } catch {
@@ -20,7 +22,8 @@ function addressesOfNode(): InterfaceAddress[] {
       const address = parseIp(entry.address)
       if (address === undefined || entry.cidr === null) return []
       const prefixLength = Number(entry.cidr.split('/')[1])
-      const index = entry.family === 'IPv6' ? entry.scopeid : 0
+      // Only a link-local address shows the index of its interface.
+      const index = (entry.family === 'IPv6' && entries.find(({ scopeid }) => scopeid)?.scopeid) || 0
       return [{ name, index, up: true, family: address.family, address: address.bytes, prefixLength }]
     }),
   )

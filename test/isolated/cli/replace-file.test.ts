@@ -98,14 +98,14 @@ describe('on a full disk', { skip: process.platform === 'linux' ? false : 'needs
     assert.equal(readFileSync(join(folder, 'other'), 'utf8'), 'old')
   })
 
-  it('the number in a pid file is replaced', t => {
+  it('the number in a pid file is replaced', async t => {
     writeFileSync(file, '4711\n')
     const { writeSync } = fs
     mockFile(t, 'writeSync', (fd: number, text: string, at: number) => {
       if (statSync(file).size === 0) throw systemError('ENOSPC')
       return writeSync(fd, text, at)
     })
-    const result = PidFile.acquire(file, 12, () => true)
+    const result = await PidFile.acquire(file, 12, () => true)
     assert.equal(result.kind, 'held')
     assert.equal(readFileSync(file, 'utf8'), '12\n')
     if (result.kind === 'held') result.file.remove()

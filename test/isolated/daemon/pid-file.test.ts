@@ -20,38 +20,35 @@ afterEach(() => rmSync(folder, { recursive: true }))
 const unlocked = () => true
 
 describe('the pid file', () => {
-  it('holds the process id alone, whatever stood there before, and is removed at the end', () => {
+  it('holds the process id alone, whatever stood there before, and is removed at the end', async () => {
     writeFileSync(path, 'something longer\n')
-    const result = PidFile.acquire(path, 42, unlocked)
+    const result = await PidFile.acquire(path, 42, unlocked)
     assert.equal(result.kind, 'held')
     assert.equal(readFileSync(path, 'utf8'), '42\n')
     if (result.kind === 'held') result.file.remove()
     assert.equal(existsSync(path), false)
   })
-  it('is made for owner and group alone', () => {
-    PidFile.acquire(path, 42, unlocked)
+  it('is made for owner and group alone', async () => {
+    await PidFile.acquire(path, 42, unlocked)
     assert.equal(statSync(path).mode & 0o137, 0)
   })
-  it('that another process holds is left as it is', () => {
+  it('that another process holds is left as it is', async () => {
     writeFileSync(path, '7\n')
-    assert.deepEqual(
-      PidFile.acquire(path, 42, () => false),
-      { kind: 'taken' },
-    )
+    assert.deepEqual(await PidFile.acquire(path, 42, () => false), { kind: 'taken' })
     assert.equal(readFileSync(path, 'utf8'), '7\n')
   })
-  it('that cannot be created is failed, with the reason', () => {
-    assert.deepEqual(PidFile.acquire(join(folder, 'missing', 'x'), 42, unlocked), {
+  it('that cannot be created is failed, with the reason', async () => {
+    assert.deepEqual(await PidFile.acquire(join(folder, 'missing', 'x'), 42, unlocked), {
       kind: 'failed',
       reason: 'No such file or directory',
     })
     mkdirSync(path)
-    assert.deepEqual(PidFile.acquire(path, 42, unlocked), { kind: 'failed', reason: 'Is a directory' })
+    assert.deepEqual(await PidFile.acquire(path, 42, unlocked), { kind: 'failed', reason: 'Is a directory' })
   })
 })
 
 describe('its lock', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
-  it('keeps another process out for as long as this one holds it', () => {
+  it('keeps another process out for as long as this one holds it', async () => {
     const tryLock = () => {
       const program = `
         import { openSync } from 'node:fs'
@@ -59,7 +56,7 @@ describe('its lock', { skip: isSupportedPlatform() ? false : 'needs the binding'
         process.stdout.write(String(lockFile(openSync(process.argv[1], 'r+'))))`
       return spawnSync(process.execPath, ['--input-type=module', '-e', program, path], { encoding: 'utf8' }).stdout
     }
-    const result = PidFile.acquire(path, process.pid, lockFile)
+    const result = await PidFile.acquire(path, process.pid, lockFile)
     assert.equal(result.kind, 'held')
     assert.equal(tryLock(), 'false')
     if (result.kind === 'held') result.file.remove()

@@ -9,10 +9,10 @@ import { Logger } from '../../../src/runtime/log/logger.js'
 import { DEFAULT_LOGGING } from '../../../src/runtime/log/settings.js'
 import { type Script, startScripted } from './scripted-executive.js'
 
-function main(script: Script, stateDirectory: string, pidPath: string | undefined): void {
+async function main(script: Script, stateDirectory: string, pidPath: string | undefined): Promise<void> {
   const logger = new Logger({ speaker: { pid: process.pid, host: 'test' }, now: Date.now })
   logger.configure({ ...DEFAULT_LOGGING, timestamp: 'off', toSyslog: false })
-  const pid = pidPath === undefined ? undefined : PidFile.acquire(pidPath, process.pid, () => true)
+  const pid = pidPath === undefined ? undefined : await PidFile.acquire(pidPath, process.pid, () => true)
   const daemon = new Daemon({
     logger,
     configFile: '/test.conf',

@@ -151,7 +151,7 @@ function hasBinding(): boolean {
 }
 
 /** The flags with which `open` itself locks a file. Node.js has no constants for them, but passes them on. */
-function exclusiveFlags(): number {
+export function exclusiveFlags(): number {
   if (process.platform === 'win32') return UV_FS_O_EXLOCK
   return process.platform === 'darwin' || process.platform.endsWith('bsd') ? O_EXLOCK | constants.O_NONBLOCK : 0
 }

@@ -3,14 +3,15 @@
 
 import { SysError } from '../../../base/sys/errno.js'
 import { Epoll } from '../../../base/sys/layout.js'
-import { type InterfaceAddress, InterfaceMonitor } from '../../../base/sys/netlink.js'
+import type { InterfaceAddress } from '../../../base/sys/netlink.js'
+import { socketLayer } from '../../net/socket-layer.js'
 import type { TransportEnvironment } from './transport.js'
 
 export class InterfaceWatch {
   /** Something changed since `list` was called last. */
   changed = true
   readonly #host: TransportEnvironment
-  readonly #monitor = new InterfaceMonitor()
+  readonly #monitor = socketLayer().interfaces()
   #last: readonly InterfaceAddress[] | undefined
 
   constructor(host: TransportEnvironment) {

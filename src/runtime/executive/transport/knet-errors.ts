@@ -3,9 +3,10 @@
 // middle of an operation.
 
 import { Errno } from '../../../base/sys/errno.js'
-import { ERRORS_PER_TURN, ErrorQueue } from '../../../base/sys/error-queue.js'
+import { ERRORS_PER_TURN } from '../../../base/sys/error-queue.js'
 import type { KnetEndpointApi } from '../../../engine/knet/types.js'
 import type { KnetPaths } from '../../net/knet-paths.js'
+import { socketLayer } from '../../net/socket-layer.js'
 
 /** The report for a path that has no route. Any other value is the path's MTU. */
 const NO_ROUTE = -1
@@ -13,7 +14,7 @@ const NO_ROUTE = -1
 export class KnetErrors {
   readonly #paths: KnetPaths
   readonly #linksOf: (fd: number) => readonly number[]
-  readonly #queue = new ErrorQueue()
+  readonly #queue = socketLayer().errorQueue()
   readonly #news = new Map<number, number>()
   /** Paths whose destination port is closed, listed once per refusal, because only repeated refusals count. */
   readonly #refused: number[] = []
@@ -33,7 +34,7 @@ export class KnetErrors {
   take(fd: number): boolean {
     const queue = this.#queue
     let earlier = false
-    for (let i = 0; i < ERRORS_PER_TURN && queue.next(fd); i++) {
+    for (let i = 0; i < ERRORS_PER_TURN && queue?.next(fd); i++) {
       if (queue.local) {
         this.#localMtu = queue.mtu
         continue

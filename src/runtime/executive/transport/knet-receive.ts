@@ -1,7 +1,6 @@
 // The receive path of knet on real sockets: reads pending messages, splits coalesced datagrams, and passes each to the
 // endpoint with its source address as text. The endpoint does the access control.
 
-import { ReceiveBatch } from '../../../base/sys/datagrams.js'
 import { Errno } from '../../../base/sys/errno.js'
 import { Epoll } from '../../../base/sys/layout.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
@@ -10,6 +9,7 @@ import { isDeathNotice } from '../../../base/wire/death-notice.js'
 import { isSideDatagram } from '../../../base/wire/side-datagram.js'
 import type { KnetEndpointApi } from '../../../engine/knet/types.js'
 import type { PeerListener } from '../../net/peer-transport.js'
+import { socketLayer } from '../../net/socket-layer.js'
 import { SourceTexts } from '../../net/source-texts.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { KnetErrors } from './knet-errors.js'
@@ -34,7 +34,7 @@ export interface KnetReceiverOptions {
 export class KnetReceiver {
   peers: PeerListener | undefined
   readonly #options: KnetReceiverOptions
-  readonly #batch = new ReceiveBatch(BATCH_MESSAGES)
+  readonly #batch = socketLayer().batch(BATCH_MESSAGES)
   readonly #sources = new SourceTexts()
 
   constructor(options: KnetReceiverOptions) {

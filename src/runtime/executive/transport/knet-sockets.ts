@@ -4,9 +4,10 @@
 import type { LogSink } from '../../../base/log-types.js'
 import { SysError } from '../../../base/sys/errno.js'
 import { SocketOption } from '../../../base/sys/layout.js'
-import { UdpSocket } from '../../../base/sys/socket.js'
 import { parseIp } from '../../../engine/config/ip.js'
 import { KNET_PATHS_MAX, type LocalEnd } from '../../net/knet-paths.js'
+import { socketLayer } from '../../net/socket-layer.js'
+import type { RingSocket } from '../../net/socket-types.js'
 import { RECEIVE_BUFFER_BYTES, TOKEN_PRIORITY } from '../../net/transport.js'
 
 /** The retry interval for an address that is in use, for example by a daemon that is still exiting. */
@@ -31,7 +32,7 @@ export interface KnetSocket {
 
 interface Place {
   ends: LocalEnd[]
-  socket: UdpSocket | undefined
+  socket: RingSocket | undefined
   view: KnetSocket | undefined
   /** Why the socket could not be opened. It is logged once. */
   failure: string | undefined
@@ -136,13 +137,16 @@ export class KnetSockets {
     place.view = undefined
   }
 
-  #bound({ address, port, scope }: LocalEnd): UdpSocket {
+  #bound({ address, port, scope }: LocalEnd): RingSocket {
     const ip = parseIp(address)
     if (ip === undefined) throw new TypeError(`'${address}' is not a numeric address`)
-    const socket = new UdpSocket(ip.family)
+    const socket = socketLayer().socket(ip.family)
     try {
       this.#setOptions(socket)
       socket.bind(ip.bytes, port, scope)
+      const granted = socket.growReceiveBuffer(RECEIVE_BUFFER_BYTES)
+      socket.growSendBuffer(RECEIVE_BUFFER_BYTES)
+      this.#options.log('debug', 'TOTEM', `Receive buffer of the ring socket granted=${granted}`)
     } catch (error) {
       socket.close()
       throw error
@@ -150,12 +154,9 @@ export class KnetSockets {
     return socket
   }
 
-  #setOptions(socket: UdpSocket): void {
-    const { typeOfService, offload, log } = this.#options
+  #setOptions(socket: RingSocket): void {
+    const { typeOfService, offload } = this.#options
     const { SOL_SOCKET, SOL_IP, SOL_IPV6, SOL_UDP, PMTUDISC_PROBE } = SocketOption
-    const granted = socket.growReceiveBuffer(RECEIVE_BUFFER_BYTES)
-    socket.growSendBuffer(RECEIVE_BUFFER_BYTES)
-    log('debug', 'TOTEM', `Receive buffer of the ring socket granted=${granted}`)
     socket.keepErrors()
     if (socket.family === 4) {
       // Allow binding to an address that is not configured yet. Its links come up once the address appears.

@@ -5,9 +5,9 @@
 
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import type { LogSink } from '../../../base/log-types.js'
-import { DATAGRAM_SIZE_MAX, DatagramSender } from '../../../base/sys/datagrams.js'
+import { DATAGRAM_SIZE_MAX } from '../../../base/sys/datagrams.js'
 import { Errno } from '../../../base/sys/errno.js'
-import { NativeMemory, sysError } from '../../../base/sys/native.js'
+import { NativeMemory } from '../../../base/sys/native.js'
 import { copyBytes } from '../../../base/wire/copy.js'
 import type { KnetOutput, ProbeResult, SentKind } from '../../../engine/knet/types.js'
 import type { Sealing } from '../../crypto/seal-memory.js'
@@ -15,6 +15,7 @@ import type { SealQueue } from '../../crypto/seal-queue.js'
 import { type SealKey, SealThread } from '../../crypto/seal-thread.js'
 import type { KnetPaths } from '../../net/knet-paths.js'
 import { SendRuns } from '../../net/send-runs.js'
+import { socketLayer } from '../../net/socket-layer.js'
 import type { TransportStats } from '../../net/stats.js'
 import { QueuedSender, QueuedTransmitter } from './queued-sender.js'
 
@@ -78,7 +79,7 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
     this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
     this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
     this.sender = new QueuedSender({
-      sender: new DatagramSender(slab, sockaddrs, paths.lengths),
+      sender: socketLayer().sender(slab, sockaddrs, paths.lengths),
       slab: slab.bytes,
       spare: SLAB_BYTES,
       fdOf: path => fds[path]!,
@@ -174,6 +175,8 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
     const { fds, failures } = this.#options
     const fd = fds[path]!
     if (fd < 0) return 'failed'
+    const mtu = socketLayer().assumedMtu(fd, length)
+    if (mtu > 0) return mtu
     failures.takeLocalMtu()
     // The probe was built after the queued datagrams; the next datagram may overwrite it.
     const errno = this.sender.probe(fd, path, this.#runs.end, length)
@@ -195,6 +198,6 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
     failures.sendFailed(path, errno, kind)
     const now = clock()
     if (!this.#failures.ready(now)) return
-    this.#failures.write(now, `sendmsg(knet) failed (non-critical): ${sysError(errno, 'sendmsg').message}`)
+    this.#failures.write(now, `sendmsg(knet) failed (non-critical): ${socketLayer().sendProblem(errno)}`)
   }
 }

@@ -3,13 +3,14 @@
 // read.
 
 import { Errno } from '../../../base/sys/errno.js'
-import { ERRORS_PER_TURN, ErrorQueue } from '../../../base/sys/error-queue.js'
+import { ERRORS_PER_TURN } from '../../../base/sys/error-queue.js'
 import { sockaddrPort } from '../../../base/sys/sockaddr.js'
 import type { AddressBook } from '../../net/members.js'
+import { socketLayer } from '../../net/socket-layer.js'
 
 export class PlainErrors {
   readonly #book: AddressBook
-  readonly #queue = new ErrorQueue()
+  readonly #queue = socketLayer().errorQueue()
   readonly #collects: boolean
   #refusing: number[] = []
 
@@ -27,7 +28,7 @@ export class PlainErrors {
   take(fd: number): boolean {
     const queue = this.#queue
     let earlier = false
-    for (let i = 0; i < ERRORS_PER_TURN && queue.next(fd); i++) {
+    for (let i = 0; i < ERRORS_PER_TURN && queue?.next(fd); i++) {
       earlier ||= !queue.local
       const { bytes } = queue.destination
       if (!this.#collects || !queue.isRefusal || sockaddrPort(bytes, 0) !== this.#book.port) continue

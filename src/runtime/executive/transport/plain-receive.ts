@@ -4,7 +4,6 @@
 
 import type { GenerationLog } from '../../../base/generation-log.js'
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
-import { ReceiveBatch } from '../../../base/sys/datagrams.js'
 import { Errno } from '../../../base/sys/errno.js'
 import { Epoll } from '../../../base/sys/layout.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
@@ -15,6 +14,8 @@ import type { Refusals } from '../../../engine/knet/refusals.js'
 import type { DrivenNode } from '../../../engine/node/types.js'
 import { ADDRESS_PLACES, type AddressBook, type MemberAddress } from '../../net/members.js'
 import type { PeerListener } from '../../net/peer-transport.js'
+import { socketLayer } from '../../net/socket-layer.js'
+import type { Batch } from '../../net/socket-types.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { PlainErrors } from './plain-errors.js'
 import type { RingSockets } from './plain-sockets.js'
@@ -65,17 +66,17 @@ export class Receiver {
   readonly #options: ReceiverOptions
   #blockUnlisted: boolean
   readonly #stats: TransportStats
-  readonly #main = new ReceiveBatch(BATCH_MESSAGES)
+  readonly #main = socketLayer().batch(BATCH_MESSAGES)
   readonly #rejections: RateLimitedLog
   /** The arrival time of each member's last datagram, by address book index. */
   readonly #heardAt = new Float64Array(ADDRESS_PLACES).fill(Number.NEGATIVE_INFINITY)
-  #tokens: ReceiveBatch | undefined
-  #discards: ReceiveBatch | undefined
+  #tokens: Batch | undefined
+  #discards: Batch | undefined
   #taker: DatagramTaker | undefined
   #sockets: RingSockets | undefined
   #own: Uint8Array | undefined
   /** The position in the batch being delivered, so that the node can discard the rest from within its callback. */
-  #handing: ReceiveBatch | undefined
+  #handing: Batch | undefined
   #message = 0
   #messages = 0
   #offset = 0
@@ -116,7 +117,7 @@ export class Receiver {
       this.#readToken()
     })
     if (sockets.group === undefined) return
-    this.#tokens ??= new ReceiveBatch(TOKEN_BATCH_MESSAGES)
+    this.#tokens ??= socketLayer().batch(TOKEN_BATCH_MESSAGES)
     host.addFd(sockets.group.fd, Epoll.IN, () => this.#readGroup())
     if (errors === undefined) return
     // Queued errors share the sending socket's receive buffer with stray datagrams, so drain both. Reading also clears
@@ -213,7 +214,7 @@ export class Receiver {
 
   #drop(fd: number): number {
     // Use a separate batch: the node is still reading the one being delivered.
-    this.#discards ??= new ReceiveBatch(DISCARD_MESSAGES, DISCARD_SLOT_BYTES)
+    this.#discards ??= socketLayer().batch(DISCARD_MESSAGES, DISCARD_SLOT_BYTES)
     const batch = this.#discards
     let dropped = 0
     for (let round = 0; round < DISCARD_ROUNDS_MAX; round++) {
@@ -240,7 +241,7 @@ export class Receiver {
     }
   }
 
-  #hand(batch: ReceiveBatch, count: number): void {
+  #hand(batch: Batch, count: number): void {
     const now = this.#options.host.clock()
     const taker = this.#taker!
     const discardings = this.#discardings
@@ -285,14 +286,14 @@ export class Receiver {
     }
   }
 
-  #memberAt(batch: ReceiveBatch, index: number): MemberAddress | undefined {
+  #memberAt(batch: Batch, index: number): MemberAddress | undefined {
     const sources = batch.sources.bytes
     const off = batch.sourceOffset(index)
     return this.#isOwn(sources, off) ? undefined : this.#options.book.bySource(sources, off)
   }
 
   /** Passes on the side datagrams in a message from a non-member. Returns true if it holds nothing else. */
-  #takeSides(batch: ReceiveBatch, index: number, now: number): boolean {
+  #takeSides(batch: Batch, index: number, now: number): boolean {
     const length = batch.length(index)
     if (this.peers === undefined || length === 0 || batch.truncated(index)) return false
     const segment = batch.segmentOf(index) || length
@@ -306,7 +307,7 @@ export class Receiver {
     return isAll
   }
 
-  #takeSide(batch: ReceiveBatch, index: number, off: number, size: number, now: number): void {
+  #takeSide(batch: Batch, index: number, off: number, size: number, now: number): void {
     const sources = batch.sources.bytes
     const at = batch.sourceOffset(index)
     const from = this.#options.book.unknownSenderText(sources, at)
@@ -328,7 +329,7 @@ export class Receiver {
   }
 
   /** Text of a source that is no member's address, or undefined when its message has to be dropped. */
-  #unknownSenderText(batch: ReceiveBatch, index: number, now: number): string | undefined {
+  #unknownSenderText(batch: Batch, index: number, now: number): string | undefined {
     const { book, refusals } = this.#options
     const sources = batch.sources.bytes
     const off = batch.sourceOffset(index)

@@ -5,9 +5,10 @@ import type { LogSink } from '../../../base/log-types.js'
 import { SysError } from '../../../base/sys/errno.js'
 import { SocketOption } from '../../../base/sys/layout.js'
 import type { InterfaceAddress } from '../../../base/sys/netlink.js'
-import { UdpSocket } from '../../../base/sys/socket.js'
 import { BROADCAST_ADDRESS } from '../../../engine/config/addresses.js'
 import { ipFromBytes, parseIp } from '../../../engine/config/ip.js'
+import { socketLayer } from '../../net/socket-layer.js'
+import type { RingSocket } from '../../net/socket-types.js'
 import {
   type PlainTransportConfig,
   RECEIVE_BUFFER_BYTES,
@@ -15,13 +16,18 @@ import {
   TOKEN_PRIORITY,
 } from '../../net/transport.js'
 
+const BUFFER_LIMITS: Partial<Record<NodeJS.Platform, string>> = {
+  linux: 'the sysctl net.core.rmem_max, which limits ordinary users and the portable engine',
+  sunos: 'the udp property max_buf with ipadm',
+}
+
 export interface RingSockets {
   /** Bound to this node's address and port. Receives tokens; with udpu, it sends and receives everything. */
-  readonly token: UdpSocket
+  readonly token: RingSocket
   /** Sends everything; with udpu the same as `token`. */
-  readonly sender: UdpSocket
+  readonly sender: RingSocket
   /** With udp: receives the packets sent to the multicast group. */
-  readonly group: UdpSocket | undefined
+  readonly group: RingSocket | undefined
   /** Granted bytes of the receive buffer. */
   readonly receiveRoom: number
 }
@@ -32,9 +38,9 @@ export function openRingSockets(
   at: InterfaceAddress,
   log: LogSink,
 ): RingSockets | string {
-  const made: UdpSocket[] = []
+  const made: RingSocket[] = []
   const make = () => {
-    const socket = new UdpSocket(at.family)
+    const socket = socketLayer().socket(at.family)
     made.push(socket)
     setTypeOfService(socket, config.typeOfService)
     return socket
@@ -59,21 +65,20 @@ function openUnicast(
   config: PlainTransportConfig,
   at: InterfaceAddress,
   log: LogSink,
-  make: () => UdpSocket,
+  make: () => RingSocket,
 ): RingSockets {
   const token = make()
   token.trySetInt(SocketOption.SOL_SOCKET, SocketOption.SO_PRIORITY, TOKEN_PRIORITY)
-  const receiveRoom = sizeBuffers(token, token, log)
   coalesce(token, config)
   token.bind(at.address, config.port, at.index)
-  return { token, sender: token, group: undefined, receiveRoom }
+  return { token, sender: token, group: undefined, receiveRoom: sizeBuffers(token, token, log) }
 }
 
 function openMulticast(
   config: PlainTransportConfig,
   at: InterfaceAddress,
   log: LogSink,
-  make: () => UdpSocket,
+  make: () => RingSocket,
 ): RingSockets {
   const groupAddress = parseIp(config.group ?? '')
   if (groupAddress === undefined || groupAddress.family !== at.family) {
@@ -90,39 +95,39 @@ function openMulticast(
 
   const sender = make()
   sender.setInt(SocketOption.SOL_SOCKET, SocketOption.SO_REUSEADDR, 1)
+  sender.bind(at.address, config.port - 1, at.index)
   if (broadcast) sender.setInt(SocketOption.SOL_SOCKET, SocketOption.SO_BROADCAST, 1)
   else sender.sendMulticastThrough(at.address, at.index, config.ttl)
-  sender.bind(at.address, config.port - 1, at.index)
 
   const group = make()
   group.setInt(SocketOption.SOL_SOCKET, SocketOption.SO_REUSEADDR, 1)
+  group.bind(groupAddress.bytes, config.port, at.index)
   if (broadcast) group.setInt(SocketOption.SOL_SOCKET, SocketOption.SO_BROADCAST, 1)
   else group.joinGroup(groupAddress.bytes, at.address, at.index)
   const receiveRoom = sizeBuffers(group, sender, log)
   coalesce(group, config)
-  group.bind(groupAddress.bytes, config.port, at.index)
   return { token, sender, group, receiveRoom }
 }
 
-function setTypeOfService(socket: UdpSocket, value: number): void {
+function setTypeOfService(socket: RingSocket, value: number): void {
   if (value === 0) return
   if (socket.family === 4) socket.trySetInt(SocketOption.SOL_IP, SocketOption.IP_TOS, value)
   else socket.trySetInt(SocketOption.SOL_IPV6, SocketOption.IPV6_TCLASS, value)
 }
 
 /** Enables UDP_GRO. On old kernels this fails, and datagrams arrive one by one. */
-function coalesce(socket: UdpSocket, config: PlainTransportConfig): void {
+function coalesce(socket: RingSocket, config: PlainTransportConfig): void {
   if (config.offload) socket.trySetInt(SocketOption.SOL_UDP, SocketOption.UDP_GRO, 1)
 }
 
 /** Enlarges the socket buffers. Returns the granted size of the receive buffer. */
-function sizeBuffers(receiver: UdpSocket, sender: UdpSocket, log: LogSink): number {
+function sizeBuffers(receiver: RingSocket, sender: RingSocket, log: LogSink): number {
   const granted = receiver.growReceiveBuffer(RECEIVE_BUFFER_BYTES)
   sender.growSendBuffer(SEND_BUFFER_BYTES)
   if (granted >= RECEIVE_BUFFER_BYTES) {
     log('debug', 'TOTEM', `Receive buffer of the ring socket granted=${granted}`)
   } else {
-    const remedy = 'raise the sysctl net.core.rmem_max, which limits ordinary users'
+    const remedy = `raise ${BUFFER_LIMITS[process.platform] ?? 'the sysctl kern.ipc.maxsockbuf'}`
     log(
       'info',
       'TOTEM',

@@ -4,10 +4,11 @@
 
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import type { LogSink } from '../../../base/log-types.js'
-import { DATAGRAM_SIZE_MAX, DatagramSender } from '../../../base/sys/datagrams.js'
-import { NativeMemory, sysError } from '../../../base/sys/native.js'
+import { DATAGRAM_SIZE_MAX } from '../../../base/sys/datagrams.js'
+import { NativeMemory } from '../../../base/sys/native.js'
 import { type AddressBook, GROUP_PLACE } from '../../net/members.js'
 import { SendRuns } from '../../net/send-runs.js'
+import { socketLayer } from '../../net/socket-layer.js'
 import type { TransportStats } from '../../net/stats.js'
 import { QueuedSender, QueuedTransmitter } from './queued-sender.js'
 
@@ -48,7 +49,7 @@ export class Transmitter extends QueuedTransmitter {
     this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
     this.#slab = slab
     this.sender = new QueuedSender({
-      sender: new DatagramSender(slab, sockaddrs, book.lengths),
+      sender: socketLayer().sender(slab, sockaddrs, book.lengths),
       slab: slab.bytes,
       spare: SLAB_BYTES + DATAGRAM_SIZE_MAX,
       fdOf: () => this.#fd,
@@ -140,6 +141,6 @@ export class Transmitter extends QueuedTransmitter {
     const now = this.#clock()
     if (!this.#failures.ready(now)) return
     const kind = place === GROUP_PLACE ? 'mcast' : 'ucast'
-    this.#failures.write(now, `sendmsg(${kind}) failed (non-critical): ${sysError(errno, 'sendmsg').message}`)
+    this.#failures.write(now, `sendmsg(${kind}) failed (non-critical): ${socketLayer().sendProblem(errno)}`)
   }
 }

@@ -1,0 +1,43 @@
+// What the daemon and embedded nodes share in their use of node:dgram: creating sockets, buffer sizes, and MTUs.
+
+import { createSocket, type Socket } from 'node:dgram'
+import { type IpAddress, isLoopback } from '../../../engine/config/ip.js'
+import { ipOverhead } from '../../../engine/knet/mtu.js'
+
+/**
+ * The largest IP packet that path MTU discovery tries. node:dgram cannot forbid IP fragmentation, so a larger probe
+ * would pass in fragments. This size fits the usual tunnels of cloud and container networks. totem.knet_mtu overrides
+ * it.
+ */
+export const NETWORK_MTU_MAX = 1400
+/** The same on loopback. By default, macOS and BSD send datagrams of at most 9216 bytes. */
+export const LOOPBACK_MTU_MAX = 9000
+/** The smallest buffer size that is requested. Every system's default is about this large. */
+const BUFFER_BYTES_MIN = 64 * 1024
+
+/** A socket for numeric addresses. Without the DNS lookup, Node.js binds and sends within the call. */
+export function createNumericSocket(family: 4 | 6, reuseAddr = false): Socket {
+  return createSocket({
+    type: family === 4 ? 'udp4' : 'udp6',
+    reuseAddr,
+    lookup: (host, _options, callback) => callback(null, host, family),
+  })
+}
+
+/** The MTU to assume instead of sending a probe of this length; 0 if the probe may be sent. */
+export function assumedMtu(address: IpAddress, length: number): number {
+  const limit = isLoopback(address) ? LOOPBACK_MTU_MAX : NETWORK_MTU_MAX
+  return length + ipOverhead(address.family) > limit ? limit : 0
+}
+
+/** Requests ever smaller sizes until one is accepted: Linux clamps an oversized buffer, but macOS and BSD reject it. */
+export function growBuffer(wantedBytes: number, currentBytes: number, resize: (bytes: number) => void): void {
+  for (let bytes = wantedBytes; bytes > Math.max(currentBytes, BUFFER_BYTES_MIN); bytes >>= 1) {
+    try {
+      resize(bytes)
+      return
+    } catch {
+      // Try half of it.
+    }
+  }
+}
