@@ -9,6 +9,7 @@ import { textFileText } from '../base/wire/text-file.js'
 import { errorText } from '../engine/config/errors.js'
 import { findKey } from '../engine/config/keys.js'
 import type { MapValue } from '../engine/config/map.js'
+import { objectPath } from '../engine/services/confdb/paths.js'
 import { ConfigurationMap } from '../library/core/cmap.js'
 import {
   binaryText,
@@ -21,7 +22,6 @@ import {
 } from './cmapctl-values.js'
 import { getopt } from './getopt.js'
 import { deleteKey, deletePrefix, setKey, watchKeys } from './map-actions.js'
-import { objectPath } from './objctl-names.js'
 import { errorOf, Failure, statusOf, type Terminal, toolAccess } from './tool.js'
 
 const PROGRAM = 'corosync-objctl'

@@ -75,6 +75,7 @@ export class LiveConfiguration {
       kind: 'valid',
       file: reread.file.map(([key, value]) => ({ key, value })),
       derived: reread.derived.map(([key, value]) => ({ key, value })),
+      repeatedItems: reread.configuration.repeatedItems,
       nodes: reread.configuration.members.map(({ nodeId, addresses }) => ({ nodeId, addresses })),
       ...(reread.configuration.crypto === undefined ? {} : { crypto: reread.configuration.crypto }),
     }

@@ -6,6 +6,7 @@ import { addressCorrection } from './address-text.js'
 import { type ConfigEvent, type ItemEvent, type ParsedText, parseText } from './grammar.js'
 import { convert, findKey, findStoredKey, ignoredWord, integer, isSecret, meantSection } from './keys.js'
 import { ConfigMap, type MapValue } from './map.js'
+import { type RepeatedItem, repeatedItemsOf } from './repeated-sections.js'
 import { helpFor, strayText } from './stray-text.js'
 import type { ConfigProblem, ConfigWarning, Place, ServiceDeclaration } from './types.js'
 import { unknownKeyWarning } from './unknown-keys.js'
@@ -23,6 +24,7 @@ export interface ReadState {
   readonly problems: ConfigProblem[]
   readonly warnings: ConfigWarning[]
   readonly services: ServiceDeclaration[]
+  repeatedItems: readonly RepeatedItem[]
   legacy: boolean
   /** The value of `totem.wire`, which determines the valid values of some other keys. */
   wire: string | undefined
@@ -35,6 +37,7 @@ export function createReadState(): ReadState {
     problems: [],
     warnings: [],
     services: [],
+    repeatedItems: [],
     legacy: false,
     wire: undefined,
   }
@@ -44,6 +47,7 @@ export function createReadState(): ReadState {
 export function readMainFile(state: ReadState, file: string, bytes: Uint8Array, ids: IdResolver): void {
   const parsed = parseText(bytes)
   state.legacy = isLegacy(parsed.events)
+  state.repeatedItems = repeatedItemsOf(parsed.events)
   state.wire ??= parsed.events.findLast(
     (event): event is ItemEvent => event.kind === 'item' && event.key === 'wire',
   )?.value

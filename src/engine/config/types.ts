@@ -4,6 +4,7 @@
 import type { LogLevel } from '../../base/log-types.js'
 import type { TotemParameters } from '../totem/parameters.js'
 import type { ConfigMap } from './map.js'
+import type { RepeatedItem } from './repeated-sections.js'
 import type { StatusListen } from './status.js'
 
 /** A position in a file, counted from 1. Line 0 means the file as a whole (something is missing, not wrong). */
@@ -271,6 +272,8 @@ export interface Configuration {
   readonly logging: LoggingConfiguration
   readonly quorumProvider?: string
   readonly services: readonly ServiceDeclaration[]
+  /** @internal What confdb shows of sections that the map has merged. */
+  readonly repeatedItems: readonly RepeatedItem[]
   /** The availability manager's configuration, or undefined if it is disabled. */
   readonly availability?: AvailabilityConfiguration
   readonly warnings: readonly ConfigWarning[]

@@ -170,6 +170,7 @@ export function validate(
     logging,
     ...(quorumProvider === undefined ? {} : { quorumProvider }),
     services: settings.legacy ? state.services : [],
+    repeatedItems: state.repeatedItems,
     ...(availability === undefined ? {} : { availability }),
     warnings: settings.warnings,
     refusals: collectRefusals(settings, network, links, wire, crypto),

@@ -14,6 +14,7 @@ import { defineRingStats } from '../services/cmap/ring-stats.js'
 import { ScheduleMisses } from '../services/cmap/schedule-misses.js'
 import { CmapService } from '../services/cmap/service.js'
 import { publishServices } from '../services/cmap/service-keys.js'
+import { ConfdbLibrary } from '../services/confdb/library.js'
 import { CpgService } from '../services/cpg/service.js'
 import { MonService } from '../services/mon/service.js'
 import { PloadService } from '../services/pload/service.js'
@@ -45,6 +46,7 @@ export class ClusterNode {
   readonly map: LiveMap
   readonly cfg: CfgService
   readonly cmap: CmapService
+  readonly confdb: ConfdbLibrary
   readonly cpg: CpgService
   readonly quorum: QuorumService
   /** The votequorum service, if quorum.provider selects it. */
@@ -131,7 +133,14 @@ export class ClusterNode {
       addressesOf: options.addressesOf,
       hostReport: options.hostReport,
     })
-    this.cfg = new CfgService({ port, map, log, host: options.host })
+    this.cfg = new CfgService({
+      port,
+      map,
+      log,
+      host: options.host,
+      accepted: read => this.confdb.setRepeatedItems(read.repeatedItems),
+    })
+    this.confdb = new ConfdbLibrary({ map, stats: this.cmap.stats, cfg: this.cfg, log })
     this.cpg = new CpgService({ port, log, hasWhitetankMember: () => layer.hasWhitetankMember })
     this.#servicesMajority = new ServicesMajority(this.cpg, map)
     // Register in the same order as the C daemon, because some services log when they are created.

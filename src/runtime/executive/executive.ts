@@ -101,6 +101,7 @@ export class Executive {
       log: log.log,
     })
     this.#node = this.#createNode(config, map, recording, setup)
+    this.#node.confdb.setRepeatedItems(setup.repeatedItems)
     const { stateDir } = setup
     if (stateDir) this.#node.cmap.stats.defineUnlisted(STATE_DIR_KEY, () => ({ type: 'str', value: stateDir }))
     this.#reconfiguration.attach(this.#node)

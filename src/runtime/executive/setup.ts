@@ -4,6 +4,7 @@
 import { createGeneration3 } from '../../base/wire/generation3.js'
 import { BROADCAST_ADDRESS } from '../../engine/config/addresses.js'
 import type { ConfigMap, MapValue } from '../../engine/config/map.js'
+import type { RepeatedItem } from '../../engine/config/repeated-sections.js'
 import { memberListEntries } from '../../engine/config/shared-state.js'
 import type { TuningFacts } from '../../engine/config/tuning.js'
 import type { Configuration, LegacyWireConfiguration, SchedulingConfiguration } from '../../engine/config/types.js'
@@ -24,6 +25,7 @@ export interface ExecutiveSetup {
   readonly memberNodeIds: readonly number[]
   /** The configuration map at start. */
   readonly map: readonly (readonly [string, MapValue])[]
+  readonly repeatedItems?: readonly RepeatedItem[]
   readonly totem: TotemParameters
   /** The inputs for computing timers, in addition to the map. */
   readonly tuning: TuningFacts
@@ -65,6 +67,7 @@ export function executiveSetup(
     nodeId,
     memberNodeIds: members.map(member => member.nodeId),
     map: [...mapEntries(configuration.map), ...memberListEntries(configuration)],
+    repeatedItems: configuration.repeatedItems,
     totem: configuration.totem,
     tuning: {
       transport,

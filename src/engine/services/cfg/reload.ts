@@ -43,6 +43,8 @@ export interface ReloadOptions {
   readonly map: LiveMap
   readonly log: LogSink
   readonly host: Pick<CfgEnvironment, 'refuses' | 'apply'>
+  /** Called when the map has the new values, before the reload ends. */
+  readonly accepted?: ((read: ValidConfiguration) => void) | undefined
 }
 
 /** Sets the map's reload-in-progress flag. */
@@ -99,6 +101,7 @@ function accept(read: ConfigurationRead, options: ReloadOptions): CsErrorCode {
   copy(read, kept, map)
   tellChanges(before, owned(map), log)
   host.apply(read)
+  options.accepted?.(read)
   return CsError.OK
 }
 

@@ -10,7 +10,7 @@ import { messageId, SERVICE_DISPLAY_NAMES, ServiceId } from '../../../base/wire/
 import type { LiveMap } from '../cmap/live-map.js'
 import type { RingHandler, RingPort, Service } from '../types.js'
 import { CfgLibrary } from './library.js'
-import { beginReload, finishReload } from './reload.js'
+import { beginReload, finishReload, type ReloadOptions } from './reload.js'
 import { ShutdownNegotiation } from './shutdown.js'
 import { type CfgEnvironment, type CfgProgram, type ConfigurationRead, NO_LINKS } from './types.js'
 
@@ -21,7 +21,7 @@ export const RELOADS_WAITING_MAX = 256
 /** The maximum number of clients waiting for a reload or for the log files to be reopened. */
 const PROGRAMS_WAITING_MAX = 1024
 
-export interface CfgServiceOptions {
+export interface CfgServiceOptions extends Pick<ReloadOptions, 'accepted'> {
   readonly port: RingPort
   readonly map: LiveMap
   readonly log: LogSink
@@ -51,6 +51,7 @@ export class CfgService implements Service {
   readonly shutdown: ShutdownNegotiation
   readonly #port: RingPort
   readonly #map: LiveMap
+  readonly #accepted: ReloadOptions['accepted']
   readonly #log: LogSink
   readonly #host: CfgEnvironment | undefined
   readonly #bytes = new Uint8Array(wire.CFG_KILL_LENGTH)
@@ -72,6 +73,7 @@ export class CfgService implements Service {
     this.#map = options.map
     this.#log = options.log
     this.#host = options.host
+    this.#accepted = options.accepted
     this.shutdown = new ShutdownNegotiation({
       timeoutMs: () => this.#map.getNumber('cfg.shutdown_timeout', 'u32') ?? SHUTDOWN_TIMEOUT_MS,
       agreed: () => this.#sendShutdown(),
@@ -112,9 +114,13 @@ export class CfgService implements Service {
    * Requests a cluster-wide reload. Calls the client's `reloaded` on rejection, or once this node has read its file.
    */
   reloadConfiguration(program: CfgProgram): void {
-    // The 1.4 protocol has no reload message.
-    const message = messageId(ServiceId.cfg, wire.CfgFunction.reloadConfig)
-    if (this.#host === undefined || !this.#port.wire.speaks(message)) {
+    if (this.#hasReloadMessage) this.reloadWherePossible(program)
+    else program.reloaded(CsError.NOT_SUPPORTED)
+  }
+
+  /** Like `reloadConfiguration`, but on a 1.4 ring it reloads this node alone. */
+  reloadWherePossible(program: CfgProgram): void {
+    if (this.#host === undefined) {
       program.reloaded(CsError.NOT_SUPPORTED)
       return
     }
@@ -122,7 +128,16 @@ export class CfgService implements Service {
       program.reloaded(CsError.TRY_AGAIN)
       return
     }
-    this.#order(wire.CfgFunction.reloadConfig, { program, answer: 'reloaded' })
+    if (this.#hasReloadMessage) this.#order(wire.CfgFunction.reloadConfig, { program, answer: 'reloaded' })
+    else {
+      this.#waiting.push({ nodeId: this.nodeId, program })
+      this.#readNext()
+    }
+  }
+
+  /** False with the 1.4 protocol. */
+  get #hasReloadMessage(): boolean {
+    return this.#port.wire.speaks(messageId(ServiceId.cfg, wire.CfgFunction.reloadConfig))
   }
 
   /** Re-enables the redundant rings on all nodes. Responds through the client's `ringsReenabled`. */
@@ -174,7 +189,7 @@ export class CfgService implements Service {
   configurationRead(read: ConfigurationRead): void {
     const host = this.#host
     if (host === undefined || this.#reading.length === 0) return
-    const result = finishReload(read, { map: this.#map, log: this.#log, host })
+    const result = finishReload(read, { map: this.#map, log: this.#log, host, accepted: this.#accepted })
     if (result === CsError.OK && read.kind === 'valid' && host.loadCrypto(read)) {
       this.#sendCrypto(wire.CryptoPhase.activate)
     }

@@ -3,6 +3,7 @@
 import type { CsErrorCode } from '../../../base/cs-errors.js'
 import type { NodeStatus, RingStatusText } from '../../../base/wire/cfg-ipc.js'
 import type { MapValue } from '../../config/map.js'
+import type { RepeatedItem } from '../../config/repeated-sections.js'
 
 /**
  * The transport's status of links and nodes, provided by the driver. It is trivial for udp and udpu (spec: services
@@ -64,6 +65,7 @@ export type ConfigurationRead =
       readonly file: readonly MapEntry[]
       /** The values that the daemon derives from the file. */
       readonly derived: readonly MapEntry[]
+      readonly repeatedItems?: readonly RepeatedItem[]
       /** Every configured node, this one included; empty when membership is open. */
       readonly nodes: readonly ConfiguredNode[]
       /** The packet encryption settings. If omitted, packets are not encrypted. */

@@ -44,6 +44,10 @@ export class ProgramLiveMap implements ProgramMap {
     return this.#map.nextKey(prefix, after)
   }
 
+  isReadOnly(key: string): boolean {
+    return this.#map.isReadOnly(key)
+  }
+
   set(key: string, value: MapValue | undefined): CsErrorCode {
     if (this.#map.isReadOnly(key)) return CsError.ACCESS
     if (value === undefined) return CsError.INVALID_PARAM

@@ -23,6 +23,8 @@ import {
 } from '../../../base/wire/votequorum7.js'
 import type { SyncSteps } from '../../sync/types.js'
 import type { ConfigurationChange, RingIdentity } from '../../totem/types.js'
+import { RELOAD_KEY } from '../cfg/reload.js'
+import type { LiveMapChange } from '../cmap/live-map.js'
 import type { RingHandler, Service } from '../types.js'
 import { Device } from './device.js'
 import { VotequorumLibrary } from './library.js'
@@ -100,7 +102,16 @@ export class Votequorum7Service implements Service {
     this.state.waitForAll = (map.getNumber('quorum.wait_for_all', 'u8') ?? 0) !== 0
     this.state.setWaiting(this.state.waitForAll)
     if (map.getNumber('quorum.disallowed', 'u8') === 1) this.#log('warning', 'quorum.disallowed has no effect')
-    map.track('quorum.', () => this.#mapChanged(), { prefix: true })
+    // A reload deletes and writes the keys one by one, and no state in between may count.
+    let isPending = false
+    const follow = ({ key }: LiveMapChange): void => {
+      isPending ||= key !== RELOAD_KEY
+      if (!isPending || map.getNumber(RELOAD_KEY, 'u8') === 1) return
+      isPending = false
+      this.#mapChanged()
+    }
+    map.track('quorum.', follow, { prefix: true })
+    map.track(RELOAD_KEY, follow)
   }
 
   get ring(): RingIdentity {
