@@ -6,6 +6,7 @@
 import { isPortableEngine } from './engine-choice.js'
 import { SysError } from './errno.js'
 import { loadKoffi } from './koffi.js'
+import { isSupportedPlatform } from './layout.js'
 
 type Pointer = bigint | Uint8Array | null
 
@@ -209,6 +210,18 @@ export function addressOf(bytes: Uint8Array): number {
 
 export function isNativeLoaded(): boolean {
   return functions !== undefined
+}
+
+let isUsable: boolean | undefined
+
+/** Whether `native` works in this process. Loads the binding. */
+export function hasNativeBinding(): boolean {
+  try {
+    isUsable ??= isSupportedPlatform() && native() !== undefined
+  } catch {
+    isUsable = false
+  }
+  return isUsable
 }
 
 /** Returns the C library's functions, loading the binding on the first call. */

@@ -225,6 +225,18 @@ export class SocketBuffer {
   }
 }
 
+/** Writes to a stream. Returns the bytes sent, or the negated errno. */
+export function sendBytes(fd: number, bytes: Uint8Array): number {
+  const sent = native().send(fd, bytes, bytes.length, Socket.MSG_DONTWAIT | Socket.MSG_NOSIGNAL)
+  return sent < 0 ? -errno() : sent
+}
+
+/** Reads from a stream. Returns the bytes received, 0 at its end, or the negated errno. */
+export function receiveBytes(fd: number, into: Uint8Array): number {
+  const received = native().recv(fd, into, into.length, Socket.MSG_DONTWAIT)
+  return received < 0 ? -errno() : received
+}
+
 let notifications: SocketBuffer | undefined
 
 /** Sends up to `count` wake-up bytes. Returns the number sent, or the negated errno. */
@@ -255,14 +267,18 @@ export function bindDatagram(name: string, bytes: number): number {
     libc.close(fd)
     throw error
   }
-  // Exceed the system's buffer limit if privileged; otherwise grow up to the limit.
+  growSocketBuffers(fd, bytes)
+  return fd
+}
+
+/** Exceeds the system's limit if privileged; otherwise grows up to the limit. */
+export function growSocketBuffers(fd: number, bytes: number): void {
   for (const [force, plain] of [
     [SocketOption.SO_SNDBUFFORCE, SocketOption.SO_SNDBUF],
     [SocketOption.SO_RCVBUFFORCE, SocketOption.SO_RCVBUF],
   ] as const) {
     if (setOption(fd, force, bytes) < 0) setOption(fd, plain, bytes)
   }
-  return fd
 }
 
 /** The kernel's overhead per datagram in the send buffer. */

@@ -6,6 +6,7 @@ import { escapeControls } from '../../base/printable.js'
 import { availableMemory } from '../../base/sys/available-memory.js'
 import { optimiseSooner } from '../../base/sys/jit.js'
 import { tuneForMemory } from '../../base/sys/memory-tuning.js'
+import { hasNativeBinding } from '../../base/sys/native.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { loadedReplicas } from '../../library/coordination/lifecycle/service-replica.js'
@@ -14,11 +15,12 @@ import { storageOf } from '../../library/coordination/replica/disk/service-stora
 import { awaitFolder } from '../../library/coordination/replica/disk/storage-wait.js'
 import { LevelHold } from '../../library/coordination/replica/level-hold.js'
 import { commandLimitOf } from '../../library/coordination/replica/local-replica.js'
+import { directoryAdmission, type SocketAccess } from '../../library/coordination/server/directory-admission.js'
 import { AdministratorCheck } from '../../library/coordination/server/server-access.js'
 import { SocketAdmission } from '../../library/coordination/server/socket-admission.js'
 import { memoryOf } from '../../library/core/node-memory.js'
 import { unlessAborted } from '../../library/core/validation/wait-options.js'
-import { batchMulticasts } from '../../library/daemon-ipc/daemon-access.js'
+import { batchMulticasts, daemonStreamSocket } from '../../library/daemon-ipc/daemon-access.js'
 import { holdServices } from '../../library/operations/services.js'
 import { Failure, type Terminal } from '../tool.js'
 import { followKeys, type KeyFollower } from './followed-keys.js'
@@ -49,6 +51,25 @@ function notifySystemd(isMemoryOnly: boolean, log: (line: string) => void): void
   if (!isMemoryOnly) return
   manager.disableWatchdog()
   log("systemd's watchdog is off, because a restart could lose state that is only in memory")
+}
+
+async function socketAccess(
+  { cmap }: Cluster,
+  { mode, gid }: ServeOptions,
+  signal: AbortSignal,
+  log: (line: string) => void,
+): Promise<SocketAccess> {
+  if (!hasNativeBinding()) {
+    try {
+      return directoryAdmission({ mode, gid }, daemonStreamSocket()?.gid, { cmap, log })
+    } catch (error) {
+      throw new Failure(`${PROGRAM}: ${(error as Error).message}`)
+    }
+  }
+  const admission = new SocketAdmission(log)
+  await followKeys(cmap, 'uidgid.', admission, { signal, log })
+  const check = new AdministratorCheck({ cmap, log })
+  return { mode, gid, admission, authorize: check.authorize.bind(check) }
 }
 
 /** Runs the coordination server until it is stopped. The caller then closes the cluster, which hands over the state. */
@@ -93,13 +114,10 @@ export async function serve(
     (await unlessAborted(late.signal, useNodeFolder(cluster, folder, { chosen: options.stateDir, except }))) ??
     (folder && (await unlessAborted(late.signal, laterCopyOf(cluster, folder))))
   if (problem) throw new Failure(`${PROGRAM}: ${problem.message}`)
-  const admission = new SocketAdmission(log)
-  await followKeys(cluster.cmap, 'uidgid.', admission, { signal: stopped.signal, log })
-  const access = new AdministratorCheck({ cmap: cluster.cmap, log })
-  const { mode, gid, hasSessions } = options
+  const access = await socketAccess(cluster, options, stopped.signal, log)
   // This process has no application, and each client has its own limit.
   commandLimitOf(cluster).max = Number.POSITIVE_INFINITY
-  const sharedSocket = { mode, gid, hasSessions, admission, authorize: access.authorize.bind(access), log }
+  const sharedSocket = { ...access, hasSessions: options.hasSessions, log }
   const { ClientListener } = await import('../../library/access/listener.js')
   const server = await ClientListener.start(cluster, { ...options.listen, socket: path }, { sharedSocket }).catch(
     error => {

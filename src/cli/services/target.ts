@@ -5,6 +5,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { configurationModulePath } from '../../engine/config/default-files.js'
 import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/disk/service-directories.js'
 import { ArgumentError } from '../../library/core/validation/arguments.js'
+import { daemonStreamSocket } from '../../library/daemon-ipc/daemon-access.js'
 import { localSocketPath } from '../../library/network-client/local-socket.js'
 
 export const TARGET_USAGE = `options that select a standalone or embedded node, instead of this host's daemon:
@@ -43,7 +44,7 @@ export function chooseTarget(given: Target | undefined, hasDaemon = hostHasDaemo
   if (given?.servers?.includes('')) throw new ArgumentError('--server needs an address')
   if (given?.credentialFile === '') throw new ArgumentError('--credential-file needs the name of a file')
   if (given !== undefined || env.COROSYNC_SERVERS || env.COROSYNC_CREDENTIAL_FILE) return given ?? {}
-  if (env.COROSYNC_SERVICES_SOCKET !== undefined || env.COROSYNC_IPC_PREFIX) return undefined
+  if (env.COROSYNC_SERVICES_SOCKET !== undefined || env.COROSYNC_IPC_PREFIX || env.COROSYNC_IPC_DIR) return undefined
   const socket = standaloneSocket()
   return socket === undefined || hasDaemon() ? undefined : { servers: [socket] }
 }
@@ -61,6 +62,7 @@ export function standaloneSocket(): string | undefined {
 function hostHasDaemon(): boolean {
   const signs = [
     () => /[@/](cmap|corosync-services\.sock)@*$/m.test(readFileSync('/proc/net/unix', 'latin1')),
+    () => daemonStreamSocket() !== undefined,
     () => readdirSync(DEFAULT_STATE_DIR).some(name => /^(marker-)?services-/.test(name)),
     // Its state may be elsewhere.
     () => Boolean(process.env.COROSYNC_RUN_DIR || process.env.COROSYNC_MAIN_CONFIG_FILE),

@@ -20,6 +20,8 @@ export interface Client {
   readonly pid: number
   readonly uid: number
   readonly gid: number
+  /** If true, a pid in a request must not affect another client. Over libqb IPC it can, as in the C daemon. */
+  readonly actsOnlyForItself?: boolean
   /**
    * Responds to the oldest pending request, during its handler or later. The bytes are copied. Every request except
    * silent ones needs exactly one response, no longer than specified, because clients read it into a fixed-size

@@ -56,7 +56,10 @@ interface NetworkLimits {
 
 export interface ListenerSetup {
   /** For a socket that other users may open. By default, it is private. */
-  readonly sharedSocket?: Pick<CoordinationServerOptions, 'mode' | 'gid' | 'admission' | 'authorize' | 'log'> & {
+  readonly sharedSocket?: Pick<
+    CoordinationServerOptions,
+    'mode' | 'gid' | 'admission' | 'authorize' | 'credentialsOf' | 'log'
+  > & {
     readonly hasSessions: boolean
   }
   readonly table?: CallTable

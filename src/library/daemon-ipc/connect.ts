@@ -36,6 +36,7 @@ const MAX_QUEUED_BYTES = 64 << 20
 
 /** Overrides the socket of the coordination server. If it is empty, no server is used. */
 const SOCKET_VARIABLE = 'COROSYNC_SERVICES_SOCKET'
+const RUN_DIRECTORY = process.platform === 'linux' ? '/run' : '/var/run'
 
 /** See `connect` in ../startup/connect.ts. */
 export async function connectHandle<Handle extends ClusterHandle>(
@@ -96,7 +97,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
 export function serverSocket(prefix: string): string | undefined {
   // The prefix may contain characters that are special in a path.
   const name = prefix === '' ? '' : `-${encodeURIComponent(prefix)}`
-  return (process.env[SOCKET_VARIABLE] ?? `/run/corosync-services${name}.sock`) || undefined
+  return (process.env[SOCKET_VARIABLE] ?? `${RUN_DIRECTORY}/corosync-services${name}.sock`) || undefined
 }
 
 /** Whether the daemon has the extension with this key. C corosync has none. */

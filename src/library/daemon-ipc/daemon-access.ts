@@ -2,10 +2,12 @@
 // starting, connecting is retried for some time.
 
 import { Errno } from '../../base/sys/errno.js'
-import { IpcClient, type IpcClientOptions } from '../../runtime/ipc/client.js'
+import { IpcClient } from '../../runtime/ipc/client.js'
+import { type ConnectServiceOptions, connectService } from '../../runtime/ipc/connect.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
 import { LoopHold } from '../../runtime/ipc/loop-hold.js'
 import { hostSocketDirectory } from '../../runtime/ipc/names.js'
+import { findStreamSocket, type SocketLocation } from '../../runtime/ipc/stream/location.js'
 import { ConnectionError } from '../core/errors.js'
 import type { Reconnector } from '../core/reconnect/reconnector.js'
 import {
@@ -17,7 +19,7 @@ import {
   type ServiceListener,
 } from '../core/service-client.js'
 
-export interface DaemonAccessOptions extends IpcClientOptions {
+export interface DaemonAccessOptions extends ConnectServiceOptions {
   /** How long calls are retried while the daemon is starting or busy, in milliseconds. */
   readonly timeoutMs: number
   /** Set with the `reconnect` option. It learns of every lost connection first. */
@@ -30,7 +32,7 @@ export interface DaemonAddress {
   readonly prefix?: string
   /**
    * Directory of the daemon's sockets, or 'abstract' for sockets without a file. The default is that of libqb:
-   * abstract, unless /etc/libqb/force-filesystem-sockets exists.
+   * abstract, unless /etc/libqb/force-filesystem-sockets exists. With this option, the stream socket is not used.
    */
   readonly sockets?: string
   /** How long calls are retried while the daemon is starting or busy (10 000 ms). */
@@ -43,9 +45,15 @@ export function daemonOptions({ prefix, sockets, timeoutMs }: DaemonAddress = {}
   return {
     prefix: prefix ?? process.env.COROSYNC_IPC_PREFIX ?? '',
     directory: sockets === 'abstract' ? undefined : (sockets ?? hostSocketDirectory()),
+    isLibqbOnly: sockets !== undefined,
     timeoutMs: timeoutMs ?? TIMEOUT_MS,
     hold: new LoopHold(),
   }
+}
+
+/** The stream socket of the default daemon, if it has one. */
+export function daemonStreamSocket(): SocketLocation | undefined {
+  return findStreamSocket(daemonOptions().prefix ?? '')
 }
 
 /** Connects; retries while the daemon is not ready. Rejects with ConnectionError. */
@@ -57,7 +65,7 @@ export async function openConnection(
   const until = performance.now() + options.timeoutMs
   for (let wait = RETRY_MIN_MS; ; wait = Math.min(wait * 2, RETRY_MAX_MS)) {
     try {
-      return await IpcClient.connect(service, options, {
+      return await connectService(service, options, {
         event: (buf, off, len) => listener.event(buf, off, len),
         lost: cause => {
           const error = lostError(service, cause)

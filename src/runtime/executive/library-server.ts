@@ -1,6 +1,6 @@
 // Connects the IPC server to the services' library interfaces, in both directions (spec: ipc 5.3, 12.3, 13). In: client
-// connections and requests. Out: admission decisions, calls to the library gate, request rates. Independent of the IPC
-// transport and of the meaning of requests.
+// connections and requests. Out: admission decisions, calls to the library gate, request rates. It chooses the
+// listeners of each engine, and does not interpret requests.
 
 import type { LogSink } from '../../base/log-types.js'
 import { Errno } from '../../base/sys/errno.js'
@@ -8,27 +8,29 @@ import { uidgidKeysOf } from '../../base/uidgid-keys.js'
 import { serviceShortName } from '../../base/wire/service.js'
 import { ExitCode } from '../../engine/config/exit-codes.js'
 import type { ClusterNode } from '../../engine/node/node.js'
-import type { LiveMap } from '../../engine/services/cmap/live-map.js'
 import { ProgramStats } from '../../engine/services/cmap/program-stats.js'
-import type { StatsMap } from '../../engine/services/cmap/stats-map.js'
-import { type GatePort, LibraryGate } from '../../engine/services/gate.js'
+import { LibraryGate } from '../../engine/services/gate.js'
 import type { LibraryInterface } from '../../engine/services/library.js'
-import type { Service } from '../../engine/services/types.js'
+import { Acceptor } from '../ipc/acceptor.js'
+import { LibqbListener } from '../ipc/libqb-listener.js'
 import { LogBudget } from '../ipc/log-budget.js'
 import { hostSocketDirectory } from '../ipc/names.js'
 import { IpcServer } from '../ipc/server.js'
-import type { Credentials, IpcConnection, IpcOwner, IpcRate } from '../ipc/types.js'
-import type { RingLoop } from './loop.js'
+import { streamSocketPath } from '../ipc/stream/location.js'
+import { NativeStreamListener } from '../ipc/stream/native-listener.js'
+import { PortableStreamListener, type WakingLoop } from '../ipc/stream/portable-listener.js'
+import type { Credentials, IpcConnection, IpcLoop, IpcOwner } from '../ipc/types.js'
+import type { LoopWorker } from './loop.js'
 import type { IpcSetup } from './setup.js'
 
 /** The sockets on which clients reach the services could not be bound. */
 export class LibraryServerError extends Error {
   readonly exitCode = ExitCode.SERVICE
 
-  constructor(cause: Error) {
+  constructor(cause: Error, advice = '') {
     super(
       `Can't initialize IPC: ${cause.message}. If another daemon runs in this network namespace, ` +
-        'set a different system.ipc_prefix (or COROSYNC_IPC_PREFIX).',
+        `set a different system.ipc_prefix (or COROSYNC_IPC_PREFIX).${advice}`,
       { cause },
     )
     this.name = 'LibraryServerError'
@@ -38,68 +40,74 @@ export class LibraryServerError extends Error {
 /** If the first synchronisation takes longer, clients may read the map, where corosync-explain finds the cause. */
 const FIRST_SYNC_MS = 5000
 
-/** Serves the node's services to clients on this host. Throws LibraryServerError if the sockets cannot be bound. */
-export function servePrograms(setup: IpcSetup, node: ClusterNode, loop: RingLoop, log: LogSink): LibraryServer {
-  return new LibraryServer({
-    services: node.services,
-    port: node.layer.port,
-    map: node.map,
-    stats: node.cmap.stats,
-    log,
-    clock: loop.clock,
-    tellTime: () => node.advance(loop.now),
-    createServer: owner => {
-      const server = new IpcServer({
-        loop,
-        owner,
-        transport: setup.transport,
-        prefix: setup.prefix,
-        socketDirectory: hostSocketDirectory(),
-        log: (level, message) => log(level, 'QB', message),
-      })
-      loop.addWorker(server)
-      return server
-    },
-  })
-}
-
-/** The part of the IPC server that LibraryServer uses. */
-export interface ProgramServer {
-  open(service: string, serviceId: number): void
-  setRate(service: string, rate: IpcRate): void
-  /** Retries the requests that could not be accepted earlier. */
-  resume(): void
-  /** Notifies clients of their pending events. */
-  announceEvents(): void
-  connections(): Iterable<{ readonly pid: number; readonly serial: number }>
-  readonly activeCount: number
-  readonly closedCount: number
-  clearStatistics(): void
-  /** Closes all connections. Clients can still read what was already written for them. */
-  closeAll(): void
-}
-
-export interface LibraryServerOptions {
-  readonly services: readonly Service[]
-  readonly port: GatePort
-  readonly map: LiveMap
-  /** The statistics map that holds the per-client counters. */
-  readonly stats: StatsMap
-  readonly log: LogSink
-  /** Updates the node's clock before each request, because services set timers relative to it. */
-  readonly tellTime: () => void
-  /** The current time, in ms. */
+interface ServerLoop {
   readonly clock: () => number
-  /** A factory, because the server and its owner refer to each other. */
-  readonly createServer: (owner: IpcOwner) => ProgramServer
+  readonly now: number
+  addWorker(worker: LoopWorker): void
+}
+
+/** Serves the node's services over libqb IPC and the stream socket. Throws LibraryServerError if the former fails. */
+export function servePrograms(
+  setup: IpcSetup,
+  node: ClusterNode,
+  loop: ServerLoop & IpcLoop,
+  log: LogSink,
+): LibraryServer {
+  const listen = (server: IpcServer, openServices: () => void): Promise<void> => {
+    const acceptor = new Acceptor(server, loop)
+    server.addListener(acceptor)
+    server.addListener(new LibqbListener(server, acceptor, { ...setup, socketDirectory: hostSocketDirectory() }))
+    // A second daemon with this prefix fails here, before it touches the stream socket.
+    openServices()
+    try {
+      server.addListener(new NativeStreamListener(server, acceptor, streamSocketPath(setup.prefix)))
+    } catch (error) {
+      const { message } = error as Error
+      log('warning', 'MAIN', `Cannot create the stream socket: ${message}. Only clients of libqb IPC can connect.`)
+    }
+    return Promise.resolve()
+  }
+  return new LibraryServer({ node, loop, log, listen, hasCredentials: true })
+}
+
+/** Serves the node's services over the stream socket alone, without native code. See `LibraryServer.listening`. */
+export function servePortably(
+  setup: IpcSetup,
+  node: ClusterNode,
+  loop: ServerLoop & WakingLoop,
+  log: LogSink,
+): LibraryServer {
+  const listen = async (server: IpcServer, openServices: () => void): Promise<void> => {
+    const listener = new PortableStreamListener(server, loop)
+    server.addListener(listener)
+    openServices()
+    try {
+      await listener.listen(streamSocketPath(setup.prefix), setup.gid)
+    } catch (error) {
+      throw new LibraryServerError(error as Error, ' COROSYNC_IPC_DIR moves the socket.')
+    }
+  }
+  return new LibraryServer({ node, loop, log, listen, hasCredentials: false })
+}
+
+interface LibraryServerOptions {
+  readonly node: ClusterNode
+  readonly loop: ServerLoop
+  readonly log: LogSink
+  /** Adds the listeners, and calls `openServices` before it returns. */
+  readonly listen: (server: IpcServer, openServices: () => void) => Promise<void>
+  /** If false, the socket's directory has decided who may connect. */
+  readonly hasCredentials: boolean
 }
 
 export class LibraryServer implements IpcOwner {
+  /** Resolves when clients can connect. On the portable engine, it can reject with LibraryServerError. */
+  readonly listening: Promise<void>
   readonly #options: LibraryServerOptions
   readonly #libraries = new Map<string, LibraryInterface>()
   readonly #gate: LibraryGate
   readonly #denials: LogBudget
-  readonly #server: ProgramServer
+  readonly #server: IpcServer
   readonly #counted: ProgramStats
   /** Clients are admitted once the first synchronisation has finished. */
   #ready = false
@@ -109,12 +117,19 @@ export class LibraryServer implements IpcOwner {
 
   constructor(options: LibraryServerOptions) {
     this.#options = options
-    this.#stuckAt = options.clock() + FIRST_SYNC_MS
+    this.#stuckAt = options.loop.clock() + FIRST_SYNC_MS
     this.#denials = new LogBudget((level, message) => options.log(level, 'MAIN', message))
-    this.#gate = new LibraryGate(options.port)
-    this.#server = options.createServer(this)
-    this.#counted = new ProgramStats(options.stats, this.#server)
-    for (const { id, library } of options.services) {
+    this.#gate = new LibraryGate(options.node.layer.port)
+    this.#server = new IpcServer({ owner: this, log: (level, message) => options.log(level, 'QB', message) })
+    options.loop.addWorker(this.#server)
+    this.#counted = new ProgramStats(options.node.cmap.stats, this.#server)
+    this.listening = options.listen(this.#server, () => this.#openServices())
+    this.synchronising()
+  }
+
+  #openServices(): void {
+    const options = this.#options
+    for (const { id, library } of options.node.services) {
       const label = `${serviceShortName(id)} [${id}]`
       if (library === undefined) {
         options.log('debug', 'MAIN', `NOT Initializing IPC on ${label}`)
@@ -129,7 +144,6 @@ export class LibraryServer implements IpcOwner {
       }
       options.log('info', 'QB', `server name: ${library.name}`)
     }
-    this.synchronising()
   }
 
   /**
@@ -168,14 +182,15 @@ export class LibraryServer implements IpcOwner {
   }
 
   admit(service: string, program: Credentials): number {
-    const explainsStall = service === 'cmap' && !this.#leaving && this.#options.clock() >= this.#stuckAt
+    const explainsStall = service === 'cmap' && !this.#leaving && this.#options.loop.clock() >= this.#stuckAt
     if (!this.#ready && !explainsStall) return -Errno.EAGAIN
     if (!this.#libraries.has(service)) return -Errno.ENOSYS
+    if (!this.#options.hasCredentials) return 0
     const { uid, gid } = program
     if (uid === 0 || gid === 0) return 0
-    const { map } = this.#options
+    const { map } = this.#options.node
     if (uidgidKeysOf(uid, gid).some(key => map.getNumber(key, 'u8') === 1)) return 0
-    this.#denials.write(this.#options.clock(), 'error', `Denied connection attempt from ${uid}:${gid}`)
+    this.#denials.write(this.#options.loop.clock(), 'error', `Denied connection attempt from ${uid}:${gid}`)
     return -Errno.EACCES
   }
 
@@ -193,7 +208,8 @@ export class LibraryServer implements IpcOwner {
   request(connection: IpcConnection, buf: Uint8Array, off: number, len: number): boolean {
     const library = this.#libraries.get(connection.service)
     if (library === undefined) return true
-    this.#options.tellTime()
+    // Services set timers relative to the node's clock.
+    this.#options.node.advance(this.#options.loop.now)
     const result = this.#gate.request(library, connection, buf, off, len)
     if (result === 'invalid') connection.statistics.invalidRequest++
     return result !== 'later'

@@ -15,13 +15,15 @@ import type { LoopHold } from './loop-hold.js'
 import { serviceAddress } from './names.js'
 
 /** The message size that corosync's own libraries request. */
-const MAX_MESSAGE = 1 << 20
+export const MAX_MESSAGE = 1 << 20
 /** The largest message size that a server may grant. */
-const MAX_MESSAGE_LIMIT = 16 << 20
+export const MAX_MESSAGE_LIMIT = 16 << 20
 
 export interface StreamOwner {
   /** Called when the server has sent notification bytes. Their number has no meaning. */
   bytes(): void
+  /** Called by the stream socket when there may be a response, or room for requests. */
+  progress(): void
   /** Called when the server has closed the connection. */
   closed(error: IpcError): void
 }
@@ -138,7 +140,7 @@ function offered(bytes: Uint8Array, wanted: number): Connected | IpcError {
   return response
 }
 
-function refusal(errno: number): IpcError {
+export function refusal(errno: number): IpcError {
   switch (errno) {
     case Errno.EAGAIN:
       return new IpcError(errno, 'the daemon is not ready yet')

@@ -1,4 +1,4 @@
-// The interface of the client's transport to a server. Shared memory and datagram sockets implement it.
+// The interface of the client's transport to a server. Shared memory, datagrams and the stream socket implement it.
 
 /** A view of a received message, valid until the matching `releaseAnswer` or `releaseEvent` call. */
 export interface ShownMessage {
@@ -14,6 +14,10 @@ export interface ClientTransport {
   readonly maxMessage: number
   /** The server's level of flow control; 0 while it takes all requests. */
   readonly level: number
+  /** True if responses arrive only through the event loop, so that spinning for one is useless. */
+  readonly isAsynchronous?: boolean
+  /** True while flushed requests have not left this process. */
+  readonly isWriting?: boolean
   /**
    * Copies and sends a request of two parts. Returns `busy`, without sending, if there is no room or the server's flow
    * control level is between 1 and `threshold`.

@@ -4,7 +4,7 @@
 //
 // Nothing blocks for long. A response is signalled by a semaphore, not a descriptor: the thread spins on it for a few
 // microseconds (enough for most responses), sleeps on it briefly, and then polls at growing intervals while the
-// application runs.
+// application runs. Over the stream socket, a response ends that wait.
 
 import { Fifo } from '../../base/fifo.js'
 import { Errno } from '../../base/sys/errno.js'
@@ -39,7 +39,7 @@ export interface IpcClientListener {
   lost(error: IpcError): void
 }
 
-const HANDSHAKE_TIMEOUT_MS = 10_000
+export const HANDSHAKE_TIMEOUT_MS = 10_000
 /** Maximum number of waiting requests per connection. */
 const MAX_WAITING = 65_536
 /** Maximum size of the waiting requests, in bytes. */
@@ -68,6 +68,9 @@ const BURST_REQUESTS = 2
 
 const NOTHING = new Uint8Array(0)
 
+/** The part of a connection that reports events and the server's exit. */
+type ServerWatch = Pick<ClientStream, 'serverPid' | 'handOver' | 'close'>
+
 interface Waiting {
   readonly head: Uint8Array
   readonly body: Uint8Array
@@ -87,7 +90,7 @@ export class IpcClient {
    */
   static batchesPosts = false
   readonly service: string
-  readonly #stream: ClientStream
+  readonly #stream: ServerWatch
   readonly #transport: ClientTransport
   readonly #listener: IpcClientListener
   readonly #waiting = new Fifo<Waiting>()
@@ -98,6 +101,8 @@ export class IpcClient {
   #outstanding: Waiting | undefined
   #end: IpcError | undefined
   #timer: NodeJS.Timeout | undefined
+  /** What the timer does. */
+  #retry: (() => void) | undefined
   #pollMs = POLL_MIN_MS
   #sent = 0
   #sentBytes = 0
@@ -107,33 +112,36 @@ export class IpcClient {
   #losing = false
 
   /**
-   * Connects. Rejects with IpcError: ECONNREFUSED or ENOENT if no daemon is running, EAGAIN if it is starting, EACCES
-   * if this user may not connect, ETIMEDOUT if it does not answer.
+   * Connects over libqb IPC. Rejects with IpcError: ECONNREFUSED or ENOENT if no daemon is running, EAGAIN if it is
+   * starting, EACCES if this user may not connect, ETIMEDOUT if it does not answer.
    */
   static async connect(service: string, options: IpcClientOptions, listener: IpcClientListener): Promise<IpcClient> {
     const stream = new ClientStream(service, options.prefix ?? '', options.directory, options.hold)
     const connected = await stream.shakeHands(options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS, options.maxMessage)
     try {
       const open = connected.type === ConnectionType.SOCKET ? await openDatagrams() : openSharedMemory
-      return new IpcClient(service, stream, connected, listener, open)
+      return new IpcClient(service, stream, listener, eventsThere => open(connected, stream, eventsThere))
     } catch (error) {
       stream.close()
       throw asIpcError(error, `cannot open the connection to '${service}'`)
     }
   }
 
-  private constructor(
+  constructor(
     service: string,
-    stream: ClientStream,
-    connected: Connected,
+    stream: ServerWatch,
     listener: IpcClientListener,
-    open: OpenTransport,
+    open: (eventsThere: () => void) => ClientTransport,
   ) {
     this.service = service
     this.#stream = stream
     this.#listener = listener
-    this.#transport = open(connected, stream, () => this.#drain())
-    stream.handOver({ bytes: () => this.#drain(), closed: error => this.#lost(error) })
+    this.#transport = open(() => this.#drain())
+    stream.handOver({
+      bytes: () => this.#drain(),
+      progress: () => this.#progress(),
+      closed: error => this.#lost(error),
+    })
   }
 
   /** Longest message that can be sent. */
@@ -211,6 +219,7 @@ export class IpcClient {
       this.#lost(new IpcError(Errno.ENOTCONN, 'the daemon closed the connection'))
       return false
     }
+    if (this.#transport.isWriting === true) return true
     for (const { resolve } of this.#unflushed.splice(0)) resolve(NOTHING)
     return true
   }
@@ -279,14 +288,24 @@ export class IpcClient {
     if (this.#end !== undefined) return
     const ms = this.#pollMs
     this.#pollMs = Math.min(POLL_MAX_MS, ms * 1.2)
+    this.#retry = act
     this.#timer = setTimeout(() => {
       this.#timer = undefined
       act()
     }, ms)
   }
 
+  #progress(): void {
+    if (this.#end !== undefined) return
+    if (this.#unflushed.length > 0) this.#flush()
+    if (this.#timer === undefined) return
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+    this.#retry?.()
+  }
+
   #awaitAnswer(): void {
-    const until = performance.now() + SPIN_MS
+    const until = this.#transport.isAsynchronous === true ? 0 : performance.now() + SPIN_MS
     let answer = this.#takeAnswer(0)
     while (answer === undefined && performance.now() < until) answer = this.#takeAnswer(0)
     answer ??= this.#takeAnswer(SLEEP_US)

@@ -1,19 +1,15 @@
 // One client's connection to one service, over any transport: passes requests to the owner, and responses and events to
 // the client, and queues events while the client does not read. It never blocks: the server schedules it in turns. In:
-// turns, descriptor readiness. Out: calls to the owner. Only the server's `reap` releases it, so that a request's
-// memory stays valid while it is being handled.
+// turns. Out: calls to the owner. A subclass watches the sockets. Only the server's `reap` releases it, so that a
+// request's memory stays valid while it is being handled.
 
-import { Epoll } from '../../base/sys/layout.js'
-import { closeFd } from '../../base/sys/thread-fd.js'
-import { discardNotifications, isRetry, NOTIFICATION_BYTES_MAX, sendNotifications } from '../../base/sys/unix-socket.js'
 import { DISCONNECT_ID, RequestHeader } from '../../base/wire/ipc-transport.js'
 import type { IpcEndpoint } from './endpoint.js'
 import { EventQueue } from './event-queue.js'
 import type { ExpectedProgram } from './next-requests.js'
 import type { ServiceState } from './service-state.js'
-import { openSharedFile, type SharedFile } from './shared-file.js'
 import { newStatistics } from './statistics.js'
-import type { Credentials, IpcConnection, IpcLoop, IpcOwner, IpcStatistics } from './types.js'
+import type { Credentials, IpcConnection, IpcOwner, IpcStatistics } from './types.js'
 
 /**
  * The bounds of the timer that retries events for a full endpoint (spec: ipc 13.4). The usual trigger is that the
@@ -23,16 +19,10 @@ import type { Credentials, IpcConnection, IpcLoop, IpcOwner, IpcStatistics } fro
 const RETRY_MIN_MS = 1
 const RETRY_MAX_MS = 20
 /**
- * While events are queued, notification bytes are split over at most this many send calls. The kernel signals a read
- * only once all bytes of one call are consumed, so splitting makes the signal come before the client has run out of
- * events.
- */
-const CALLS_WHILE_WAITING = 4
-/**
  * The flow control level at which a client's multicasts are refused, but its other requests are accepted (spec: ipc
  * 12.1).
  */
-const LEVEL_WITHOUT_MULTICASTS = 2
+export const LEVEL_WITHOUT_MULTICASTS = 2
 /**
  * Fractions of a client's allowance of unread events: its multicasts are refused from the first, and accepted again
  * below the second. They are close together, because a client may read a single event before it retries.
@@ -43,7 +33,6 @@ const NOTHING = new Uint8Array(0)
 
 /** The interface of the IPC server that a connection uses. */
 export interface ConnectionOwner {
-  readonly loop: IpcLoop
   readonly owner: IpcOwner
   /** Returns the limit on a connection's queued event bytes, given the bytes that it has queued now. */
   eventAllowance(waitingBytes: number): number
@@ -73,7 +62,14 @@ export interface ConnectionOwner {
   ended(connection: Connection, reason: string | undefined): void
 }
 
-export class Connection implements IpcConnection, ExpectedProgram {
+export interface AdmittedClient {
+  readonly state: ServiceState
+  readonly serial: number
+  readonly program: Credentials
+  readonly processName: string
+}
+
+export abstract class Connection implements IpcConnection, ExpectedProgram {
   readonly serial: number
   readonly service: string
   readonly serviceId: number
@@ -90,7 +86,6 @@ export class Connection implements IpcConnection, ExpectedProgram {
   isOwing = false
   isExpected = false
   readonly #host: ConnectionOwner
-  readonly #fd: number
   readonly #endpoint: IpcEndpoint
   readonly #events = new EventQueue()
   /** The queued event bytes of this connection that are included in the server's total. */
@@ -99,16 +94,6 @@ export class Connection implements IpcConnection, ExpectedProgram {
   #hasRequests = false
   /** The owner could not accept a request, which waits in the endpoint until `resume`. */
   #held = false
-  /** Whether the loop watches the endpoint's request descriptor. */
-  #listening = true
-  /** Notification bytes still to be sent to the client, one per event in its ring. */
-  #owedBytes = 0
-  /** True while the stream socket is full; the loop reports when it is writable again. */
-  #streamFull = false
-  /** True while the client must read events before more can be sent. */
-  #channelFull = false
-  /** True while the loop reports, edge-triggered, that the client has read bytes. */
-  #watching = false
   /** True while the client's multicasts are refused until it reads its events. */
   #refusing = false
   /** True if the server has been notified, since events began to queue, that this client's multicasts are refused. */
@@ -117,16 +102,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
   #retryMs = 0
   #open = true
 
-  /** Throws SysError if the loop cannot listen to the descriptors, which stay open then. */
-  constructor(
-    host: ConnectionOwner,
-    state: ServiceState,
-    serial: number,
-    program: Credentials,
-    fd: number,
-    endpoint: IpcEndpoint,
-    processName: string,
-  ) {
+  constructor(host: ConnectionOwner, { state, serial, program, processName }: AdmittedClient, endpoint: IpcEndpoint) {
     this.#host = host
     this.state = state
     this.serial = serial
@@ -135,19 +111,22 @@ export class Connection implements IpcConnection, ExpectedProgram {
     this.pid = program.pid
     this.uid = program.uid
     this.gid = program.gid
-    this.#fd = fd
     this.#endpoint = endpoint
     this.statistics = newStatistics(processName)
     this.statistics.flowControl = state.level
-    host.loop.addFd(fd, Epoll.IN, (now, events) => this.#streamReady(now, events))
-    try {
-      if (endpoint.requestFd >= 0) host.loop.addFd(endpoint.requestFd, Epoll.IN, () => this.#requestReady())
-      if (endpoint.eventFd >= 0) host.loop.addFd(endpoint.eventFd, Epoll.EDGE, now => this.#eventsRead(now))
-    } catch (error) {
-      this.#leaveLoop()
-      throw error
-    }
   }
+
+  /** Lets the client know of the events that were written to the endpoint, as far as there is room. */
+  abstract announce(): void
+  protected abstract eventWritten(): void
+  protected responseWritten?(): void
+  /** Called when the endpoint has no room for events, and when none wait any longer. */
+  protected setFull?(full: boolean): void
+  /** Requests that are not read must not keep waking the loop. */
+  protected abstract watchRequests(wanted: boolean): void
+  /** Shows the flow control level to the client. `isRefusing` is true while it has too many unread events. */
+  protected abstract showLevel(level: number, isRefusing: boolean): void
+  protected abstract closeSockets(): void
 
   get open(): boolean {
     return this.#open
@@ -167,7 +146,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     const result = this.#endpoint.respond(buf, off, len)
     if (result === 'sent') {
       this.statistics.responses++
-      this.#host.answered(this)
+      this.responseWritten?.()
     } else if (result === 'failed') this.#end(this.#endpoint.fault)
     else {
       // Close the connection: dropping a response would mismatch all later ones. This cannot happen to a client that
@@ -193,15 +172,6 @@ export class Connection implements IpcConnection, ExpectedProgram {
       }
     }
     this.#keep(event.length, () => this.#events.pushShared(event))
-  }
-
-  share(path: string, length: number): SharedFile | undefined {
-    try {
-      return openSharedFile(path, length, this)
-    } catch (error) {
-      this.#host.refusedFile(this, (error as Error).message)
-      return undefined
-    }
   }
 
   drop(reason: string): void {
@@ -240,7 +210,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
       if (!taken) {
         endpoint.unread()
         this.#held = true
-        this.#listen(false)
+        this.watchRequests(false)
         this.statistics.receiveRetries++
         return false
       }
@@ -271,7 +241,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
         this.statistics.queued = events.length
         this.#retryMs = progress ? RETRY_MIN_MS : Math.min(Math.max(this.#retryMs * 2, RETRY_MIN_MS), RETRY_MAX_MS)
         this.#retryAt = now + this.#retryMs
-        this.#setFull(true)
+        this.setFull?.(true)
         return
       }
       this.#host.written(events.len)
@@ -288,27 +258,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     this.statistics.queued = 0
     this.#retryAt = Number.POSITIVE_INFINITY
     this.#refusalTold = false
-    this.#setFull(false)
-  }
-
-  /** Sends the bytes that announce events, as far as there is room. */
-  announce(): void {
-    if (!this.#open || this.#streamFull) return
-    const perCall = this.#channelFull ? Math.ceil(this.#owedBytes / CALLS_WHILE_WAITING) : this.#owedBytes
-    while (this.#owedBytes > 0) {
-      const sent = sendNotifications(this.#fd, Math.min(perCall, this.#owedBytes))
-      if (sent < 0 && !isRetry(sent)) {
-        this.#end(undefined)
-        return
-      }
-      if (sent <= 0) {
-        this.#streamFull = true
-        this.#watch()
-        return
-      }
-      this.#owedBytes -= sent
-    }
-    this.#host.announced(this)
+    this.setFull?.(false)
   }
 
   get held(): boolean {
@@ -319,20 +269,20 @@ export class Connection implements IpcConnection, ExpectedProgram {
   resume(): void {
     this.#held = false
     if (!this.#open || this.state.quota === 0) return
-    this.#listen(true)
+    this.watchRequests(true)
     this.#host.ready(this)
   }
 
   /** The rate of the service has changed. */
   rateChanged(): void {
     if (!this.#open) return
-    this.#showLevel()
+    this.#updateLevel()
     if (!this.#open || this.state.quota === 0) return
-    if (!this.#held) this.#listen(true)
+    if (!this.#held) this.watchRequests(true)
     if (this.#hasRequests) this.#host.ready(this)
   }
 
-  /** Closes the connection without logging, because the service is closing. */
+  /** Closes the connection without logging, because the service is closing or the client has disconnected. */
   shutDown(): void {
     this.#end(undefined)
   }
@@ -340,8 +290,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
   /** Closes the connection without notifying the owner, because the client disconnected during the handshake. */
   abandon(): void {
     this.#open = false
-    this.#leaveLoop()
-    closeFd(this.#fd)
+    this.closeSockets()
     this.release()
   }
 
@@ -369,7 +318,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     else {
       this.statistics.sendRetries++
       this.#startQueue()
-      this.#setFull(true)
+      this.setFull?.(true)
       return false
     }
     return true
@@ -416,109 +365,44 @@ export class Connection implements IpcConnection, ExpectedProgram {
   #eventSent(): void {
     this.statistics.sent++
     this.statistics.dispatched++
-    if (!this.#endpoint.notifiesByStream) return
-    // The notification byte is sent after the event, and those of one turn are batched.
-    this.#owedBytes++
-    if (!this.isOwing) this.#host.owing(this)
-  }
-
-  #setFull(full: boolean): void {
-    this.#channelFull = full
-    this.#watch()
-  }
-
-  /** Asks the loop to report when the client reads bytes, as long as output is blocked. */
-  #watch(): void {
-    const wanted = this.#streamFull || this.#channelFull
-    if (wanted === this.#watching) return
-    this.#watching = wanted
-    const { eventFd } = this.#endpoint
-    if (eventFd >= 0) this.#host.loop.modifyFd(eventFd, wanted ? Epoll.OUT | Epoll.EDGE : Epoll.EDGE)
-    else this.#listenToStream()
-  }
-
-  #listenToStream(): void {
-    this.#host.loop.modifyFd(this.#fd, this.#watching ? Epoll.IN | Epoll.OUT | Epoll.EDGE : Epoll.IN)
+    this.eventWritten()
   }
 
   #refuseMulticasts(refusing: boolean): void {
     if (refusing === this.#refusing) return
     this.#refusing = refusing
-    this.#showLevel()
+    this.#updateLevel()
   }
 
-  #showLevel(): void {
+  #updateLevel(): void {
     const level = this.#refusing && this.state.level === 0 ? LEVEL_WITHOUT_MULTICASTS : this.state.level
-    if (this.statistics.flowControl === level) return
+    if (this.statistics.flowControl !== level) this.statistics.flowControlCount++
     this.statistics.flowControl = level
-    this.statistics.flowControlCount++
-    this.#endpoint.setLevel(level)
+    this.showLevel(level, this.#refusing)
     if (this.#endpoint.fault !== undefined) this.#end(this.#endpoint.fault)
   }
 
-  #streamReady(now: number, events: number): void {
-    if ((events & Epoll.OUT) !== 0) {
-      this.#streamFull = false
-      this.#eventsRead(now)
-      if (!this.#open) return
-    }
-    if ((events & (Epoll.IN | Epoll.HUP | Epoll.ERR)) === 0) return
-    // Always drain notifications, whatever the rate: a client whose bytes are not read spins (spec: ipc 9).
-    const received = discardNotifications(this.#fd)
-    const ended = (events & Epoll.HUP) !== 0
-    // The end of the stream, or ECONNRESET if the client left events unread.
-    if (received <= 0 ? ended || !isRetry(received) : ended && this.#watching) {
-      this.#farewell()
-      return
-    }
-    if (received <= 0) return
-    // More bytes may be pending, and edge-triggered polling would not report them again.
-    if (received === NOTIFICATION_BYTES_MAX && this.#watching) this.#listenToStream()
-    this.#requestReady()
-  }
-
-  #eventsRead(now: number): void {
+  /** Called when the client has made room for events. */
+  protected eventsRead(now: number): void {
     if (this.#events.length > 0) {
       this.#retryMs = 0
       this.sendWaiting(now)
     }
     this.announce()
-    if (this.#open) this.#watch()
   }
 
-  /** Handles a client that has disconnected. Its pending requests are still processed, up to one turn's quota. */
-  #farewell(): void {
-    this.#hasRequests = true
-    this.takeRequests()
-    this.#end(undefined)
-  }
-
-  #requestReady(): void {
+  protected requestReady(): void {
     this.#hasRequests = true
     if (this.state.quota > 0) this.#host.ready(this)
-    else this.#listen(false)
-  }
-
-  /** Stops watching the request descriptor while requests are not read, so that it does not keep waking the loop. */
-  #listen(wanted: boolean): void {
-    const { requestFd } = this.#endpoint
-    if (requestFd < 0 || wanted === this.#listening) return
-    this.#listening = wanted
-    this.#host.loop.modifyFd(requestFd, wanted ? Epoll.IN : 0)
+    else this.watchRequests(false)
   }
 
   #end(reason: string | undefined): void {
     if (!this.#open) return
     this.#open = false
     this.#retryAt = Number.POSITIVE_INFINITY
-    this.#leaveLoop()
-    closeFd(this.#fd)
+    this.closeSockets()
     this.#host.ended(this, reason)
-  }
-
-  #leaveLoop(): void {
-    const { requestFd, eventFd } = this.#endpoint
-    for (const fd of [this.#fd, requestFd, eventFd]) if (fd >= 0) this.#host.loop.removeFd(fd)
   }
 }
 

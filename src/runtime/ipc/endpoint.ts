@@ -1,5 +1,5 @@
-// The interface of a connection's transport: requests one at a time, responses, events, the flow-control level. There
-// are two transports, shared memory and datagram sockets; a server uses one of them for all its connections.
+// The interface of a connection's transport: requests one at a time, responses and events. The transports are the
+// stream socket, and those of libqb IPC: shared memory or datagram sockets, which also show the flow-control level.
 
 import { Errno, type SysError } from '../../base/sys/errno.js'
 import type { Connected } from '../../base/wire/ipc-transport.js'
@@ -22,18 +22,10 @@ export interface IpcEndpointOptions {
 }
 
 export interface IpcEndpoint {
-  /** The handshake response, which tells the client where the endpoint is. */
-  readonly connected: Connected
   /** The request that `next` showed; valid until `reclaim` or `unread`. */
   readonly bytes: Uint8Array
   readonly off: number
   readonly len: number
-  /** A descriptor that becomes readable for requests, besides the stream; -1 if there is none. */
-  readonly requestFd: number
-  /** The descriptor on which events are sent, writable when there is room for more; -1 if the transport needs none. */
-  readonly eventFd: number
-  /** Whether each event is announced by a byte on the stream. */
-  readonly notifiesByStream: boolean
   /** Whether shared memory indicates a pending request. Makes no system call. */
   readonly hasRequest: boolean
   /** Exposes the next request. Returns false if there is none, or if the endpoint is broken (see `fault`). */
@@ -52,9 +44,20 @@ export interface IpcEndpoint {
     bodyOff: number,
     bodyLen: number,
   ): SendResult
-  setLevel(level: number): void
   /** Releases memory and descriptors, and removes the files that still exist. */
   close(): void
+}
+
+export interface LibqbEndpoint extends IpcEndpoint {
+  /** The handshake response, which tells the client where the endpoint is. */
+  readonly connected: Connected
+  /** A descriptor that becomes readable for requests, besides the stream; -1 if there is none. */
+  readonly requestFd: number
+  /** The descriptor on which events are sent, writable when there is room for more; -1 if the transport needs none. */
+  readonly eventFd: number
+  /** Whether each event is announced by a byte on the stream. */
+  readonly notifiesByStream: boolean
+  setLevel(level: number): void
 }
 
 /**

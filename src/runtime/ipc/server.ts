@@ -1,36 +1,18 @@
-// The IPC server for libqb clients (spec: ipc): listens for each service, accepts clients, and serves the connections
-// in turn. In: descriptor readiness, loop turns with the time. Out: calls to the owner, from `work` and from descriptor
-// handlers. It never blocks, and does not interpret requests.
+// The IPC server (spec: ipc 12 and 13): serves the connections of libqb IPC and of the stream socket in turn, within
+// common limits. In: connections from listeners, loop turns with the time. Out: calls to the owner, from `work` and
+// from descriptor handlers. It never blocks, makes no native call, and does not interpret requests.
 
-import { chmodSync, rmSync } from 'node:fs'
 import type { LogLevel } from '../../base/log-types.js'
 import { availableMemory } from '../../base/sys/available-memory.js'
-import { Errno } from '../../base/sys/errno.js'
-import { Epoll } from '../../base/sys/layout.js'
-import { sysError } from '../../base/sys/native.js'
-import { closeFd } from '../../base/sys/thread-fd.js'
-import { acceptUnix, descriptorLimit, listenUnix } from '../../base/sys/unix-socket.js'
-import { ConnectionResponse } from '../../base/wire/ipc-transport.js'
-import { Connection, type ConnectionOwner } from './connection.js'
-import { type IpcEndpoint, negativeErrno } from './endpoint.js'
-import { answerHandshake, Handshakes } from './handshake.js'
+import type { Connection } from './connection.js'
+import type { IpcListener, ListenerHost } from './listener.js'
 import { LogBudget } from './log-budget.js'
-import { connectionDirectory, serviceAddress } from './names.js'
 import { NextRequests } from './next-requests.js'
-import { PrivateDirectory } from './private-directory.js'
 import { ServiceState } from './service-state.js'
-import { ShmEndpoint } from './shm-endpoint.js'
-import { SocketEndpoint } from './socket-endpoint.js'
-import { removeStaleDirectories } from './stale.js'
-import { clearStatistics, processName } from './statistics.js'
+import { clearStatistics } from './statistics.js'
 import { truncate } from './truncate.js'
-import type { Credentials, IpcConnection, IpcLoop, IpcOwner, IpcRate, IpcTransport } from './types.js'
+import type { IpcConnection, IpcOwner, IpcRate } from './types.js'
 
-/**
- * The largest message size that a client is granted; libraries request 1 MiB. Three rings of the granted size are
- * allocated at once.
- */
-export const MAX_IPC_MESSAGE_BYTES = 16 * 2 ** 20
 /** The default minimum allowance of queued event bytes for each client that does not read. */
 const WAITING_EVENT_BYTES_MIN = 512 * 2 ** 20
 /**
@@ -43,30 +25,11 @@ const WAITING_EVENTS_MEMORY = 1 / 4
  * of a thousand processes cannot hold up the token.
  */
 export const WRITTEN_BYTES_PER_TURN = 8 * 2 ** 20
-/** Descriptors that the daemon keeps for itself (spec: ipc 13.2). */
-const RESERVED_DESCRIPTORS = 50
-/** Maximum number of clients accepted per wake-up. */
-const ACCEPTS_PER_WAKE = 16
 /** Maximum number of closed connections whose files and memory are released per turn; each takes 1 to 2 ms. */
 const RELEASES_PER_TURN = 16
-/** Without a free descriptor, accepting new connections pauses for this time. */
-const ACCEPT_PAUSE_MS = 100
-/** Any user can connect to the socket; access is decided by credentials, not by file modes (spec: ipc 3.3). */
-const SOCKET_MODE = 0o777
-/** The errors of `accept` when the system is short of resources. The client stays in the listen backlog. */
-const RESOURCE_ERRORS: ReadonlySet<number> = new Set([Errno.EMFILE, Errno.ENFILE, Errno.ENOMEM, Errno.ENOBUFS])
-const DEFAULT_DIRECTORY = '/dev/shm'
 
 export interface IpcServerOptions {
-  readonly loop: IpcLoop
   readonly owner: IpcOwner
-  readonly transport: IpcTransport
-  /** Prefix of the service names. */
-  readonly prefix?: string
-  /** The directory for connection files, which clients on this host must see at the same path. */
-  readonly directory?: string
-  /** The directory of the services' sockets; undefined for the abstract namespace. See `hostSocketDirectory`. */
-  readonly socketDirectory?: string | undefined
   /**
    * Limits on queued event bytes: `each` is guaranteed to every connection, which may use more while the total is below
    * `all`.
@@ -76,15 +39,12 @@ export interface IpcServerOptions {
   readonly log: (level: LogLevel, message: string) => void
 }
 
-export class IpcServer implements ConnectionOwner {
-  readonly loop: IpcLoop
+export class IpcServer implements ListenerHost {
   readonly owner: IpcOwner
   readonly #waitingEventBytes: { readonly each: number; readonly all: number }
-  readonly #options: IpcServerOptions
   readonly #writtenBytesPerTurn: number
   readonly #services = new Map<string, ServiceState>()
-  readonly #handshakes: Handshakes
-  readonly #descriptorLimit = descriptorLimit() - RESERVED_DESCRIPTORS
+  readonly #listeners: IpcListener[] = []
   #ready: Connection[] = []
   #owing: Connection[] = []
   /** Empty arrays that are reused for the connection lists, to avoid allocations. */
@@ -102,8 +62,6 @@ export class IpcServer implements ConnectionOwner {
   #closedCount = 0
   /** The total bytes of queued events over all connections. */
   #waitingBytes = 0
-  #refusing = false
-  #acceptAt = Number.POSITIVE_INFINITY
   readonly #next = new NextRequests<Connection>()
   readonly #seen = (connection: Connection): void => connection.requestSeen()
   readonly #serve = (now: number): void => {
@@ -114,8 +72,6 @@ export class IpcServer implements ConnectionOwner {
   #now = 0
 
   constructor(options: IpcServerOptions) {
-    this.#options = options
-    this.loop = options.loop
     this.owner = options.owner
     this.#waitingEventBytes = options.waitingEventBytes ?? {
       each: WAITING_EVENT_BYTES_MIN,
@@ -124,30 +80,19 @@ export class IpcServer implements ConnectionOwner {
     this.#writtenBytesPerTurn = options.writtenBytesPerTurn ?? WRITTEN_BYTES_PER_TURN
     this.#mayWriteBytes = this.#writtenBytesPerTurn
     this.#log = new LogBudget(options.log)
-    this.#handshakes = new Handshakes(options.loop, (state, fd, program, wish) => this.#admit(state, fd, program, wish))
-    const removed = removeStaleDirectories(this.#directory)
-    if (removed > 0)
-      options.log(
-        'notice',
-        `Removed stale connection files of an earlier daemon from ${this.#directory}, connections=${removed}`,
-      )
   }
 
-  get #directory(): string {
-    return this.#options.directory ?? DEFAULT_DIRECTORY
+  /** A listener with a socket for each service must be added before the services open. */
+  addListener(listener: IpcListener): void {
+    this.#listeners.push(listener)
   }
 
   /** Starts listening for a service. Throws SysError (EADDRINUSE) or an error of node:fs. */
-  open(service: string, serviceId: number): void {
+  open(service: string, serviceId: number, isStreamOnly = false): void {
     if (this.#services.has(service)) throw new RangeError(`service ${service} is already open`)
-    const address = serviceAddress(service, this.#options.prefix ?? '', this.#options.socketDirectory)
-    const path = address.abstract ? undefined : address.name
-    if (path !== undefined) rmSync(path, { force: true })
-    const listener = listenUnix(address)
-    if (path !== undefined) chmodSync(path, SOCKET_MODE)
-    const state = new ServiceState(service, serviceId, listener, path)
+    const state = new ServiceState(service, serviceId)
+    if (!isStreamOnly) for (const listener of this.#listeners) listener.open?.(state)
     this.#services.set(service, state)
-    this.#listen(state)
   }
 
   /** Closes every connection of a service. Clients can still read what was already written for them. */
@@ -155,10 +100,7 @@ export class IpcServer implements ConnectionOwner {
     const state = this.#services.get(service)
     if (state === undefined) return
     this.#services.delete(service)
-    this.loop.removeFd(state.listener)
-    closeFd(state.listener)
-    if (state.socketPath !== undefined) rmSync(state.socketPath, { force: true })
-    this.#handshakes.closeAll(state)
+    for (const listener of this.#listeners) listener.close?.(state)
     for (const connection of state.connections) {
       this.#mayWriteBytes = Number.POSITIVE_INFINITY
       connection.sendWaiting(this.#now)
@@ -169,6 +111,7 @@ export class IpcServer implements ConnectionOwner {
   }
 
   closeAll(): void {
+    for (const listener of this.#listeners) listener.stop?.()
     for (const service of [...this.#services.keys()]) this.close(service)
   }
 
@@ -186,8 +129,8 @@ export class IpcServer implements ConnectionOwner {
   work(now: number): boolean {
     this.#working = true
     this.#now = now
-    this.#handshakes.expire(now)
-    if (now >= this.#acceptAt) this.#resumeAccepting()
+    const listeners = this.#listeners
+    for (let i = 0; i < listeners.length; i++) listeners[i]!.work?.(now)
     this.#next.collect(this.#seen)
     const worked = this.#ready.length > 0 || this.#owing.length > 0 || this.#ended.length > 0
     if (this.#ready.length > 0) this.#takeRequests()
@@ -218,7 +161,9 @@ export class IpcServer implements ConnectionOwner {
   /** The time at which `work` is due even without events; -Infinity if it is due now. */
   nextDeadline(): number {
     if (this.#ready.length > 0 || this.#owing.length > 0 || this.#ended.length > 0) return Number.NEGATIVE_INFINITY
-    let deadline = Math.min(this.#handshakes.nextDeadline(), this.#acceptAt)
+    let deadline = Number.POSITIVE_INFINITY
+    const listeners = this.#listeners
+    for (let i = 0; i < listeners.length; i++) deadline = Math.min(deadline, listeners[i]!.nextDeadline?.() ?? deadline)
     if (this.#waiting.size === 0) return deadline
     for (const connection of this.#waiting) if (connection.retryAt < deadline) deadline = connection.retryAt
     return deadline
@@ -244,6 +189,23 @@ export class IpcServer implements ConnectionOwner {
   clearStatistics(): void {
     this.#closedCount = 0
     for (const { statistics } of this.connections()) clearStatistics(statistics)
+  }
+
+  service(name: string): ServiceState | undefined {
+    return this.#services.get(name)
+  }
+
+  nextSerial(): number {
+    return ++this.#lastSerial
+  }
+
+  add(connection: Connection): void {
+    connection.state.connections.add(connection)
+    this.owner.connected(connection)
+  }
+
+  log(level: LogLevel, message: string): void {
+    this.#log.write(this.#now, level, message)
   }
 
   /**
@@ -364,121 +326,5 @@ export class IpcServer implements ConnectionOwner {
       this.owner.disconnected(connection)
       connection.release()
     }
-  }
-
-  #listen(state: ServiceState): void {
-    this.loop.addFd(state.listener, Epoll.IN, now => this.#accept(state, now))
-  }
-
-  #accept(state: ServiceState, now: number): void {
-    this.#now = now
-    for (let i = 0; i < ACCEPTS_PER_WAKE; i++) {
-      const fd = acceptUnix(state.listener)
-      if (fd < 0) {
-        // Without a free descriptor, the listener would stay readable and the loop would spin.
-        if (RESOURCE_ERRORS.has(-fd)) this.#pauseAccepting(now, -fd)
-        return
-      }
-      try {
-        this.#handshakes.add(state, fd, now)
-      } catch (error) {
-        closeFd(fd)
-        this.#pauseAccepting(now, -negativeErrno(error))
-        return
-      }
-    }
-  }
-
-  #pauseAccepting(now: number, errno: number): void {
-    if (this.#acceptAt !== Number.POSITIVE_INFINITY) return
-    const message =
-      errno === Errno.EMFILE || errno === Errno.ENFILE
-        ? 'No file descriptor is left for new client connections'
-        : `Cannot accept new client connections: ${sysError(errno, 'accept').message}`
-    this.#log.write(now, 'error', message)
-    for (const { listener } of this.#services.values()) this.loop.removeFd(listener)
-    this.#acceptAt = now + ACCEPT_PAUSE_MS
-  }
-
-  #resumeAccepting(): void {
-    this.#acceptAt = Number.POSITIVE_INFINITY
-    try {
-      for (const state of this.#services.values()) this.#listen(state)
-    } catch (error) {
-      this.#pauseAccepting(this.#now, -negativeErrno(error))
-    }
-  }
-
-  #admit(state: ServiceState, fd: number, program: Credentials, wish: number): void {
-    let error = this.owner.admit(state.name, program)
-    if (error === 0 && this.#lacksDescriptors(fd)) error = -Errno.EMFILE
-    if (error === 0 && wish > MAX_IPC_MESSAGE_BYTES) error = -Errno.EINVAL
-    if (error !== 0) {
-      answerHandshake(fd, { error })
-      closeFd(fd)
-      return
-    }
-    const serial = ++this.#lastSerial
-    const endpoint = this.#createEndpoint(state, fd, program, Math.max(wish, ConnectionResponse.bytes), serial)
-    if (typeof endpoint === 'number') {
-      answerHandshake(fd, { error: endpoint })
-      closeFd(fd)
-      return
-    }
-    let connection: Connection
-    try {
-      connection = new Connection(this, state, serial, program, fd, endpoint, processName(program.pid))
-    } catch (error) {
-      answerHandshake(fd, { error: this.#refused(program, state, error) })
-      closeFd(fd)
-      endpoint.close()
-      return
-    }
-    if (!answerHandshake(fd, endpoint.connected)) {
-      connection.abandon()
-      return
-    }
-    state.connections.add(connection)
-    this.owner.connected(connection)
-  }
-
-  /** Whether too few descriptors are left. They are numbered densely, so the newest one shows how many are in use. */
-  #lacksDescriptors(newest: number): boolean {
-    const left = this.#descriptorLimit - newest
-    const refusing = this.#refusing ? left <= 2 : left <= 1
-    if (refusing && !this.#refusing)
-      this.#log.write(this.#now, 'error', 'Few file descriptors are left: refusing new client connections')
-    this.#refusing = refusing
-    return refusing
-  }
-
-  /** Returns the negated error number on failure. */
-  #createEndpoint(
-    state: ServiceState,
-    fd: number,
-    program: Credentials,
-    maxMessage: number,
-    serial: number,
-  ): IpcEndpoint | number {
-    let directory: PrivateDirectory | undefined
-    try {
-      directory = new PrivateDirectory(connectionDirectory(this.#directory, process.pid, program.pid, fd))
-      const { name: service, level } = state
-      const options = { directory, service, program, maxMessage, level, serial }
-      const endpoint = this.#options.transport === 'shm' ? new ShmEndpoint(options) : new SocketEndpoint(options)
-      directory.handOver(program)
-      return endpoint
-    } catch (error) {
-      directory?.remove()
-      return this.#refused(program, state, error)
-    }
-  }
-
-  /** Logs why a client cannot connect. Returns the negated errno. */
-  #refused(program: Credentials, state: ServiceState, error: unknown): number {
-    const reason = negativeErrno(error)
-    const { message } = error as Error
-    this.#log.write(this.#now, 'error', `Cannot connect process ${program.pid} to ${state.name}: ${message}`)
-    return reason
   }
 }

@@ -1,4 +1,4 @@
-// The server's state of one service: its listener, its rate, its connections (spec: ipc 12).
+// The server's state of one service: its rate and its connections (spec: ipc 12).
 
 import type { Connection } from './connection.js'
 import type { IpcRate } from './types.js'
@@ -21,21 +21,15 @@ const RATES: Readonly<Record<IpcRate, RateEffect>> = {
 export class ServiceState {
   readonly name: string
   readonly id: number
-  /** The listening socket on which clients connect. */
-  readonly listener: number
-  /** The socket file to remove when the service closes; undefined for an abstract name. */
-  readonly socketPath: string | undefined
   readonly connections = new Set<Connection>()
   #rate: IpcRate = 'normal'
   /** The level and quota of the current rate, cached because every request reads them. */
   level = RATES.normal.level
   quota = RATES.normal.quota
 
-  constructor(name: string, id: number, listener: number, socketPath: string | undefined) {
+  constructor(name: string, id: number) {
     this.name = name
     this.id = id
-    this.listener = listener
-    this.socketPath = socketPath
   }
 
   get rate(): IpcRate {

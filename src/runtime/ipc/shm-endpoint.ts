@@ -7,7 +7,7 @@ import { type Arena, type ArenaSlot, pageSize, roundToPages, sharedArena } from 
 import { Errno } from '../../base/sys/errno.js'
 import { sysError } from '../../base/sys/native.js'
 import { type Connected, ConnectionType, putString, RingHeader, ringDataBytes } from '../../base/wire/ipc-transport.js'
-import type { IpcEndpoint, IpcEndpointOptions, SendResult } from './endpoint.js'
+import type { IpcEndpointOptions, LibqbEndpoint, SendResult } from './endpoint.js'
 import { RING_NAMES, type RingName, ringFileName } from './names.js'
 import type { PrivateDirectory } from './private-directory.js'
 import { type RingPlace, ShmRingReader, ShmRingWriter } from './shm-ring.js'
@@ -26,7 +26,7 @@ function dataCapacity(dataBytes: number): number {
   return capacity + page
 }
 
-export class ShmEndpoint implements IpcEndpoint {
+export class ShmEndpoint implements LibqbEndpoint {
   readonly connected: Connected
   readonly requestFd = -1
   readonly eventFd = -1

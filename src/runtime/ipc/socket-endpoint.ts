@@ -10,7 +10,7 @@ import { closeFd } from '../../base/sys/thread-fd.js'
 import { bindDatagram, CredentialReceiver, connectDatagram, isRetry, SocketBuffer } from '../../base/sys/unix-socket.js'
 import { copyBytes } from '../../base/wire/copy.js'
 import { type Connected, ConnectionType, ControlFile, RequestHeader } from '../../base/wire/ipc-transport.js'
-import type { IpcEndpoint, IpcEndpointOptions, SendResult } from './endpoint.js'
+import type { IpcEndpointOptions, LibqbEndpoint, SendResult } from './endpoint.js'
 import { controlName, socketsName } from './names.js'
 import type { PrivateDirectory } from './private-directory.js'
 
@@ -38,7 +38,7 @@ function growBuffers(size: number): void {
   buffers.sender = new SocketBuffer(size)
 }
 
-export class SocketEndpoint implements IpcEndpoint {
+export class SocketEndpoint implements LibqbEndpoint {
   readonly connected: Connected
   readonly requestFd: number
   readonly eventFd: number

@@ -9,6 +9,7 @@ export interface Credentials {
    * The client's pid; 0 if it is not visible from here, as in another container. Only uid and gid decide its access.
    */
   readonly pid: number
+  /** Both ids are -1 on the portable engine, where the pid is only the client's claim. */
   readonly uid: number
   readonly gid: number
 }
@@ -27,9 +28,9 @@ export interface IpcConnection extends Credentials {
   notifyShared(event: Uint8Array): void
   /**
    * Maps the first `length` bytes of a file that the client created for sharing, and unlinks it. Returns undefined on
-   * failure.
+   * failure. Only libqb IPC has it.
    */
-  share(path: string, length: number): SharedFile | undefined
+  share?(path: string, length: number): SharedFile | undefined
   drop(reason: string): void
   readonly statistics: IpcStatistics
 }

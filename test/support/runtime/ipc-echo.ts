@@ -9,9 +9,8 @@
 import { readdirSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { sharedArena } from '../../../src/base/sys/arena.js'
-import { IpcServer } from '../../../src/runtime/ipc/server.js'
 import type { IpcConnection, IpcRate, IpcTransport } from '../../../src/runtime/ipc/types.js'
-import { ServerLoop } from './ipc-loop.js'
+import { libqbServer, ServerLoop } from './ipc-loop.js'
 
 export interface EchoOptions {
   readonly service: string
@@ -78,7 +77,7 @@ function request(connection: IpcConnection, buf: Uint8Array, off: number, len: n
 }
 
 const loop = new ServerLoop()
-const server = new IpcServer({
+const server = libqbServer({
   loop,
   owner: {
     admit: (service, program) => {

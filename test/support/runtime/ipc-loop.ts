@@ -2,7 +2,9 @@
 
 import { performance } from 'node:perf_hooks'
 import { EventPoll } from '../../../src/base/sys/epoll.js'
-import type { IpcServer } from '../../../src/runtime/ipc/server.js'
+import { Acceptor } from '../../../src/runtime/ipc/acceptor.js'
+import { LibqbListener, type LibqbOptions } from '../../../src/runtime/ipc/libqb-listener.js'
+import { IpcServer, type IpcServerOptions } from '../../../src/runtime/ipc/server.js'
 import type { IpcLoop } from '../../../src/runtime/ipc/types.js'
 
 export class ServerLoop implements IpcLoop {
@@ -58,4 +60,14 @@ export class ServerLoop implements IpcLoop {
     for (let i = 0; i < ready; i++) this.#handlers.get(this.#poll.tagAt(i))?.(now, this.#poll.eventsAt(i))
     server.work(now)
   }
+}
+
+export type LibqbServerOptions = IpcServerOptions & LibqbOptions & { readonly loop: IpcLoop }
+
+export function libqbServer(options: LibqbServerOptions): IpcServer {
+  const server = new IpcServer(options)
+  const acceptor = new Acceptor(server, options.loop)
+  server.addListener(acceptor)
+  server.addListener(new LibqbListener(server, acceptor, options))
+  return server
 }

@@ -141,11 +141,12 @@ export class LocalConnection implements CpgConnection {
     return CsError.OK
   }
 
-  leave(group: Uint8Array, pid: number): CsErrorCode {
+  leave(group: Uint8Array, pid: number, onlyOwn = false): CsErrorCode {
     if (this.state === 'closed') return CsError.BAD_HANDLE
     if (this.state === 'unjoined' || this.state === 'leaveStarted') return CsError.NOT_EXIST
     if (this.state === 'joinStarted') return CsError.BUSY
     if (group.length > CPG_MAX_NAME_LENGTH) return CsError.NAME_TOO_LONG
+    if (onlyOwn && !this.#names(group, pid)) return CsError.NOT_EXIST
     // A leave request names a process. If it names a process other than this connection's, the connection stays a
     // member.
     this.#writeLeave(group, pid, CpgReason.LEAVE)

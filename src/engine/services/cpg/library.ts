@@ -325,7 +325,9 @@ export class CpgLibrary implements LibraryInterface {
     const name = readRequestName(buf, off)
     const connection = this.#membershipOf(client, buf, off)?.connection
     const result =
-      name === undefined ? CsError.NAME_TOO_LONG : connection?.leave(name, readU32(buf, off + LEAVE_PID, true))
+      name === undefined
+        ? CsError.NAME_TOO_LONG
+        : connection?.leave(name, readU32(buf, off + LEAVE_PID, true), client.actsOnlyForItself)
     this.#respond(client, CpgResponse.leave, result ?? CsError.BAD_HANDLE)
   }
 

@@ -84,7 +84,8 @@ export interface CpgConnection {
    */
   deliverSafely(hasEarlyReceipts?: boolean): void
   join(group: Uint8Array, pid: number, flags: number): CsErrorCode
-  leave(group: Uint8Array, pid: number): CsErrorCode
+  /** With `onlyOwn`, it returns NOT_EXIST unless the group and the pid are this connection's. */
+  leave(group: Uint8Array, pid: number, onlyOwn?: boolean): CsErrorCode
   /**
    * Multicasts a message. Returns TRY_AGAIN while the send queue is full or a synchronisation is running. With
    * `answered`, the listener is notified once every node has the message.

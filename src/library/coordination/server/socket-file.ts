@@ -1,15 +1,32 @@
 // Creates the Unix socket of a coordination server. In: a server, a path and permissions. Out: a listening server.
 
-import { chmodSync, chownSync, existsSync, linkSync, mkdtempSync, rmSync, statSync } from 'node:fs'
-import { connect, type Server } from 'node:net'
-import { dirname, join, sep } from 'node:path'
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  linkSync,
+  lstatSync,
+  mkdtempSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs'
+import type { Server } from 'node:net'
+import { basename, dirname, join, sep } from 'node:path'
+import { bindSocket, isServed, SOCKET_NAME, SocketDirectory } from '../../../base/sys/socket-directory.js'
 
 /** The kernel's limit. Node.js 20 truncates a longer path. */
 const PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103
+const IN_USE = 'another server listens there, or the file is not a socket'
 
 export interface SocketPermissions {
-  /** The permissions of the socket. `private` is 600 from the first moment, whatever the umask. */
-  readonly mode: number | 'private'
+  /**
+   * The permissions of the socket. `private` is 600 from the first moment, whatever the umask. With `directory`, the
+   * path is a symbolic link into a directory that only this user and `gid` can enter.
+   */
+  readonly mode: number | 'private' | 'directory'
   /** The group of the socket. The default is that of this process. */
   readonly gid?: number | undefined
 }
@@ -24,8 +41,10 @@ export async function listenOnSocket(
   if (!existsSync(dirname(path))) throw new Error(`there is no folder ${dirname(path)}`)
   // A server that was killed leaves its socket behind.
   if (existsSync(path) && !(await isServed(path))) rmSync(path)
+  if (!existsSync(path) && isOwnLink(path)) unlinkSync(path)
+  if (mode === 'directory') return listenInDirectory(server, path, gid)
   if (mode === 'private') return listenPrivately(server, path)
-  await bind(server, path)
+  await bindSocket(server, path)
   try {
     if (gid !== undefined) chownSync(path, -1, gid)
     chmodSync(path, mode)
@@ -35,15 +54,35 @@ export async function listenOnSocket(
   return () => {}
 }
 
+function linkTarget(path: string): string {
+  return join(`${basename(path)}.d`, SOCKET_NAME)
+}
+
+function isOwnLink(path: string): boolean {
+  return (
+    lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true && readlinkSync(path) === linkTarget(path)
+  )
+}
+
+async function listenInDirectory(server: Server, path: string, gid: number | undefined): Promise<() => void> {
+  if (existsSync(path)) throw new Error(IN_USE)
+  const directory = new SocketDirectory(join(dirname(path), linkTarget(path)))
+  await directory.listen(server, gid)
+  symlinkSync(linkTarget(path), path)
+  return () => {
+    if (directory.remove() && isOwnLink(path)) unlinkSync(path)
+  }
+}
+
 /** The umask belongs to the application, so the socket is created in a folder that no other user can enter. */
 async function listenPrivately(server: Server, path: string): Promise<() => void> {
-  if (existsSync(path)) throw new Error('another server listens there, or the file is not a socket')
+  if (existsSync(path)) throw new Error(IN_USE)
   const folder = mkdtempSync(`${dirname(path)}${sep}.`)
   try {
     const hidden = join(folder, 's')
     const excess = Math.max(Buffer.byteLength(path), Buffer.byteLength(hidden)) - PATH_BYTES_MAX
     if (excess > 0) throw new Error(`the path is ${excess} bytes too long for a socket`)
-    await bind(server, hidden)
+    await bindSocket(server, hidden)
     chmodSync(hidden, 0o600)
     linkSync(hidden, path)
   } finally {
@@ -57,28 +96,4 @@ async function listenPrivately(server: Server, path: string): Promise<() => void
       // The next start removes it.
     }
   }
-}
-
-function bind(server: Server, path: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    // The listener stays, because a failed `accept` must not terminate the server.
-    server.on('error', reject)
-    server.listen({ path, exclusive: true }, resolve)
-  })
-}
-
-/**
- * True if a server listens on `path`. Also true for a busy server and for a file that is not a socket, so that neither
- * is removed.
- */
-export function isServed(path: string): Promise<boolean> {
-  return new Promise(resolve => {
-    const socket = connect(path, () => {
-      socket.destroy()
-      resolve(true)
-    })
-    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
-      resolve(code !== 'ECONNREFUSED' || !statSync(path, { throwIfNoEntry: false })?.isSocket()),
-    )
-  })
 }

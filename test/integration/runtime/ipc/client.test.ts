@@ -15,12 +15,11 @@ import {
 } from '../../../../src/base/wire/ipc-transport.js'
 import { IpcClient, type IpcClientOptions } from '../../../../src/runtime/ipc/client.js'
 import { IpcError } from '../../../../src/runtime/ipc/errors.js'
-import { IpcServer } from '../../../../src/runtime/ipc/server.js'
 import type { IpcConnection, IpcTransport } from '../../../../src/runtime/ipc/types.js'
 import { eventually, pause, WAIT_MS } from '../../../support/processes/eventually.js'
 import { isStopped } from '../../../support/processes/stopped.js'
 import { EchoProcess } from '../../../support/runtime/ipc-echo-process.js'
-import { ServerLoop } from '../../../support/runtime/ipc-loop.js'
+import { libqbServer, ServerLoop } from '../../../support/runtime/ipc-loop.js'
 
 const MAX_MESSAGE = 1 << 20
 let sequence = 0
@@ -444,7 +443,7 @@ describe('a ring that is broken', () => {
     const service = uniqueService()
     const directory = mkdtempSync(join(tmpdir(), 'ipc-client-'))
     let connection: IpcConnection | undefined
-    const server = new IpcServer({
+    const server = libqbServer({
       loop,
       owner: {
         admit: () => 0,

@@ -12,11 +12,11 @@ import { discardNotifications } from '../../../../src/base/sys/unix-socket.js'
 import { RingHeader } from '../../../../src/base/wire/ipc-transport.js'
 import { IpcClient } from '../../../../src/runtime/ipc/client.js'
 import { EventQueue } from '../../../../src/runtime/ipc/event-queue.js'
-import { HANDSHAKE_TIMEOUT_MS } from '../../../../src/runtime/ipc/handshake.js'
-import { IpcServer, type IpcServerOptions } from '../../../../src/runtime/ipc/server.js'
+import { HANDSHAKE_TIMEOUT_MS } from '../../../../src/runtime/ipc/listener.js'
+import type { IpcServer } from '../../../../src/runtime/ipc/server.js'
 import type { IpcConnection, IpcOwner, IpcRate } from '../../../../src/runtime/ipc/types.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { ServerLoop } from '../../../support/runtime/ipc-loop.js'
+import { type LibqbServerOptions, libqbServer, ServerLoop } from '../../../support/runtime/ipc-loop.js'
 import { abstractName, RawClient, RawStream } from '../../../support/runtime/ipc-raw-client.js'
 
 const SERVICE_ID = 2
@@ -74,8 +74,8 @@ describe('the IPC server', () => {
   const log: string[] = []
   const clients: { close(): void }[] = []
 
-  function create(options: Partial<IpcServerOptions> = {}): IpcServer {
-    return new IpcServer({
+  function create(options: Partial<LibqbServerOptions> = {}): IpcServer {
+    return libqbServer({
       loop,
       owner,
       transport: 'shm',

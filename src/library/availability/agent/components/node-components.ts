@@ -57,7 +57,7 @@ const AGAIN_MS = 1000
 const SYNC_AGAIN_MS = 200
 const ANSWER_POLL_MS = 20
 /** The environment variables that let components find their agent's daemon if it is not the default one. */
-const DAEMON_VARIABLES = ['COROSYNC_IPC_PREFIX', 'COROSYNC_SERVICES_SOCKET']
+const DAEMON_VARIABLES = ['COROSYNC_IPC_PREFIX', 'COROSYNC_IPC_DIR', 'COROSYNC_SERVICES_SOCKET']
 const REMOVABLE_SETTINGS = { stopTimeoutMs: undefined, monitorStoppedCodes: undefined, monitorFailures: undefined }
 const REFUSALS = {
   not_exist: CsError.NOT_EXIST,

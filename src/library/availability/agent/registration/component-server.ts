@@ -4,7 +4,7 @@
 import { chmodSync, existsSync, rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { CsError } from '../../../../base/cs-errors.js'
-import { isServed } from '../../../coordination/server/socket-file.js'
+import { isServed } from '../../../../base/sys/socket-directory.js'
 import { ClusterError } from '../../../core/errors.js'
 import { startTimer } from '../../../core/validation/wait-options.js'
 import {
