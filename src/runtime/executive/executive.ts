@@ -22,7 +22,7 @@ import { ExpectedVotesFile } from './expected-votes-file.js'
 import { Explanations } from './explanations.js'
 import { HOST_READINGS } from './host-readings.js'
 import { ringsParts } from './legacy-setup.js'
-import { type LibraryServer, servePrograms } from './library-server.js'
+import { type LibraryServer, servePortably, servePrograms } from './library-server.js'
 import { Lingering } from './lingering.js'
 import { LocalMembers } from './local-members.js'
 import { LocalPrograms } from './local-programs.js'
@@ -142,7 +142,10 @@ export class Executive {
       },
       clock: this.#loop.clock,
     })
-    this.#programs = setup.ipc === undefined ? undefined : servePrograms(setup.ipc, this.#node, this.#loop, log.log)
+    if (setup.ipc === undefined) this.#programs = undefined
+    else if (this.#loop instanceof PortableLoop)
+      this.#programs = servePortably(setup.ipc, this.#node, this.#loop, log.log)
+    else this.#programs = servePrograms(setup.ipc, this.#node, this.#loop, log.log)
     this.#local = new LocalPrograms({
       services: this.#node.services,
       port: this.#node.layer.port,
@@ -164,9 +167,11 @@ export class Executive {
   /** Runs until the node leaves the ring or is killed, and returns which happened. Rejects on a fatal error. */
   async run(): Promise<FromExecutive> {
     try {
+      await this.#programs?.listening
       await this.#loop.run(() => this.#shouldStop())
     } catch (error) {
       this.#loop.transport.abort?.()
+      this.#programs?.abort()
       throw error
     }
     this.#pacer.endWait()

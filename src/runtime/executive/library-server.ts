@@ -5,6 +5,7 @@
 import type { LogSink } from '../../base/log-types.js'
 import { Errno } from '../../base/sys/errno.js'
 import { uidgidKeysOf } from '../../base/uidgid-keys.js'
+import { CONFDB_SERVICE_ID } from '../../base/wire/confdb-ipc.js'
 import { serviceShortName } from '../../base/wire/service.js'
 import { ExitCode } from '../../engine/config/exit-codes.js'
 import type { ClusterNode } from '../../engine/node/node.js'
@@ -144,6 +145,10 @@ export class LibraryServer implements IpcOwner {
       }
       options.log('info', 'QB', `server name: ${library.name}`)
     }
+    // No libqb client knows confdb, so only the stream socket serves it.
+    const { confdb } = options.node
+    this.#libraries.set(confdb.name, confdb)
+    this.#server.open(confdb.name, CONFDB_SERVICE_ID, true)
   }
 
   /**
@@ -179,6 +184,11 @@ export class LibraryServer implements IpcOwner {
   /** Closes all client connections after the node has left. */
   close(): void {
     this.#server.closeAll()
+  }
+
+  /** Closes all sockets after a fatal error, without calling the services. */
+  abort(): void {
+    this.#server.abort()
   }
 
   admit(service: string, program: Credentials): number {

@@ -132,7 +132,7 @@ export class ClientStream {
 function offered(bytes: Uint8Array, wanted: number): Connected | IpcError {
   const response = decodeConnectionResponse(bytes)
   if (response === undefined) return new IpcError(Errno.EBADMSG, 'the daemon sent an invalid connection response')
-  if ('error' in response) return refusal(-response.error)
+  if ('error' in response) return handshakeError(-response.error)
   const { maxMessage } = response
   if (maxMessage < wanted || maxMessage > MAX_MESSAGE_LIMIT) {
     return new IpcError(Errno.EBADMSG, `the daemon offered an invalid message size of ${maxMessage} bytes`)
@@ -140,7 +140,7 @@ function offered(bytes: Uint8Array, wanted: number): Connected | IpcError {
   return response
 }
 
-export function refusal(errno: number): IpcError {
+export function handshakeError(errno: number): IpcError {
   switch (errno) {
     case Errno.EAGAIN:
       return new IpcError(errno, 'the daemon is not ready yet')

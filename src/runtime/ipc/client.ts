@@ -39,7 +39,7 @@ export interface IpcClientListener {
   lost(error: IpcError): void
 }
 
-export const HANDSHAKE_TIMEOUT_MS = 10_000
+export const HANDSHAKE_REPLY_MS = 10_000
 /** Maximum number of waiting requests per connection. */
 const MAX_WAITING = 65_536
 /** Maximum size of the waiting requests, in bytes. */
@@ -117,7 +117,7 @@ export class IpcClient {
    */
   static async connect(service: string, options: IpcClientOptions, listener: IpcClientListener): Promise<IpcClient> {
     const stream = new ClientStream(service, options.prefix ?? '', options.directory, options.hold)
-    const connected = await stream.shakeHands(options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS, options.maxMessage)
+    const connected = await stream.shakeHands(options.handshakeTimeoutMs ?? HANDSHAKE_REPLY_MS, options.maxMessage)
     try {
       const open = connected.type === ConnectionType.SOCKET ? await openDatagrams() : openSharedMemory
       return new IpcClient(service, stream, listener, eventsThere => open(connected, stream, eventsThere))

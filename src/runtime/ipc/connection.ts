@@ -287,7 +287,7 @@ export abstract class Connection implements IpcConnection, ExpectedProgram {
     this.#end(undefined)
   }
 
-  /** Closes the connection without notifying the owner, because the client disconnected during the handshake. */
+  /** Closes the connection without notifying the owner: the handshake has failed, or the daemon has. */
   abandon(): void {
     this.#open = false
     this.closeSockets()

@@ -115,6 +115,12 @@ export class IpcServer implements ListenerHost {
     for (const service of [...this.#services.keys()]) this.close(service)
   }
 
+  /** Closes the stream socket and all connections without calling the owner. No method may be called afterwards. */
+  abort(): void {
+    for (const listener of this.#listeners) listener.stop?.()
+    for (const { connections } of this.#services.values()) for (const connection of connections) connection.abandon()
+  }
+
   setRate(service: string, rate: IpcRate): void {
     this.#services.get(service)?.setRate(rate)
   }

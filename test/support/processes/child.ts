@@ -1,6 +1,7 @@
 // A program under test as a child process, with its collected output and bounded waits for output and exit.
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
+import { removeSocketAtExit } from './daemon-socket.js'
 import { WAIT_MS } from './eventually.js'
 
 export interface Ended {
@@ -22,6 +23,7 @@ export class Child {
     options: Pick<SpawnOptions, 'env' | 'cwd' | 'uid' | 'gid'> & { readonly input?: string } = {},
   ) {
     const { input, ...others } = options
+    removeSocketAtExit(options.env?.COROSYNC_IPC_PREFIX, options.uid)
     this.process = spawn(command, args, { ...others, stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'] })
     this.process.stdin?.end(input)
     this.process.stdout?.on('data', data => {

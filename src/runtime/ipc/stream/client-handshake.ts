@@ -15,8 +15,8 @@ import {
   STREAM_VERSION,
   StreamRole,
 } from '../../../base/wire/stream-socket.js'
-import { HANDSHAKE_TIMEOUT_MS, IpcClient, type IpcClientListener, type IpcClientOptions } from '../client.js'
-import { MAX_MESSAGE, MAX_MESSAGE_LIMIT, refusal } from '../client-stream.js'
+import { HANDSHAKE_REPLY_MS, IpcClient, type IpcClientListener, type IpcClientOptions } from '../client.js'
+import { handshakeError, MAX_MESSAGE, MAX_MESSAGE_LIMIT } from '../client-stream.js'
 import { IpcError } from '../errors.js'
 import { StreamClientTransport } from './client-transport.js'
 import { findStreamSockets, streamSocketPath } from './location.js'
@@ -60,7 +60,7 @@ async function openFirst(service: string, options: IpcClientOptions): Promise<St
 
 async function open(path: string, service: string, options: IpcClientOptions): Promise<StreamClientTransport> {
   checkSocketPath(path)
-  const { maxMessage = MAX_MESSAGE, handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS } = options
+  const { maxMessage = MAX_MESSAGE, handshakeTimeoutMs = HANDSHAKE_REPLY_MS } = options
   const hello = { version: STREAM_VERSION, maxMessage, pid: process.pid, service }
   const requests = connect(path)
   let events: Socket | undefined
@@ -106,11 +106,11 @@ function closedEarly(): IpcError {
 function refusalOf(error: number, service: string): IpcError {
   switch (error) {
     case CsError.TRY_AGAIN:
-      return refusal(Errno.EAGAIN)
+      return handshakeError(Errno.EAGAIN)
     case CsError.ACCESS:
-      return refusal(Errno.EACCES)
+      return handshakeError(Errno.EACCES)
     case CsError.NO_RESOURCES:
-      return refusal(Errno.EMFILE)
+      return handshakeError(Errno.EMFILE)
     case CsError.BAD_HANDLE:
       return closedEarly()
     case CsError.NOT_EXIST:

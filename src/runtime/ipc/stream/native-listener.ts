@@ -20,7 +20,7 @@ import type { IpcListener, ListenerHost } from '../listener.js'
 import { processName } from '../statistics.js'
 import type { Credentials, IpcLoop } from '../types.js'
 import { type ByteStream, CLOSED } from './byte-stream.js'
-import { Pairing, refuse } from './pairing.js'
+import { Pairing, refuseHello } from './pairing.js'
 
 /** Linux doubles this, so a socket holds as many events as a ring of libqb IPC. */
 const SOCKET_BUFFER_BYTES = 512 << 10
@@ -114,7 +114,7 @@ export class NativeStreamListener implements IpcListener {
     const stream = new NativeStream(this.#acceptor.loop, fd)
     const hello = decodeHello(message)
     if (hello === undefined) stream.close()
-    else if (this.#acceptor.lacksDescriptors(fd) || !stream.register()) refuse(stream, CsError.NO_RESOURCES)
+    else if (this.#acceptor.lacksDescriptors(fd) || !stream.register()) refuseHello(stream, CsError.NO_RESOURCES)
     else this.#pairing.take(stream, hello, program, now)
   }
 }

@@ -39,7 +39,7 @@ export class Pairing {
 
   take(stream: ByteStream, hello: Hello, program: Credentials, now: number): void {
     const result = this.#admit(stream, hello, program, now)
-    if (result !== CsError.OK) refuse(stream, result)
+    if (result !== CsError.OK) refuseHello(stream, result)
   }
 
   #admit(stream: ByteStream, hello: Hello, program: Credentials, now: number): CsErrorCode {
@@ -69,7 +69,7 @@ export class Pairing {
   }
 }
 
-export function refuse(stream: ByteStream, error: CsErrorCode): void {
+export function refuseHello(stream: ByteStream, error: CsErrorCode): void {
   stream.write(encodeHelloReply(error))
   stream.close()
 }
