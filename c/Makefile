@@ -1,6 +1,6 @@
 # The C libraries (docs/reference/c-libraries.md). Needs GNU make.
 #
-#   make [BUILD=dir] [CC=] [SYSTEM=]              builds them in BUILD/lib; SYSTEM is `uname -s` of the target
+#   make [BUILD=dir] [CC=]                        builds them in BUILD/lib
 #   make install [DESTDIR=] [PREFIX=] [LIBDIR=]   installs them, with headers and pkg-config files
 #
 # The targets sa and install-sa select the SA Forum libraries and EVS, which call the coordination server. The targets
@@ -12,7 +12,7 @@ LIBDIR ?= $(PREFIX)/lib
 INCLUDEDIR ?= $(PREFIX)/include
 CFLAGS ?= -O2 -g
 WARNINGS ?= -Wall -Wextra -Werror
-SYSTEM := $(shell uname -s)
+TARGET := $(shell $(CC) $(CFLAGS) -dumpmachine)
 
 # The distribution's packages have libraries and headers with the names of ours, which therefore get their own folders.
 PRIVATE := corosync-ts
@@ -40,12 +40,13 @@ symbols_evt += OPENAIS_EVT_B.03.01 { global: saEvtEventPatternFree; saEvtLimitGe
 
 # Arguments of soname and file_name: the name and the major version. Of link_flags: the soname and the file of exports.
 # dlclose must not unmap the reader thread or the fork handlers. macOS never unloads code with thread-local variables.
-ifeq ($(SYSTEM),Darwin)
+ifneq ($(findstring darwin,$(TARGET))$(findstring macos,$(TARGET)),)
 SUFFIX := dylib
 soname = lib$1.$2.dylib
 file_name = lib$1.$2.0.0.dylib
 exports = printf '%s\n' $(patsubst %;,'_%',$(filter-out *; };,$(filter %;,$1)))
-link_flags = -dynamiclib -Wl,-install_name,@rpath/$1 -Wl,-exported_symbols_list,$2
+# The linker of zig, which calls the target macos, takes no list. Mach-O binds each symbol to its library anyway.
+link_flags = -dynamiclib -Wl,-install_name,@rpath/$1 $(if $(findstring darwin,$(TARGET)),-exported_symbols_list $2)
 SA_RUN_PATH := -Wl,-rpath,$${libdir}
 else
 SUFFIX := so
@@ -54,7 +55,7 @@ file_name = lib$1.so.$2.0.0
 exports = echo '$1'
 link_flags = -shared -Wl,-z,nodelete,-soname,$1,--version-script,$2
 endif
-LDLIBS += $(if $(filter Linux,$(SYSTEM)),-ldl)
+LDLIBS += $(if $(findstring linux,$(TARGET)),-ldl)
 
 .PHONY: all sa ipc install install-sa install-ipc clean
 .DELETE_ON_ERROR:

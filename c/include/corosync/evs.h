@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/uio.h>
 
-/* corotypes.h comes with the libraries of C corosync. Without it, this file defines what it needs. */
+/* corotypes.h comes with libcpg, ours or that of C corosync. Without it, this file defines what it needs. */
 #if __has_include(<corosync/corotypes.h>)
 #include <corosync/corotypes.h>
 #endif
@@ -86,6 +86,7 @@ typedef enum {
 
 typedef uint64_t evs_handle_t;
 #ifndef HDB_H_DEFINED
+#define HDB_HANDLE_DEFINED
 typedef uint64_t hdb_handle_t;
 #endif
 

@@ -26,7 +26,8 @@ enum { NAME_VALUE = 8, ADDRESS_PID = 8, ADDRESS_REASON = 16, ADDRESS_BYTES = 24 
 
 struct cpg_state {
 	cpg_model_v1_data_t model;
-	/* Guarded by ipc_lock. */
+	/* These two are guarded by ipc_lock. */
+	struct cpg_name group;
 	bool is_joined;
 	/* The member_id under which the handle joins. */
 	_Atomic uint64_t self;

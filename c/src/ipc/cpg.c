@@ -119,6 +119,7 @@ cs_error_t cpg_join(cpg_handle_t handle, const struct cpg_name *group)
 	if (state->is_joined) {
 		rc = CS_ERR_EXIST;
 	} else {
+		state->group = *group;
 		state->self = member_id(nodeid, getpid());
 		rc = change_membership(client, IPC_REQUEST(REQUEST_JOIN, request));
 	}
@@ -126,18 +127,18 @@ cs_error_t cpg_join(cpg_handle_t handle, const struct cpg_name *group)
 	return rc;
 }
 
+/* The manual of 1.4 says that the name is ignored. */
 cs_error_t cpg_leave(cpg_handle_t handle, const struct cpg_name *group)
 {
-	uint8_t request[LEAVE_BYTES] = { 0 };
-	cs_error_t rc = write_group(request, group);
-
-	if (rc != CS_OK)
-		return rc;
-
 	struct ipc_client *client = ipc_lock(&cpg_service, handle);
+	uint8_t request[LEAVE_BYTES] = { 0 };
+
+	(void)group;
 	if (client == NULL)
 		return CS_ERR_BAD_HANDLE;
-	rc = change_membership(client, IPC_REQUEST(REQUEST_LEAVE, request));
+	write_group(request, &((struct cpg_state *)ipc_state(client))->group);
+
+	cs_error_t rc = change_membership(client, IPC_REQUEST(REQUEST_LEAVE, request));
 	ipc_unlock(client);
 	return rc;
 }

@@ -10,7 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* evs.h has the type too, and C99 allows only one definition. */
+#ifndef HDB_HANDLE_DEFINED
 typedef uint64_t hdb_handle_t;
+#endif
 
 #define HDB_D_FORMAT "%" PRIu64
 #define HDB_X_FORMAT "%" PRIx64
