@@ -167,8 +167,11 @@ stage_units() {
 stage_libraries() {
   LDFLAGS="-s -Wl,-z,relro,-z,now,--hash-style=both ${LDFLAGS:-}" make -s -j"$(nproc)" -C c BUILD="$work/c" CC="$compiler" \
     install DESTDIR="$work/dev" PREFIX=/usr LIBDIR="$1" >&2
-  mkdir -p "$work/libs$1" "$work/libs$2/corosync.service.wants"
+  mkdir -p "$work/libs$1/$name" "$work/libs$2/corosync.service.wants"
   mv "$work/dev$1"/*.so.* "$work/libs$1/"
+  mv "$work/dev$1/$name"/*.so.* "$work/libs$1/$name/"
+  install -D -m 644 -t "$work/dev/usr/share/man/man3" man/*.3
+  gzip -9n "$work"/dev/usr/share/man/man3/*
   # This link enables the coordination server, for systemd and for the init script.
   ln -s ../corosync-services.service "$work/libs$2/corosync.service.wants/"
 }

@@ -61,7 +61,7 @@ build_package "$root" "$name" packaging/deb/control
 $has_libraries || exit 0
 
 stage_libraries "/usr/lib/$triplet" "$units"
-libraries=("$work/libs/usr/lib/$triplet"/*)
+libraries=("$work/libs/usr/lib/$triplet"/{,"$name"/}*.so.*)
 chmod 644 "${libraries[@]}"
 glibc=$(newest_symbol_version GLIBC "${libraries[@]}")
 install -D -m 755 -t "$work/libs/DEBIAN" packaging/deb/libs/post{inst,rm}

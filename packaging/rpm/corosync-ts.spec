@@ -53,19 +53,22 @@ This package contains the daemon, its tools and a simulator of clusters.
 
 %if %{with libraries}
 %package libs
-Summary:        SA Forum and EVS libraries for corosync-ts
+Summary:        C client libraries for corosync-ts
 License:        BSD-3-Clause
 Group:          System/Libraries
 Requires:       %{name}%{?_isa} = %{version}
 
 %description libs
-The C libraries for cluster membership, checkpoints, events, messages, locks,
-timers, availability management and extended virtual synchrony.
+The C libraries for process groups, quorum, the configuration database and
+process supervision. They are in a private directory, and do not replace the
+distribution's.
 
-They need the coordination server, which this package enables.
+Also those for cluster membership, checkpoints, events, messages, locks,
+timers, availability management and extended virtual synchrony.
+These need the coordination server, which this package enables.
 
 %package devel
-Summary:        Development files of the SA Forum and EVS libraries
+Summary:        Development files of the C client libraries
 License:        BSD-3-Clause
 Group:          Development/Libraries/C and C++
 Requires:       %{name}-libs%{?_isa} = %{version}
@@ -121,7 +124,7 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 /usr/share/augeas
 /usr/share/dbus-1/system.d/org.corosync.conf
 /usr/share/snmp
-%doc /usr/share/man/man*/*
+%doc /usr/share/man/man[1578]/*
 %doc /usr/share/doc/%{name}
 %license /usr/share/licenses/%{name}
 
@@ -139,12 +142,16 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 
 %files libs
 /usr/lib64/*.so.*
+%dir /usr/lib64/%{name}
+/usr/lib64/%{name}/*.so.*
 /usr/lib/systemd/system/corosync.service.wants
 
 %files devel
 /usr/include/*
 /usr/lib64/*.so
+/usr/lib64/%{name}/*.so
 /usr/lib64/pkgconfig/*.pc
+%doc /usr/share/man/man3/*
 %endif
 
 %changelog

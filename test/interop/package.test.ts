@@ -188,6 +188,8 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     )
     await succeeds('env', `PATH=/stand-in:${process.env.PATH}`, ...DPKG, '--install', '/libs.deb', '/dev.deb')
     assert.equal(await succeeds(await copy.buildSaClient()), '1')
+    assert.match(await copy.runCpgClient('ours'), /^1\s.*\/corosync-ts\/libcorosync-ts-cpg\.so\.1/s)
+    assert.match(await copy.runCpgClient('stock'), /^1\s.*-gnu\/libcpg\.so\.4/s)
     assert.equal(await succeeds('cat', '/run/corosync.pid'), pid)
     await purge('corosync-ts-dev', 'corosync-ts-libs')
     await succeeds('/etc/init.d/corosync', 'stop')

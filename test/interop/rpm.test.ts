@@ -124,5 +124,7 @@ describe('the rpm', { skip: interopSkip() }, () => {
     assert.ok(await copy.has(link))
     // No daemon is running, so the result is TRY_AGAIN. Debian's loader does not search /usr/lib64.
     assert.equal(await copy.succeeds('env', 'LD_LIBRARY_PATH=/usr/lib64', await copy.buildSaClient()), '6')
+    assert.match(await copy.runCpgClient('ours'), /^2\s.*\/corosync-ts\/libcorosync-ts-cpg\.so\.1/s)
+    assert.match(await copy.runCpgClient('stock'), /-gnu\/libcpg\.so\.4/)
   })
 })

@@ -55,6 +55,16 @@ export class MachineCopy {
     return '/client'
   }
 
+  /** Builds a CPG client with our library or the distribution's. Returns the code of its initialization, and `ldd`. */
+  runCpgClient(library: 'ours' | 'stock'): Promise<string> {
+    const source = `#include <stdio.h>
+      #include <corosync/cpg.h>
+      int main(void) { printf("%d", cpg_initialize(&(cpg_handle_t){ 0 }, NULL)); }`
+    const ours = '$(PKG_CONFIG_PATH=/usr/lib64/pkgconfig pkg-config --cflags --libs corosync-ts-cpg)'
+    const script = `echo "$0" >/cpg.c; cc -o /cpg /cpg.c ${library === 'ours' ? ours : '-lcpg'}; /cpg; ldd /cpg`
+    return this.succeeds('sh', '-ec', script, source)
+  }
+
   async has(path: string): Promise<boolean> {
     return (await this.run('test', '-e', path)).code === 0
   }
