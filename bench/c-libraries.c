@@ -82,9 +82,12 @@ static int dispatch_evs(void)
 static void open_cpg(void)
 {
 	cpg_callbacks_t callbacks = { .cpg_deliver_fn = (cpg_deliver_fn_t)count };
+	struct cpg_name name = { 0 };
 
+	/* The client with the other libcpg must not receive these messages. */
+	name.length = sprintf(name.value, "bench %d", getpid());
 	RETRY(cpg_initialize(&group, &callbacks));
-	RETRY(cpg_join(group, &(struct cpg_name){ 5, "bench" }));
+	RETRY(cpg_join(group, &name));
 	RETRY(cpg_fd_get(group, &fd));
 }
 

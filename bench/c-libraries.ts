@@ -1,4 +1,4 @@
-// Compares the C libraries with openais 0.80, libcpg and a Node.js client: EVS messages, events and checkpoint writes
+// Compares the C libraries with openais 0.80, libcpg and a Node.js client: messages, events and checkpoint writes
 // of 1000 bytes. All clients take turns. Needs root, a C compiler and libcpg. OPENAIS_LEGACY_080 names the prefix of
 // openais; without it, those rows are left out. --write records the table in docs/reference/performance.md.
 
@@ -70,20 +70,29 @@ async function startOpenaisRing(nodes: number): Promise<(load: string) => HostPr
   return load => testbed.host(1).spawn(program, [load])
 }
 
+async function compileWithOurCpg(prefix: string): Promise<string> {
+  const libraries = await new CLibraries(prefix, ['-O2']).install()
+  await libraries.install('ipc')
+  return libraries.compile(SOURCE, ...(await libraries.flagsOf('cpg')), ...LIBRARIES)
+}
+
 async function startComparisons(nodes: number): Promise<readonly Comparison[]> {
   const [memory, disk] = [await startOurs(nodes, '--memory-only'), await startOurs(nodes)]
   const program = await (await new CLibraries(memory.directory, ['-O2']).install()).compile(SOURCE, ...LIBRARIES)
+  const withOurCpg = await compileWithOurCpg(disk.directory)
   const openais = OPENAIS === undefined ? undefined : await startOpenaisRing(nodes)
   const ours = (load: string, host: Host = memory): HostProcess => host.spawn(program, [load])
   const [evs, map] = [ours('evs'), disk.spawn(process.execPath, [fileURLToPath(import.meta.url), 'map'])]
+  const stockCpg = ours('cpg')
   const [events, theirEvents] = [ours('events'), openais?.('events')]
   // The key is read at the initialization.
   await until('the first publisher', RING_MS, () => events.stderr.includes('ready') || undefined)
   const { code, stderr } = await memory.run(process.execPath, [CMAPCTL, '-s', 'event.pipelining', 'str', 'yes'])
   if (code !== 0) throw new Error(`cannot set event.pipelining: ${stderr}`)
   return [
+    ['CPG messages', memory.spawn(withOurCpg, ['cpg']), 'stock libcpg on our daemon', stockCpg],
     ['EVS messages', evs, 'openais 0.80', openais?.('evs')],
-    ['EVS messages', evs, 'libcpg on our daemon', ours('cpg')],
+    ['EVS messages', evs, 'stock libcpg on our daemon', stockCpg],
     ['events, in memory', events, 'openais 0.80', theirEvents],
     ['events, in memory, `event.pipelining`', ours('events'), 'openais 0.80', theirEvents],
     ['checkpoint writes, in memory', ours('checkpoint'), 'openais 0.80', openais?.('checkpoint')],

@@ -114,7 +114,7 @@ export const TABLES: readonly BenchTable[] = [
   },
   {
     name: 'c-libraries',
-    what: 'EVS, events and checkpoints from C, beside openais, libcpg and a Node.js client',
+    what: 'CPG, EVS, events and checkpoints from C, beside openais, libcpg and a Node.js client',
     program: 'c-libraries',
     quick: ['--nodes', '1', '--rounds', '1', '--ms', '20'],
     places: ['c-libraries'],
