@@ -223,6 +223,18 @@ await runNamed(
       file: 'dist/test/support/calls/fuzz-campaign.js',
       usage: '[FRAMES [SEED]]',
     },
+    {
+      name: 'fuzz-c-client',
+      what: 'random handshakes, responses and events for the C libraries on the stream socket',
+      file: 'dist/test/support/c-ipc/fuzz-campaign.js',
+      usage: '[SESSIONS [SEED]]',
+    },
+    {
+      name: 'c-targets',
+      what: 'cross-compiles the C libraries for glibc, musl, FreeBSD and macOS; needs zig',
+      file: 'dist/test/support/c-ipc/targets-campaign.js',
+      usage: '[TARGET...]',
+    },
     { name: 'fuzz-knet', what: 'forged packets on encrypted knet links', file: 'dist/bench/forged-packets.js' },
   ],
   RING,

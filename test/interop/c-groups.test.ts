@@ -1,0 +1,122 @@
+// libcpg, libquorum and libvotequorum under the sanitizers, on both engines and on a mock daemon
+// (docs/reference/c-cpg-quorum.md). The assertions are in test/support/c-ipc.
+
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { compileTest, runMock, TEST_FLAGS } from '../support/c-ipc/programs.js'
+import { CLibraries, printed, SANITIZERS } from '../support/saforum/c-programs.js'
+import { daemonCommand, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, until } from '../support/testbed/testbed.js'
+
+const INCLUDE = fileURLToPath(new URL('../../../c/include', import.meta.url))
+const WAIT_MS = 60_000
+const ENGINES = ['native', 'portable']
+const run = promisify(execFile)
+
+describe('the C libraries on the stream socket', { skip: interopSkip() }, () => {
+  let folder: string
+  let libraries: CLibraries
+  let cluster: ServiceCluster
+  let groups: string
+  let mock: string
+  let racing: string
+
+  before(async () => {
+    folder = mkdtempSync(join(tmpdir(), 'corosync-c-'))
+    // A stalled machine must not change the membership.
+    cluster = await ServiceCluster.create(['ours', 'ours'], { totem: '  token: 10000\n' })
+    for (const node of cluster.nodes)
+      cluster.start(node, ['env', `COROSYNC_ENGINE=${ENGINES[node - 1]}`, ...daemonCommand('ours')])
+    libraries = await new CLibraries(join(folder, 'asan'), SANITIZERS).install('ipc')
+    const tsan = await new CLibraries(join(folder, 'tsan'), ['-g', '-fsanitize=thread']).install('ipc')
+    ;[groups, mock] = await Promise.all([compileTest(libraries, 'groups'), compileTest(libraries, 'mock')])
+    racing = await compileTest(tsan, 'groups')
+    const isReady = (node: number) => /Sync members\[2\].*ready to provide service/s.test(cluster.log(node))
+    await until('a ring of both nodes', WAIT_MS, () => cluster.nodes.every(isReady) || undefined)
+  })
+  after(async () => {
+    await cluster.down()
+    rmSync(folder, { recursive: true, force: true })
+  })
+
+  async function passes(node: number, program: string, name: string) {
+    const [, pid] = /^NSpid:.*\s(\d+)$/m.exec(readFileSync(`/proc/${cluster.daemon(node).pid()}/status`, 'utf8'))!
+    // ThreadSanitizer cannot start with some kernels' address randomization.
+    const command = [`DAEMON_PID=${pid}`, 'setarch', '-R', program, name]
+    const { code, stderr } = await cluster.host(node).run('env', command, WAIT_MS)
+    assert.equal(code, 0, `${ENGINES[node - 1]}: ${stderr}`)
+  }
+
+  it("export the functions of their headers, with no symbol or soname of the distribution's", async () => {
+    const directory = join(folder, 'asan/lib/corosync-ts')
+    for (const file of readdirSync(directory).filter(name => /\.so\.\d+$/.test(name))) {
+      const [, name] = /^libcorosync-ts-(\w+)/.exec(file)!
+      const header = readFileSync(join(INCLUDE, `corosync-ts/corosync/${name}.h`), 'utf8')
+      const { stdout } = await run('nm', ['-D', join(directory, file)])
+      const declared = header.match(/(?<=^cs_error_t )\w+/gm)!.map(each => `corosync_ts_${each}`)
+      assert.deepEqual(stdout.match(/(?<= [TDBR] )\w+/g)!.sort(), declared.sort())
+    }
+  })
+
+  it('have headers that compile with those of EVS and the SA Forum, in either order, as strict C99', async () => {
+    const headers = [INCLUDE, join(INCLUDE, 'corosync-ts')].flatMap(path => readdirSync(join(path, 'corosync')))
+    const flags = ['-std=c99', '-pedantic', '-Wall', '-Werror', `-I${INCLUDE}`, `-I${INCLUDE}/corosync-ts`]
+    for (const order of [headers, [...headers].reverse()]) {
+      const includes = order.flatMap(name => ['-include', `corosync/${name}`])
+      await run('cc', [...flags, ...includes, '-fsyntax-only', '-xc', '/dev/null'])
+    }
+  })
+
+  for (const [name, title] of Object.entries({
+    throttling: 'refuse multicasts while too many events are unread',
+    fragments: 'never combine the fragments of different messages',
+    frozen: 'end a waiting call when another thread finalizes the handle',
+    impostor: 'refuse a directory that another user could control',
+  }))
+    it(title, async () => void (await runMock(mock, name)))
+
+  it('survive random handshakes, responses and events', async () => {
+    assert.ok(Number(await runMock(mock, 'fuzz', { SESSIONS: '2000', SEED: '1' })) > 10_000)
+  })
+
+  for (const [name, title] of Object.entries({
+    membership: 'join, iterate, leave and rejoin, and check their arguments',
+    sizes: 'send messages of any size and in any number of parts',
+    polling: 'keep the descriptor readable exactly while events are pending',
+    callbacks: 'let a callback dispatch and finalize',
+    cancellation: 'keep a handle usable after its dispatch thread is cancelled',
+    forking: 'pass handles to a child, and deliver its last messages before its leave',
+    quorum: 'report quorum and votes as corosync 1.4 does',
+  }))
+    it(title, async () => {
+      for (const node of cluster.nodes) await passes(node, groups, name)
+    })
+
+  it('share a handle between threads without a data race', async () => {
+    await passes(1, racing, 'threads')
+    await passes(2, groups, 'threads')
+  })
+
+  it("exchange large messages with the distribution's libcpg", async () => {
+    const stock = await new CLibraries(folder, []).compile('test/support/c-ipc/groups.c', ...TEST_FLAGS, '-lcpg')
+    await Promise.all([passes(1, stock, 'exchange'), passes(2, groups, 'exchange')])
+  })
+
+  it('run the example', async () => {
+    const chat = await libraries.compile('examples/c/chat.c', ...(await libraries.flagsOf('cpg')))
+    const [first, second] = cluster.nodes.map(node => cluster.host(node).spawn(chat, []))
+    await printed(first!, /members: 2/)
+    second!.child.stdin!.end('hello\n')
+    await printed(first!, /node 2, pid \d+: hello\nmembers: 1/)
+    assert.equal(await second!.exited, 0)
+  })
+
+  it('lose no accepted message while the daemon is frozen, and report its death without SIGPIPE', () =>
+    passes(1, groups, 'outage'))
+})
