@@ -90,7 +90,7 @@ export class SocketDirectory {
     this.publish()
   }
 
-  /** Renews the socket's times, so that cleaners of /tmp spare it. Warns once if it is gone all the same. */
+  /** Renews the socket's times, so that cleaners of /tmp spare it. Warns once if it is gone anyway. */
   keepFresh(warn: (message: string) => void): void {
     this.#refreshing = setInterval(async () => {
       const status = await lstat(this.#path).catch(() => undefined)

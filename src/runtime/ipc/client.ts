@@ -101,7 +101,7 @@ export class IpcClient {
   #outstanding: Waiting | undefined
   #end: IpcError | undefined
   #timer: NodeJS.Timeout | undefined
-  /** What the timer does. */
+  /** The action of the timer. */
   #retry: (() => void) | undefined
   #pollMs = POLL_MIN_MS
   #sent = 0
