@@ -16,7 +16,7 @@ TARGET := $(shell $(CC) $(CFLAGS) -dumpmachine)
 
 # The distribution's packages have libraries and headers with the names of ours, which therefore get their own folders.
 PRIVATE := corosync-ts
-IPC_LIBRARIES := $(foreach name,cpg quorum votequorum confdb sam,$(if $(wildcard src/ipc/$(name).c),$(name)))
+IPC_LIBRARIES := cpg quorum votequorum confdb sam
 IPC_HEADERS := $(wildcard include/$(PRIVATE)/corosync/*.h)
 IPC_COMMON := $(patsubst %,$(BUILD)/src/%.o,system ipc/client ipc/events ipc/handshake ipc/requests)
 uses_sam := quorum

@@ -1,7 +1,9 @@
 /* The cluster membership service: callbacks, and the functions with buffers. */
 #include <arpa/inet.h>
+#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "clm.h"
 

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
+#include <corosync/confdb.h>
 #include <corosync/cpg.h>
 #include <corosync/quorum.h>
 #include <corosync/votequorum.h>
@@ -13,13 +14,15 @@
 #define GROUP (&(struct cpg_name){ 1, "g" })
 #define CONNECT(call) (begin_handshake(), end_handshake(call))
 /* Indices of words in a message. */
-enum { ID = 0, SIZE = 2, ERROR = 4, BODY = 6, WORDS_MAX = 2400 };
+enum { ID = 0, SIZE = 2, ERROR = 4, BODY = 6, PART_SIZES = 11, PARTS = 14, WORDS_MAX = 2400 };
 enum { REQUESTS, EVENTS };
 
 static char directory[90];
 static int listener, peers[2];
 static pthread_t greeter;
 static uint32_t reply[8];
+/* Messages of confdb end with three parts, whose sizes must add up. */
+static int has_parts;
 static long callbacks;
 static volatile uint8_t sink;
 
@@ -109,6 +112,14 @@ static void on_votes(uint64_t handle, uint64_t context, uint32_t quorate, uint32
 	touch(nodes, count * sizeof(*nodes));
 }
 
+static void on_key(uint64_t handle, confdb_change_type_t change, uint64_t object, uint64_t parent, const void *owner,
+		   size_t owner_size, const void *name, size_t name_size, const void *value, size_t size)
+{
+	touch(owner, owner_size + 1);
+	touch(name, name_size + 1);
+	touch(value, size + 1);
+}
+
 /* Small numbers make most counts, lengths and types valid. Returns the size. */
 static size_t invent(uint32_t *words, uint32_t id, size_t usual_size)
 {
@@ -119,6 +130,12 @@ static size_t invent(uint32_t *words, uint32_t id, size_t usual_size)
 	for (size_t i = 0; i <= size / 4; i++)
 		words[i] = i < 128 ? below(limit) : 0;
 	words[ID] = id, words[SIZE] = size, words[ERROR] = CS_OK;
+	if (has_parts) {
+		size = PARTS * 4;
+		for (int i = PART_SIZES; i < PARTS; i++)
+			size += words[i] = below(260);
+		words[SIZE] = size;
+	}
 	while (below(4) == 0)
 		words[below(64)] = below(4) > 0 ? ODD[below(sizeof(ODD) / sizeof(*ODD))] : below(600);
 	return size;
@@ -194,9 +211,29 @@ static void fuzz_votequorum(void)
 	OK(votequorum_finalize(handle));
 }
 
+static void fuzz_confdb(void)
+{
+	char name[256], value[256];
+	void *large = NULL;
+	uint64_t handle;
+	size_t size;
+
+	if (CONNECT(confdb_initialize(&handle, &(confdb_callbacks_t){ .confdb_key_change_notify_fn = on_key })) != CS_OK)
+		return;
+	has_parts = 1;
+	fuzz_responses(900);
+	confdb_key_iter(handle, 0, name, &size, value, &size);
+	confdb_key_iter_typed2(handle, 0, name, &large, &size, &(confdb_value_types_t){ 0 });
+	free(large);
+	confdb_reload(handle, 0, name, sizeof(name));
+	fuzz_events(handle, confdb_dispatch, (char[]){ 1, 2, 2, 3, 0 });
+	has_parts = 0;
+	OK(confdb_finalize(handle));
+}
+
 static void fuzz(void)
 {
-	static void (*const SESSIONS[])(void) = { fuzz_cpg, fuzz_cpg, fuzz_quorum, fuzz_votequorum };
+	static void (*const SESSIONS[])(void) = { fuzz_cpg, fuzz_cpg, fuzz_quorum, fuzz_votequorum, fuzz_confdb };
 
 	srandom(atoi(getenv("SEED")));
 	for (int left = atoi(getenv("SESSIONS")); left > 0; left--) {
