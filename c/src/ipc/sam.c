@@ -32,7 +32,7 @@ static bool has_guard_thread, has_check_thread;
 
 struct lock {
 	sigset_t signals;
-	int cancellation;
+	int cancellation, saved_errno;
 };
 
 static cs_error_t unlock(struct lock *held, cs_error_t result)
@@ -40,6 +40,8 @@ static cs_error_t unlock(struct lock *held, cs_error_t result)
 	pthread_mutex_unlock(&mutex);
 	pthread_setcancelstate(held->cancellation, &held->cancellation);
 	pthread_sigmask(SIG_SETMASK, &held->signals, NULL);
+	if (result != CS_ERR_LIBRARY)
+		errno = held->saved_errno;
 	return result;
 }
 
@@ -50,6 +52,7 @@ static bool lock_in(int states, struct lock *held)
 
 	if (supervised_pid != 0 && supervised_pid != getpid())
 		return false;
+	held->saved_errno = errno;
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &held->signals);
 	held->cancellation = defer_cancellation();
@@ -229,8 +232,11 @@ cs_error_t sam_hc_send(void)
 	if (state != STARTED)
 		return CS_ERR_BAD_HANDLE;
 
-	/* A full socket has enough heartbeats in it. */
+	int saved_errno = errno;
 	int error = send_all(instance.heartbeat_fd, &(struct iovec){ "", 1 }, 1, &(size_t){ 0 }, monotonic_ms());
+
+	errno = saved_errno;
+	/* A full socket has enough heartbeats in it. */
 	return error == 0 || error == ETIMEDOUT ? CS_OK : CS_ERR_LIBRARY;
 }
 

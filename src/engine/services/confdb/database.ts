@@ -9,7 +9,7 @@ import type { RepeatedItem } from '../../config/repeated-sections.js'
 import { PROGRAM_KEYS_MAX } from '../cmap/limits.js'
 import { MapEvent, type MapTracker } from '../cmap/live-map.js'
 import type { ProgramLiveMap, ProgramMap } from '../cmap/program-map.js'
-import { inFileOrder, STATS_PREFIXES, taggedPath } from './paths.js'
+import { endsWithTag, inFileOrder, STATS_PREFIXES, taggedPath } from './paths.js'
 import {
   DEPTH_MAX,
   entryAfter,
@@ -149,7 +149,7 @@ export class ObjectDatabase {
     if (this.#map.isReadOnly(names)) refuse(CsError.ACCESS)
     const mapKey = first === undefined ? this.#freeMapKey(object, name) : undefined
     // The daemon would ignore a setting in a duplicate object, or in a section that lacks its number.
-    const isIgnored = mapKey === undefined || (setting?.cmap !== undefined && mapKey === names)
+    const isIgnored = mapKey === undefined || (setting?.cmap !== undefined && !endsWithTag(object.path ?? ''))
     if (setting !== undefined && isIgnored) refuse(CsError.NOT_SUPPORTED)
     if (mapKey === undefined) this.#needRoom()
     const key = this.tree.addKey(object, name, this.#store(mapKey, value))

@@ -54,6 +54,10 @@ export function withoutTags(path: string): string {
   return path.replace(/#[^.]*/g, '')
 }
 
+export function endsWithTag(objectPath: string): boolean {
+  return /#[^.]*\.$/.test(objectPath)
+}
+
 /** No number in a key is longer than a u32. */
 const DIGITS = 10
 

@@ -156,6 +156,18 @@ describe('votes on a ring of 1.4', () => {
     assert.equal(votes.nodes[1]!.votequorum7!.state.votesOf(ONE), 3)
   })
 
+  it('change only at the end of a reload', () => {
+    const votes = new Votes([ONE, TWO], { expected_votes: 2 })
+    votes.form(ONE, TWO)
+    const { map } = votes.nodes[0]!
+    for (const isReloading of [1, 0]) {
+      map.set('config.reload_in_progress', { type: 'u8', value: isReloading })
+      map.set('quorum.votes', { type: 'u32', value: 3 })
+      votes.cluster.run(votes.ring!)
+      assert.equal(votes.nodes[1]!.votequorum7!.state.votesOf(ONE), isReloading ? 1 : 3)
+    }
+  })
+
   it('of a node that says that it leaves are not needed any more', () => {
     const votes = new Votes([ONE, TWO, THREE], { expected_votes: 3 })
     votes.form(ONE, TWO, THREE)
