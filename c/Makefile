@@ -75,7 +75,8 @@ LINKS_$1 += $(addprefix $2/,$(call soname,$3,$4) $(5:%=lib%.$(SUFFIX)))
 $2/$(call file_name,$3,$4): $6
 	@mkdir -p $$(@D)
 	@$(call exports,$7) > $(BUILD)/lib$3.map
-	$$(CC) -pthread $$(CFLAGS) $$(LDFLAGS) $(call link_flags,$(call soname,$3,$4),$(BUILD)/lib$3.map) -o $$@ $$^ $$(LDLIBS)
+	$$(CC) -pthread $$(CFLAGS) $$(LDFLAGS) $(call link_flags,$(call soname,$3,$4),$(BUILD)/lib$3.map) \
+		-o $$@ $$^ $$(LDLIBS)
 	@for link in $(call soname,$3,$4) $(5:%=lib%.$(SUFFIX)); do ln -sf $$(@F) $$(@D)/$$$$link; done
 endef
 
@@ -117,12 +118,14 @@ install-sa: sa
 	done
 
 install-ipc: ipc
-	install -d "$(DESTDIR)$(LIBDIR)/pkgconfig" "$(DESTDIR)$(LIBDIR)/$(PRIVATE)" "$(DESTDIR)$(INCLUDEDIR)/$(PRIVATE)/corosync"
+	install -d "$(DESTDIR)$(LIBDIR)/pkgconfig" "$(DESTDIR)$(LIBDIR)/$(PRIVATE)"
+	install -d "$(DESTDIR)$(INCLUDEDIR)/$(PRIVATE)/corosync"
 	install -m 755 $(FILES_ipc) "$(DESTDIR)$(LIBDIR)/$(PRIVATE)"
 	cp -RPf $(LINKS_ipc) "$(DESTDIR)$(LIBDIR)/$(PRIVATE)"
 	install -m 644 $(IPC_HEADERS) "$(DESTDIR)$(INCLUDEDIR)/$(PRIVATE)/corosync"
 	umask 022; for name in $(IPC_LIBRARIES); do \
-		$(FILL_IN) -e "s|@NAME@|$$name|" ipc-library.pc.in > "$(DESTDIR)$(LIBDIR)/pkgconfig/$(PRIVATE)-$$name.pc" || exit; \
+		$(FILL_IN) -e "s|@NAME@|$$name|" \
+		    ipc-library.pc.in > "$(DESTDIR)$(LIBDIR)/pkgconfig/$(PRIVATE)-$$name.pc" || exit; \
 	done
 
 clean:

@@ -182,14 +182,6 @@ static void *read_messages(void *argument)
 	return NULL;
 }
 
-static void block_signals(sigset_t *before)
-{
-	sigset_t all;
-
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, before);
-}
-
 static bool awaits_reply(const struct call *call)
 {
 	return !call->is_posted && call->reply.root == NULL && !call->connection->is_lost;
@@ -210,17 +202,6 @@ __attribute__((noinline)) static void read_reply_locked(const struct call *call)
 	unlock_state();
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	lock_state();
-}
-
-/* The thread blocks all signals, so that the program's handlers run in the program's threads. */
-static bool start_thread(pthread_t *thread, void *(*run)(void *), void *argument)
-{
-	sigset_t before;
-
-	block_signals(&before);
-	int error = pthread_create(thread, NULL, run, argument);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return error == 0;
 }
 
 static bool start_reader(struct connection *connection)

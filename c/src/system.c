@@ -75,6 +75,24 @@ int64_t thread_id(void)
 #endif
 }
 
+void block_signals(sigset_t *before)
+{
+	sigset_t all;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, before);
+}
+
+bool start_thread(pthread_t *thread, void *(*run)(void *), void *argument)
+{
+	sigset_t before;
+
+	block_signals(&before);
+	int error = pthread_create(thread, NULL, run, argument);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return error == 0;
+}
+
 int defer_cancellation(void)
 {
 	int before;

@@ -4,6 +4,7 @@
 #define SYSTEM_H
 
 #include <pthread.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/uio.h>
@@ -30,6 +31,9 @@ int64_t monotonic_ms(void);
 struct timespec to_timespec(int64_t ms);
 
 int64_t thread_id(void);
+void block_signals(sigset_t *before);
+/* The thread blocks all signals, so that the program's handlers run in the program's threads. */
+bool start_thread(pthread_t *thread, void *(*run)(void *), void *argument);
 /* Disables the cancellation of this thread. Returns the state for pthread_setcancelstate to restore. */
 int defer_cancellation(void);
 void init_condition(pthread_cond_t *condition);

@@ -35,7 +35,7 @@ struct ipc_request {
 };
 
 /* For an array: ipc_call(&service, handle, IPC_REQUEST(JOIN, request), NULL, 0). */
-#define IPC_REQUEST(request_id, array) (&(struct ipc_request){ .id = request_id, .bytes = array, .size = sizeof(array) })
+#define IPC_REQUEST(number, array) (&(struct ipc_request){ .id = number, .bytes = array, .size = sizeof(array) })
 
 struct ipc_service {
 	const char *name;
@@ -44,7 +44,7 @@ struct ipc_service {
 	/* Runs the callback for an event, with no lock held. An error disconnects the handle, so that no
 	 * event is skipped; return CS_ERR_LIBRARY for a malformed one. */
 	cs_error_t (*deliver)(uint64_t handle, void *state, struct ipc_message *event);
-	/* Optional. Runs before `deliver`, in the order of events even if several threads dispatch. May replace the event. */
+	/* Optional. Runs before `deliver`, in order even if several threads dispatch. May replace the event. */
 	cs_error_t (*prepare)(void *state, struct ipc_message *event);
 	/* Optional. Frees what the state refers to, once the handle is finalized and no thread uses it. */
 	void (*destroy)(void *state);
@@ -75,7 +75,8 @@ void ipc_unlock(struct ipc_client *client);
 void *ipc_state(struct ipc_client *client);
 /* Returns the error code of the response. With CS_OK, the caller frees response->bytes; otherwise that is NULL. */
 cs_error_t ipc_exchange(struct ipc_client *client, const struct ipc_request *request, struct ipc_message *response);
-cs_error_t ipc_call_locked(struct ipc_client *client, const struct ipc_request *request, uint8_t *response, size_t size);
+cs_error_t ipc_call_locked(struct ipc_client *client, const struct ipc_request *request, uint8_t *response,
+			   size_t size);
 /* Sends a request that has no response. With CS_ERR_TRY_AGAIN, nothing was sent. */
 cs_error_t ipc_post(struct ipc_client *client, const struct ipc_request *request);
 /* True while ipc_post is expected to return CS_ERR_TRY_AGAIN. */

@@ -46,7 +46,9 @@ static bool read_change(const struct ipc_message *event, struct change *change)
 	change->members = read_u32(event->bytes + CHANGE_MEMBERS);
 	change->left = read_u32(event->bytes + CHANGE_LEFT);
 	change->joined = read_u32(event->bytes + CHANGE_JOINED);
-	return (uint64_t)change->members + change->left + change->joined <= (event->size - CHANGE_ADDRESSES) / ADDRESS_BYTES;
+
+	uint64_t count = (uint64_t)change->members + change->left + change->joined;
+	return count <= (event->size - CHANGE_ADDRESSES) / ADDRESS_BYTES;
 }
 
 static struct assembly **find_assembly(struct cpg_state *state, uint64_t sender)

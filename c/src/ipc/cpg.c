@@ -166,7 +166,7 @@ cs_error_t cpg_membership_get(cpg_handle_t handle, struct cpg_name *group, struc
 	if (rc != CS_OK)
 		return rc;
 
-	/* C corosync ignores the capacity, so many programs pass none. */
+	/* C corosync ignores the capacity, so programs often pass none. */
 	uint32_t found = read_u32(response + VALUE), capacity = *count > 0 ? *count : CPG_MEMBERS_MAX;
 	if (found > PROCESSOR_COUNT_MAX)
 		return CS_ERR_LIBRARY;

@@ -83,7 +83,8 @@ static void touch(const void *bytes, size_t size)
 	callbacks++;
 }
 
-static void on_message(uint64_t handle, const struct cpg_name *name, uint32_t node, uint32_t pid, void *data, size_t size)
+static void on_message(uint64_t handle, const struct cpg_name *name, uint32_t node, uint32_t pid, void *data,
+		       size_t size)
 {
 	EQUAL(name->length <= CPG_MAX_NAME_LENGTH, 1);
 	touch(data, size);
