@@ -3,7 +3,7 @@
 // written to cmap.
 
 import type { Settings } from './settings.js'
-import type { ServiceDeclaration } from './types.js'
+import type { ServiceDeclaration, WireName } from './types.js'
 
 /** The initial node count for multicast files, which list no nodes. Expected votes rise as more nodes join. */
 const NODES_MIN = 2
@@ -14,9 +14,14 @@ export function countVotesForPacemaker(
   settings: Settings,
   services: readonly ServiceDeclaration[],
   nodes: number,
+  wire: WireName,
 ): void {
   if (!services.some(({ name }) => name === 'pacemaker')) return
-  const hasProvider = settings.given('quorum.provider') !== undefined
+  const provider = settings.given('quorum.provider')
+  // A reload restores the provider that the start has added, but not its votes. Without members, only a 1.4 ring gets
+  // those again: on another, every reload would lower the expected votes to the initial count.
+  const isRestored = provider === PROVIDER && !settings.origins.has('quorum.provider')
+  const hasProvider = provider !== undefined && !(isRestored && (nodes > 0 || wire === '1.4'))
   if (!hasProvider) addProvider(settings, nodes)
   const waits = settings.given('quorum.provider') === PROVIDER && waitForPeer(settings)
   if (hasProvider) return

@@ -87,7 +87,7 @@ export function validate(
   warnAboutSlowNodes(settings, timers)
   warnAboutOldKeys(settings, state.services, options, wire)
   const memberCount = network.memberAddresses[0]?.length ?? 0
-  if (settings.legacy) countVotesForPacemaker(settings, state.services, memberCount)
+  if (settings.legacy) countVotesForPacemaker(settings, state.services, memberCount, wire)
   checkSharedStateKey(settings, memberCount)
   const legacyWire =
     wire === '3' ? undefined : readLegacyWire(settings, wire, network, security, timers.tokenRetransmitMs)

@@ -24,7 +24,6 @@ import {
 import type { SyncSteps } from '../../sync/types.js'
 import type { ConfigurationChange, RingIdentity } from '../../totem/types.js'
 import { RELOAD_KEY } from '../cfg/reload.js'
-import type { LiveMapChange } from '../cmap/live-map.js'
 import type { RingHandler, Service } from '../types.js'
 import { Device } from './device.js'
 import { VotequorumLibrary } from './library.js'
@@ -102,16 +101,7 @@ export class Votequorum7Service implements Service {
     this.state.waitForAll = (map.getNumber('quorum.wait_for_all', 'u8') ?? 0) !== 0
     this.state.setWaiting(this.state.waitForAll)
     if (map.getNumber('quorum.disallowed', 'u8') === 1) this.#log('warning', 'quorum.disallowed has no effect')
-    // A reload deletes and writes the keys one by one, and no state in between may count.
-    let isPending = false
-    const follow = ({ key }: LiveMapChange): void => {
-      isPending ||= key !== RELOAD_KEY
-      if (!isPending || map.getNumber(RELOAD_KEY, 'u8') === 1) return
-      isPending = false
-      this.#mapChanged()
-    }
-    map.track('quorum.', follow, { prefix: true })
-    map.track(RELOAD_KEY, follow)
+    this.#followMap()
   }
 
   get ring(): RingIdentity {
@@ -224,6 +214,23 @@ export class Votequorum7Service implements Service {
     this.#log('info', `wait_for_all_status reset by user on node ${this.state.us.nodeId}.`)
     this.state.setWaiting(false)
     this.state.recalculate(false, false)
+  }
+
+  /** A reload deletes and writes the keys one by one. Only its result counts, and only if that differs. */
+  #followMap(): void {
+    const { map } = this.#options
+    const settings = (): string =>
+      map
+        .keys('quorum.')
+        .map(key => `${key}=${map.get(key)?.value}`)
+        .join()
+    let beforeReload: string | undefined
+    map.track('quorum.', () => beforeReload === undefined && this.#mapChanged(), { prefix: true })
+    map.track(RELOAD_KEY, ({ after }) => {
+      const before = beforeReload
+      beforeReload = after?.value === 1 ? settings() : undefined
+      if (before !== undefined && before !== settings()) this.#mapChanged()
+    })
   }
 
   #mapChanged(): void {

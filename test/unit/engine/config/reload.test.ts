@@ -307,3 +307,13 @@ describe('log settings of a map', () => {
     assert.ok(!tuned.ok && /Can't open logfile '\/x' for reason: Permission denied \(13\)/.test(tuned.problem))
   })
 })
+
+describe('a reload of a legacy file that starts Pacemaker', () => {
+  it('keeps the votes that the start has derived', () => {
+    const members = [1, 2].map(i => `member {\nmemberaddr: 127.0.0.${i}\n}\n`).join('')
+    const totem = `version: 2\nsecauth: off\ntransport: udpu\ninterface {\nbindnetaddr: 127.0.0.1\nmcastport: 5405\n${members}}`
+    const text = `totem {\n${totem}\n}\nservice {\nname: pacemaker\nver: 1\n}\n`
+    const derived = shown(good(text, configured(text)).derived)
+    assert.deepEqual([derived['quorum.expected_votes'], derived['quorum.two_node']], [2, 1])
+  })
+})
