@@ -189,6 +189,12 @@ await runNamed(
       usage: '',
     },
     {
+      name: 'windows',
+      what: 'an embedded node on the Node.js of Windows, under wine, with two Linux nodes; needs root',
+      file: 'dist/test/support/windows/campaign.js',
+      usage: 'NODE_EXE',
+    },
+    {
       name: 'bundlers',
       what: 'a stateDir in builds of webpack, Rollup, Vite and Next.js, which it installs with npm',
       file: 'dist/test/support/packages/bundlers-campaign.js',

@@ -85,7 +85,8 @@ export const HOST_FILES: Required<Pick<LoadOptions, 'read' | 'list' | 'modeOf'>>
   read: file => readFileSync(file),
   list: listFiles,
   // A configuration supplied through the API has no file.
-  modeOf: file => statSync(file, { throwIfNoEntry: false })?.mode ?? 0,
+  // Windows has access lists instead, and reports every file as readable by all.
+  modeOf: file => (process.platform === 'win32' ? 0 : (statSync(file, { throwIfNoEntry: false })?.mode ?? 0)),
 }
 
 /** The names of the regular files of a directory, in directory order; none when it does not exist. */
