@@ -32,8 +32,8 @@ struct ipc_client {
 	pthread_mutex_t event_lock;
 	struct events events;
 
-	/* Guarded by table_lock. The handle has one reference, and so does each running function. */
-	unsigned references;
+	/* The table has one reference, and so does each running function. Only a holder of table_lock adds one. */
+	_Atomic unsigned references;
 	struct ipc_client *next;
 
 	max_align_t state[];
@@ -43,6 +43,8 @@ struct dispatch {
 	struct ipc_client *client;
 	cs_dispatch_flags_t flags;
 	struct ipc_message event;
+	/* In a deeper frame, it would cause a false report of ASan when the thread is cancelled. */
+	struct pollfd polled;
 	cs_error_t rc;
 };
 
@@ -94,10 +96,7 @@ static void close_sockets(struct ipc_client *client)
 
 static void release(struct ipc_client *client)
 {
-	lock_table();
-	bool is_last = --client->references == 0;
-	unlock_table();
-	if (!is_last)
+	if (--client->references > 0)
 		return;
 	close_sockets(client);
 	if (client->service->destroy != NULL)
@@ -349,7 +348,8 @@ static cs_error_t run_dispatch(struct dispatch *dispatch)
 		if (rc == CS_ERR_TRY_AGAIN && !waits)
 			return dispatch->flags == CS_DISPATCH_ONE_NONBLOCKING ? rc : CS_OK;
 		if (rc == CS_ERR_TRY_AGAIN) {
-			wait_for(client->events.fd, POLLIN, 0);
+			dispatch->polled = (struct pollfd){ .fd = client->events.fd, .events = POLLIN };
+			poll(&dispatch->polled, 1, -1);
 			continue;
 		}
 		if (rc == CS_OK)

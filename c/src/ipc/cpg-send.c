@@ -74,6 +74,8 @@ static cs_error_t send_large(struct ipc_client *client, const struct multicast *
 	while ((rc = send_fragments(client, message)) == CS_ERR_INTERRUPT)
 		if (monotonic_ms() >= deadline_ms)
 			return CS_ERR_TRY_AGAIN;
+	if (rc == CS_ERR_TOO_BIG)
+		hint("the ring uses the protocol of 1.4 (totem.wire), which cannot fragment CPG messages");
 	return rc;
 }
 
