@@ -39,12 +39,13 @@ struct ipc_client {
 	max_align_t state[];
 };
 
+enum next { CONTINUE, WAIT, DONE };
+
 struct dispatch {
 	struct ipc_client *client;
 	cs_dispatch_flags_t flags;
 	struct ipc_message event;
-	/* In a deeper frame, it would cause a false report of ASan when the thread is cancelled. */
-	struct pollfd polled;
+	bool waits;
 	cs_error_t rc;
 };
 
@@ -333,35 +334,27 @@ static cs_error_t take_event(struct ipc_client *client, struct ipc_message *even
 	return rc;
 }
 
-static cs_error_t run_dispatch(struct dispatch *dispatch)
+/* Delivers at most one event. With DONE, the dispatch has its result. */
+static enum next step(struct dispatch *dispatch)
 {
 	struct ipc_client *client = dispatch->client;
-	bool waits = dispatch->flags == CS_DISPATCH_ONE || dispatch->flags == CS_DISPATCH_BLOCKING;
 	bool repeats = dispatch->flags == CS_DISPATCH_ALL || dispatch->flags == CS_DISPATCH_BLOCKING;
+	cs_error_t rc = client->is_finalized ? CS_OK : take_event(client, &dispatch->event);
 
-	while (!client->is_finalized) {
-		pthread_testcancel();
-
-		cs_error_t rc = take_event(client, &dispatch->event);
-		if (client->is_finalized)
-			break;
-		if (rc == CS_ERR_TRY_AGAIN && !waits)
-			return dispatch->flags == CS_DISPATCH_ONE_NONBLOCKING ? rc : CS_OK;
-		if (rc == CS_ERR_TRY_AGAIN) {
-			dispatch->polled = (struct pollfd){ .fd = client->events.fd, .events = POLLIN };
-			poll(&dispatch->polled, 1, -1);
-			continue;
-		}
-		if (rc == CS_OK)
-			rc = stop_on_error(client, client->service->deliver(client->handle, client->state, &dispatch->event));
-		if (rc != IPC_NO_CALLBACK && (rc != CS_OK || !repeats))
-			return rc;
-		/* CS_DISPATCH_ONE looks for a callback, but must not block a program that has polled. */
-		waits = waits && repeats;
-		free(dispatch->event.bytes);
-		dispatch->event.bytes = NULL;
-	}
-	return CS_OK;
+	dispatch->rc = CS_OK;
+	if (client->is_finalized)
+		return DONE;
+	if (rc == CS_ERR_TRY_AGAIN && dispatch->flags != CS_DISPATCH_ONE_NONBLOCKING)
+		return dispatch->waits ? WAIT : DONE;
+	dispatch->rc = rc;
+	if (rc != CS_OK)
+		return DONE;
+	dispatch->rc = stop_on_error(client, client->service->deliver(client->handle, client->state, &dispatch->event));
+	free(dispatch->event.bytes);
+	dispatch->event.bytes = NULL;
+	/* CS_DISPATCH_ONE looks further for a callback, but must not block a program that has polled. */
+	dispatch->waits = dispatch->flags == CS_DISPATCH_BLOCKING;
+	return dispatch->rc == IPC_NO_CALLBACK || (dispatch->rc == CS_OK && repeats) ? CONTINUE : DONE;
 }
 
 static void end_dispatch(void *argument)
@@ -380,8 +373,12 @@ cs_error_t ipc_dispatch(const struct ipc_service *service, uint64_t handle, cs_d
 	struct dispatch dispatch = { .client = acquire(service, handle), .flags = flags };
 	if (dispatch.client == NULL)
 		return CS_ERR_BAD_HANDLE;
+	dispatch.waits = flags == CS_DISPATCH_ONE || flags == CS_DISPATCH_BLOCKING;
 	pthread_cleanup_push(end_dispatch, &dispatch);
-	dispatch.rc = run_dispatch(&dispatch);
+	/* A cancellation in a deeper frame would cause a false report of ASan. */
+	for (enum next next; (next = step(&dispatch)) != DONE; pthread_testcancel())
+		if (next == WAIT)
+			poll(&(struct pollfd){ .fd = dispatch.client->events.fd, .events = POLLIN }, 1, -1);
 	pthread_cleanup_pop(true);
 	return dispatch.rc;
 }
