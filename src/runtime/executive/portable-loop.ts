@@ -7,6 +7,8 @@ import { RingLoop, type RingLoopOptions, SLEEP_MAX_MS } from './loop.js'
 
 /** A turn waits for further input only up to this many datagrams: more than a window, but bounded during a flood. */
 const READ_AHEAD_MAX = 1024
+/** If a turn is this late, the process may have been paused after Node.js read the sockets. */
+const LATE_MS = 20
 
 export class PortableLoop extends RingLoop {
   readonly #options: RingLoopOptions
@@ -14,6 +16,8 @@ export class PortableLoop extends RingLoop {
   /** Set while the loop runs. */
   #run: { shouldStop(): boolean; resolve(): void; reject(error: unknown): void } | undefined
   #isAwake = false
+  #wokenAt = 0
+  #wasLate = false
   #timer: NodeJS.Timeout | undefined
   #timerAt = Number.POSITIVE_INFINITY
   /** The unread input after the previous step. */
@@ -31,6 +35,7 @@ export class PortableLoop extends RingLoop {
   wake(): void {
     if (this.#isAwake) return
     this.#isAwake = true
+    this.#wokenAt = performance.now()
     setImmediate(this.#step)
   }
 
@@ -77,7 +82,9 @@ export class PortableLoop extends RingLoop {
    */
   #mayHaveUnread(): boolean {
     const { pending } = this.#poll
-    return pending > this.#pending && pending < READ_AHEAD_MAX
+    // Never twice in a row, or a slow host would get no turn.
+    this.#wasLate = !this.#wasLate && performance.now() - this.#wokenAt > LATE_MS
+    return this.#wasLate || (pending > this.#pending && pending < READ_AHEAD_MAX)
   }
 
   #schedule(): void {

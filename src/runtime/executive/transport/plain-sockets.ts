@@ -18,7 +18,7 @@ import {
 
 const BUFFER_LIMITS: Partial<Record<NodeJS.Platform, string>> = {
   linux: 'the sysctl net.core.rmem_max, which limits ordinary users and the portable engine',
-  sunos: 'the udp property max_buf with ipadm',
+  sunos: 'the tunable udp_max_buf',
 }
 
 export interface RingSockets {
