@@ -38,6 +38,7 @@ if (loopbackReason) console.error(`on loopback, without the C engine: ${loopback
 /** The name of the table's section in the page. */
 function pathOf(engine: BenchEngine, crypto: Crypto): string {
   if (engine === 'ours') return 'embedded'
+  if (engine === 'portable') return `portable-${transport}`
   if (transport === 'udpu') return 'udpu'
   return crypto === 'none' ? 'knet' : 'knet-sealed'
 }

@@ -10,8 +10,8 @@ import type { LoadedRing } from './load-table.js'
 
 const FORMATION_MS = 30_000
 
-/** `c` and `daemon` are daemons that serve clients of the stock C library; `ours` is the embedded engine. */
-export type BenchEngine = 'daemon' | 'ours' | 'c'
+/** `c` and `daemon` serve clients of the stock C library, and `portable` those of ours; `ours` is embedded. */
+export type BenchEngine = 'daemon' | 'portable' | 'ours' | 'c'
 
 export interface BenchRing {
   readonly nodes: number

@@ -36,6 +36,7 @@ const COSTS = {
   'python-client': [35, 0.5],
   'embedded-key-rotation': [16, 0.6],
   'client-faults': [40, 1],
+  'portable-daemon': [30, 0.6],
   statefulset: [40, 1],
   reconnect: [40, 1.2],
   'knet-links': [40, 0.2],

@@ -115,7 +115,8 @@ export class LegacyRingMember extends DaemonPeer {
 
   tool(name: string, args: readonly string[]): Promise<CommandResult> {
     const path = fileURLToPath(new URL(`../../../../bin/${name}`, import.meta.url))
-    return this.host.run(process.execPath, [path, ...args], QUESTION_MS)
+    const [command, ...flags] = this.runtime
+    return this.host.run(command, [...flags, path, ...args], QUESTION_MS)
   }
 }
 
@@ -135,22 +136,25 @@ export async function ringsShow(peer: LegacyPeer | LegacyRingMember, status: Reg
   )
 }
 
-/** Hosts with one daemon each, configured and not started. */
+/** Hosts with one daemon each, configured and not started. INTEROP_OURS=portable makes all of ours portable. */
 export async function createLegacyRing(
   version: LegacyVersion,
-  kinds: readonly ('legacy' | 'ours')[],
+  kinds: readonly ('legacy' | 'ours' | 'portable')[],
   ring: LegacyRing,
 ): Promise<{ testbed: Testbed; peers: (LegacyPeer | LegacyRingMember)[] }> {
   const testbed = await Testbed.create({ hosts: kinds.length, links: ring.rrp === undefined ? 1 : 2 })
-  const legacyTool = installLegacyCpgload(testbed.directory, version)
-  const tool = installCpgload(testbed.directory)
-  const peers = testbed.hosts.map((host, i) =>
-    kinds[i] === 'ours' ? new LegacyRingMember(host, tool, false) : new LegacyPeer(host, version, legacyTool),
-  )
+  const { directory } = testbed
+  const legacyTool = kinds.includes('legacy') ? installLegacyCpgload(directory, version) : ''
+  const peers = testbed.hosts.map((host, i) => {
+    if (kinds[i] === 'legacy') return new LegacyPeer(host, version, legacyTool)
+    return kinds[i] === 'portable' || process.env.INTEROP_OURS === 'portable'
+      ? new LegacyRingMember(host, installCpgload(directory, 'ours'), false, 'portable')
+      : new LegacyRingMember(host, installCpgload(directory), false)
+  })
   const family = version === '2.4' && ring.ip === 6 ? '  ip_version: ipv6\n' : ''
   // A file of 2.4 does not show its generation.
   const wire = version === '2.4' ? '  wire: 2.4\n' : ''
-  configure(testbed, ring, host => family + (kinds[host] === 'ours' ? wire : ''))
+  configure(testbed, ring, host => family + (kinds[host] === 'legacy' ? '' : wire))
   return { testbed, peers }
 }
 

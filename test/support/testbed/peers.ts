@@ -3,16 +3,20 @@
 // request.
 
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { readTrace } from '../../../src/cli/sim/check.js'
 import type { Life } from '../../../src/runtime/recorder/reader.js'
+import { otherSystem } from '../processes/other-system.js'
 import { RUNTIMES, type Runtime } from '../processes/runtimes.js'
 import { type Host, type HostProcess, type Seat, Testbed, type TestbedOptions, until } from './testbed.js'
 
-/** `dgram` is ours on the driver over node:dgram, `ours` the real loop in its thread, `daemon` our daemon. */
-export type PeerKind = 'c' | 'ours' | 'dgram' | 'daemon'
+/**
+ * `dgram` is ours on the driver over node:dgram, `ours` the real loop in its thread, `daemon` our daemon, and
+ * `portable` our daemon without native modules.
+ */
+export type PeerKind = 'c' | 'ours' | 'dgram' | 'daemon' | 'portable'
 
 export interface LoadReport {
   readonly delivered: number
@@ -359,11 +363,18 @@ export class OurPeer extends Peer {
 
 /** Our daemon. By default it records the ring from start to exit, appending all its runs to one file. */
 export class DaemonPeer extends ServedPeer {
-  readonly kind = 'daemon'
+  readonly kind: 'daemon' | 'portable'
+  /** The command line of Node.js. */
+  protected readonly runtime: readonly [string, ...string[]]
+  /** The length of the log at the last start. */
+  #logged = 0
   readonly tracing: boolean
 
-  constructor(host: Host, cpgload: string, tracing = true) {
+  constructor(host: Host, cpgload: string, tracing = true, kind: DaemonPeer['kind'] = 'daemon') {
     super(host, cpgload)
+    this.kind = kind
+    this.runtime =
+      kind === 'daemon' ? [process.execPath] : ['env', `NODE_OPTIONS=${otherSystem(host.directory)}`, process.execPath]
     this.tracing = tracing
     if (tracing) this.traceFiles.push(join(host.directory, 'engine'))
   }
@@ -373,7 +384,15 @@ export class DaemonPeer extends ServedPeer {
 
   start(): void {
     const recording = this.traceFiles.flatMap(file => ['--record', file])
-    this.host.start([process.execPath, DAEMON, ...this.flags, ...recording])
+    this.#logged = this.log().length
+    this.host.start([...this.runtime, DAEMON, ...this.flags, ...recording])
+  }
+
+  /** The C tools cannot reach a portable daemon, and ours cost too much for polling, so its log is read. */
+  override async ring(): Promise<readonly number[]> {
+    if (this.kind === 'daemon') return super.ring()
+    const last = this.log().slice(this.#logged).split('Sync members[').at(-1)!
+    return /^\d+\]: ([\d ]+)\n.*Completed service synchronization/s.exec(last)?.[1]?.split(' ').map(Number) ?? []
   }
 
   async startTrace(): Promise<void> {}
@@ -387,20 +406,34 @@ interface Answer {
   readonly failed?: string
 }
 
-let compiled: Buffer | undefined
+const C_FOLDER = fileURLToPath(new URL('../../../../c', import.meta.url))
+const compiled = new Map<string, Buffer>()
 
-/** The C load tool, compiled once per process and put where it goes away with its testbed. */
-export function installCpgload(directory: string): string {
-  const path = join(directory, 'cpgload')
-  if (compiled === undefined) {
+/** The C load tool on the stock libcpg or ours. It is compiled once per process, and deleted with its testbed. */
+export function installCpgload(directory: string, library: 'stock' | 'ours' = 'stock'): string {
+  const path = join(directory, library === 'stock' ? 'cpgload' : 'cpgload-stream')
+  const program = compiled.get(library)
+  if (program === undefined) {
     const source = fileURLToPath(new URL('../../../../test/support/testbed/cpgload.c', import.meta.url))
-    const done = spawnSync('cc', ['-O2', '-o', path, source, '-lcpg', '-lpthread'], { encoding: 'utf8' })
+    const libcpg = library === 'stock' ? ['-lcpg'] : ourLibcpg()
+    const done = spawnSync('cc', ['-O2', '-o', path, source, ...libcpg, '-lpthread'], {
+      cwd: C_FOLDER,
+      encoding: 'utf8',
+    })
     if (done.status !== 0) throw new Error(`cpgload.c does not compile: ${done.error ?? done.stderr}`)
-    compiled = readFileSync(path)
+    compiled.set(library, readFileSync(path))
   } else {
-    writeFileSync(path, compiled, { mode: 0o755 })
+    writeFileSync(path, program, { mode: 0o755 })
   }
   return path
+}
+
+/** The arguments that compile our libcpg into a program. */
+function ourLibcpg(): string[] {
+  const files = readdirSync(join(C_FOLDER, 'src/ipc')).filter(name =>
+    /^(?!confdb|sam|quorum|votequorum).*\.c$/.test(name),
+  )
+  return ['-D_GNU_SOURCE', '-Iinclude/corosync-ts', '-Isrc', 'src/system.c', ...files.map(name => `src/ipc/${name}`)]
 }
 
 /**
@@ -417,6 +450,8 @@ export async function createCluster(
   const peers = testbed.hosts.map((host, i) => {
     const kind = kinds[i]!
     if (kind === 'c' || allC) return new CPeer(host, tool)
+    if (kind === 'portable')
+      return new DaemonPeer(host, installCpgload(testbed.directory, 'ours'), options.record, kind)
     return kind === 'daemon' ? new DaemonPeer(host, tool, options.record) : new OurPeer(host, kind)
   })
   return { testbed, peers }
