@@ -4,11 +4,13 @@
 import { isPortableEngine, whyPortableEngine } from '../base/sys/engine-choice.js'
 import { native } from '../base/sys/native.js'
 import { isNodeJs } from '../base/sys/runtime.js'
+import { checkSocketPath } from '../base/sys/socket-directory.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import type { LoadOptions } from '../engine/config/load.js'
 import { STARTED_PROGRAMS } from '../engine/config/refusals.js'
 import type { Configuration, ConfigWarning, StartRefusal } from '../engine/config/types.js'
 import { portableSocketWarnings } from '../runtime/executive/portable-limits.js'
+import { streamSocketPath } from '../runtime/ipc/stream/location.js'
 import { findProgram, programPath } from './service-programs.js'
 
 type Environment = LoadOptions['environment']
@@ -61,7 +63,7 @@ function engineProblem(chosen: string | undefined): Pick<Refusal, 'message' | 'h
   }
 }
 
-function portableRefusals({ transport, knet, availability }: Configuration): Refusal[] {
+function portableRefusals({ transport, knet, availability, ipcPrefix }: Configuration): Refusal[] {
   const refusals: Refusal[] = []
   const refuse = (key: string, what: string, help: string): void => {
     refusals.push({ key, message: `${key}: ${what} ${NEEDS_NATIVE}`, help, exitCode: ExitCode.CONFIGURATION })
@@ -74,6 +76,17 @@ function portableRefusals({ transport, knet, availability }: Configuration): Ref
   if (availability !== undefined) {
     const what = 'the availability manager, with its guard and its built-in addresses,'
     refuse('amf.mode', what, 'set "mode: disabled" on this node')
+  }
+  try {
+    checkSocketPath(streamSocketPath(ipcPrefix))
+  } catch (error) {
+    const [message, help] = [(error as Error).message, 'change system.ipc_prefix or COROSYNC_IPC_DIR']
+    refusals.push({
+      key: 'system.ipc_prefix',
+      message: `Can't initialize IPC: ${message}`,
+      help,
+      exitCode: ExitCode.SERVICE,
+    })
   }
   return refusals
 }

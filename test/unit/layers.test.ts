@@ -74,7 +74,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'sim':                    `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services engine/node
                              runtime/ipc runtime/recorder runtime/executive library/core library/codecs
                              library/replication library/membership testing`,
-  'daemon':                 `engine/config engine/services runtime/log runtime/recorder runtime/observe
+  'daemon':                 `engine/config engine/services runtime/log runtime/ipc runtime/recorder runtime/observe
                              runtime/executive library/daemon-ipc library/coordination library/health
                              library/replication library/availability`,
   'cli':                    `engine/totem engine/config engine/services runtime/log runtime/recorder runtime/observe

@@ -94,6 +94,7 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
 
   it('refuses what cannot work', async t => {
     const site = await createSite(t)
+    assert.match((await site.check({ COROSYNC_IPC_DIR: '/long'.repeat(20) })).text, /too long for a socket/)
     for (const [settings, reason] of [
       [{ isOld: true, totem: 'transport: iba' }, /RDMA\) needs the native engine/],
       [{ more: 'amf {\nmode: enabled\n}' }, /built-in addresses, needs the native engine/],
@@ -124,7 +125,7 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
     await once(socket.bind(site.port, '127.0.0.1'), 'listening')
     site.write({ totem: 'transport: udpu' })
     const daemon = site.start()
-    assert.equal((await daemon.ended).code, 15)
+    assert.equal((await daemon.ended).code, 1)
     assert.match(daemon.stderr, /cannot open 127.0.0.1 port \d+ \(udpu\): bind: address already in use/)
   })
 
