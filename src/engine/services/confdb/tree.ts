@@ -36,7 +36,7 @@ export type KeySource =
       readonly kind: 'map'
       readonly map: ProgramMap
       readonly key: string
-      /** What a client wrote, if the map has it in another form. It is valid while the map's value equals `stored`. */
+      /** The written value, if the map has it in another form. It is valid while the map's value equals `stored`. */
       readonly written?: { readonly value: Value; readonly stored: MapValue } | undefined
     }
   /** Only confdb has a local key, such as a duplicate. An implied key follows from its object's path. */

@@ -59,7 +59,7 @@ export function fromMapValue(key: string, value: MapValue): Value {
   return encodeValue({ type: 'str', value: userOrGroup ?? String(value.value) })
 }
 
-/** What to store in a map key. A setting is parsed as in the file, because the daemon ignores one of another type. */
+/** The value for a map key. A setting is parsed as in the file, because the daemon ignores one of another type. */
 export function toMapValue(key: string, value: Value, before: MapValue | undefined): MapValue {
   const decoded = decodeValue(value)
   const setting = settingOf(key)
