@@ -94,7 +94,11 @@ for (const transport of ['knet', 'udpu']) {
       const nodes = testbed.hosts.map(host => ({ nodeId: host.index, address: host.address() }))
       const key = join(testbed.directory, 'authkey')
       const encryption = transport === 'knet' && { keyFile: nodeId === WINDOWS ? windowsPath(key) : key }
-      return { config: { nodeId, nodes, token: 2000 }, encryption, state: `${transport} ${state}` }
+      return {
+        config: { nodeId, nodes, token: 2000, clusterName: 'mixed' },
+        encryption,
+        state: `${transport} ${state}`,
+      }
     }
 
     function spawn(nodeId: number): Member {
@@ -147,7 +151,10 @@ for (const transport of ['knet', 'udpu']) {
       try {
         await assert.rejects(second.call('start', { ...same, listen: { socket: 'sock' } }), /no Unix sockets/)
         await assert.rejects(second.call('start', options(WINDOWS, 'second')), /in use|EADDRINUSE/)
-        await assert.rejects(second.call('startAgain', { ...same, config: { ...same.config, port: 5505 } }), /in use/)
+        await assert.rejects(
+          second.call('startAgain', { ...same, config: { ...same.config, port: 5505 } }),
+          /used by another replica/,
+        )
       } finally {
         await second.process.stop('SIGKILL')
       }

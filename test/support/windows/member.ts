@@ -2,7 +2,9 @@
 // N.response: Node.js under wine cannot use the pipes of Linux.
 
 import { createHash, randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { get } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { type Cluster, joinCluster, restoreBackup, startNode } from 'corosync-ts'
@@ -14,7 +16,13 @@ const folder = process.argv[2]!
 let cluster: Cluster
 
 export interface MemberOptions {
-  readonly config: { nodeId: number; nodes: { nodeId: number; address: string }[]; token: number; port?: number }
+  readonly config: {
+    nodeId: number
+    nodes: { nodeId: number; address: string }[]
+    token: number
+    clusterName: string
+    port?: number
+  }
   readonly encryption: { keyFile: string } | false
   readonly listen?: { socket: string }
   /** A folder beside that of the requests. */
@@ -47,7 +55,11 @@ const operations = {
   close: () => cluster.close(),
   members: () => [...cluster.members].sort().join(),
   storage: async () => [...new Set((await cluster.serviceStatus()).map(({ storage }) => storage))].join(),
-  metrics: async () => (await fetch(`http://${STATUS_ADDRESS}/metrics`)).status,
+  async metrics() {
+    // Under wine, `fetch` cannot connect.
+    const [response] = await once(get(`http://${STATUS_ADDRESS}/metrics`, { agent: false }), 'response')
+    return response.resume().statusCode as number
+  },
   async write(prefix: string, count: number, bytes: number) {
     for (let i = 0; i < count; i++) await map().set(`${prefix}${i}`, randomBytes(bytes / 2).toString('hex'))
   },
