@@ -14,7 +14,7 @@ import { RECEIVE_BUFFER_BYTES } from '../transport.js'
 import { assumedMtu, createNumericSocket, growBuffer } from './dgram.js'
 import { PollSource, pollSourceOf } from './poll.js'
 
-/** What a queued datagram costs besides its bytes, so that tiny ones fill the queue too. */
+/** The cost of a queued datagram besides its bytes, so that tiny ones fill the queue too. */
 export const DATAGRAM_OVERHEAD_BYTES = 512
 const IPV6_MULTICAST = 0xff
 /** The low bits of a multicast address's second byte are its scope. */
