@@ -49,6 +49,7 @@ const COSTS = {
   reload: [30, 0.3],
   replicas: [30, 1],
   rpm: [30, 0.9],
+  'c-groups': [15, 1.2],
   'c-confdb-sam': [20, 0.6],
   'private-node': [15, 1],
   operations: [25, 0.8],

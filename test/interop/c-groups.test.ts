@@ -117,6 +117,9 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
     assert.equal(await second!.exited, 0)
   })
 
-  it('lose no accepted message while the daemon is frozen, and report its death without SIGPIPE', () =>
-    passes(1, groups, 'outage'))
+  it('lose no accepted message while the daemon is frozen, and report its death without SIGPIPE', async t => {
+    // The daemon's wrapper stops with it, and would never exit.
+    t.after(() => cluster.daemon(1).child.kill('SIGCONT'))
+    await passes(1, groups, 'outage')
+  })
 })

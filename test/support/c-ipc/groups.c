@@ -359,7 +359,13 @@ static void quorum(void)
 	while (member_count != 3)
 		OK(votequorum_dispatch(handle, CS_DISPATCH_ONE));
 	OK(votequorum_getinfo(handle, 2, &info));
-	EQUAL(memcmp(&info, &(struct votequorum_info){ 2, 1, 3, 3, 2, 2, VOTEQUORUM_INFO_FLAG_QUORATE }, sizeof(info)), 0);
+	EQUAL(info.node_id, 2);
+	EQUAL(info.node_votes, 1);
+	EQUAL(info.node_expected_votes, 3);
+	EQUAL(info.highest_expected, 3);
+	EQUAL(info.total_votes, 2);
+	EQUAL(info.quorum, 2);
+	EQUAL(info.flags, VOTEQUORUM_INFO_FLAG_QUORATE);
 	FAILS(NOT_EXIST, votequorum_getinfo(handle, 9, &info));
 	OK(votequorum_trackstop(handle));
 	OK(votequorum_finalize(handle));
