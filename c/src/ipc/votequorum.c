@@ -134,9 +134,14 @@ cs_error_t votequorum_setexpected(votequorum_handle_t handle, unsigned int expec
 cs_error_t votequorum_setvotes(votequorum_handle_t handle, unsigned int nodeid, unsigned int votes)
 {
 	uint8_t request[VALUE_BYTES] = { 0 };
+	struct votequorum_info info;
+	/* In this request, the daemon would take VOTEQUORUM_NODEID_US for the quorum device. */
+	cs_error_t rc = votequorum_getinfo(handle, nodeid, &info);
 
+	if (rc != CS_OK)
+		return rc;
 	write_u32(request + VALUE, votes);
-	write_u32(request + VOTES_NODE, nodeid);
+	write_u32(request + VOTES_NODE, info.node_id);
 	return ipc_call(&votequorum_service, handle, IPC_REQUEST(REQUEST_VOTES, request), NULL, 0);
 }
 
