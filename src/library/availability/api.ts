@@ -80,8 +80,7 @@ export class Availability {
         `availability with the option node is not supported here: ${reason}`,
       )
     }
-    const problem = node === undefined ? undefined : guardProblem()
-    if (problem !== undefined) throw new EngineError(`no components can be started: ${problem}`)
+    if (node !== undefined) checkGuard(cluster)
     if (node !== undefined && model !== undefined) checkNode(node, model)
     const availability = new Availability(cluster, node, openService, options.socket)
     await availability.#agent?.listen().catch(({ message }: Error) => {
@@ -392,4 +391,14 @@ export function findName(catalog: Catalog, typed: string, operation: NameUse): s
 function listed(names: readonly string[]): string {
   const others = names.length - LISTED_MAX
   return `${names.slice(0, LISTED_MAX).join(' or ')}${others > 0 ? `, or ${others} others` : ''}`
+}
+
+function checkGuard(cluster: ClusterHandle): void {
+  const problem = guardProblem()
+  if (problem !== undefined) throw new EngineError(`no components can be started: ${problem}`)
+  if (process.platform === 'linux') return
+  const limit = `on ${process.platform}, the guard cannot find a process that has left its process group`
+  if (cluster.engine === 'daemon') throw new EngineError(`no components can be started: ${limit}`)
+  // Earlier releases have run the components of an embedded node on any system.
+  cluster.context.log('warning', `Components must stay in the foreground: ${limit}.`)
 }

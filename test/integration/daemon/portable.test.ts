@@ -56,7 +56,7 @@ async function createSite(t: TestContext) {
   write()
   const args = ['-p', '-c', file, '-l', pidFile]
   return {
-    ...{ folder, pidFile, port, args, run, write },
+    ...{ folder, pidFile, port, args, environment, run, write },
     check: (env = {}) => run('corosync', ['-t', '-c', file], env),
     start: (env = {}, program = 'corosync') => spawn(program, ['-f', ...args], env),
   }
@@ -162,5 +162,15 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
     assert.match((await site.run('corosync-blackbox', [])).text, READY)
     daemon.kill('SIGTERM')
     assert.equal((await daemon.ended).code, 0)
+  })
+
+  it('refuses an availability agent outside Linux', async t => {
+    const site = await createSite(t)
+    await site.start().until(READY)
+    const script = `const { connect } = await import('${new URL('../../../src/index.js', import.meta.url)}')
+      await (await connect()).availability({ node: 'n1' })`
+    const agent = new Child(process.execPath, ['--input-type=module', '-e', script], { env: site.environment })
+    t.after(() => agent.stop())
+    await agent.until(/no components can be started: on freebsd/)
   })
 })
