@@ -397,5 +397,4 @@ export const LOG_MODULES = {
     }),
   },
   'library/coordination/server/server.js': {},
-  'library/coordination/server/socket-file.js': {},
 }

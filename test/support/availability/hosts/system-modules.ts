@@ -195,6 +195,7 @@ function nativeModules(current: Current): Replacements {
     'base/sys/jit.js': { inheritedNodeFlags: () => [] },
     'base/sys/pipe.js': { openPipe: absent },
     'base/sys/packet-socket.js': {},
+    'base/sys/socket-directory.js': {},
     'base/sys/subreaper.js': {
       becomeSubreaper: () => Object.assign(current(), { isSubreaper: true }),
       swapFileLockLimit(limit: bigint): bigint {
