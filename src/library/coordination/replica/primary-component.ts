@@ -14,7 +14,7 @@ import { settledWithin } from '../../core/validation/wait-options.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { PRIMARY_MESSAGE, type PrimaryMessage, type PrimaryRecord } from '../../replication/primary/records.js'
 import { PRIMARY_TICK_MS, PrimaryVoting, type RecordSource } from '../../replication/primary/voting.js'
-import { newRecord, PrimaryFile, whyNotNew } from './disk/primary-file.js'
+import { isSuperseded, newRecord, PrimaryFile, whyNotNew } from './disk/primary-file.js'
 import { storageOf } from './disk/service-storage.js'
 
 const PRIMARY_COMPONENT = new FeatureKey<PrimaryComponent>()
@@ -153,10 +153,12 @@ export class PrimaryComponent implements Leaver {
 
   async #useFile(file: PrimaryFile, path: string): Promise<void> {
     const { nodeId, engine } = this.#cluster
-    const reason = file.found.history === undefined ? await whyNotNew(path, nodeId, engine !== 'daemon') : undefined
+    const isShared = engine !== 'daemon'
+    const record = !isShared && (await isSuperseded(path, file.found)) ? newRecord() : file.found
+    const reason = record.history === undefined ? await whyNotNew(path, nodeId, isShared) : undefined
     this.#log('folder', 'warning', reason && `This node starts no new primary component, because ${reason}.`)
     this.#file = file
-    this.voting.adopt({ record: file.found, isDurable: true, hasDirectory: true, mayHaveRecord: reason !== undefined })
+    this.voting.adopt({ record, isDurable: true, hasDirectory: true, mayHaveRecord: reason !== undefined })
   }
 
   async #store(record: PrimaryRecord): Promise<void> {

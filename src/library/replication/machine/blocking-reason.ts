@@ -120,7 +120,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
     case 'quorum':
       if (!advice.hasPrimary) return 'the cluster has no quorum'
       if (nodes.length === 0)
-        return 'the stored primary component has not been read: start the coordination server, or see its log'
+        return 'a stored primary component has not been read: check that the coordination servers run, and see their logs'
       return `this node is not in the primary component, which may have continued on ${list}: ${absent.length > 0 ? `${remedy}; after a permanent loss, ${recoveryHint}` : `the stored decision is missing there; ${remedy}`}`
     case 'answers':
       return present.length > 0 ? unresponsive(present) : `the replicas of ${list} have not answered yet`

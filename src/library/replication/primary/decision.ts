@@ -33,8 +33,9 @@ export function decidePrimary(reports: readonly NodeReport[], root: number): Pri
       ? { history: known, isQuorate: true, missing }
       : attempt(known, members, storing)
   }
+  const hasEarlierState = reports.some(({ isDurable, mayHaveRecord }) => isDurable && mayHaveRecord)
   // rule: restarted-node-founds-nothing
-  const mayFound = known === undefined && storing.some(({ mayHaveRecord }) => !mayHaveRecord)
+  const mayFound = known === undefined && !hasEarlierState && storing.some(({ mayHaveRecord }) => !mayHaveRecord)
   const era = known === undefined ? 0 : known.era + 1
   const first: PrimaryHistory = { root, era, peak: 0, founders: [], last: undefined, ambiguous: [] }
   const members = mayFound || isForced ? membersOf(first, storing) : []
@@ -172,6 +173,13 @@ export function recordAfter(record: PrimaryRecord, { history, isQuorate }: Prima
     history,
     abandoned: [...others, { root: own.root, number: highestNumber(own) }].slice(-ABANDONED_MAX),
   }
+}
+
+/** True if `record` is an old copy of `other`, and so has forgotten attempts. */
+export function isOldCopy({ id, history }: PrimaryRecord, other: PrimaryRecord): boolean {
+  if (id !== other.id || history === undefined || other.history === undefined) return false
+  if (history.root !== other.history.root) return other.abandoned.some(({ root }) => root === history.root)
+  return highestNumber(history) < highestNumber(other.history)
 }
 
 function highestNumber({ last, ambiguous }: PrimaryHistory): number {

@@ -4,6 +4,7 @@
 import { randomInt } from 'node:crypto'
 import { basename, dirname, join } from 'node:path'
 import { hostDisk } from '../../../../base/sys/disk.js'
+import { isOldCopy } from '../../../replication/primary/decision.js'
 import { emptyRecord, PRIMARY_RECORD, type PrimaryRecord } from '../../../replication/primary/records.js'
 import { BlockKind } from '../../../replication/storage/blocks.js'
 import { Damage } from '../../../replication/storage/damage.js'
@@ -33,6 +34,15 @@ async function formerFolders(folder: string): Promise<readonly string[]> {
   return found
 }
 
+/** Detects the one kind of old copy that can be detected: its successor is in a readable folder beside it. */
+export async function isSuperseded(folder: string, record: PrimaryRecord): Promise<boolean> {
+  for (const path of await formerFolders(folder).catch(() => [])) {
+    const other = await MirroredRecord.read(new DirectoryFiles(join(path, 'primary')), FILE, CODEC).catch(() => {})
+    if (other && isOldCopy(record, other.found)) return true
+  }
+  return false
+}
+
 /**
  * Why a node whose record is empty may still have been in a primary component, with the remedy. Undefined if it is new.
  * `isShared`: the folders beside this one may be those of other nodes.
@@ -45,7 +55,9 @@ export async function whyNotNew(folder: string, nodeId: number, isShared: boolea
     if (former === undefined) return undefined
     const id = Number(former.split('-').at(-1))
     const step =
-      id === nodeId ? `stop this node, and replace ${folder} with it` : `set "nodeid: ${id}" in the totem section`
+      id === nodeId
+        ? `stop this node, move ${folder} away, and give that name to the other folder`
+        : `set "nodeid: ${id}" in the totem section`
     return `${former} has a state. To use that state, ${step}. To discard it, move it elsewhere and restart`
   } catch (error) {
     return `it cannot look for an earlier state: ${(error as Error).message}. Correct that, and restart`

@@ -231,7 +231,7 @@ function isBusy(error: unknown): boolean {
 async function foldersOfSameNode(path: string, nodeId: number): Promise<readonly string[]> {
   try {
     const names = await hostDisk.readdir(dirname(path))
-    return names.filter(name => name.startsWith('services-') && name.endsWith(`-${nodeId}`))
+    return names.filter(name => name !== basename(path) && name.startsWith('services-') && name.endsWith(`-${nodeId}`))
   } catch {
     // The error is reported when the directories are opened.
     return []

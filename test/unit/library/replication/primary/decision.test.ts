@@ -44,6 +44,12 @@ describe('the decision about a primary component', () => {
     assert.equal(decidePrimary([report(1, {}, { ...IN_MEMORY, mayHaveRecord: true })], 9).isQuorate, false)
   })
 
+  it('founds none from a new node beside one that has an earlier state, unless forced', () => {
+    const moved = report(1, {}, { mayHaveRecord: true })
+    assert.equal(decidePrimary([moved, report(2)], 9).isQuorate, false)
+    assert.equal(decidePrimary([moved, report(2, {}, { forcesRecovery: true })], 9).isQuorate, true)
+  })
+
   it('lets a stopping agent resign for its node, but not a tool', () => {
     const nodes = [1, 2].map(id => report(id, formed(7, 1, 2)))
     const attemptBeside = (hasDirectory: boolean) =>

@@ -3,7 +3,11 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { PrimaryFile, whyNotNew } from '../../../../../../src/library/coordination/replica/disk/primary-file.js'
+import {
+  isSuperseded,
+  PrimaryFile,
+  whyNotNew,
+} from '../../../../../../src/library/coordination/replica/disk/primary-file.js'
 
 it('stores the primary component for one process at a time, and gives a damaged record a new id', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'primary-'))
@@ -42,12 +46,29 @@ it('counts a node as new only if it can rule out an earlier state', async t => {
   assert.equal(await whyNotNew(folder, 1, false), undefined)
   for (const [name, remedy] of [
     ['services-a-7', /"nodeid: 7"/],
-    ['services-b-1', /replace/],
-    ['services-a-1/services-b-1', /replace/],
+    ['services-b-1', /give that name/],
+    ['services-a-1/services-b-1', /give that name/],
   ] as const) {
     await (await PrimaryFile.open(join(parent, name), assert.fail))!.close()
     assert.match((await whyNotNew(folder, 1, false))!, remedy)
     assert.equal(await whyNotNew(folder, 1, true), undefined)
     rmSync(join(parent, name), { recursive: true })
   }
+})
+
+it('detects an old copy of a record beside its successor', async t => {
+  const parent = mkdtempSync(join(tmpdir(), 'primary-'))
+  t.after(() => rmSync(parent, { recursive: true }))
+  const folder = join(parent, 'services-a-1')
+  mkdirSync(folder)
+  const recordOf = (id: number, root: number, number: number) => {
+    const last = { number, members: [{ nodeId: 1, recordId: id }] }
+    return { id, abandoned: [], history: { root, era: 0, peak: 1, founders: [], last, ambiguous: [] } }
+  }
+  const other = (await PrimaryFile.open(join(parent, 'services-b-1'), assert.fail))!
+  await other.write({ ...recordOf(1, 7, 5), abandoned: [{ root: 6, number: 9 }] })
+  await other.close()
+  for (const old of [recordOf(1, 7, 4), recordOf(1, 6, 9)]) assert.equal(await isSuperseded(folder, old), true)
+  for (const own of [recordOf(1, 7, 5), recordOf(1, 8, 1), recordOf(2, 7, 4)])
+    assert.equal(await isSuperseded(folder, own), false)
 })
