@@ -3,12 +3,12 @@
 
 import { basename } from 'node:path'
 import { escapeControls } from '../base/printable.js'
+import { nameProcess } from '../base/sys/process-name.js'
 import { textBytes } from '../base/wire/text.js'
 import { errorText } from '../engine/config/errors.js'
 import { ClusterError } from '../library/core/errors.js'
 import type { ServiceAccess } from '../library/core/service-client.js'
 import { daemonAccess, daemonOptions } from '../library/daemon-ipc/daemon-access.js'
-import { nameProcess } from './process-name.js'
 
 export interface Terminal {
   /** Prints text and appends a newline. Bytes that are not valid UTF-8 are represented as in base/wire/text.ts. */

@@ -9,6 +9,7 @@ import { isBusGuardAllowed } from '../base/sys/bus-guard.js'
 import { diskThreads } from '../base/sys/disk-threads.js'
 import { isPortableEngine } from '../base/sys/engine-choice.js'
 import { isJitless } from '../base/sys/jit.js'
+import { nameProcess } from '../base/sys/process-name.js'
 import { setThreadName } from '../base/sys/thread.js'
 import { PACKAGE_VERSION } from '../base/version.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
@@ -118,7 +119,7 @@ export async function start({
   if (leavesTerminal) return goOnInBackground(foregroundArguments, directory, logger)
 
   if (isNative) setThreadName(PROCESS_NAME)
-  else process.title = PROCESS_NAME
+  else if (!nameProcess(PROCESS_NAME)) process.title = [PROCESS_NAME, ...process.argv.slice(2)].join(' ')
   const servicesFolder = configuredFolderIn(configuration.stateDir, configuration)
   // The daemon only reads the marker, and shares its thread pool with no application.
   diskThreads.isEnabled = false

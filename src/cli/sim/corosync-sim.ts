@@ -2,6 +2,7 @@
 
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
+import { nameProcess } from '../../base/sys/process-name.js'
 import { LEGACY_NAMES, type LegacyName } from '../../base/wire/legacy-behaviour.js'
 import {
   FAULT_NAMES,
@@ -24,7 +25,6 @@ import {
   TRANSPORTS,
 } from '../../sim/scenario.js'
 import type { StoryDetail } from '../../sim/story.js'
-import { nameProcess } from '../process-name.js'
 import { UsageError } from '../usage-error.js'
 import { runCampaign } from './campaign.js'
 import { check } from './check.js'

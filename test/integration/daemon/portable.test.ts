@@ -114,6 +114,8 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
       await daemon.until(READY)
       for (const second of [CHOSEN, NATIVE]) assert.equal((await site.start(second).ended).code, 18)
       assert.equal(readFileSync(site.pidFile, 'utf8'), `${daemon.process.pid}\n`)
+      assert.equal(readFileSync(`/proc/${daemon.process.pid}/comm`, 'utf8'), 'corosync\n')
+      assert.ok(readFileSync(`/proc/${daemon.process.pid}/cmdline`, 'utf8').includes(site.pidFile))
       await daemon.stop()
     }
   })
