@@ -175,9 +175,9 @@ export function recordAfter(record: PrimaryRecord, { history, isQuorate }: Prima
   }
 }
 
-/** True if `record` is an old copy of `other`, and so has forgotten attempts. */
-export function isOldCopy({ id, history }: PrimaryRecord, other: PrimaryRecord): boolean {
-  if (id !== other.id || history === undefined || other.history === undefined) return false
+/** True if `other` has continued the history of the first record, or has given it up. */
+export function isOlder({ history }: PrimaryRecord, other: PrimaryRecord): boolean {
+  if (history === undefined || other.history === undefined) return false
   if (history.root !== other.history.root) return other.abandoned.some(({ root }) => root === history.root)
   return highestNumber(history) < highestNumber(other.history)
 }

@@ -4,7 +4,7 @@
 import { randomInt } from 'node:crypto'
 import { basename, dirname, join } from 'node:path'
 import { hostDisk } from '../../../../base/sys/disk.js'
-import { isOldCopy } from '../../../replication/primary/decision.js'
+import { isOlder } from '../../../replication/primary/decision.js'
 import { emptyRecord, PRIMARY_RECORD, type PrimaryRecord } from '../../../replication/primary/records.js'
 import { BlockKind } from '../../../replication/storage/blocks.js'
 import { Damage } from '../../../replication/storage/damage.js'
@@ -20,27 +20,34 @@ export function newRecord(): PrimaryRecord {
   return emptyRecord(randomInt(2 ** 32))
 }
 
+interface FormerFolder {
+  readonly path: string
+  /** Undefined if it cannot be read. */
+  readonly record: PrimaryRecord | undefined
+}
+
 /** The other folders beside `folder` that have a record, as after a change of the node's id or the cluster's port. */
-async function formerFolders(folder: string): Promise<readonly string[]> {
-  const found: string[] = []
+async function formerFolders(folder: string): Promise<readonly FormerFolder[]> {
+  const found: FormerFolder[] = []
   // `mv` puts the old folder inside the new one, if that exists.
   for (const parent of [dirname(folder), folder]) {
     for (const name of await hostDisk.readdir(parent)) {
       if (name === basename(folder) || !/^services-.+-\d+$/.test(name)) continue
       const path = join(parent, name)
-      if (!(await hostDisk.access(join(path, 'primary', FILE)).catch(isAbsence))) found.push(path)
+      if (await hostDisk.access(join(path, 'primary', FILE)).catch(isAbsence)) continue
+      const files = new DirectoryFiles(join(path, 'primary'))
+      found.push({ path, record: (await MirroredRecord.read(files, FILE, CODEC).catch(() => undefined))?.found })
     }
   }
-  return found
+  const numberOf = ({ record }: FormerFolder): number => record?.history?.last?.number ?? 0
+  // The advice names the first, which must not be the empty folder of a refused start.
+  return found.sort((a, b) => numberOf(b) - numberOf(a))
 }
 
 /** Detects the one kind of old copy that can be detected: its successor is in a readable folder beside it. */
 export async function isSuperseded(folder: string, record: PrimaryRecord): Promise<boolean> {
-  for (const path of await formerFolders(folder).catch(() => [])) {
-    const other = await MirroredRecord.read(new DirectoryFiles(join(path, 'primary')), FILE, CODEC).catch(() => {})
-    if (other && isOldCopy(record, other.found)) return true
-  }
-  return false
+  const others = await formerFolders(folder).catch(() => [])
+  return others.some(other => other.record !== undefined && isOlder(record, other.record))
 }
 
 /**
@@ -51,7 +58,7 @@ export async function whyNotNew(folder: string, nodeId: number, isShared: boolea
   try {
     if ((await hostDisk.readdir(join(folder, 'primary'))).includes(DAMAGED_FILE))
       return 'its stored decision was damaged. Start the other nodes, or force a recovery if they are lost'
-    const [former] = isShared ? [] : await formerFolders(folder)
+    const former = isShared ? undefined : (await formerFolders(folder))[0]?.path
     if (former === undefined) return undefined
     const id = Number(former.split('-').at(-1))
     const step =

@@ -60,7 +60,6 @@ it('detects an old copy of a record beside its successor', async t => {
   const parent = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(parent, { recursive: true }))
   const folder = join(parent, 'services-a-1')
-  mkdirSync(folder)
   const recordOf = (id: number, root: number, number: number) => {
     const last = { number, members: [{ nodeId: 1, recordId: id }] }
     return { id, abandoned: [], history: { root, era: 0, peak: 1, founders: [], last, ambiguous: [] } }
@@ -68,7 +67,10 @@ it('detects an old copy of a record beside its successor', async t => {
   const other = (await PrimaryFile.open(join(parent, 'services-b-1'), assert.fail))!
   await other.write({ ...recordOf(1, 7, 5), abandoned: [{ root: 6, number: 9 }] })
   await other.close()
-  for (const old of [recordOf(1, 7, 4), recordOf(1, 6, 9)]) assert.equal(await isSuperseded(folder, old), true)
-  for (const own of [recordOf(1, 7, 5), recordOf(1, 8, 1), recordOf(2, 7, 4)])
-    assert.equal(await isSuperseded(folder, own), false)
+  for (const name of ['services-a-1', 'services-a-2'])
+    await (await PrimaryFile.open(join(parent, name), assert.fail))!.close()
+  assert.match((await whyNotNew(folder, 1, false))!, /services-b-1 has a state/)
+  for (const old of [recordOf(1, 7, 4), recordOf(2, 7, 4), recordOf(1, 6, 9)])
+    assert.equal(await isSuperseded(folder, old), true)
+  for (const own of [recordOf(1, 7, 5), recordOf(1, 8, 1)]) assert.equal(await isSuperseded(folder, own), false)
 })
