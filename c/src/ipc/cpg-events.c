@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cpg-state.h"
+#include "system.h"
 
 enum { EVENT_CHANGE = 4, EVENT_MESSAGE = 5, EVENT_RING = 13, EVENT_FRAGMENT = 17 };
 enum { EVENT_NAME = 24 };
@@ -121,9 +122,11 @@ static cs_error_t add_fragment(struct cpg_state *state, struct ipc_message *even
 		return CS_ERR_NO_MEMORY;
 
 	struct assembly **link = find_assembly(state, sender);
-	/* The message began before this handle joined. */
-	if (*link == NULL)
+	if (*link == NULL) {
+		if (type == FRAGMENT_LAST)
+			hint("this process has missed a large CPG message that began before it joined");
 		return CS_OK;
+	}
 
 	struct ipc_message *whole = &(*link)->event;
 	if (!append(whole, bytes + FRAGMENT_DATA, read_u32(bytes + FRAGMENT_SIZE)))
