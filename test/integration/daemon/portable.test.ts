@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
@@ -164,6 +165,20 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
     assert.match((await site.run('corosync-blackbox', [])).text, READY)
     daemon.kill('SIGTERM')
     assert.equal((await daemon.ended).code, 0)
+  })
+
+  it('keeps file descriptors for itself when a client leaks connections', async t => {
+    const site = await createSite(t)
+    const command = ['-c', 'ulimit -n 128; exec "$@"', 'sh', process.execPath, `${BIN}corosync`, '-f', ...site.args]
+    const daemon = new Child('sh', command, { env: site.environment })
+    t.after(() => daemon.stop())
+    await daemon.until(READY)
+    const path = join(site.folder, `corosync-ipc-${basename(site.folder)}`, 'sock')
+    const leak = setInterval(() => {
+      for (let i = 0; i < 20; i++) connect(path).on('error', () => {})
+    }, 20)
+    await daemon.until(/Refused a client: clients use half/).finally(() => clearInterval(leak))
+    await daemon.stop()
   })
 
   it('refuses an availability agent outside Linux', async t => {

@@ -2,6 +2,7 @@
 // peer's credentials, so the directory decides who may connect. In: a path and a group. Out: sockets with their hello,
 // for the pairing. Callbacks of Node.js only wake the loop; the owner is called within its turns.
 
+import { spawnSync } from 'node:child_process'
 import { createServer, type Server, type Socket } from 'node:net'
 import { SocketDirectory } from '../../../base/sys/socket-directory.js'
 import { decodeHello, HelloLayout } from '../../../base/wire/stream-socket.js'
@@ -15,6 +16,13 @@ const UNKNOWN_ID = -1
 /** Shown in place of a process name, which the claimed pid could take from any process. */
 const UNVERIFIED = 'unverified'
 const NOTHING = new Uint8Array(0)
+/** Clients get this share of the file descriptors. The rest is for the ring, reloads and the log. */
+const CLIENT_SHARE = 1 / 2
+
+/** Node.js has no getrlimit. */
+function descriptorLimit(): number {
+  return Number(spawnSync('/bin/sh', ['-c', 'ulimit -n'], { encoding: 'utf8' }).stdout) || Number.POSITIVE_INFINITY
+}
 
 export interface WakingLoop {
   readonly clock: () => number
@@ -93,6 +101,10 @@ export class PortableStreamListener implements IpcListener {
     this.#loop = loop
     this.#pairing = new Pairing(host, () => UNVERIFIED)
     this.#server = createServer({ allowHalfOpen: true, highWaterMark: READ_BYTES_MAX }, socket => this.#accept(socket))
+    this.#server.maxConnections = Math.floor(descriptorLimit() * CLIENT_SHARE)
+    this.#server.on('drop', () =>
+      host.log('error', 'Refused a client: clients use half of the file descriptors. Close some, or raise the limit.'),
+    )
   }
 
   /** Admits this user, and the group if there is one. Rejects if it cannot listen. */
