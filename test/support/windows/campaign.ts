@@ -23,8 +23,8 @@ if (!existsSync(nodeExe)) {
 }
 
 /** The command that runs wine on a host, without its offers to download Mono and Gecko. */
-function wine(host: Host): string[] {
-  return [`WINEPREFIX=${join(host.directory, 'wine')}`, 'WINEDEBUG=-all', 'WINEDLLOVERRIDES=mscoree,mshtml=', 'wine']
+function wine(host: Host, program = 'wine'): string[] {
+  return [`WINEPREFIX=${join(host.directory, 'wine')}`, 'WINEDEBUG=-all', 'WINEDLLOVERRIDES=mscoree,mshtml=', program]
 }
 
 function windowsPath(path: string): string {
@@ -107,7 +107,14 @@ for (const transport of ['knet', 'udpu']) {
     }
 
     const start = (nodeId: number, state?: string) => spawn(nodeId).call('start', options(nodeId, state))
-    const kill = (nodeId: number) => node(nodeId).process.stop('SIGKILL')
+
+    async function kill(nodeId: number): Promise<void> {
+      await node(nodeId).process.stop('SIGKILL')
+      if (nodeId !== WINDOWS) return
+      // The server of this wine prefix keeps the sockets of a killed process open.
+      const host = testbed.host(WINDOWS)
+      for (const option of ['--kill', '--wait']) await host.run('env', [...wine(host, 'wineserver'), option], WAIT_MS)
+    }
 
     async function ring(...nodeIds: number[]): Promise<void> {
       for (const nodeId of nodeIds) {
