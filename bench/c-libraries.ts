@@ -1,6 +1,6 @@
 // Compares the C libraries with openais 0.80, libcpg and a Node.js client: messages, events and checkpoint writes
 // of 1000 bytes. All clients take turns. Needs root, a C compiler and libcpg. OPENAIS_LEGACY_080 names the prefix of
-// openais; without it, those rows are left out. --write records the table in docs/reference/performance.md.
+// openais; without it, those rows are left out, and --write records only CPG in docs/reference/performance.md.
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -115,7 +115,6 @@ async function measure(): Promise<void> {
     write: { type: 'boolean', default: false },
   })
   const [rounds, ms] = [wholeNumber('rounds', options.rounds, 1), wholeNumber('ms', options.ms, 1)]
-  if (options.write && !isTrial && OPENAIS === undefined) throw new Error('--write needs OPENAIS_LEGACY_080')
   await expectQuiet(options.write)
   try {
     const all = await startComparisons(wholeNumber('nodes', options.nodes, 1))
@@ -128,13 +127,14 @@ async function measure(): Promise<void> {
     }
     // aisexec removes the System V memory of a client only if it outlives it.
     for (const [, , , other] of comparisons) await other!.stop()
-    const table = markdownTable(
-      ['load', 'ours, 1/s', 'compared with', 'its rate, 1/s', 'ratio'],
-      comparisons.map(rowOf),
-    )
-    console.log(table)
-    if (options.write)
-      recordTable('c-libraries', `medians of ${rounds} rounds of ${ms} ms in turns, beside openais 0.80`, table)
+    const tableOf = (rows: readonly Comparison[]): string =>
+      markdownTable(['load', 'ours, 1/s', 'compared with', 'its rate, 1/s', 'ratio'], rows.map(rowOf))
+    console.log(tableOf(comparisons))
+    if (!options.write) return
+    const how = `medians of ${rounds} rounds of ${ms} ms in turns`
+    recordTable('c-cpg', how, tableOf(comparisons.slice(0, 1)))
+    if (isTrial || OPENAIS !== undefined)
+      recordTable('c-libraries', `${how}, beside openais 0.80`, tableOf(comparisons.slice(1)))
   } finally {
     await Promise.all(testbeds.map(testbed => testbed.down()))
   }

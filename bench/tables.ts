@@ -71,6 +71,24 @@ export const TABLES: readonly BenchTable[] = [
     peers: ['corosync'],
   },
   {
+    name: 'portable-udpu',
+    what: 'messages of the portable daemon over udpu, beside C',
+    program: 'ring',
+    options: ['--transport', 'udpu', '--only', 'c,portable', '--sizes', '1024'],
+    quick: QUICK_LOAD,
+    places: ['portable-udpu'],
+    peers: ['corosync'],
+  },
+  {
+    name: 'portable-knet',
+    what: 'messages of the portable daemon over encrypted knet, beside C',
+    program: 'ring',
+    options: ['--transport', 'knet', '--only', 'c,portable', '--sizes', '1024'],
+    quick: QUICK_LOAD,
+    places: ['portable-knet'],
+    peers: ['corosync'],
+  },
+  {
     name: 'start',
     what: 'the start of a ring of three nodes, beside C',
     program: 'start',
@@ -117,7 +135,7 @@ export const TABLES: readonly BenchTable[] = [
     what: 'CPG, EVS, events and checkpoints from C, beside openais, libcpg and a Node.js client',
     program: 'c-libraries',
     quick: ['--nodes', '1', '--rounds', '1', '--ms', '20'],
-    places: ['c-libraries'],
+    places: ['c-libraries', 'c-cpg'],
     peers: ['libcpg'],
   },
 ]
