@@ -26,7 +26,13 @@ function runRing({ records, latest, story }: State, nodes: readonly number[], wr
   const members = nodes.map(nodeId => ({ nodeId, pid: 1 }))
   const votings = members.map(self => {
     let left = writes(self.nodeId)
-    const source = { record: records[self.nodeId - 1]!, isDurable: true, hasDirectory: true, mayHaveRecord: false }
+    const source = {
+      record: records[self.nodeId - 1]!,
+      isDurable: true,
+      hasDirectory: true,
+      mayHaveRecord: false,
+      hasFormerFolder: false,
+    }
     const voting: PrimaryVoting = new PrimaryVoting(self, source, {
       send: (message: PrimaryMessage) => steps.push(() => votings.map(each => each.receive(self, message))),
       store(record) {

@@ -129,6 +129,7 @@ export class PrimaryNode implements Part {
       isDurable,
       hasDirectory: isDurable,
       mayHaveRecord: false,
+      hasFormerFolder: false,
     }
     this.voting = new PrimaryVoting(this, source, {
       send: message => this.#outbox.push(encodeWith(PRIMARY_MESSAGE, message)),

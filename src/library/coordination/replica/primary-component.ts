@@ -14,7 +14,7 @@ import { settledWithin } from '../../core/validation/wait-options.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { PRIMARY_MESSAGE, type PrimaryMessage, type PrimaryRecord } from '../../replication/primary/records.js'
 import { PRIMARY_TICK_MS, PrimaryVoting, type RecordSource } from '../../replication/primary/voting.js'
-import { isSuperseded, newRecord, PrimaryFile, whyNotNew } from './disk/primary-file.js'
+import { DAMAGED_DECISION, isSuperseded, newRecord, PrimaryFile, whyNotNew } from './disk/primary-file.js'
 import { storageOf } from './disk/service-storage.js'
 
 const PRIMARY_COMPONENT = new FeatureKey<PrimaryComponent>()
@@ -84,7 +84,13 @@ export class PrimaryComponent implements Leaver {
   }
 
   #inMemory(mayHaveRecord: boolean): RecordSource {
-    return { record: newRecord(), isDurable: false, hasDirectory: storageOf(this.#cluster).keepsState, mayHaveRecord }
+    return {
+      record: newRecord(),
+      isDurable: false,
+      hasDirectory: storageOf(this.#cluster).keepsState,
+      mayHaveRecord,
+      hasFormerFolder: false,
+    }
   }
 
   async #start(): Promise<void> {
@@ -158,7 +164,9 @@ export class PrimaryComponent implements Leaver {
     const reason = record.history === undefined ? await whyNotNew(path, nodeId, isShared) : undefined
     this.#log('folder', 'warning', reason && `This node starts no new primary component, because ${reason}.`)
     this.#file = file
-    this.voting.adopt({ record, isDurable: true, hasDirectory: true, mayHaveRecord: reason !== undefined })
+    const mayHaveRecord = reason !== undefined
+    const hasFormerFolder = mayHaveRecord && reason !== DAMAGED_DECISION
+    this.voting.adopt({ record, isDurable: true, hasDirectory: true, mayHaveRecord, hasFormerFolder })
   }
 
   async #store(record: PrimaryRecord): Promise<void> {

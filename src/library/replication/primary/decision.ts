@@ -24,7 +24,8 @@ export interface PrimaryDecision {
 export function decidePrimary(reports: readonly NodeReport[], root: number): PrimaryDecision {
   const known = bestHistory(reports)
   const missing = known === undefined ? [] : missingNodes(known, reports)
-  const isForced = reports.some(({ forcesRecovery }) => forcesRecovery)
+  const wouldIgnoreState = known === undefined && reports.some(({ hasFormerFolder }) => hasFormerFolder)
+  const isForced = !wouldIgnoreState && reports.some(({ forcesRecovery }) => forcesRecovery)
   const storing = reports.filter(({ canStore }) => canStore)
   if (known !== undefined && missing.length === 0) {
     const members = missingNodes(known, storing).length === 0 ? membersOf(known, storing) : []

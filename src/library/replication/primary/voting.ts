@@ -25,7 +25,10 @@ export interface VotingOutput {
   newRound(): number
 }
 
-export type RecordSource = Pick<PrimaryReport, 'record' | 'isDurable' | 'hasDirectory' | 'mayHaveRecord'>
+export type RecordSource = Pick<
+  PrimaryReport,
+  'record' | 'isDurable' | 'hasDirectory' | 'mayHaveRecord' | 'hasFormerFolder'
+>
 
 interface Round {
   readonly id: number

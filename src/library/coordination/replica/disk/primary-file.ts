@@ -14,6 +14,8 @@ import { isAbsence } from './host-marker.js'
 
 const FILE = 'decision'
 const DAMAGED_FILE = `${FILE}.damaged`
+export const DAMAGED_DECISION =
+  'its stored decision was damaged. Start the other nodes, or force a recovery if they are lost'
 const CODEC = { ...PRIMARY_RECORD, kind: BlockKind.PRIMARY }
 
 export function newRecord(): PrimaryRecord {
@@ -56,8 +58,7 @@ export async function isSuperseded(folder: string, record: PrimaryRecord): Promi
  */
 export async function whyNotNew(folder: string, nodeId: number, isShared: boolean): Promise<string | undefined> {
   try {
-    if ((await hostDisk.readdir(join(folder, 'primary'))).includes(DAMAGED_FILE))
-      return 'its stored decision was damaged. Start the other nodes, or force a recovery if they are lost'
+    if ((await hostDisk.readdir(join(folder, 'primary'))).includes(DAMAGED_FILE)) return DAMAGED_DECISION
     const former = isShared ? undefined : (await formerFolders(folder))[0]?.path
     if (former === undefined) return undefined
     const id = Number(former.split('-').at(-1))

@@ -8,6 +8,7 @@ function report(nodeId: number, record: Partial<PrimaryRecord> = {}, more: Parti
     isDurable: true,
     hasDirectory: true,
     mayHaveRecord: false,
+    hasFormerFolder: false,
     canStore: true,
     isLeaving: false,
     forcesRecovery: false,
@@ -48,6 +49,11 @@ describe('the decision about a primary component', () => {
     const moved = report(1, {}, { mayHaveRecord: true })
     assert.equal(decidePrimary([moved, report(2)], 9).isQuorate, false)
     assert.equal(decidePrimary([moved, report(2, {}, { forcesRecovery: true })], 9).isQuorate, true)
+  })
+
+  it('forces no empty state beside a former folder', () => {
+    const moved = report(1, {}, { mayHaveRecord: true, hasFormerFolder: true })
+    assert.equal(decidePrimary([moved, report(2, {}, { forcesRecovery: true })], 9).isQuorate, false)
   })
 
   it('lets a stopping agent resign for its node, but not a tool', () => {

@@ -12,7 +12,13 @@ describe('the resignation of a process', () => {
         { nodeId: 1, pid: 1 },
         { nodeId: 1, pid: 2 },
       ]
-      const source = { record: emptyRecord(1), isDurable: false, hasDirectory: true, mayHaveRecord: false }
+      const source = {
+        record: emptyRecord(1),
+        isDurable: false,
+        hasDirectory: true,
+        mayHaveRecord: false,
+        hasFormerFolder: false,
+      }
       const sent: PrimaryMessage[] = []
       let round = 0
       const voting = new PrimaryVoting(server, source, {
