@@ -205,7 +205,7 @@ for (const transport of ['knet', 'udpu']) {
       const digest = await node(2).call('digest')
       await all(kill)
       await Promise.all([start(1), start(WINDOWS)])
-      await node(1).call('ready')
+      await ring(1, WINDOWS)
       assert.equal(await node(1).call('digest'), digest)
       await start(2)
       await agreed()
