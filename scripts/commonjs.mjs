@@ -39,13 +39,15 @@ function hasTopLevelAwait(program) {
 }
 
 /**
- * Keeps the first position of each original line, which makes a source map five times smaller.
+ * Keeps the first position of each original line that a stack trace can name, which makes a source map much smaller.
  * @param {number[][]} segments those of one generated line
+ * @param {string} text that line
  * @returns {number[][]}
  */
-function lineStarts(segments) {
+function lineStarts(segments, text) {
   return segments
     .filter((segment, i) => segment[2] !== segments[i - 1]?.[2])
+    .filter(([column], i, starts) => /[^\s)\]},;]/.test(text.slice(column, starts[i + 1]?.[0])))
     .map(([column, source, line], i) => [i === 0 ? 0 : column, source, line, 0])
 }
 
@@ -91,7 +93,9 @@ export function toCommonJs(text, sourceMap) {
   }
   const isKept = (_, i) => lines[i] !== undefined
   const { sources, mappings } = JSON.parse(sourceMap)
-  const positions = decode(mappings).filter(isKept).map(lineStarts)
+  const positions = decode(mappings)
+    .map((segments, i) => lineStarts(segments, lines[i] ?? ''))
+    .filter(isKept)
   const map = { version: 3, sources, names: [], mappings: head.replace(/.*\n/g, ';') + encode(positions) }
   return {
     code: head + lines.filter(isKept).join('\n') + tail,
