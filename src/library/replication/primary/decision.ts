@@ -24,7 +24,10 @@ export interface PrimaryDecision {
 export function decidePrimary(reports: readonly NodeReport[], root: number): PrimaryDecision {
   const known = bestHistory(reports)
   const missing = known === undefined ? [] : missingNodes(known, reports)
-  const wouldIgnoreState = known === undefined && reports.some(({ hasFormerFolder }) => hasFormerFolder)
+  const admitted = known?.last?.members.map(({ recordId }) => recordId) ?? []
+  const wouldIgnoreState = reports.some(
+    ({ hasFormerFolder, record }) => hasFormerFolder && !admitted.includes(record.id),
+  )
   const isForced = !wouldIgnoreState && reports.some(({ forcesRecovery }) => forcesRecovery)
   const storing = reports.filter(({ canStore }) => canStore)
   if (known !== undefined && missing.length === 0) {

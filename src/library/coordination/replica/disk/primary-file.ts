@@ -66,7 +66,7 @@ export async function whyNotNew(folder: string, nodeId: number, isShared: boolea
       id === nodeId
         ? `stop this node, move ${folder} away, and give that name to the other folder`
         : `set "nodeid: ${id}" in the totem section`
-    return `${former} has a state. To use that state, ${step}. Move it away only if no node still runs that cluster`
+    return `${former} has a state. To use that state, ${step}. Discard that state only if no node still runs that cluster`
   } catch (error) {
     return `it cannot look for an earlier state: ${(error as Error).message}. Correct that, and restart`
   }

@@ -51,9 +51,12 @@ describe('the decision about a primary component', () => {
     assert.equal(decidePrimary([moved, report(2, {}, { forcesRecovery: true })], 9).isQuorate, true)
   })
 
-  it('forces no empty state beside a former folder', () => {
+  it('forces no recovery beside a former folder, unless its node has since been admitted', () => {
     const moved = report(1, {}, { mayHaveRecord: true, hasFormerFolder: true })
     assert.equal(decidePrimary([moved, report(2, {}, { forcesRecovery: true })], 9).isQuorate, false)
+    const forcing = report(2, formed(7, 1, 2, 3, 4, 5), { forcesRecovery: true })
+    assert.equal(decidePrimary([{ ...moved, record: emptyRecord(99) }, forcing], 9).isQuorate, false)
+    assert.equal(decidePrimary([moved, forcing], 9).isQuorate, true)
   })
 
   it('lets a stopping agent resign for its node, but not a tool', () => {
