@@ -36,7 +36,7 @@ it('a primary component survives a cut and a clean stop, and a restarted node ne
   await allReady(cluster, [1])
 })
 
-it('a node whose id has changed starts no primary component beside its old state', async t => {
+it('a node whose id has changed uses no folder until it has its old id again', async t => {
   const cluster = await ServiceCluster.create(['ours'])
   t.after(() => cluster.down())
   const host = cluster.host(1)
@@ -55,7 +55,15 @@ it('a node whose id has changed starts no primary component beside its old state
   const isRefused = async () => {
     const { code, stderr } = await host.run(process.execPath, [SERVICES_TOOL, '--ready', '--timeout', '1'])
     assert.notEqual(code, 0)
-    return (/primary component has not been read/.test(stderr) && /"nodeid: 1"/.test(second.stderr)) || undefined
+    return [stderr, second.stderr].every(text => /"nodeid: 1"/.test(text)) || undefined
   }
   await until('the refusal', 60_000, isRefused, () => second.stderr)
+  await second.stop('SIGTERM')
+  await cluster.stop(1)
+
+  writeFileSync(host.configFile, readFileSync(host.configFile, 'utf8').replace('nodeid: 7', 'nodeid: 1'))
+  cluster.start(1)
+  await cluster.settled()
+  await startServerOn(host)
+  await allReady(cluster)
 })

@@ -5,6 +5,7 @@ import { describe, it } from 'node:test'
 import { V0_2_LEVEL } from '../../src/library/replication/consensus/feature-rules.js'
 import { searchAttempts } from '../support/primary/attempts.js'
 import { PrimaryCluster } from '../support/primary/cluster.js'
+import { FOLDER_SEQUENCES, runFolderSequence } from '../support/primary/folders.js'
 import { runEmptiedStart, runFirstStart, runLateMerge, runSequence, SEQUENCES } from '../support/primary/sequences.js'
 
 function started(nodes: string, options = {}): PrimaryCluster {
@@ -25,6 +26,14 @@ describe('a primary component', () => {
 
   it('loses no write in a sample of all sequences', () => {
     for (let i = 0; i < SEQUENCES.length; i += 463) runSequence(SEQUENCES[i]!, i)
+  })
+
+  it('loses no write after a change of port, whatever happens to the folders', async () => {
+    const shrunk = ['partition 12|34', 'partition 1|234']
+    await runFolderSequence(['port 123'], 1)
+    await runFolderSequence(['unreadable 123'], 1)
+    await runFolderSequence([...shrunk, 'port 1', 'force 3'], 1)
+    for (let i = 0; i < FOLDER_SEQUENCES.length; i += 1777) await runFolderSequence(FOLDER_SEQUENCES[i]!, i)
   })
 
   it('results from any first start', () => {

@@ -20,6 +20,11 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
       ['an emptied voter gets a second vote', force('step-needs-recorded-directories', true)],
     ],
     'in memory are frozen': [['a frozen replica counts as empty', set('new-state-needs-frozen-replicas', '[]')]],
+    'a change of port': [
+      ['a node uses a second folder', skip('node-has-one-folder')],
+      ['an unreadable folder counts as empty', set('unreadable-folder-counts', 'false')],
+      ['a recovery ignores another folder', skip('other-folder-allows-no-new-history')],
+    ],
     'breaks ties': [['the tie-breaker has one vote', force('tie-breaker-votes-twice', false)]],
     'restarts alone': [['a restarted node founds a primary', force('restarted-node-founds-nothing', true)]],
     'at clean stops': [

@@ -31,7 +31,7 @@ function runRing({ records, latest, story }: State, nodes: readonly number[], wr
       isDurable: true,
       hasDirectory: true,
       mayHaveRecord: false,
-      hasFormerFolder: false,
+      hasOtherFolder: false,
     }
     const voting: PrimaryVoting = new PrimaryVoting(self, source, {
       send: (message: PrimaryMessage) => steps.push(() => votings.map(each => each.receive(self, message))),

@@ -41,13 +41,14 @@ export class PrimaryCluster {
   }
 
   /** The node joins a ring at the next `partition`. */
-  start(nodeId: number, hasKey = true, groups = hasKey ? [0, 1, 2] : [1, 2]): this {
+  start(nodeId: number, hasKey = true, groups = hasKey ? [0, 1, 2] : [1, 2], hasOtherFolder = false): this {
     const node = new PrimaryNode({
       nodeId,
       pid: ++this.#serial,
       prng: this.#prng,
       disks: this.disks.get(nodeId),
       hasKey,
+      hasOtherFolder,
       maxLevel: () => this.maxLevel,
     })
     this.nodes.set(nodeId, node)
@@ -129,7 +130,8 @@ export class PrimaryCluster {
   /** Submits a write to each log on the first node of each ring. */
   write(acknowledged: (ring: string) => void = () => {}): this {
     for (const ring of this.#rings) {
-      for (const [index, { replica }] of this.nodes.get(ring[0]!)!.logs.entries()) {
+      const node = ring.map(id => this.nodes.get(id)!).find(({ hasOtherFolder }) => !hasOtherFolder)
+      for (const [index, { replica }] of node?.logs.entries() ?? []) {
         const done = (state: readonly string[]): void => {
           this.#checkWrite(index, state)
           acknowledged(ring.join(''))

@@ -17,6 +17,8 @@ export class NodeDisks {
   fault: 'hung' | 'failing' | undefined
   /** Set once a fault of the logs has been detected. */
   hasSickLogs = false
+  /** The record has replaced a damaged one. */
+  wasDamaged = false
 
   constructor(prng: Prng) {
     this.record = emptyRecord(prng.int(2 ** 30))
@@ -38,6 +40,7 @@ export interface NodeOptions {
   readonly prng: Prng
   readonly disks: NodeDisks | undefined
   readonly hasKey: boolean
+  readonly hasOtherFolder: boolean
   readonly maxLevel: () => number
 }
 
@@ -112,6 +115,8 @@ export class PrimaryNode implements Part {
   readonly pid: number
   readonly inbox: BusEvent[] = []
   readonly hasSafeDelivery = false
+  /** If so, its logs do not run. */
+  readonly hasOtherFolder: boolean
   readonly voting: PrimaryVoting
   readonly logs: readonly LogPart[]
   readonly #options: NodeOptions
@@ -123,13 +128,14 @@ export class PrimaryNode implements Part {
     this.nodeId = nodeId
     this.pid = pid
     this.#options = options
+    this.hasOtherFolder = options.hasOtherFolder
     const isDurable = disks !== undefined
     const source = {
       record: disks?.record ?? emptyRecord(pid),
       isDurable,
-      hasDirectory: isDurable,
-      mayHaveRecord: false,
-      hasFormerFolder: false,
+      hasDirectory: isDurable || this.hasOtherFolder,
+      mayHaveRecord: disks?.wasDamaged ?? this.hasOtherFolder,
+      hasOtherFolder: this.hasOtherFolder,
     }
     this.voting = new PrimaryVoting(this, source, {
       send: message => this.#outbox.push(encodeWith(PRIMARY_MESSAGE, message)),

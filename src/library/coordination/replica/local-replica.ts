@@ -116,7 +116,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const storage = storageOf(cluster)
     await storage.findHost()
     awaitsDaemon(false)
-    const directory = await storage.open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0)
+    const directory = await storage.open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0, voters.primary)
     const readFacts = (): Promise<StoredStateFacts> => storage.factsOf(service, directory !== undefined)
     const hosts = new HostReports(cluster, await readFacts(), async () => {
       await storage.findHost()

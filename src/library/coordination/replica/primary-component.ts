@@ -2,10 +2,12 @@
 // group, the node's folder, the close of the cluster. Out: the decision for the replicas, and log lines.
 
 import { randomInt } from 'node:crypto'
+import { CsError } from '../../../base/cs-errors.js'
 import { PRIMARY_GROUP } from '../../../engine/services/cpg/shared-groups.js'
 import { encodeWith, tryDecodeWith } from '../../codecs/codecs.js'
 import { FeatureKey } from '../../core/context.js'
 import type { Leaver } from '../../core/departure.js'
+import { ReplicaFilesError } from '../../core/errors.js'
 import type { GroupEvent } from '../../core/events.js'
 import { type Group, NO_REJOIN } from '../../core/group.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -14,14 +16,19 @@ import { settledWithin } from '../../core/validation/wait-options.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { PRIMARY_MESSAGE, type PrimaryMessage, type PrimaryRecord } from '../../replication/primary/records.js'
 import { PRIMARY_TICK_MS, PrimaryVoting, type RecordSource } from '../../replication/primary/voting.js'
-import { DAMAGED_DECISION, isSuperseded, newRecord, PrimaryFile, whyNotNew } from './disk/primary-file.js'
+import { findOtherFolders, otherFoldersText } from './disk/other-folders.js'
+import { newRecord, PrimaryFile } from './disk/primary-file.js'
 import { storageOf } from './disk/service-storage.js'
+import { awaitFolder } from './disk/storage-wait.js'
 
 const PRIMARY_COMPONENT = new FeatureKey<PrimaryComponent>()
 const ROUND_LIMIT = 2 ** 48 - 1
 /** The longest wait for the disk before the first report, and at the close. */
 const DISK_MS = 2000
 const POLL_MS = 5
+const DAMAGED_TEXT =
+  'This node starts no new primary component, because its stored decision was damaged. ' +
+  'Start the other nodes, or force a recovery if they are lost.'
 
 export class PrimaryComponent implements Leaver {
   readonly groupNames = [PRIMARY_GROUP]
@@ -35,6 +42,8 @@ export class PrimaryComponent implements Leaver {
   #file: PrimaryFile | undefined
   #opening: Promise<void> | undefined
   #mayHaveRecord = true
+  /** Undefined until a search has succeeded. It is not repeated, because an operator may be moving the folders. */
+  #otherFolders: readonly string[] | undefined
   #isClosed = false
 
   static of(cluster: ClusterHandle): PrimaryComponent {
@@ -58,6 +67,23 @@ export class PrimaryComponent implements Leaver {
     this.#drivers.add(driver)
     this.#join()
     return () => this.#drivers.delete(driver)
+  }
+
+  /** Rejects unless this is the node's only folder. Nothing in it may be opened or created before. */
+  async checkFolder(folder: string): Promise<void> {
+    if (this.#otherFolders === undefined) {
+      const found = await awaitFolder(this.#cluster, folder, findOtherFolders(folder))
+      this.#otherFolders ??= found
+      if (this.hasOtherFolder) this.voting.adopt(this.#inMemory(true))
+    }
+    if (!this.hasOtherFolder) return
+    // It runs no replica, but reports to the other nodes, which must not start an empty state.
+    this.#starting ??= this.#start()
+    throw new ReplicaFilesError(CsError.EXIST, otherFoldersText(folder, this.#otherFolders, this.#cluster.nodeId))
+  }
+
+  get hasOtherFolder(): boolean {
+    return (this.#otherFolders?.length ?? 0) > 0
   }
 
   refuse(): void {
@@ -89,7 +115,7 @@ export class PrimaryComponent implements Leaver {
       isDurable: false,
       hasDirectory: storageOf(this.#cluster).keepsState,
       mayHaveRecord,
-      hasFormerFolder: false,
+      hasOtherFolder: this.hasOtherFolder,
     }
   }
 
@@ -114,7 +140,8 @@ export class PrimaryComponent implements Leaver {
   }
 
   #join(): void {
-    if (this.#group !== undefined || this.#drivers.size === 0 || this.#cluster.context.departure.isClosed) return
+    const isNeeded = this.#drivers.size > 0 || this.hasOtherFolder
+    if (this.#group !== undefined || !isNeeded || this.#cluster.context.departure.isClosed) return
     const onEnd = (): void => {
       this.#group = undefined
       // It may miss attempts of the record that it shares with the other processes of this node.
@@ -143,30 +170,27 @@ export class PrimaryComponent implements Leaver {
 
   async #openFile(): Promise<void> {
     const { keepsState, path } = storageOf(this.#cluster)
-    if (!keepsState || this.#file !== undefined || this.#opening !== undefined) return
+    if (!keepsState || this.hasOtherFolder || this.#file !== undefined || this.#opening !== undefined) return
     const damaged = (message: string): void =>
       this.#cluster.context.log(
         'error',
         `${message}. This node votes again once the primary component has admitted it.`,
       )
-    this.#opening = PrimaryFile.open(path!, damaged).then(
-      file => file && this.#useFile(file, path!),
-      error => this.#diskFailed(error),
-    )
+    this.#opening = this.checkFolder(path!)
+      .then(() => PrimaryFile.open(path!, damaged))
+      .then(
+        file => file && this.#useFile(file),
+        error => this.#diskFailed(error),
+      )
     await this.#opening
     this.#opening = undefined
   }
 
-  async #useFile(file: PrimaryFile, path: string): Promise<void> {
-    const { nodeId, engine } = this.#cluster
-    const isShared = engine !== 'daemon'
-    const record = !isShared && (await isSuperseded(path, file.found)) ? newRecord() : file.found
-    const reason = record.history === undefined ? await whyNotNew(path, nodeId, isShared) : undefined
-    this.#log('folder', 'warning', reason && `This node starts no new primary component, because ${reason}.`)
+  #useFile(file: PrimaryFile): void {
+    const { found: record, wasDamaged } = file
+    if (wasDamaged && record.history === undefined) this.#cluster.context.log('warning', DAMAGED_TEXT)
     this.#file = file
-    const mayHaveRecord = reason !== undefined
-    const hasFormerFolder = mayHaveRecord && reason !== DAMAGED_DECISION
-    this.voting.adopt({ record, isDurable: true, hasDirectory: true, mayHaveRecord, hasFormerFolder })
+    this.voting.adopt({ record, isDurable: true, hasDirectory: true, mayHaveRecord: wasDamaged, hasOtherFolder: false })
   }
 
   async #store(record: PrimaryRecord): Promise<void> {
@@ -195,6 +219,7 @@ export class PrimaryComponent implements Leaver {
   #report(): void {
     const { members, missing, isChanging } = this.voting
     const isPrimary = this.voting.isPrimary()
+    if (this.hasOtherFolder) return
     if (isChanging || isPrimary === undefined || (this.#file === undefined && !this.voting.lacksDurableRecord)) return
     if ([...this.#drivers].some(({ algorithm }) => algorithm.control?.primary === undefined)) {
       const reason = 'it needs feature level 6, so both sides of a partition continue until all nodes are upgraded'

@@ -118,6 +118,8 @@ export interface PrimaryView {
   readonly absentFounders: readonly number[]
   /** The nodes for which this ring waits. */
   readonly missing: readonly number[]
+  /** The nodes of this ring that wait for an operator to choose their folder. */
+  readonly withOtherFolder: readonly number[]
   readonly isChanging: boolean
   /** False for a node of this ring that does not have the setting. */
   takesPart(nodeId: number): boolean

@@ -45,6 +45,7 @@ interface BlockingAdvice {
   /** The state follows the cluster's quorum, and an absent voter may have continued alone. */
   readonly isOutOfSync?: boolean
   readonly hasPrimary?: boolean
+  readonly withOtherFolder?: readonly number[] | undefined
 }
 
 /**
@@ -68,6 +69,8 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
   // The missing nodes are running, so any advice to start, remove or override them would be wrong.
   if (advice.keptOut !== undefined && (kind === 'quorum' || nodes.some(node => !advice.ring.includes(node))))
     return advice.keptOut
+  if (advice.withOtherFolder?.length)
+    return `the state of ${nodesInWords(advice.withOtherFolder)} may be in another folder: run corosync-services --ready there for the remedy`
   const list = nodesInWords(nodes)
   const [has, them] = nodes.length === 1 ? ['has', 'it'] : ['have', 'them']
   const absent = nodes.filter(node => !replicas.includes(node))

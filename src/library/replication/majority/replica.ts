@@ -290,6 +290,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       excluded: this.#excluded,
       isConfigurable: this.isBlank && configuration?.() !== undefined && this.primary === undefined,
       hasPrimary: this.primary !== undefined,
+      withOtherFolder: this.primary?.withOtherFolder,
       isOutOfSync: followsQuorum && !memory.isInSync,
     })
   }

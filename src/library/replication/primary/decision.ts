@@ -24,11 +24,6 @@ export interface PrimaryDecision {
 export function decidePrimary(reports: readonly NodeReport[], root: number): PrimaryDecision {
   const known = bestHistory(reports)
   const missing = known === undefined ? [] : missingNodes(known, reports)
-  const admitted = known?.last?.members.map(({ recordId }) => recordId) ?? []
-  const wouldIgnoreState = reports.some(
-    ({ hasFormerFolder, record }) => hasFormerFolder && !admitted.includes(record.id),
-  )
-  const isForced = !wouldIgnoreState && reports.some(({ forcesRecovery }) => forcesRecovery)
   const storing = reports.filter(({ canStore }) => canStore)
   if (known !== undefined && missing.length === 0) {
     const members = missingNodes(known, storing).length === 0 ? membersOf(known, storing) : []
@@ -37,9 +32,13 @@ export function decidePrimary(reports: readonly NodeReport[], root: number): Pri
       ? { history: known, isQuorate: true, missing }
       : attempt(known, members, storing)
   }
-  const hasEarlierState = reports.some(({ isDurable, mayHaveRecord }) => isDurable && mayHaveRecord)
+  // A new history would run beside the one in that folder, as soon as its node starts from there.
+  // rule: other-folder-allows-no-new-history
+  if (reports.some(({ hasOtherFolder }) => hasOtherFolder)) return { history: known, isQuorate: false, missing }
+  const isForced = reports.some(({ forcesRecovery }) => forcesRecovery)
+  const hasLostRecord = reports.some(({ isDurable, mayHaveRecord }) => isDurable && mayHaveRecord)
   // rule: restarted-node-founds-nothing
-  const mayFound = known === undefined && !hasEarlierState && storing.some(({ mayHaveRecord }) => !mayHaveRecord)
+  const mayFound = known === undefined && !hasLostRecord && storing.some(({ mayHaveRecord }) => !mayHaveRecord)
   const era = known === undefined ? 0 : known.era + 1
   const first: PrimaryHistory = { root, era, peak: 0, founders: [], last: undefined, ambiguous: [] }
   const members = mayFound || isForced ? membersOf(first, storing) : []
@@ -177,13 +176,6 @@ export function recordAfter(record: PrimaryRecord, { history, isQuorate }: Prima
     history,
     abandoned: [...others, { root: own.root, number: highestNumber(own) }].slice(-ABANDONED_MAX),
   }
-}
-
-/** True if `other` has continued the history of the first record, or has given it up. */
-export function isOlder({ history }: PrimaryRecord, other: PrimaryRecord): boolean {
-  if (history === undefined || other.history === undefined) return false
-  if (history.root !== other.history.root) return other.abandoned.some(({ root }) => root === history.root)
-  return highestNumber(history) < highestNumber(other.history)
 }
 
 function highestNumber({ last, ambiguous }: PrimaryHistory): number {

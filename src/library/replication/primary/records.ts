@@ -38,8 +38,8 @@ const REPORT = recordOf({
   hasDirectory: FLAG,
   /** Its host may have a record that this process has not read. */
   mayHaveRecord: FLAG,
-  /** Its host has that record in another folder, from which the node could start again. */
-  hasFormerFolder: FLAG,
+  /** Another folder of its state directory may have a record, so the process uses no folder, and has no vote. */
+  hasOtherFolder: FLAG,
   canStore: FLAG,
   isLeaving: FLAG,
   forcesRecovery: FLAG,

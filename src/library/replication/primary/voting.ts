@@ -27,7 +27,7 @@ export interface VotingOutput {
 
 export type RecordSource = Pick<
   PrimaryReport,
-  'record' | 'isDurable' | 'hasDirectory' | 'mayHaveRecord' | 'hasFormerFolder'
+  'record' | 'isDurable' | 'hasDirectory' | 'mayHaveRecord' | 'hasOtherFolder'
 >
 
 interface Round {
@@ -91,6 +91,11 @@ export class PrimaryVoting implements PrimaryView {
   get missing(): readonly number[] {
     const silent = this.#processes.filter(each => !this.#round?.reports.has(addressKey(each)))
     return this.#verdict?.missing ?? silent.map(({ nodeId }) => nodeId)
+  }
+
+  get withOtherFolder(): readonly number[] {
+    const nodes = this.#decidedReports.filter(({ hasOtherFolder }) => hasOtherFolder).map(({ nodeId }) => nodeId)
+    return [...new Set(nodes)].sort((a, b) => a - b)
   }
 
   get isChanging(): boolean {
@@ -217,7 +222,8 @@ export class PrimaryVoting implements PrimaryView {
     this.#round = { id, reports: new Map(), awaited: new Set(), isAttemptDue: false }
     this.#ticks = 0
     const isLeaving = this.#isLeaving || this.#resignedTicks > 0
-    const flags = { canStore: this.#canStore && !this.#hasSickLog, isLeaving, forcesRecovery: this.#forcesRecovery }
+    const canStore = this.#canStore && !this.#hasSickLog && !this.#source.hasOtherFolder
+    const flags = { canStore, isLeaving, forcesRecovery: this.#forcesRecovery }
     this.#output.send({ kind: 'report', round: id, report: { ...this.#source, ...flags } })
   }
 

@@ -37,6 +37,12 @@ export interface FolderOptions {
   readonly isOptional?: boolean
 }
 
+interface FolderGuard {
+  readonly hasOtherFolder: boolean
+  /** Rejects if the node's state may be in another folder. */
+  checkFolder(folder: string): Promise<void>
+}
+
 export class ServiceStorage {
   /** Undefined for a node without a state directory. A client of a daemon sets it in `findHost`. */
   host: HostStorage | undefined
@@ -133,7 +139,12 @@ export class ServiceStorage {
   }
 
   /** Opens a service's directory, or rejects. Resolves with undefined if the service is meant to run without one. */
-  async open(service: string, group: string, batchMs: number): Promise<ReplicaDirectory | undefined> {
+  async open(
+    service: string,
+    group: string,
+    batchMs: number,
+    guard?: FolderGuard,
+  ): Promise<ReplicaDirectory | undefined> {
     if (this.#path === undefined) await this.#markHost()
     if (this.#path === undefined || !this.isResponsibleFor(service)) return undefined
     const path = join(this.#path, serviceFolderName(service))
@@ -145,6 +156,7 @@ export class ServiceStorage {
     if (!isVoter && this.#cluster.engine !== 'daemon' && (await hostDisk.access(path).catch(isAbsence)))
       return undefined
     try {
+      await guard?.checkFolder(this.#path)
       await this.#markHost()
       const directory = await this.#openWhenFree(service, group, path, batchMs)
       this.#failures.delete(service)
@@ -156,8 +168,8 @@ export class ServiceStorage {
       const { message } = error as Error
       const isRepeated = this.#failures.get(service) === message
       this.#failures.set(service, message)
-      // Another process of this host may have stored a state there since the start.
-      if (isBusy(error)) this.#isOptional = false
+      // Another process of this host may have stored a state there since the start, or the state is elsewhere.
+      if (isBusy(error) || guard?.hasOtherFolder) this.#isOptional = false
       // rule: unusable-directory-is-an-error
       if (!this.#isOptional) {
         this.openError = this.#unavailable(service, error as Error, isRepeated)

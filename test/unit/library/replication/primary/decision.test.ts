@@ -8,7 +8,7 @@ function report(nodeId: number, record: Partial<PrimaryRecord> = {}, more: Parti
     isDurable: true,
     hasDirectory: true,
     mayHaveRecord: false,
-    hasFormerFolder: false,
+    hasOtherFolder: false,
     canStore: true,
     isLeaving: false,
     forcesRecovery: false,
@@ -45,18 +45,10 @@ describe('the decision about a primary component', () => {
     assert.equal(decidePrimary([report(1, {}, { ...IN_MEMORY, mayHaveRecord: true })], 9).isQuorate, false)
   })
 
-  it('founds none from a new node beside one that has an earlier state, unless forced', () => {
-    const moved = report(1, {}, { mayHaveRecord: true })
-    assert.equal(decidePrimary([moved, report(2)], 9).isQuorate, false)
-    assert.equal(decidePrimary([moved, report(2, {}, { forcesRecovery: true })], 9).isQuorate, true)
-  })
-
-  it('forces no recovery beside a former folder, unless its node has since been admitted', () => {
-    const moved = report(1, {}, { mayHaveRecord: true, hasFormerFolder: true })
-    assert.equal(decidePrimary([moved, report(2, {}, { forcesRecovery: true })], 9).isQuorate, false)
-    const forcing = report(2, formed(7, 1, 2, 3, 4, 5), { forcesRecovery: true })
-    assert.equal(decidePrimary([{ ...moved, record: emptyRecord(99) }, forcing], 9).isQuorate, false)
-    assert.equal(decidePrimary([moved, forcing], 9).isQuorate, true)
+  it('founds none from a new node beside one whose record was damaged, unless forced', () => {
+    const damaged = report(1, {}, { mayHaveRecord: true })
+    assert.equal(decidePrimary([damaged, report(2)], 9).isQuorate, false)
+    assert.equal(decidePrimary([damaged, report(2, {}, { forcesRecovery: true })], 9).isQuorate, true)
   })
 
   it('lets a stopping agent resign for its node, but not a tool', () => {

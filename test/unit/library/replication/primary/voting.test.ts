@@ -17,7 +17,7 @@ describe('the resignation of a process', () => {
         isDurable: false,
         hasDirectory: true,
         mayHaveRecord: false,
-        hasFormerFolder: false,
+        hasOtherFolder: false,
       }
       const sent: PrimaryMessage[] = []
       let round = 0

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import {
-  isSuperseded,
-  PrimaryFile,
-  whyNotNew,
-} from '../../../../../../src/library/coordination/replica/disk/primary-file.js'
+  findOtherFolders,
+  otherFoldersText,
+} from '../../../../../../src/library/coordination/replica/disk/other-folders.js'
+import { PrimaryFile } from '../../../../../../src/library/coordination/replica/disk/primary-file.js'
 
 it('stores the primary component for one process at a time, and gives a damaged record a new id', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'primary-'))
@@ -34,43 +34,28 @@ it('stores the primary component for one process at a time, and gives a damaged 
   assert.deepEqual([third.found.history, third.found.id === first.found.id], [undefined, false])
   assert.match(damages.join(), /primary\/decision is damaged/)
   await third.close()
-  assert.match((await whyNotNew(folder, 1, true))!, /decision was damaged/)
+  assert.deepEqual([second.wasDamaged, third.wasDamaged], [false, true])
 })
 
-it('counts a node as new only if it can rule out an earlier state', async t => {
+it('finds every other folder that may have a decision', async t => {
   const parent = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(parent, { recursive: true }))
   const folder = join(parent, 'services-a-1')
-  assert.match((await whyNotNew(folder, 1, false))!, /cannot look for an earlier state: ENOENT/)
-  mkdirSync(join(folder, 'primary'), { recursive: true })
-  assert.equal(await whyNotNew(folder, 1, false), undefined)
+  assert.deepEqual(await findOtherFolders(join(parent, 'new/services-a-1')), [])
+  for (const name of ['services-a-1/primary', 'services-c-1/maps']) mkdirSync(join(parent, name), { recursive: true })
+  assert.deepEqual(await findOtherFolders(folder), [])
   for (const [name, remedy] of [
     ['services-a-7', /"nodeid: 7"/],
-    ['services-b-1', /give that name/],
-    ['services-a-1/services-b-1', /give that name/],
+    ['services-b-1', /name it .*services-a-1$/],
+    ['services-a-1/services-b-1', /name it/],
   ] as const) {
     await (await PrimaryFile.open(join(parent, name), assert.fail))!.close()
-    assert.match((await whyNotNew(folder, 1, false))!, remedy)
-    assert.equal(await whyNotNew(folder, 1, true), undefined)
+    assert.match(otherFoldersText(folder, await findOtherFolders(folder), 1), remedy)
     rmSync(join(parent, name), { recursive: true })
   }
-})
-
-it('detects an old copy of a record beside its successor', async t => {
-  const parent = mkdtempSync(join(tmpdir(), 'primary-'))
-  t.after(() => rmSync(parent, { recursive: true }))
-  const folder = join(parent, 'services-a-1')
-  const recordOf = (id: number, root: number, number: number) => {
-    const last = { number, members: [{ nodeId: 1, recordId: id }] }
-    return { id, abandoned: [], history: { root, era: 0, peak: 1, founders: [], last, ambiguous: [] } }
-  }
-  const other = (await PrimaryFile.open(join(parent, 'services-b-1'), assert.fail))!
-  await other.write({ ...recordOf(1, 7, 5), abandoned: [{ root: 6, number: 9 }] })
-  await other.close()
-  for (const name of ['services-a-1', 'services-a-2'])
-    await (await PrimaryFile.open(join(parent, name), assert.fail))!.close()
-  assert.match((await whyNotNew(folder, 1, false))!, /services-b-1 has a state/)
-  for (const old of [recordOf(1, 7, 4), recordOf(2, 7, 4), recordOf(1, 6, 9)])
-    assert.equal(await isSuperseded(folder, old), true)
-  for (const own of [recordOf(1, 7, 5), recordOf(1, 8, 1)]) assert.equal(await isSuperseded(folder, own), false)
+  const links = ['services-d-1', 'services-e-1'].map(name => join(parent, name))
+  symlinkSync('unmounted', links[0]!)
+  symlinkSync(links[1]!, links[1]!)
+  assert.deepEqual(await findOtherFolders(folder), links)
+  await assert.rejects(findOtherFolders(join(links[1]!, 'services-a-1')), { code: 'ELOOP' })
 })
