@@ -28,6 +28,8 @@ export async function forceReplicaQuorum(driver: ReplicaDriver<unknown>): Promis
   for (let waitedMs = 0; waitedMs < TIMEOUT_MS; waitedMs += RETRY_MS) {
     const { algorithm } = driver
     if (algorithm.state === 'active' || algorithm.state === 'closed') return isForced
+    // The state that a recovery would give up may still be there.
+    if (algorithm.blockingReason !== undefined && algorithm.control?.primary?.withOtherFolder.length) break
     const isEarly = algorithm.blockingReason?.kind === 'answers' && waitedMs < ANSWER_MS
     if (!isEarly && algorithm.forceRecovery?.()) isForced = true
     await driver.timers.pause(RETRY_MS)
