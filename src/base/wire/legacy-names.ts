@@ -77,6 +77,7 @@ export class LegacyNames {
   )
   readonly #ownRep: number
   #settled = false
+  #held: readonly Processor[] = []
   /** The representatives of the rings that the state machine refers to. */
   #ringReps: readonly number[] = []
   /**
@@ -115,6 +116,8 @@ export class LegacyNames {
    */
   hold(processors: readonly Processor[], rings: readonly RingId[], settled: boolean): void {
     this.#settled = settled
+    this.#held = processors
+    this.#lastNamed = undefined
     this.#ringReps = rings.map(({ rep }) => rep)
     this.#processors.hold([this.self, ...processors])
     this.#representatives.hold([this.#ownRep, ...this.#ringReps])
@@ -138,15 +141,9 @@ export class LegacyNames {
     if (nodeId === 0) return 0
     const last = this.#lastNamed
     if (last !== undefined && last.nodeId === nodeId && this.#processors.reuse(last)) return last.id
-    // If two nodes have the same id by mistake, prefer the ring member.
-    let named: KnownProcessor | undefined
-    for (let place = this.#nodeIds.indexOf(nodeId); place >= 0; place = this.#nodeIds.indexOf(nodeId, place + 1)) {
-      const known = this.#processors.at(place)
-      named ??= known
-      if (known === undefined || !this.#processors.isHeld(known)) continue
-      named = known
-      break
-    }
+    // A node that has moved is also known under its old address.
+    const held = this.#held.find(processor => this.nodeIdOf(processor) === nodeId)
+    const named = held === undefined ? this.#processors.at(this.#nodeIds.indexOf(nodeId)) : this.#known(held)
     this.#lastNamed = named
     return named !== undefined && this.#processors.reuse(named) ? named.id : 0
   }

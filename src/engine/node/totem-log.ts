@@ -154,6 +154,13 @@ export class TotemLog {
           `Received ${event.message} message is too short...  ignoring. from=${event.from}`,
         )
         break
+      case 'duplicateNodeId':
+        this.#logLimited(
+          now,
+          event.kind,
+          `Two nodes have the node id ${event.nodeId}. Stop one, and give it another id.`,
+        )
+        break
       case 'invariantBroken':
         log('error', 'TOTEM', `Internal error, please report it. invariant="${event.text}"`)
         break

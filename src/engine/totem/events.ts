@@ -68,6 +68,8 @@ export type TotemEvent =
   | { readonly kind: 'headerRejected'; readonly reject: HeaderReject; readonly from: string; readonly length: number }
   | { readonly kind: 'messageRejected'; readonly message: string; readonly from: string }
   | { readonly kind: 'unableToForm' }
+  /** Two members of a proposed ring have this id. Only 1.4 and 2.4, which identify nodes by address, allow that. */
+  | { readonly kind: 'duplicateNodeId'; readonly nodeId: number }
   /** An internal invariant was violated, which indicates a bug. Reported once for each text. */
   | { readonly kind: 'invariantBroken'; readonly text: string }
   /**

@@ -307,7 +307,9 @@ export class Membership {
   /** Tells the wire codec which processors and rings are still referenced, so that it keeps their identifiers. */
   #holdNames(settled: boolean): void {
     const { proc, failed } = this.#sets
-    this.#environment.wire.hold?.([...this.#members, ...proc, ...failed], [this.ring, this.#oldRing], settled)
+    // The token must go to the members of the new ring, even if one of them was in the old ring at another address.
+    const processors = [...this.#newMembers, ...this.#members, ...proc, ...failed]
+    this.#environment.wire.hold?.(processors, [this.ring, this.#oldRing], settled)
   }
 
   announceJoin(): void {
@@ -623,6 +625,8 @@ export class Membership {
     }
     this.#newMembers = [...token.members]
     this.#newMemberIds = this.nodeIds(token.members)
+    const duplicate = this.#newMemberIds.find((nodeId, i, all) => all.indexOf(nodeId) < i)
+    if (duplicate !== undefined) event({ kind: 'duplicateNodeId', nodeId: duplicate })
     this.#recovery.received = fillCommitEntry(
       token,
       this.#oldRing,

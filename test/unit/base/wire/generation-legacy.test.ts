@@ -134,6 +134,15 @@ for (const name of LEGACY_NAMES) {
       assert.equal(wire.nodeIdOf(member), 6)
     })
 
+    it('gets the token at its new address after it has moved', () => {
+      const wire = node(name, 1, 1)
+      const [before, after] = [2, 3].map(last => readJoin(wire, joinOf(node(name, 5, last), 5))!.systemFrom)
+      for (const held of [[before!], [after!, before!], [before!, after!], [after!]]) {
+        wire.hold?.(held, [], true)
+        assert.equal(wire.processorOfNode(5), held[0])
+      }
+    })
+
     it('is known from the member list until it speaks', () => {
       const wire = node(name, 1, 1)
       wire.learn(2, [ipv4(2), ipv4(2, 1)])
