@@ -31,7 +31,7 @@ export async function withManager<Result>(use: (cluster: Cluster) => Promise<Res
     if (!(error instanceof NoQuorumError)) throw error
     if ((await cluster.cmap.get(WAITS_FOR_ALL).catch(() => undefined))?.value)
       throw new NotReady(`${PROGRAM}: ${error.message}\n${WAIT_FOR_ALL_ADVICE}`)
-    const needsNoAdvice = /--force-recovery|may be frozen|has not been read/.test(error.message)
+    const needsNoAdvice = /--force-recovery|may be frozen|has not been read|in another folder/.test(error.message)
     throw needsNoAdvice ? error : new NotReady(`${error.message}\n${RECOVERY_ADVICE}`)
   } finally {
     await cluster.close()

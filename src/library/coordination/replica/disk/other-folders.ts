@@ -37,7 +37,7 @@ export function otherFoldersText(folder: string, others: readonly string[], node
   const step =
     formerId === nodeId ? `name it ${folder}` : `set its id in the totem section, such as "nodeid: ${formerId}"`
   return (
-    `its folder is ${folder}, but ${others.join(' and ')} may have its state, and vsftype: ykd allows only one. ` +
+    `its folder is ${folder}, but it found ${others.join(' and ')} at its start, and vsftype: ykd allows only one. ` +
     `Stop this node, leave only the folder that it used last in ${dirname(folder)}, and ${step}`
   )
 }

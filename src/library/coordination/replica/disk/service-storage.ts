@@ -172,7 +172,7 @@ export class ServiceStorage {
       if (isBusy(error) || guard?.hasOtherFolder) this.#isOptional = false
       // rule: unusable-directory-is-an-error
       if (!this.#isOptional) {
-        this.openError = this.#unavailable(service, error as Error, isRepeated)
+        this.openError = this.#unavailable(service, error as Error, isRepeated, guard?.hasOtherFolder)
         throw this.openError
       }
       this.#warn(message, true)
@@ -183,8 +183,9 @@ export class ServiceStorage {
   }
 
   /** Logs why a service cannot start, and returns the error for its calls. */
-  #unavailable(service: string, cause: Error, isRepeated: boolean): Error {
-    const text = `node ${this.#cluster.nodeId} cannot open the directory of the service '${service}': ${cause.message}`
+  #unavailable(service: string, cause: Error, isRepeated: boolean, affectsAll = false): Error {
+    const what = affectsAll ? 'its state' : `the directory of the service '${service}'`
+    const text = `node ${this.#cluster.nodeId} cannot open ${what}: ${cause.message}`
     const code = cause instanceof ClusterError ? cause.number : CsError.LIBRARY
     if (!isRepeated) this.#cluster.context.alert('error', `The service is unavailable on this node: ${text}`)
     return Object.assign(new ReplicaFilesError(code, text, { cause }), { applied: 'no' as const })
