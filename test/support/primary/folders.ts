@@ -25,10 +25,10 @@ class Host {
 
   async list(path: string): Promise<readonly string[]> {
     if (path === STATE_DIR) return [...this.folders.keys()]
-    const name = path.slice(STATE_DIR.length + 1)
+    const [name = '', inner] = path.slice(STATE_DIR.length + 1).split('/')
     if (!this.folders.has(name)) throw Object.assign(new Error(path), { code: 'ENOENT' })
     if (name === this.other && this.isOtherUnreadable) throw Object.assign(new Error(path), { code: 'EIO' })
-    return ['primary']
+    return [inner === undefined ? 'primary' : 'decision']
   }
 }
 

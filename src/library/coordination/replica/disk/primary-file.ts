@@ -10,8 +10,8 @@ import { DirectoryFiles } from '../../../replication/storage/files.js'
 import { MirroredRecord } from '../../../replication/storage/mirrored-record.js'
 
 export const PRIMARY_DIRECTORY = 'primary'
-const FILE = 'decision'
-const DAMAGED_FILE = `${FILE}.damaged`
+export const DECISION_FILE = 'decision'
+const DAMAGED_FILE = `${DECISION_FILE}.damaged`
 const CODEC = { ...PRIMARY_RECORD, kind: BlockKind.PRIMARY }
 
 export function newRecord(): PrimaryRecord {
@@ -30,13 +30,13 @@ export class PrimaryFile {
     const files = new DirectoryFiles(join(folder, PRIMARY_DIRECTORY))
     if (!(await files.lock())) return undefined
     try {
-      if (!(await files.list()).includes(FILE)) await create(files, newRecord())
-      const record = await MirroredRecord.read(files, FILE, CODEC).catch(async error => {
+      if (!(await files.list()).includes(DECISION_FILE)) await create(files, newRecord())
+      const record = await MirroredRecord.read(files, DECISION_FILE, CODEC).catch(async error => {
         if (!(error instanceof Damage)) throw error
         damaged(`${files.path}/${error.message}`)
-        await files.rename(FILE, DAMAGED_FILE)
+        await files.rename(DECISION_FILE, DAMAGED_FILE)
         await create(files, newRecord())
-        return MirroredRecord.read(files, FILE, CODEC)
+        return MirroredRecord.read(files, DECISION_FILE, CODEC)
       })
       await record.repair()
       return new PrimaryFile(files, record, (await files.list()).includes(DAMAGED_FILE))
@@ -80,7 +80,7 @@ export class PrimaryFile {
 }
 
 async function create(files: DirectoryFiles, record: PrimaryRecord): Promise<void> {
-  await MirroredRecord.create(files, `${FILE}.new`, CODEC, record)
-  await files.rename(`${FILE}.new`, FILE)
+  await MirroredRecord.create(files, `${DECISION_FILE}.new`, CODEC, record)
+  await files.rename(`${DECISION_FILE}.new`, DECISION_FILE)
   await files.syncNames()
 }

@@ -42,11 +42,15 @@ it('finds every other folder that may have a decision', async t => {
   t.after(() => rmSync(parent, { recursive: true }))
   const folder = join(parent, 'services-a-1')
   assert.deepEqual(await findOtherFolders(join(parent, 'new/services-a-1')), [])
-  for (const name of ['services-a-1/primary', 'services-c-1/maps']) mkdirSync(join(parent, name), { recursive: true })
+  for (const name of ['services-a-1/primary', 'services-c-1/maps', 'database/primary'])
+    mkdirSync(join(parent, name), { recursive: true })
   assert.deepEqual(await findOtherFolders(folder), [])
   for (const [name, remedy] of [
     ['services-a-7', /"nodeid: 7"/],
     ['services-b-1', /name it .*services-a-1$/],
+    ['services-a-1.old', /name it/],
+    ['services-port-5415', /name it/],
+    ['backup', /name it/],
     ['services-a-1/services-b-1', /name it/],
   ] as const) {
     await (await PrimaryFile.open(join(parent, name), assert.fail))!.close()
