@@ -124,7 +124,7 @@ static cs_error_t add_fragment(struct cpg_state *state, struct ipc_message *even
 	struct assembly **link = find_assembly(state, sender);
 	if (*link == NULL) {
 		if (type == FRAGMENT_LAST)
-			hint("this process has missed a large CPG message that began before it joined");
+			hint("this process has missed a large CPG message whose start its daemon lacks; see the daemon's log");
 		return CS_OK;
 	}
 

@@ -2,8 +2,8 @@
 // fragment without a first one is ignored, and the last fragment completes the message. Memory grows with the bytes
 // received, never with the length that a fragment declares.
 //
-// A member can miss a message that other members receive. Example: node 1 has queued three fragments when node 2 joins.
-// If the join is ordered between them, node 2 may see only the last fragment.
+// A member can miss a message that other members receive. Example: node 1 has queued three fragments when node 2 joins
+// the ring. If the ring changes between them, node 2 may see only the last fragment.
 
 /** The maximum size of a message that is sent or reassembled. */
 export const MAX_GROUP_MESSAGE_BYTES = 256 << 20

@@ -38,8 +38,8 @@ interface EventOptions<Event> {
   /** Used with `onEvent`. Called when the membership ends, with an error unless `leave` or `close` ended it. */
   readonly onEnd?: (error: Error | undefined) => void
   /**
-   * Called when this process missed a large message from `from`, because it joined while the message was in flight. The
-   * call takes the place of the message in the order of events.
+   * Called when this process missed a large message from `from`, because its node lacks the first fragments. The
+   * call takes the place of the message in the order of events. The default is a process warning.
    */
   readonly onMissed?: (from: Member) => void
 }
@@ -396,7 +396,9 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     for (;;) {
       const event = this.#member.next()
       if (event?.type !== 'missed') return event
-      invokeCallback(() => this.#options.onMissed?.(event.from))
+      const { nodeId, pid } = event.from
+      if (this.#options.onMissed !== undefined) invokeCallback(() => this.#options.onMissed?.(event.from))
+      else process.emitWarning(`Missed a fragmented group message from process ${pid} on node ${nodeId}.`)
     }
   }
 

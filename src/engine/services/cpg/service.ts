@@ -34,11 +34,13 @@ import { readText } from '../../../base/wire/text.js'
 import type { SyncSteps } from '../../sync/types.js'
 import type { ConfigurationChange, RingIdentity } from '../../totem/types.js'
 import type { RingHandler, RingPort, Service } from '../types.js'
+import { address, addressesByGroup, inNameOrder, type LocalGroup, type LocalRecord, reasonOf } from './addresses.js'
 import { ANSWERED_SERIAL, LocalConnection, type LocalConnectionHost, newestFirst } from './connection.js'
-import { compareNames, GroupTable, type KnownGroup } from './groups.js'
+import { FragmentDelivery } from './fragments.js'
+import { GroupTable } from './groups.js'
 import { type CpgIterationEntry, type CpgIterationType, iterationOrder } from './iteration.js'
 import { CpgLibrary } from './library.js'
-import { type MemberRecord, MemberRecords } from './records.js'
+import { MemberRecords } from './records.js'
 import {
   CPG_MAX_ATOMIC_LENGTH,
   CPG_MAX_DELIVERY_LENGTH,
@@ -47,13 +49,9 @@ import {
   type CpgConnection,
   type CpgListener,
   type CpgMembershipChange,
-  type CpgPartialType,
   CpgReason,
   type CpgReasonCode,
 } from './types.js'
-
-type LocalGroup = KnownGroup<LocalConnection>
-type LocalRecord = MemberRecord<LocalConnection>
 
 /** The maximum entries per join list, so that it fits in one message. A node with more members sends several lists. */
 export const JOIN_LIST_ENTRIES_MAX = 7000
@@ -103,6 +101,7 @@ export class CpgService implements Service, LocalConnectionHost {
 
   readonly #groups = new GroupTable<LocalConnection>()
   readonly #records = new MemberRecords<LocalConnection>()
+  readonly #fragments: FragmentDelivery
   /** All local connections. Iterate over a copy, because event handlers may open and close connections. */
   readonly #connections = new Set<LocalConnection>()
   /** The connections that use safe delivery or acknowledged sends, keyed by connection serial number. */
@@ -139,6 +138,7 @@ export class CpgService implements Service, LocalConnectionHost {
   constructor(options: CpgServiceOptions) {
     this.port = options.port
     this.#log = options.log
+    this.#fragments = new FragmentDelivery(options.log)
     this.#hasWhitetankMember = options.hasWhitetankMember
     this.reusableHandles = options.reusableHandles ?? true
     this.library = new CpgLibrary(this)
@@ -322,11 +322,16 @@ export class CpgService implements Service, LocalConnectionHost {
   #processLeft(group: LocalGroup, nodeId: number, pid: number, reason: CpgReasonCode): void {
     this.#sendChange(group, [{ nodeId, pid, reason }], [])
     const record = this.#records.find(nodeId, pid, group)
-    if (record !== undefined) this.#records.remove(record)
+    if (record !== undefined) this.#remove(record)
     if (nodeId === this.port.nodeId) {
       for (const connection of group.connections) if (connection.isFor(group, pid)) connection.leaveDelivered()
     }
     this.#groups.release(group)
+  }
+
+  #remove(record: LocalRecord): void {
+    this.#records.remove(record)
+    this.#fragments.forget(record)
   }
 
   #mcast(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
@@ -339,8 +344,8 @@ export class CpgService implements Service, LocalConnectionHost {
     }
     this.observer?.ordered(origin, buf, message.dataOff, message.dataLength)
     if (origin === this.port.nodeId) this.#cameBack(readCpgConn(message, buf, little))
-    const listeners = this.#listenersFor(buf, message.groupOff, message.groupLength, origin)
-    if (listeners === null) return
+    const listeners = this.#groupFor(buf, message.groupOff, message.groupLength, origin)?.listeners
+    if (listeners === undefined) return
     const { pid, dataOff, dataLength } = message
     for (let i = 0; i < listeners.length; i++) {
       const connection = listeners[i]!
@@ -358,15 +363,10 @@ export class CpgService implements Service, LocalConnectionHost {
       return
     }
     if (origin === this.port.nodeId) this.#cameBack(readCpgConn(message, buf, little))
-    const listeners = this.#listenersFor(buf, message.groupOff, message.groupLength, origin)
-    if (listeners === null) return
-    const { pid, totalLength, dataOff, dataLength } = message
-    const type = message.part as CpgPartialType
-    for (const connection of listeners) {
-      if (connection.state === 'closed') continue
-      this.stats.delivered++
-      connection.listener.deliverPartial(origin, pid, type, totalLength, buf, dataOff, dataLength)
-    }
+    const group = this.#groupFor(buf, message.groupOff, message.groupLength, origin)
+    if (group === null) return
+    this.stats.delivered += group.listeners.length
+    this.#fragments.deliver(group, origin, this.#records.find(origin, message.pid, group), message, buf)
   }
 
   /** Handles the delivery of a local multicast, whose sender may have requested an acknowledgement. */
@@ -374,11 +374,11 @@ export class CpgService implements Service, LocalConnectionHost {
     if (conn >= ANSWERED_SERIAL) this.#careful.get(conn - ANSWERED_SERIAL)?.cameBack()
   }
 
-  /** Returns the local listeners for a multicast from `origin`, or null if it should not be delivered. */
-  #listenersFor(buf: Uint8Array, nameOff: number, nameLen: number, origin: number): readonly LocalConnection[] | null {
+  /** Returns the group of a multicast from `origin`, or null if it should not be delivered. */
+  #groupFor(buf: Uint8Array, nameOff: number, nameLen: number, origin: number): LocalGroup | null {
     const group = this.#groups.find(buf, nameOff, nameLen)
-    if (group === null || group.listeners.length === 0) return null
-    if (group.membersByNode.has(origin)) return group.listeners
+    if (group === null || group.membersByNode.has(origin)) return group
+    if (group.listeners.length === 0) return null
     if (this.stats.unknownNode++ === 0) this.#log('warning', 'CPG', `Dropped a message from the unknown node ${origin}`)
     return null
   }
@@ -449,6 +449,7 @@ export class CpgService implements Service, LocalConnectionHost {
   #syncActivate(): void {
     this.#log('debug', 'CPG', `my downlist: members(old:${this.#members.length} left:${this.#downList.length})`)
     this.#members = this.#coming
+    this.#fragments.ringChanged()
     this.#removeDownNodes()
     this.#insertStored()
     this.#removeUnconfirmed()
@@ -460,8 +461,8 @@ export class CpgService implements Service, LocalConnectionHost {
   #removeDownNodes(): void {
     const down = new Set(this.#downList)
     const removed = this.#records.all.filter(record => down.has(record.nodeId))
-    for (const record of removed) this.#records.remove(record)
-    const left = collect(removed, CpgReason.NODEDOWN)
+    for (const record of removed) this.#remove(record)
+    const left = addressesByGroup(removed, CpgReason.NODEDOWN)
     for (const group of inNameOrder(left)) {
       this.#sendChange(group, left.get(group) ?? [], [])
       this.#groups.release(group)
@@ -481,7 +482,7 @@ export class CpgService implements Service, LocalConnectionHost {
       }
       record.confirmedIn = this.#round
     }
-    const joined = collect(added, CpgReason.NODEUP)
+    const joined = addressesByGroup(added, CpgReason.NODEUP)
     for (const group of inNameOrder(joined)) this.#sendChange(group, [], joined.get(group) ?? [])
   }
 
@@ -540,7 +541,11 @@ export class CpgService implements Service, LocalConnectionHost {
   #sendChange(group: LocalGroup, left: readonly CpgAddress[], joined: readonly CpgAddress[]): void {
     for (const { nodeId, pid } of joined) {
       if (nodeId !== this.port.nodeId) continue
-      for (const connection of group.connections) if (connection.isFor(group, pid)) connection.joinDelivered()
+      for (const connection of group.connections) {
+        if (!connection.isFor(group, pid)) continue
+        connection.joinDelivered()
+        this.#fragments.joined(connection)
+      }
     }
     if (group.listeners.length > 0) {
       const change: CpgMembershipChange = {
@@ -585,26 +590,4 @@ function sizeOf(group: LocalGroup): number {
   let members = 0
   for (const count of group.membersByNode.values()) members += count
   return members
-}
-
-function address(record: LocalRecord, reason: CpgReasonCode): CpgAddress {
-  return { nodeId: record.nodeId, pid: record.pid, reason }
-}
-
-function reasonOf(reason: number): CpgReasonCode {
-  return reason <= CpgReason.PROCDOWN ? (reason as CpgReasonCode) : CpgReason.UNDEFINED
-}
-
-function collect(records: readonly LocalRecord[], reason: CpgReasonCode): Map<LocalGroup, CpgAddress[]> {
-  const byGroup = new Map<LocalGroup, CpgAddress[]>()
-  for (const record of records) {
-    const list = byGroup.get(record.group)
-    if (list === undefined) byGroup.set(record.group, [address(record, reason)])
-    else list.push(address(record, reason))
-  }
-  return byGroup
-}
-
-function inNameOrder(byGroup: ReadonlyMap<LocalGroup, unknown>): LocalGroup[] {
-  return [...byGroup.keys()].sort((a, b) => compareNames(a.name, b.name))
 }

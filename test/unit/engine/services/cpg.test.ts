@@ -4,6 +4,7 @@ import { CsError } from '../../../../src/base/cs-errors.js'
 import * as wire from '../../../../src/base/wire/cpg.js'
 import { GROUP_SERVICES, GROUP_SYNC } from '../../../../src/base/wire/pg.js'
 import * as sync from '../../../../src/base/wire/sync.js'
+import { FRAGMENT_OVERHEAD_BYTES, FragmentDelivery } from '../../../../src/engine/services/cpg/fragments.js'
 import { JOIN_LIST_ENTRIES_MAX } from '../../../../src/engine/services/cpg/service.js'
 import {
   CPG_MAX_ATOMIC_LENGTH,
@@ -279,6 +280,81 @@ describe('partial messages', () => {
     assert.equal(part(a, CpgPartial.CONTINUED, 'two'), INTERRUPT)
     assert.equal(part(a, CpgPartial.FIRST, 'new'), OK)
     assert.equal(part(a, CpgPartial.LAST, 'end'), OK)
+  })
+
+  /** The sender's node has queued the fragments already, so a change of the group does not interrupt them. */
+  function inFlight(world: World, type: 1 | 2 | 3, data: string) {
+    const head = new Uint8Array(wire.CPG_PARTIAL_HEADER_LENGTH)
+    wire.writeCpgPartialMcastHeader(Buffer.from('g'), 10, type, 9, data.length, 1, 0, head, 0, true)
+    world.inject(1, Buffer.concat([head, Buffer.from(data)]))
+    world.rest()
+  }
+  const parts = (client: CpgClient) =>
+    client
+      .look()
+      .flatMap(line => /part (\d) of 9: (.*)/.exec(line)?.slice(1) ?? [])
+      .join(' ')
+
+  it('reach every process once that joins before the last fragment', () => {
+    const world = new World(3)
+    const clients = [world.client(1, 10, 'g')]
+    inFlight(world, CpgPartial.FIRST, 'one')
+    clients.push(world.client(2, 20, 'g'), world.client(1, 11, 'g'))
+    inFlight(world, CpgPartial.CONTINUED, 'two')
+    world.form([1, 2, 3])
+    clients.push(world.client(3, 30, 'g'))
+    inFlight(world, CpgPartial.LAST, 'end')
+    for (const client of clients) assert.equal(parts(client), '1 one 2 two 3 end')
+    assert.equal(parts(world.client(3, 31, 'g')), '')
+  })
+
+  it('are not replayed once the sender has started again', () => {
+    const world = new World(2)
+    world.client(1, 10, 'g')
+    inFlight(world, CpgPartial.FIRST, 'old')
+    const joiner = world.client(2, 20, 'g')
+    inFlight(world, CpgPartial.FIRST, 'new')
+    inFlight(world, CpgPartial.LAST, 'ending')
+    assert.equal(parts(joiner), '1 new 3 ending')
+  })
+
+  it('are reported as missed, and never spliced, after a partition', () => {
+    const world = new World(2)
+    world.client(1, 10, 'g')
+    inFlight(world, CpgPartial.FIRST, 'old')
+    world.form([2])
+    world.form([1])
+    inFlight(world, CpgPartial.FIRST, 'new')
+    world.form([1, 2])
+    const joiner = world.client(2, 20, 'g')
+    inFlight(world, CpgPartial.LAST, 'ending')
+    assert.equal(parts(joiner), '3 ending')
+    assert.match(world.nodes[1]!.logged.join(), /warning CPG Process 20 misses.*group=g sender=1.10/)
+  })
+
+  it('are kept up to a bound, which a sender that has left does not use', () => {
+    const [log, got] = [[] as string[], [] as string[]]
+    const fragments = new FragmentDelivery((_level, _tag, line) => log.push(line), 2 * (3 + FRAGMENT_OVERHEAD_BYTES))
+    const group = { name: Buffer.from('g'), listeners: [] as unknown[] }
+    const senders = [0, 1, 2, 3].map(pid => ({ group, nodeId: 1, pid }) as never)
+    const send = (pid: number, part: number) =>
+      fragments.deliver(
+        group as never,
+        1,
+        senders[pid],
+        { ...wire.createCpgMulticast(), pid, part, totalLength: 6, dataLength: 3 },
+        Buffer.alloc(3),
+      )
+    for (const pid of [0, 1, 2]) send(pid, CpgPartial.FIRST)
+    fragments.forget(senders[2]!)
+    send(3, CpgPartial.FIRST)
+    group.listeners.push({
+      listener: { deliverPartial: (_: number, pid: number, type: number) => got.push(`${pid}:${type}`) },
+    })
+    fragments.joined(group.listeners[0] as never)
+    for (const pid of [0, 1, 3]) send(pid, CpgPartial.LAST)
+    assert.deepEqual(got, ['0:3', '1:1', '1:3', '3:1', '3:3'])
+    assert.match(log.join(), /no room.*sender=1.0$/)
   })
 
   it('cannot be longer than announced, nor than a message may be', () => {
