@@ -1,13 +1,14 @@
 // The daemon without native modules, in rings with our native daemon and the C daemon, through kills and cuts.
 
 import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { oneDirection } from '../support/testbed/combination.js'
 import { quickLinks, writeKey } from '../support/testbed/knet-ring.js'
 import { createLegacyRing, type LegacyRing, type LegacyVersion, ringsShow } from '../support/testbed/legacy-peers.js'
 import { converged, createCluster, type Peer } from '../support/testbed/peers.js'
-import { interopSkip, type Testbed } from '../support/testbed/testbed.js'
+import { interopSkip, type Testbed, until } from '../support/testbed/testbed.js'
 
 const WAIT_MS = 60_000
 const TOKEN = '  token: 1000\n'
@@ -62,6 +63,25 @@ describe('a portable daemon', { skip: interopSkip(), concurrency: 2 }, () => {
       await leave(peers)
     })
   }
+
+  it('finds its own address without a carrier, even if it may bind to any', async t => {
+    const { testbed, peers } = await createCluster(['c', 'portable'], { record: false })
+    t.after(() => testbed.down())
+    const host = testbed.host(2)
+    testbed.configure({ transport: 'knet', totem: TOKEN + quickLinks(1) })
+    writeFileSync(host.configFile, readFileSync(host.configFile, 'utf8').replace(/ name: n\d/g, ''))
+    host.network('sh', ['-c', 'echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind'])
+    host.cut()
+    await until(
+      'the loss of the carrier',
+      WAIT_MS,
+      async () => /NO-CARRIER/.test((await host.run('ip', ['link'])).stdout) || undefined,
+    )
+    for (const peer of peers) peer.start()
+    await together(peers.slice(1))
+    host.heal()
+    await together(peers)
+  })
 
   const RINGS: readonly (readonly [LegacyVersion, LegacyRing])[] = [
     ['1.4', { transport: 'udp', rrp: 'passive' }],

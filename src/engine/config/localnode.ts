@@ -113,8 +113,15 @@ export interface NamesToResolve {
   readonly reverse: boolean
 }
 
-/** Lists the names in a configuration file that need resolving. Never throws, even on invalid input. */
-export function namesToResolve(file: Uint8Array, host: Pick<HostInfo, 'hostname' | 'interfaces'>): NamesToResolve {
+interface FileAddresses {
+  /** The values of all address keys: numeric addresses and names. */
+  readonly addresses: ReadonlySet<string>
+  readonly names: ReadonlySet<string>
+  readonly candidates: readonly NodeCandidate[]
+}
+
+/** Lists the addresses and node names in a configuration file. Never throws, even on invalid input. */
+export function addressesInFile(file: Uint8Array): FileAddresses {
   const text = withPlainBlanks(textFileText(file))
   const addresses = new Set<string>()
   const names = new Set<string>()
@@ -137,6 +144,12 @@ export function namesToResolve(file: Uint8Array, host: Pick<HostInfo, 'hostname'
       candidates.push({ position, text: event.value })
     if (ADDRESS_KEYS.test(key)) addresses.add(event.value)
   }
+  return { addresses, names, candidates }
+}
+
+/** Lists the names in a configuration file that need resolving. Never throws, even on invalid input. */
+export function namesToResolve(file: Uint8Array, host: Pick<HostInfo, 'hostname' | 'interfaces'>): NamesToResolve {
+  const { addresses, names, candidates } = addressesInFile(file)
   // Node names are resolved only if no other rule identifies this host.
   const found = candidates.length === 0 || findByName(candidates, host) !== undefined
   const isName = (text: string) => text !== '' && addressBytes(text) === undefined

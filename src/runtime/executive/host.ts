@@ -5,9 +5,11 @@ import { spawnSync } from 'node:child_process'
 import { setMaxListeners } from 'node:events'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
+import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { type HostInfo, type HostInterface, type LoadOptions, namesToResolve } from '../../engine/config/index.js'
-import { formatIp, isLinkLocal } from '../../engine/config/ip.js'
-import { hostAddresses } from '../net/host-addresses.js'
+import { formatIp, isLinkLocal, parseIp } from '../../engine/config/ip.js'
+import { addressesInFile } from '../../engine/config/localnode.js'
+import { hostAddresses, isOwnAddress } from '../net/host-addresses.js'
 import { addressesOfName, type LookupOptions, type LookupResult, nameOfAddress } from './name-service.js'
 
 /**
@@ -42,13 +44,14 @@ export async function resolveHost(
   warn?: LookupOptions['warn'],
   read = HOST_FILES.read,
 ): Promise<HostInfo> {
-  const plain = readHost()
   let bytes: Uint8Array
   try {
     bytes = read(path)
   } catch {
-    return plain
+    return readHost()
   }
+  const { addresses } = addressesInFile(bytes)
+  const plain = await withUnlisted(readHost(), addresses)
   const { names, nodeNames = [], reverse } = namesToResolve(bytes, plain)
   const reversed = new Map<string, string>()
   const giveUp = new AbortController()
@@ -69,7 +72,21 @@ export async function resolveHost(
   const grace = isFound ? setTimeout(() => giveUp.abort(), IDENTITY_GRACE_MS) : undefined
   const [more] = await identified
   clearTimeout(grace)
-  return readHost(new Map([...resolved, ...more]), reversed)
+  const all = new Map([...resolved, ...more])
+  return withUnlisted(readHost(all, reversed), [...addresses, ...[...all.values()].flatMap(({ found }) => found)])
+}
+
+/** Adds those candidates that are this host's, but that Node.js does not list. Their network is unknown. */
+async function withUnlisted(host: HostInfo, candidates: Iterable<string>): Promise<HostInfo> {
+  if (!isPortableEngine()) return host
+  const interfaces = [...host.interfaces]
+  for (const candidate of candidates) {
+    const ip = parseIp(candidate)
+    if (ip === undefined || interfaces.some(({ address }) => address === ip.text)) continue
+    if (await isOwnAddress(ip.text))
+      interfaces.push({ name: 'no carrier', family: ip.family, address: ip.text, prefix: 8 * ip.bytes.length })
+  }
+  return { ...host, interfaces }
 }
 
 /** Looks up all names concurrently. */

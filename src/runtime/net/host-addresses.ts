@@ -1,10 +1,17 @@
 // A one-time list of this host's addresses. It comes from the kernel, because node:os omits interfaces without a
 // carrier. If the native binding is unavailable, node:os is the fallback.
 
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
 import { networkInterfaces } from 'node:os'
 import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { type InterfaceAddress, listAddresses } from '../../base/sys/netlink.js'
 import { isLinkLocal, parseIp, sameIp } from '../../engine/config/ip.js'
+
+/** Connecting a datagram socket needs a port, but sends nothing. */
+const DISCARD_PORT = 9
+/** Loopback, multicast and wildcard addresses, which every host can use. */
+const SHARED_ADDRESS = /^(127\.|22[4-9]\.|23\d\.|0\.|ff..:|::)/
 
 export function hostAddresses(): InterfaceAddress[] {
   if (isPortableEngine()) return addressesOfNode()
@@ -34,4 +41,28 @@ export function scopeOf(address: string): number {
   const parsed = parseIp(address)
   if (parsed === undefined || !isLinkLocal(parsed.bytes)) return 0
   return hostAddresses().find(own => sameIp(own.address, parsed.bytes))?.index ?? 0
+}
+
+/**
+ * Whether an address belongs to this host, even on an interface without a carrier. Binding alone proves nothing: with
+ * ip_nonlocal_bind, which is common in clusters, it always succeeds. The kernel must also route from the address.
+ */
+export async function isOwnAddress(text: string): Promise<boolean> {
+  const address = parseIp(text)
+  if (address === undefined || SHARED_ADDRESS.test(address.text)) return false
+  const socket = createSocket(`udp${address.family}`)
+  try {
+    // IPv4 checks a bound source when it connects. IPv6 does not, but chooses a local destination as its own source.
+    const bound = once(socket, 'listening')
+    socket.bind({ address: address.family === 4 ? address.text : '::', exclusive: true })
+    await bound
+    const connected = once(socket, 'connect')
+    socket.connect(DISCARD_PORT, address.text)
+    await connected
+    return parseIp(socket.address().address)?.text === address.text
+  } catch {
+    return false
+  } finally {
+    socket.close()
+  }
 }
