@@ -12,6 +12,7 @@ import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from '../runtim
 import type { Logger } from '../runtime/log/logger.js'
 import { shortenedRecord } from '../runtime/observe/membership-record.js'
 import type { NodeMonitor } from '../runtime/observe/node-monitor.js'
+import { reportListening } from './background.js'
 import type { CodeLock } from './code-lock.js'
 import { FlightFiles } from './flight-files.js'
 import { writeFlightRecord } from './flight-record.js'
@@ -94,6 +95,7 @@ export class Daemon {
         logger.recorder.recordObject(Date.now(), 'TOTEM', record.schema, shortenedRecord(record))
         this.#monitor?.membershipChanged(record)
       },
+      listening: reportListening,
       synchronized: () => {
         this.#parts.codeLock?.update()
         this.#parts.serviceManager.ready()

@@ -39,7 +39,7 @@ import { openSystemLog } from '../runtime/log/system-log.js'
 import { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { TraceFile } from '../runtime/recorder/trace-file.js'
 import { AvailabilityAgent } from './availability-agent.js'
-import { startInBackground } from './background.js'
+import { LISTEN_TIMEOUT_MS, startDaemonInBackground } from './background.js'
 import { CodeLock } from './code-lock.js'
 import { type ConfigurationSource, configurationSource } from './configuration-source.js'
 import { Daemon, type DaemonParts, exitWithStatus } from './daemon.js'
@@ -310,9 +310,15 @@ function terminalOnly(logging: LoggingConfiguration): LoggingConfiguration {
   return { ...mapRules(logging, rule => ({ ...rule, toFile: false })), toSyslog: false }
 }
 
-/** Starts the background process and exits at once, like the C engine. */
-function goOnInBackground(args: readonly string[], directory: string, logger: Logger): never {
-  if (!startInBackground(args, directory)) {
+/** Starts the background process, and exits once that listens, so that the next command of a script finds it. */
+async function goOnInBackground(args: readonly string[], directory: string, logger: Logger): Promise<never> {
+  const result = await startDaemonInBackground(args, directory)
+  if (result === 'slow') logger.log('warning', 'MAIN', `The daemon is still starting after ${LISTEN_TIMEOUT_MS} ms.`)
+  else if (typeof result === 'object') {
+    logger.log('error', 'MAIN', `The daemon exited with status ${result.exitCode}. See its log, or start it with -f.`)
+    // Scripts for the C daemon and for earlier releases expect 0, for example if a daemon is already running.
+    if (isPortableEngine()) process.exit(result.exitCode)
+  } else if (result === 'failed') {
     logger.log('error', 'MAIN', 'Cannot start a process in the background.')
     exitWithStatus(ExitCode.FORK, logger)
   }

@@ -27,12 +27,14 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
   let mock: string
   let racing: string
 
+  const start = (node: number) =>
+    cluster.start(node, ['env', `COROSYNC_ENGINE=${ENGINES[node - 1]}`, ...daemonCommand('ours')])
+
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), 'corosync-c-'))
     // A stalled machine must not change the membership.
     cluster = await ServiceCluster.create(['ours', 'ours'], { totem: '  token: 10000\n' })
-    for (const node of cluster.nodes)
-      cluster.start(node, ['env', `COROSYNC_ENGINE=${ENGINES[node - 1]}`, ...daemonCommand('ours')])
+    for (const node of cluster.nodes) start(node)
     libraries = await new CLibraries(join(folder, 'asan'), SANITIZERS).install('ipc')
     const tsan = await new CLibraries(join(folder, 'tsan'), ['-g', '-fsanitize=thread']).install('ipc')
     ;[groups, mock] = await Promise.all([compileTest(libraries, 'groups'), compileTest(libraries, 'mock')])
@@ -49,8 +51,9 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
     const [, pid] = /^NSpid:.*\s(\d+)$/m.exec(readFileSync(`/proc/${cluster.daemon(node).pid()}/status`, 'utf8'))!
     // ThreadSanitizer cannot start with some kernels' address randomization.
     const command = [`DAEMON_PID=${pid}`, 'setarch', '-R', program, name]
-    const { code, stderr } = await cluster.host(node).run('env', command, WAIT_MS)
+    const { code, stdout, stderr } = await cluster.host(node).run('env', command, WAIT_MS)
     assert.equal(code, 0, `${ENGINES[node - 1]}: ${stderr}`)
+    return stdout
   }
 
   it("export the functions of their headers, with no symbol or soname of the distribution's", async () => {
@@ -115,6 +118,21 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
     second!.child.stdin!.end('hello\n')
     await printed(first!, /node 2, pid \d+: hello\nmembers: 1/)
     assert.equal(await second!.exited, 0)
+  })
+
+  it('lose no accepted message at a clean stop of the daemon', async () => {
+    for (const node of cluster.nodes) {
+      const [accepted, delivered] = await Promise.all([
+        passes(node, groups, 'stopping'),
+        passes(3 - node, groups, 'counting'),
+      ])
+      // The call that fails with CS_ERR_LIBRARY may have sent its message.
+      assert.ok([0, 1].includes(Number(delivered) - Number(accepted)), `node ${node}: ${delivered} of ${accepted}`)
+      assert.equal(await cluster.daemon(node).exited, 0)
+      start(node)
+      const sinceStop = () => cluster.log(node).split('exiting normally').at(-1)!
+      await until('the restart', WAIT_MS, () => /Sync members\[2\].*ready to provide/s.test(sinceStop()) || undefined)
+    }
   })
 
   it('lose no accepted message while the daemon is frozen, and report its death without SIGPIPE', async t => {

@@ -8,6 +8,7 @@
 #include "system.h"
 
 #define LEVEL_NOTICE ((uint32_t)-16)
+#define LEVEL_STOPPING 3
 #define NOTICE_INTERVAL_BYTES (1 << 20)
 /* How long a post waits for room. The socket holds only some hundred messages, which a burst fills even while the ring
  * is healthy. Retries wait just enough to keep their loop from taking the daemon's CPU. */
@@ -74,6 +75,7 @@ static bool apply_notice(struct requests *requests, const uint8_t *header)
 	if (read_u32(header + IPC_ID) != LEVEL_NOTICE || ipc_size_in(header) != IPC_RESPONSE_HEADER_BYTES)
 		return false;
 	requests->is_throttled = read_u32(header + IPC_ERROR) != 0;
+	requests->is_stopping = read_u32(header + IPC_ERROR) == LEVEL_STOPPING;
 	return true;
 }
 
@@ -82,6 +84,7 @@ static bool check_throttled(struct requests *requests)
 	uint8_t header[IPC_RESPONSE_HEADER_BYTES];
 
 	requests->unchecked_bytes = 0;
+	requests->checked_ms = monotonic_ms();
 	while (!requests->is_lost && is_ready(requests->fd, POLLIN))
 		if (!receive_header(requests, header, 0) || !apply_notice(requests, header))
 			lose(requests);
@@ -123,18 +126,24 @@ cs_error_t requests_exchange(struct requests *requests, const struct ipc_request
 cs_error_t requests_post(struct requests *requests, const struct ipc_request *request)
 {
 	int wait_ms = requests->is_full ? RETRY_WAIT_MS : FIRST_WAIT_MS;
+	int64_t now_ms = monotonic_ms();
+	bool is_check_due = now_ms != requests->checked_ms || requests->unchecked_bytes >= NOTICE_INTERVAL_BYTES;
 	size_t sent = 0;
 
-	if ((requests->is_throttled || requests->unchecked_bytes >= NOTICE_INTERVAL_BYTES) && check_throttled(requests))
+	if ((requests->is_throttled || is_check_due) && check_throttled(requests))
 		return CS_ERR_TRY_AGAIN;
 
-	cs_error_t rc = send_from(requests, request, &sent, monotonic_ms() + wait_ms);
+	cs_error_t rc = send_from(requests, request, &sent, now_ms + wait_ms);
 	/* No later call may come to complete the message. */
 	if (rc == CS_ERR_TRY_AGAIN && sent > 0)
 		rc = send_from(requests, request, &sent, 0);
 	requests->is_full = rc == CS_ERR_TRY_AGAIN;
 	requests->unchecked_bytes += sent;
-	return rc;
+	if (rc != CS_OK || monotonic_ms() == requests->checked_ms)
+		return rc;
+	/* The daemon may have begun to stop meanwhile, and may not read this message any more. */
+	check_throttled(requests);
+	return requests->is_stopping || requests->is_lost ? CS_ERR_LIBRARY : CS_OK;
 }
 
 bool requests_is_congested(struct requests *requests)

@@ -14,6 +14,9 @@ struct requests {
 	bool is_full;
 	/* What was posted since the last check for level notices. */
 	size_t unchecked_bytes;
+	/* When notices were last looked for. */
+	int64_t checked_ms;
+	bool is_stopping;
 };
 
 /* See ipc_exchange, ipc_post and ipc_is_congested. At a deadline other than 0, the connection is lost. */

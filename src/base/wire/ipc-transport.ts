@@ -155,3 +155,9 @@ export function ringDataBytes(maxMessage: number, page: number): number {
  * only the request channel uses, for the flow-control level.
  */
 export const ControlFile = { requests: 0, level: 4, responses: 8, events: 16, bytes: 24 } as const
+
+/**
+ * The flow control level at which a client's multicasts are refused, but its other requests are accepted (spec: ipc
+ * 12.1).
+ */
+export const LEVEL_WITHOUT_MULTICASTS = 2

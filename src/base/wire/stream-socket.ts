@@ -84,3 +84,6 @@ export function encodeLevelNotice(level: number): Uint8Array {
   writeU32(bytes, StreamHeader.level, level, true)
   return bytes
 }
+
+/** The level in the notice of a daemon that is shutting down. */
+export const LEVEL_STOPPING = 3

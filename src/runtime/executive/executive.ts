@@ -168,6 +168,7 @@ export class Executive {
   async run(): Promise<FromExecutive> {
     try {
       await this.#programs?.listening
+      if (this.#programs !== undefined) this.#main.tell({ type: 'listening' })
       await this.#loop.run(() => this.#shouldStop())
     } catch (error) {
       this.#loop.transport.abort?.()
@@ -434,12 +435,20 @@ export class Executive {
     if (stopWish === StopWish.NONE) return false
     const now = this.#loop.clock()
     if (this.#drainUntil === undefined) {
+      this.#programs?.refuse()
+      if (this.#programs?.isDraining) return false
       this.#drainUntil = now + DRAIN_MS
       this.#members.closeAll()
-      this.#programs?.refuse()
       this.#node.prepareToLeave(now)
     }
-    return this.#node.drained || now >= this.#drainUntil
+    if (this.#node.drained) return true
+    if (now < this.#drainUntil) return false
+    this.#log.log(
+      'warning',
+      'MAIN',
+      `The ring did not deliver this node's last messages in ${DRAIN_MS} ms. They may be lost.`,
+    )
+    return true
   }
 }
 

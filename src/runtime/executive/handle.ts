@@ -223,6 +223,9 @@ export class ExecutiveThread implements ExecutiveHandle {
       case 'deathNotice':
         this.#deathNotice.keep(message.notice)
         break
+      case 'listening':
+        this.#listener.listening?.()
+        break
       case 'flightDataWanted':
         this.#listener.flightDataWanted?.()
         break

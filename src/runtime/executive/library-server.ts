@@ -22,6 +22,7 @@ import { NativeStreamListener } from '../ipc/stream/native-listener.js'
 import { PortableStreamListener, type WakingLoop } from '../ipc/stream/portable-listener.js'
 import type { Credentials, IpcConnection, IpcLoop, IpcOwner } from '../ipc/types.js'
 import type { LoopWorker } from './loop.js'
+import { MulticastDrain } from './multicast-drain.js'
 import type { IpcSetup } from './setup.js'
 
 /** The sockets on which clients reach the services could not be bound. */
@@ -115,6 +116,7 @@ export class LibraryServer implements IpcOwner {
   /** When the first synchronisation counts as stuck. */
   readonly #stuckAt: number
   #leaving = false
+  #drain: MulticastDrain | undefined
 
   constructor(options: LibraryServerOptions) {
     this.#options = options
@@ -175,14 +177,23 @@ export class LibraryServer implements IpcOwner {
     this.#server.announceEvents()
   }
 
-  /** Stops admitting clients before the node leaves, so that existing clients can be shut down cleanly. */
+  /** Refuses new clients and multicasts before the node leaves. Further calls have no effect. */
   refuse(): void {
+    if (this.#leaving) return
     this.#leaving = true
     this.#ready = false
+    this.#drain = new MulticastDrain(this.#server, this.#options.loop.clock())
+    this.#options.loop.addWorker(this.#drain)
+  }
+
+  /** True after `refuse`, while accepted multicasts are still being passed to the ring. */
+  get isDraining(): boolean {
+    return this.#drain?.isFinished === false
   }
 
   /** Closes all client connections after the node has left. */
   close(): void {
+    this.#drain?.report(this.#options.log)
     this.#server.closeAll()
   }
 
@@ -217,7 +228,7 @@ export class LibraryServer implements IpcOwner {
 
   request(connection: IpcConnection, buf: Uint8Array, off: number, len: number): boolean {
     const library = this.#libraries.get(connection.service)
-    if (library === undefined) return true
+    if (library === undefined || this.#drain?.drops(connection, buf, off)) return true
     // Services set timers relative to the node's clock.
     this.#options.node.advance(this.#options.loop.now)
     const result = this.#gate.request(library, connection, buf, off, len)

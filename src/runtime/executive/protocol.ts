@@ -103,6 +103,7 @@ export type FromExecutive =
   /** An administrator has requested a dump of the flight data. */
   | { readonly type: 'flightDataWanted' }
   | { readonly type: 'ringIdUsed' }
+  | { readonly type: 'listening' }
   /** Requests for the main thread; see MainThreadTasks. */
   | { readonly type: 'readConfiguration' }
   | { readonly type: 'reopenLogFiles' }

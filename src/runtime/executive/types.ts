@@ -49,6 +49,8 @@ export interface ExecutiveListener {
   membershipExplained?(record: MembershipRecord): void
   /** Called when an administrator requests a dump of the flight data. */
   flightDataWanted?(): void
+  /** Called when the sockets for clients exist. They refuse with TRY_AGAIN until the first synchronisation. */
+  listening?(): void
   ended(end: ExecutiveEnd): void
 }
 

@@ -3,7 +3,7 @@
 // turns. Out: calls to the owner. A subclass watches the sockets. Only the server's `reap` releases it, so that a
 // request's memory stays valid while it is being handled.
 
-import { DISCONNECT_ID, RequestHeader } from '../../base/wire/ipc-transport.js'
+import { DISCONNECT_ID, LEVEL_WITHOUT_MULTICASTS, RequestHeader } from '../../base/wire/ipc-transport.js'
 import type { IpcEndpoint } from './endpoint.js'
 import { EventQueue } from './event-queue.js'
 import type { ExpectedProgram } from './next-requests.js'
@@ -18,11 +18,6 @@ import type { Credentials, IpcConnection, IpcOwner, IpcStatistics } from './type
  */
 const RETRY_MIN_MS = 1
 const RETRY_MAX_MS = 20
-/**
- * The flow control level at which a client's multicasts are refused, but its other requests are accepted (spec: ipc
- * 12.1).
- */
-export const LEVEL_WITHOUT_MULTICASTS = 2
 /**
  * Fractions of a client's allowance of unread events: its multicasts are refused from the first, and accepted again
  * below the second. They are close together, because a client may read a single event before it retries.
@@ -98,6 +93,8 @@ export abstract class Connection implements IpcConnection, ExpectedProgram {
   #refusing = false
   /** True if the server has been notified, since events began to queue, that this client's multicasts are refused. */
   #refusalTold = false
+  /** True once the client's multicasts are refused because the daemon is shutting down. */
+  protected isStopping = false
   #retryAt = Number.POSITIVE_INFINITY
   #retryMs = 0
   #open = true
@@ -180,6 +177,17 @@ export abstract class Connection implements IpcConnection, ExpectedProgram {
 
   get hasRequest(): boolean {
     return this.#open && !this.#held && this.state.quota > 0 && this.#endpoint.hasRequest
+  }
+
+  /** True if requests may be waiting, whether or not they can be served now. */
+  get hasBacklog(): boolean {
+    return this.#hasRequests
+  }
+
+  /** Makes the client refuse further multicasts. Those that it has written are still served. */
+  stopMulticasts(): void {
+    this.isStopping = true
+    this.#updateLevel()
   }
 
   /** Marks the connection as having a request, even if the loop has not reported it. */
@@ -375,7 +383,8 @@ export abstract class Connection implements IpcConnection, ExpectedProgram {
   }
 
   #updateLevel(): void {
-    const level = this.#refusing && this.state.level === 0 ? LEVEL_WITHOUT_MULTICASTS : this.state.level
+    const level =
+      (this.#refusing || this.isStopping) && this.state.level === 0 ? LEVEL_WITHOUT_MULTICASTS : this.state.level
     if (this.statistics.flowControl !== level) this.statistics.flowControlCount++
     this.statistics.flowControl = level
     this.showLevel(level, this.#refusing)

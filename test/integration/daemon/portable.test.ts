@@ -148,6 +148,18 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
     await until('the lock to be removed', WAIT_MS, () => !existsSync(`${site.pidFile}.lock`) || undefined)
   })
 
+  it('listens when a start in the background returns, or returns its failure', async t => {
+    const site = await createSite(t)
+    assert.equal((await site.run('corosync', site.args)).code, 0)
+    try {
+      assert.ok(existsSync(join(site.folder, `corosync-ipc-${basename(site.folder)}`, 'sock')))
+      assert.equal((await site.run('corosync', site.args)).code, 18)
+    } finally {
+      process.kill(Number.parseInt(readFileSync(site.pidFile, 'utf8'), 10))
+    }
+    await until('the lock to be removed', WAIT_MS, () => !existsSync(`${site.pidFile}.lock`) || undefined)
+  })
+
   it('reloads, keeps flight data, and runs the status and coordination servers', async t => {
     const site = await createSite(t)
     const status = `127.0.0.1:${await freePort()}`

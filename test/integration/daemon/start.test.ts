@@ -297,7 +297,7 @@ describe('an ordinary user', { skip: isSupportedPlatform() ? false : 'needs the 
 describe('a start in the background', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
   const logged = 'to_logfile: yes\nlogfile: log'
 
-  it('ends at once with 0, and goes on in a session of its own', async () => {
+  it('exits with 0, and goes on in a session of its own', async () => {
     const parent = run(['-c', configuration({ logging: logged })])
     assert.equal((await parent.ended).code, 0)
     assert.match(parent.stderr, /Corosync Cluster Engine 3\.1\.7 starting up/)

@@ -316,6 +316,37 @@ static void outage(void)
 	OK(cpg_finalize(handle));
 }
 
+/* Sends through a clean stop of its daemon, and prints the number of accepted messages. */
+static void stopping(void)
+{
+	group = (struct cpg_name){ 4, "stop" };
+
+	cpg_handle_t handle = join();
+	int accepted = 0;
+
+	dispatch_until(handle, &member_count, 2);
+	for (cs_error_t rc; (rc = try_send(handle, 200)) != CS_ERR_LIBRARY;)
+		if (rc == CS_OK && ++accepted == PER_THREAD)
+			kill(atoi(getenv("DAEMON_PID")), SIGTERM);
+		else if (rc != CS_OK)
+			poll(NULL, 0, 1);
+	printf("%d\n", accepted);
+	OK(cpg_finalize(handle));
+}
+
+/* Prints the number of messages before the other member leaves. */
+static void counting(void)
+{
+	group = (struct cpg_name){ 4, "stop" };
+
+	cpg_handle_t handle = join();
+
+	dispatch_until(handle, &member_count, 2);
+	dispatch_until(handle, &member_count, 1);
+	printf("%d\n", messages);
+	OK(cpg_finalize(handle));
+}
+
 /* The distribution's headers have the later interfaces. */
 #ifdef NODESTATE_MEMBER
 static void on_quorum(quorum_handle_t handle, uint32_t quorate, uint64_t seq, uint32_t count, uint32_t *nodes)
@@ -386,6 +417,8 @@ int main(int argc, char **argv)
 	CASE(forking);
 	CASE(exchange);
 	CASE(outage);
+	CASE(stopping);
+	CASE(counting);
 #ifdef NODESTATE_MEMBER
 	CASE(quorum);
 #endif

@@ -4,6 +4,7 @@
 import type { Socket } from 'node:net'
 import { Errno } from '../../../base/sys/errno.js'
 import { readS32, readU32 } from '../../../base/wire/cursor.js'
+import { LEVEL_WITHOUT_MULTICASTS } from '../../../base/wire/ipc-transport.js'
 import { LEVEL_NOTICE_ID, StreamHeader } from '../../../base/wire/stream-socket.js'
 import type { StreamOwner } from '../client-stream.js'
 import type { ClientSendResult, ClientTransport, ShownMessage } from '../client-transport.js'
@@ -61,7 +62,8 @@ export class StreamClientTransport implements ClientTransport {
     threshold: number,
   ): ClientSendResult {
     // This also protects the buffer, from which Node.js is still writing.
-    if (this.isWriting || (this.level > 0 && this.level <= threshold)) return 'busy'
+    // Every notice, including that of a shutdown, holds back only multicasts.
+    if (this.isWriting || (this.level > 0 && threshold >= LEVEL_WITHOUT_MULTICASTS)) return 'busy'
     this.#requests.append(head, 0, headLength)
     this.#requests.append(body, bodyOffset, bodyLength)
     return 'sent'

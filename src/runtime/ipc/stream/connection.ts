@@ -1,8 +1,9 @@
 // A client's handle on the stream socket, as a connection of the IPC server (spec: stream-socket 5 and 7). In: the
 // readiness of its two sockets. Out: level notices. Its queues and limits are those of every connection.
 
-import { encodeLevelNotice } from '../../../base/wire/stream-socket.js'
-import { type AdmittedClient, Connection, type ConnectionOwner, LEVEL_WITHOUT_MULTICASTS } from '../connection.js'
+import { LEVEL_WITHOUT_MULTICASTS } from '../../../base/wire/ipc-transport.js'
+import { encodeLevelNotice, LEVEL_STOPPING } from '../../../base/wire/stream-socket.js'
+import { type AdmittedClient, Connection, type ConnectionOwner } from '../connection.js'
 import type { ByteStream } from './byte-stream.js'
 import { StreamEndpoint } from './endpoint.js'
 
@@ -10,7 +11,7 @@ export class StreamConnection extends Connection {
   readonly actsOnlyForItself = true
   readonly #host: ConnectionOwner
   readonly #endpoint: StreamEndpoint
-  #isRefusing = false
+  #shownLevel = 0
 
   constructor(
     host: ConnectionOwner,
@@ -54,10 +55,10 @@ export class StreamConnection extends Connection {
 
   /** The service's level needs no notice: its requests wait in the socket. */
   protected showLevel(_level: number, isRefusing: boolean): void {
-    // After a write to a client that has exited, Node.js would discard its unread requests.
-    if (isRefusing === this.#isRefusing || !this.#endpoint.isReceivingEvents) return
-    this.#isRefusing = isRefusing
-    const notice = encodeLevelNotice(isRefusing ? LEVEL_WITHOUT_MULTICASTS : 0)
+    const level = this.isStopping ? LEVEL_STOPPING : isRefusing ? LEVEL_WITHOUT_MULTICASTS : 0
+    if (level === this.#shownLevel || !this.#endpoint.isReceivingEvents) return
+    this.#shownLevel = level
+    const notice = encodeLevelNotice(level)
     if (this.#endpoint.respond(notice, 0, notice.length) === 'full') this.drop('does not read its responses')
   }
 

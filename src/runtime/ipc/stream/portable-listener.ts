@@ -3,6 +3,7 @@
 // for the pairing. Callbacks of Node.js only wake the loop; the owner is called within its turns.
 
 import { spawnSync } from 'node:child_process'
+import { writeSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { SocketDirectory } from '../../../base/sys/socket-directory.js'
 import { decodeHello, HelloLayout } from '../../../base/wire/stream-socket.js'
@@ -15,13 +16,21 @@ import { Pairing } from './pairing.js'
 const UNKNOWN_ID = -1
 /** Shown in place of a process name, which the claimed pid could take from any process. */
 const UNVERIFIED = 'unverified'
+const PEER_CLOSED: ReadonlySet<unknown> = new Set(['EPIPE', 'ECONNRESET', 'ENOTCONN'])
 const NOTHING = new Uint8Array(0)
 /** Clients get this share of the file descriptors. The rest is for the ring, reloads and the log. */
 const CLIENT_SHARE = 1 / 2
+/** The lowest default among the supported systems: that of macOS and Solaris. */
+const ASSUMED_DESCRIPTORS = 256
+/** Stands in for `unlimited`, where the kernel still has a limit: OPEN_MAX of macOS. */
+const UNLIMITED_DESCRIPTORS = 10_240
 
-/** Node.js has no getrlimit. */
-function descriptorLimit(): number {
-  return Number(spawnSync('/bin/sh', ['-c', 'ulimit -n'], { encoding: 'utf8' }).stdout) || Number.POSITIVE_INFINITY
+/** The number of client sockets, from the output of `ulimit -n`, because Node.js has no getrlimit. */
+export function clientSocketLimit(output: string | null, warn: (message: string) => void): number {
+  const limit = output?.trim() === 'unlimited' ? UNLIMITED_DESCRIPTORS : Number(output)
+  if (limit > 0) return Math.floor(limit * CLIENT_SHARE)
+  warn(`Cannot read the limit on file descriptors with /bin/sh -c 'ulimit -n'. Assuming ${ASSUMED_DESCRIPTORS}.`)
+  return ASSUMED_DESCRIPTORS * CLIENT_SHARE
 }
 
 export interface WakingLoop {
@@ -63,9 +72,21 @@ class PortableStream implements ByteStream {
   write(bytes: Uint8Array): number {
     if (!this.#socket.writable) return CLOSED
     if (this.#socket.writableLength > 0) return 0
+    const sent = this.#writeDirectly(bytes)
+    if (sent === CLOSED) return CLOSED
     // Node.js keeps what the kernel does not take at once, so it needs a copy.
-    this.#socket.write(Buffer.from(bytes), this.#written)
+    if (sent < bytes.length) this.#socket.write(Buffer.from(bytes.subarray(sent)), this.#written)
     return bytes.length
+  }
+
+  /** If its own write fails because the client has exited, Node.js closes the socket with the unread requests. */
+  #writeDirectly(bytes: Uint8Array): number {
+    const fd = (this.#socket as { _handle?: { fd?: number } })._handle?.fd ?? -1
+    try {
+      return fd < 0 ? 0 : writeSync(fd, bytes)
+    } catch (error) {
+      return PEER_CLOSED.has((error as NodeJS.ErrnoException).code) ? CLOSED : 0
+    }
   }
 
   watch(reading: boolean, writing: boolean): void {
@@ -101,7 +122,8 @@ export class PortableStreamListener implements IpcListener {
     this.#loop = loop
     this.#pairing = new Pairing(host, () => UNVERIFIED)
     this.#server = createServer({ allowHalfOpen: true, highWaterMark: READ_BYTES_MAX }, socket => this.#accept(socket))
-    this.#server.maxConnections = Math.floor(descriptorLimit() * CLIENT_SHARE)
+    const { stdout } = spawnSync('/bin/sh', ['-c', 'ulimit -n'], { encoding: 'utf8' })
+    this.#server.maxConnections = clientSocketLimit(stdout, message => host.log('warning', message))
     this.#server.on('drop', () =>
       host.log('error', 'Refused a client: clients use half of the file descriptors. Close some, or raise the limit.'),
     )

@@ -31,6 +31,7 @@ import { connectService } from '../../../../../src/runtime/ipc/connect.js'
 import { IpcError } from '../../../../../src/runtime/ipc/errors.js'
 import { HANDSHAKE_TIMEOUT_MS, HANDSHAKES_MAX, MAX_IPC_MESSAGE_BYTES } from '../../../../../src/runtime/ipc/listener.js'
 import { streamSocketPath } from '../../../../../src/runtime/ipc/stream/location.js'
+import { clientSocketLimit } from '../../../../../src/runtime/ipc/stream/portable-listener.js'
 import { eventually } from '../../../../support/processes/eventually.js'
 import { fc } from '../../../../support/properties.js'
 import {
@@ -154,6 +155,16 @@ for (const engine of ENGINES) {
       rig.server.resume()
       await eventually(() => rig.posts.length === 8 && sent === 8)
       assert.deepEqual(rig.posts, upTo(8))
+    })
+
+    it('serves the last requests of a client that has exited just before the notice of a shutdown', async () => {
+      const rig = await start()
+      const { requests, close } = await rawHandle(path)
+      requests.socket.write(Buffer.concat(upTo(50).map(i => message(POST, 28, i))))
+      close()
+      for (const connection of rig.server.service('echo')!.connections) connection.stopMulticasts()
+      await eventually(() => rig.server.activeCount === 0)
+      assert.deepEqual(rig.posts, upTo(50))
     })
 
     it('serves the last requests of a client that has left during a synchronisation', async () => {
@@ -417,4 +428,10 @@ describe('a client of the stream socket', () => {
       FUZZ,
     )
   })
+})
+
+it('limits the clients of a portable daemon even if ulimit fails', () => {
+  let warnings = 0
+  const limits = ['200\n', 'unlimited\n', '', 'no', null].map(output => clientSocketLimit(output, () => warnings++))
+  assert.deepEqual([limits, warnings], [[100, 5120, 128, 128, 128], 3])
 })
