@@ -1,6 +1,7 @@
 // The state that the lock and checkpoint sessions of one process share. Each C library has a connection of its own, so
 // the coordination server joins connections by their process. In this process, each chosen cluster counts separately.
 
+import { randomUUID } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -50,7 +51,8 @@ export function callingProcess(): SaProcess {
   if (client === undefined) return ownSaProcess(chosenCluster())
   client.exited.throwIfAborted()
   const processes = client.cluster.context.feature(SERVED_PROCESSES, () => new Map<string, SaProcess>())
-  client.processName ??= `connection ${client.connection}`
+  // No other connection can claim this name.
+  client.processName ??= randomUUID()
   const key = client.pid === 0 ? `named ${client.processName}` : String(client.pid)
   const process = processes.get(key) ?? new SaProcess()
   if (process.clients.has(client)) return process

@@ -12,6 +12,7 @@ import { saNameLength, saNameOf } from '../../../../src/library/saforum/common/n
 import { SaSession } from '../../../../src/library/saforum/common/session.js'
 import { PIPELINED_EVENTS_MAX } from '../../../../src/library/saforum/evt/pipeline.js'
 import { evtStateOf } from '../../../../src/library/saforum/evt/replica.js'
+import { callingProcess } from '../../../../src/library/saforum/fencing/process.js'
 import { SA_BULK_CALLS } from '../../../../src/library/saforum/forwarding/bulk-calls.js'
 import { lckStateOf } from '../../../../src/library/saforum/lck/replica.js'
 import {
@@ -440,5 +441,26 @@ describe('pipelined events', () => {
     const { publish } = await pipelined(t)
     const codes = await Promise.all(Array.from({ length: PIPELINED_EVENTS_MAX + 2 }, () => publish(1)))
     assert.equal(codes.indexOf(sa.SA_AIS_ERR_LIBRARY), PIPELINED_EVENTS_MAX + 1)
+  })
+})
+
+describe('a claimed process name', () => {
+  it("gives no access to another connection's handles", async t => {
+    const { connect } = start(t)
+    const [owner, other] = [connect(0), connect(0)]
+    for (const { call } of [owner, other]) await call('sa.identify', { process: 'same' })
+    const { lckHandle } = await owner.call('saLckInitialize', { version })
+    assert.equal((await other.call('saLckFinalize', { lckHandle })).rc, sa.SA_AIS_ERR_BAD_HANDLE)
+    assert.equal((await owner.call('saLckFinalize', { lckHandle })).rc, sa.SA_AIS_OK)
+  })
+
+  it('joins only connections without a pid that claim it too', () => {
+    const { cluster } = fakeCluster(new FakeCpg(), 1)
+    let connection = 0
+    const processFor = (pid: number, processName?: string) =>
+      Object.assign(new SaClient(cluster, pid, ++connection), { processName }).run(callingProcess)
+    assert.notEqual(processFor(0), processFor(0, 'connection 1'))
+    assert.notEqual(processFor(7, '7'), processFor(0, '7'))
+    assert.equal(processFor(0, 'a'), processFor(0, 'a'))
   })
 })
