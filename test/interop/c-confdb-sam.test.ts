@@ -32,7 +32,11 @@ for (const { name, flags, engine, wire } of BUILDS) {
     let daemon: SingleDaemon
 
     async function startDaemon() {
-      daemon = await SingleDaemon.start(prefix, { totem: `wire: ${wire}\nsecauth: off`, more: SECTIONS + VOTES, env })
+      daemon = await SingleDaemon.start(prefix, {
+        totem: `wire: ${wire}\nsecauth: off`,
+        more: SECTIONS + VOTES,
+        env,
+      })
       await daemon.child.until(READY)
     }
 
@@ -192,6 +196,19 @@ for (const { name, flags, engine, wire } of BUILDS) {
       send('mark_failed')
       assert.equal(await program.exited, 'SIGKILL')
       assert.equal(await state(), 'failed')
+    })
+
+    it('SAM takes a frozen daemon for a loss of quorum', async () => {
+      await reload(/secauth: off/, 'secauth: off\ntoken: 300')
+      const { run, send, next, program } = sam()
+      await run(`initialize 0 ${RESTART | QUORUM};register;start`)
+      daemon.child.kill('SIGSTOP')
+      assert.equal(await next(), 'register 2')
+      await eventually(() => /does not respond/.test(program.stderr))
+      send('start')
+      daemon.child.kill('SIGCONT')
+      assert.equal(await next(), 'start 1')
+      await reload(/token: 300\n/, '')
     })
 
     it('SAM outlives a frozen or restarted daemon, unless it needs quorum', async () => {

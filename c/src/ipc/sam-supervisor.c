@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "sam-keys.h"
+#include "sam-probe.h"
 #include "system.h"
 
 /* What shells add to the number of a fatal signal. */
@@ -124,7 +125,7 @@ static cs_error_t start(void)
 {
 	if (is_quorum_unknown() || child.phase == CONDEMNED)
 		return CS_ERR_LIBRARY;
-	if (!supervisor.is_quorate) {
+	if (!supervisor.is_quorate || probe_is_silent()) {
 		keys_set_state(WAITING_FOR_QUORUM);
 		return CS_ERR_TRY_AGAIN;
 	}
@@ -251,14 +252,17 @@ static void forward_signals(void)
 /* Signals stay blocked except here, so the program's own handlers never run in the supervisor. */
 static void poll_with_signals(struct pollfd *fds, size_t count)
 {
+	int64_t deadline_ms = probe_deadline();
 	sigset_t signals, before;
 
+	if (deadline_ms == 0 || (child.deadline_ms != 0 && child.deadline_ms < deadline_ms))
+		deadline_ms = child.deadline_ms;
 	sigemptyset(&signals);
 	sigaddset(&signals, SIGTSTP);
 	for (size_t i = 0; i < COUNT_OF(caught); i++)
 		sigaddset(&signals, caught[i]);
 	pthread_sigmask(SIG_UNBLOCK, &signals, &before);
-	poll(fds, count, poll_timeout(child.deadline_ms));
+	poll(fds, count, poll_timeout(deadline_ms));
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
 
@@ -284,6 +288,9 @@ static int watch_child(void)
 		int64_t now_ms = monotonic_ms();
 		forward_signals();
 		read_quorum();
+		probe_run(now_ms);
+		if (probe_is_silent())
+			recover("the daemon does not respond, so quorum is unknown");
 		keys_flush();
 		if (child.heartbeat_fd >= 0)
 			read_heartbeats();
@@ -404,10 +411,13 @@ cs_error_t supervise(struct supervision *supervision, struct instance *instance)
 	cs_error_t result = supervision->policy & SAM_RECOVERY_POLICY_CMAP ? keys_open(supervision) : CS_OK;
 	if (result == CS_OK && needs_quorum)
 		result = track_quorum();
+	if (result == CS_OK && needs_quorum)
+		result = probe_open();
 	if (result == CS_OK)
 		result = run_with_signals(instance);
 
 	int cause = errno;
+	probe_close();
 	if (supervisor.quorum_fd >= 0)
 		quorum_finalize(supervisor.quorum);
 	if (result == CS_OK)
