@@ -3,7 +3,7 @@
 // names and line breaks, because stack traces point into them.
 import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { basename, join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import start from '../bin/start.cjs'
@@ -131,9 +131,13 @@ export async function bundle(folder, entryPoints, programs) {
   })
   const texts = new Map(outputFiles.map(({ path, text }) => [basename(path), text]))
   const files = { ...LOCATION, ...(await forBundlers(entryPoints)) }
+  const loadedBy = specifier =>
+    (metafile.outputs[posix.join('exports', specifier)]?.imports ?? [])
+      .filter(({ kind, external }) => kind === 'import-statement' && !external)
+      .map(({ path }) => `./${basename(path)}`)
   for (const name of [...texts.keys()].filter(each => each.endsWith('.cjs'))) {
-    const { code, map } = toCommonJs(texts.get(name), texts.get(`${name}.map`))
-    let text = code + originalNames(code, Object.keys(metafile.outputs[`exports/${name}`].inputs))
+    const { code, map } = toCommonJs(texts.get(name), texts.get(`${name}.map`), loadedBy)
+    let text = code + originalNames(texts.get(name), Object.keys(metafile.outputs[`exports/${name}`].inputs))
     if (programs.map(start.chunkOf).includes(name))
       text += `module.reachable = ${JSON.stringify(reachableChunks(name, metafile))};\n`
     // start.cjs uses this hash to check that a code cache belongs to the chunk.

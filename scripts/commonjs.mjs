@@ -42,21 +42,23 @@ function hasTopLevelAwait(program) {
  * Keeps the first position of each original line that a stack trace can name, which makes a source map much smaller.
  * @param {number[][]} segments those of one generated line
  * @param {string} text that line
+ * @param {number} indent how many characters are removed from its start
  * @returns {number[][]}
  */
-function lineStarts(segments, text) {
+function lineStarts(segments, text, indent) {
   return segments
     .filter((segment, i) => segment[2] !== segments[i - 1]?.[2])
     .filter(([column], i, starts) => /[^\s)\]},;]/.test(text.slice(column, starts[i + 1]?.[0])))
-    .map(([column, source, line], i) => [i === 0 ? 0 : column, source, line, 0])
+    .map(([column, source, line], i) => [i === 0 ? 0 : Math.max(0, column - indent), source, line, 0])
 }
 
 /**
  * @param {string} text the chunk
  * @param {string} sourceMap its source map
+ * @param {(specifier: string) => string[]} loadedBy the chunks that an import loads at once, as specifiers
  * @returns {{ code: string, map: string | undefined }} without a map if the chunk only re-exports
  */
-export function toCommonJs(text, sourceMap) {
+export function toCommonJs(text, sourceMap, loadedBy) {
   const comments = []
   const program = parse(text, { ecmaVersion: 'latest', sourceType: 'module', locations: true, onComment: comments })
   const lines = text.split('\n')
@@ -66,9 +68,14 @@ export function toCommonJs(text, sourceMap) {
   }
   let head = '"use strict";\n'
   let tail = ''
+  const loaded = new Set()
+  const indents = lines.map(line => line.length - line.trimStart().length)
   simple(program, {
+    TemplateElement: ({ loc }) => indents.fill(0, loc.start.line, loc.end.line),
     ImportDeclaration(node) {
-      head += importLine(node)
+      // esbuild also lists all indirect imports.
+      if (node.specifiers.length > 0 || !loaded.has(node.source.value)) head += importLine(node)
+      for (const specifier of loadedBy(node.source.value)) loaded.add(specifier)
       remove(node)
     },
     ExportNamedDeclaration(node) {
@@ -94,11 +101,12 @@ export function toCommonJs(text, sourceMap) {
   const isKept = (_, i) => lines[i] !== undefined
   const { sources, mappings } = JSON.parse(sourceMap)
   const positions = decode(mappings)
-    .map((segments, i) => lineStarts(segments, lines[i] ?? ''))
+    .map((segments, i) => lineStarts(segments, lines[i] ?? '', indents[i]))
     .filter(isKept)
   const map = { version: 3, sources, names: [], mappings: head.replace(/.*\n/g, ';') + encode(positions) }
+  const unindented = lines.map((line, i) => line?.slice(indents[i]))
   return {
-    code: head + lines.filter(isKept).join('\n') + tail,
+    code: head + unindented.filter(isKept).join('\n') + tail,
     map: sources.length > 0 ? JSON.stringify(map) : undefined,
   }
 }

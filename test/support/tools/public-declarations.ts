@@ -45,7 +45,7 @@ export async function publicDeclarations(root: string): Promise<string[]> {
   const entries = Object.entries(manifest.exports).map(([subpath, target]) => ({
     prefix: subpath === '.' ? '' : `${subpath.slice(2)}/`,
     code: join(root, target.default),
-    declarations: join(root, target.default.replace('/exports/', '/src/').replace(/\.js$/, '.d.ts')),
+    declarations: join(root, target.default.replace('/exports/', '/types/').replace(/\.js$/, '.d.ts')),
   }))
   const folder = mkdtempSync(join(tmpdir(), 'corosync-declarations-'))
   const api = new API({ cwd: folder })
