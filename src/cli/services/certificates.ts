@@ -5,6 +5,7 @@ import { createHash, createPublicKey, generateKeyPairSync, randomBytes, sign, X5
 import { isIP } from 'node:net'
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema'
 import * as x509 from '@peculiar/asn1-x509'
+import { parseIp } from '../../engine/config/ip.js'
 
 const DAY_MS = 86_400_000
 const AUTHORITY_DAYS = 7305
@@ -49,7 +50,11 @@ export function certifyServer(
   hosts: readonly string[],
   days = SERVER_DAYS,
 ): string {
-  const names = hosts.map(host => new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }))
+  // The library misreads an IPv6 address with a dotted tail, so it gets the canonical form.
+  const canonical = new Set(hosts.map(host => parseIp(host)?.text ?? host))
+  const names = [...canonical].map(
+    host => new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }),
+  )
   const issuer = { name: contentOf(authority.certificate).subject, key: authority.key }
   return issue({ name: nameOf('corosync-ts server'), key }, issuer, days, [
     extension(x509.id_ce_basicConstraints, new x509.BasicConstraints(), true),

@@ -5,6 +5,7 @@ import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { escapeControls } from '../../base/printable.js'
+import { parseIp } from '../../engine/config/ip.js'
 import { createCredential } from '../../library/access/credentials.js'
 import { endpointText, parseEndpoint, SECRET_FILES, type TcpEndpoint } from '../../library/access/options.js'
 import { getopt } from '../getopt.js'
@@ -15,6 +16,8 @@ import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 const RING_KEY_BYTES = 256
 /** Always certified, for tools on a node and for forwarded ports. */
 const LOOPBACK = ['localhost', '127.0.0.1', '::1']
+/** TLS clients accept a wildcard only as the whole first label, before at least two others. */
+const WILDCARD = /^\*(\.[a-z\d]([a-z\d-]*[a-z\d])?){2,}$/
 const CERTIFICATE = join('node', SECRET_FILES.certFile)
 const KEY = join('node', SECRET_FILES.keyFile)
 const NEW_FILE = { mode: 0o600, flag: 'wx', flush: true }
@@ -34,24 +37,40 @@ export function initCommand(args: readonly string[], usage: string, terminal: Te
   }
   const [folder, extra] = operands
   if (!folder || extra !== undefined) throw servicesFailure('init takes one directory, and --host before each host')
-  const servers = valuesOf('host').flatMap(list => list.split(',').map(serverOf))
+  const hosts = valuesOf('host').flatMap(list => list.split(',').map(host => host.trim()))
+  const wildcards = hosts.filter(host => host.includes('*')).map(wildcardOf)
+  const servers = hosts.filter(host => !host.includes('*')).map(serverOf)
   const isRenewal = valuesOf('renew').length > 0
-  if (!isRenewal && servers.length === 0)
-    throw servicesFailure('init needs --host with the name or address of each node')
+  if (!isRenewal && hosts.length === 0) throw servicesFailure('init needs --host with the name or address of each node')
   try {
-    const certificate = isRenewal ? renewCertificate(folder, servers) : createSecrets(folder, servers)
+    const certificate = isRenewal
+      ? renewCertificate(folder, servers, wildcards)
+      : createSecrets(folder, servers, wildcards)
     const until = new Date(new X509Certificate(certificate).validTo).toISOString().slice(0, 10)
     terminal.out(isRenewal ? `Copy ${join(folder, CERTIFICATE)} to every node; no restart is needed.` : summary(folder))
     terminal.out(`The certificate is valid until ${until} for ${certifiedHosts(certificate).join(', ')}.`)
+    if (!isRenewal && servers.length === 0)
+      terminal.out('A wildcard names no server: add "servers" to both credential files, or set COROSYNC_SERVERS.')
   } catch (error) {
     const task = isRenewal ? 'renew the certificate' : 'create the secrets'
     throw servicesFailure(escapeControls(`cannot ${task} in ${folder}: ${(error as Error).message}`))
   }
 }
 
+function wildcardOf(text: string): string {
+  const name = text.toLowerCase()
+  if (WILDCARD.test(name) && !/\.\d+$/.test(name)) return name
+  const rule = "'*.' and a domain of at least two labels, without a port, such as '*.nodes.example'"
+  throw servicesFailure(`a wildcard in --host must be ${rule}, not '${escapeControls(text)}'`)
+}
+
+function isReachable({ host, port }: TcpEndpoint): boolean {
+  return port !== 0 && !/^(0\.0\.0\.0|::)$|%|\.\.|\.$/.test(parseIp(host)?.text ?? host)
+}
+
 function serverOf(text: string): TcpEndpoint {
   const server = parseEndpoint(text.toLowerCase())
-  if (server !== undefined && server.port !== 0 && !/^(0\.0\.0\.0|::)$|%|\.\.|\.$/.test(server.host)) return server
+  if (server !== undefined && isReachable(server)) return server
   throw servicesFailure(`--host must be the HOST or HOST:PORT to which clients connect, not '${escapeControls(text)}'`)
 }
 
@@ -65,14 +84,18 @@ function summary(folder: string): string {
 }
 
 function hostsOf(servers: readonly TcpEndpoint[], others: readonly string[]): readonly string[] {
-  return [...new Set([...servers.map(({ host }) => host), ...others])]
+  return [...servers.map(({ host }) => host), ...others]
 }
 
 /** Returns the server certificate. */
-export function createSecrets(folder: string, servers: readonly TcpEndpoint[]): string {
+export function createSecrets(
+  folder: string,
+  servers: readonly TcpEndpoint[],
+  wildcards: readonly string[] = [],
+): string {
   const authority = createAuthority()
   const key = createCertificateKey()
-  const certificate = certifyServer(authority, key, hostsOf(servers, LOOPBACK))
+  const certificate = certifyServer(authority, key, hostsOf(servers, [...wildcards, ...LOOPBACK]))
   const admin = createCredential({ name: 'admin', role: 'admin', prefix: '' })
   const app = createCredential({ name: 'app', role: 'write', prefix: '' })
   const json = (value: object): string => `${JSON.stringify(value, undefined, 2)}\n`
@@ -100,13 +123,13 @@ export function createSecrets(folder: string, servers: readonly TcpEndpoint[]): 
 }
 
 /** Keeps the key, so that one file changes, in one step. */
-function renewCertificate(folder: string, servers: readonly TcpEndpoint[]): string {
+function renewCertificate(folder: string, servers: readonly TcpEndpoint[], wildcards: readonly string[]): string {
   const read = (name: string): string => readFileSync(join(folder, name), 'utf8')
   const authority = { key: read('ca.key'), certificate: read('ca.crt') }
   const issuer = new X509Certificate(authority.certificate)
   if (!issuer.checkPrivateKey(createPrivateKey(authority.key))) throw new Error('ca.key does not belong to ca.crt')
   const previous = read(CERTIFICATE)
-  const certificate = certifyServer(authority, read(KEY), hostsOf(servers, certifiedHosts(previous)))
+  const certificate = certifyServer(authority, read(KEY), hostsOf(servers, [...wildcards, ...certifiedHosts(previous)]))
   if (![previous, certificate].every(each => new X509Certificate(each).checkIssued(issuer))) {
     throw new Error(`init did not create ca.crt and ${CERTIFICATE} together`)
   }

@@ -19,7 +19,22 @@ describe('corosync-services init', () => {
     assert.throws(() => init(folder), /needs --host/)
     assert.throws(() => init(folder, '--host', 'a', 'b'), /--host before each host/)
     assert.throws(() => init(folder, '--renew'), /cannot renew .*ca\.key/)
-    for (const host of ['', '0.0.0.0', 'https://a', 'a:0', 'a:70000', '10.0.0.256', 'a b']) {
+    for (const host of [
+      '',
+      '0.0.0.0',
+      'https://a',
+      'a:0',
+      'a:70000',
+      '10.0.0.256',
+      'a b',
+      '0::0',
+      '*',
+      '*.a',
+      'n*.a.b',
+      'a.*.b.c',
+      '*.a.b:1',
+      '*.0.0.1',
+    ]) {
       assert.throws(() => init(folder, '--host', host), /--host must be/)
     }
     assert.deepEqual(readdirSync(folder), [])
@@ -40,6 +55,23 @@ describe('corosync-services init', () => {
     assert(certificate.verify(new X509Certificate(ca).publicKey))
     for (const host of ['a.example', 'b.example']) assert(certificate.checkHost(host), host)
     for (const address of ['10.0.0.2', 'fd00::3', '::1']) assert(certificate.checkIP(address), address)
+  })
+
+  it('certifies wildcards and each form of an address, and keeps them at a renewal', () => {
+    const addresses = [
+      '64:ff9b::192.0.2.33',
+      '::ffff:10.0.0.9',
+      '1:2:3:4:5:6:7.8.9.10',
+      'FD00:0::00A',
+      '1:2:3:4:5:6:7::',
+    ]
+    init(join(folder, 'forms'), '--host', `*.Nodes.example, ${addresses}`)
+    assert.equal(JSON.parse(read('forms/app.json')).servers.length, addresses.length)
+    init(join(folder, 'forms'), '--renew', '--host', `*.more.example,${addresses[0]}`)
+    const certificate = new X509Certificate(read('forms/node/server.crt'))
+    for (const host of ['a.nodes.example', 'b.more.example']) assert(certificate.checkHost(host), host)
+    for (const address of addresses) assert(certificate.checkIP(address), address)
+    assert.equal(certificate.subjectAltName!.match(/FF9B/g)!.length, 1)
   })
 })
 
