@@ -4,6 +4,7 @@
 import { basename } from 'node:path'
 import { escapeControls } from '../base/printable.js'
 import { nameProcess } from '../base/sys/process-name.js'
+import { PACKAGE_VERSION } from '../base/version.js'
 import { textBytes } from '../base/wire/text.js'
 import { errorText } from '../engine/config/errors.js'
 import { ClusterError } from '../library/core/errors.js'
@@ -29,11 +30,27 @@ const TERMINAL: Terminal = {
 
 export type Tool = (args: readonly string[], terminal: Terminal) => Promise<number>
 
+/** The output of `--version`. */
+export function versionLine(): string {
+  return `${basename(process.argv[1] ?? '')} (corosync-ts) ${PACKAGE_VERSION}`
+}
+
+/**
+ * `--version` is not an option of getopt, where it would make `--ver` for `--verbose` ambiguous. In a tool that has
+ * `--versions`, it also remains the abbreviation of that, but alone it succeeds without a cluster.
+ */
+async function runOrShowVersion(tool: Tool, args: readonly string[], hasVersions: boolean): Promise<number> {
+  if (args[0] !== '--version' || (hasVersions && args.length > 1)) return tool(args, TERMINAL)
+  TERMINAL.out(versionLine())
+  if (hasVersions) await tool(args, { ...TERMINAL, err: () => {} })
+  return 0
+}
+
 /**
  * Runs a tool as a process. If the reader closes the pipe (`| head`), the tool exits quietly at its next write, so an
  * action that it has already announced still completes. A full disk stops it in the same way, with an error message.
  */
-export async function runTool(tool: Tool, args: readonly string[]): Promise<void> {
+export async function runTool(tool: Tool, args: readonly string[], { hasVersions = false } = {}): Promise<void> {
   nameProcess()
   // Without a handler, Node.js would open its debugger, through which any local user can run code in this process.
   process.on('SIGUSR1', () => {})
@@ -46,7 +63,7 @@ export async function runTool(tool: Tool, args: readonly string[]): Promise<void
   })
   // A failure of standard error cannot be reported.
   process.stderr.on('error', () => {})
-  const status = await tool(args, TERMINAL)
+  const status = await runOrShowVersion(tool, args, hasVersions)
   process.exitCode = unwritable === 1 ? 1 : status
 }
 

@@ -25,6 +25,7 @@ import {
   TRANSPORTS,
 } from '../../sim/scenario.js'
 import type { StoryDetail } from '../../sim/story.js'
+import { versionLine } from '../tool.js'
 import { UsageError } from '../usage-error.js'
 import { runCampaign } from './campaign.js'
 import { check } from './check.js'
@@ -133,6 +134,10 @@ export async function simulatorStatus(
 }
 
 async function dispatch(argv: readonly string[], print: Print): Promise<number> {
+  if (argv[0] === '--version') {
+    print(versionLine())
+    return 0
+  }
   if (argv[0] === 'fuzz' && !argv.includes('--help') && !argv.includes('-h')) {
     return runFuzz(fuzzOptions(argv.slice(1)), print)
   }

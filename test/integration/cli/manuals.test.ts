@@ -27,6 +27,19 @@ function usageOptions(program: string): Set<string> {
   return options((stdout + stderr).match(/(?<![\w-])--?[A-Za-z][\w-]*/g) ?? [])
 }
 
+describe('--version', () => {
+  it('works in every program, without a cluster', () => {
+    for (const program of programs) {
+      const { status, stdout, stderr } = spawnSync(join(ROOT, 'bin', program), ['--version'], {
+        encoding: 'utf8',
+        env: NO_DAEMON,
+      })
+      assert.deepEqual([status, stderr], [0, ''], program)
+      assert.match(stdout, /corosync-ts\)? \d+\.\d+\.\d+/)
+    }
+  })
+})
+
 describe('the manual pages', () => {
   it('are those of the programs, and of the configuration', () => {
     const names = pages.map(page => page.replace(/\.[158]$/, ''))
