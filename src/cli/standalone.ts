@@ -5,13 +5,19 @@ import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { deferSlowCompiler, optimiseSooner } from '../base/sys/jit.js'
 import { tuneForMemory } from '../base/sys/memory-tuning.js'
-import { ServiceManager } from '../daemon/service-manager.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { memoryOf } from '../library/core/node-memory.js'
 import { NotAMemberError } from '../library/membership/errors.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { launchStandalone, lockStateDirectory, restoreStandalone } from './standalone/launch.js'
-import { NODE_PROGRAM, NODE_USAGE, parseStandaloneOptions, type StandaloneOptions } from './standalone/options.js'
+import {
+  NODE_PROGRAM,
+  NODE_USAGE,
+  parseStandaloneOptions,
+  type StandaloneOptions,
+  withOptionNames,
+} from './standalone/options.js'
+import { reportToSystemd } from './standalone/systemd.js'
 import type { Terminal } from './tool.js'
 
 const POLL_MS = 50
@@ -27,7 +33,8 @@ type NodeLog = (record: Pick<LogRecord, 'level' | 'message'>) => void
 
 export async function standaloneNode(args: readonly string[], terminal: Terminal): Promise<number> {
   try {
-    const options = parseStandaloneOptions(args)
+    const warn = (message: string): void => terminal.err(`${NODE_PROGRAM}: warning: ${message}`)
+    const options = parseStandaloneOptions(args, { variables: process.env, warn })
     if (options === 'help') {
       terminal.out(NODE_USAGE)
       return 0
@@ -60,7 +67,7 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
     if (level === 'notice' && options.node.logLevel === 'notice' && ROUTINE.test(message)) return
     // The error at the exit repeats this, with advice for the command line.
     if (message.startsWith('This node stops: ')) return
-    terminal.err(`${new Date().toISOString()} ${level}: ${message}`)
+    terminal.err(`${new Date().toISOString()} ${level}: ${withOptionNames(message)}`)
   }
   const stop = new AbortController()
   const stopped = once(stop.signal, 'abort')
@@ -86,8 +93,10 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
     stop.abort()
   })
   try {
-    // Before the node is ready, because the other nodes may be started after this one.
-    if (cluster.engine === 'native') new ServiceManager(process.env, process.pid).ready()
+    const warn = (message: string): void => log({ level: 'warning', message })
+    reportToSystemd(cluster.health, stop.signal, warn).catch(error =>
+      warn(`Cannot report to systemd: ${error.message}`),
+    )
     if (await becomesReady(cluster, stop.signal, log)) terminal.out(readyLine(cluster, options))
     await stopped
   } finally {

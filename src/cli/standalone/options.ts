@@ -2,7 +2,10 @@
 // Failure that names the option. Reads no file.
 
 import { dirname, join, resolve } from 'node:path'
+import { isLoopback } from '../../engine/config/ip.js'
+import { parseStatusAddress } from '../../engine/config/status.js'
 import { checkWord } from '../../library/core/validation/arguments.js'
+import type { StatusOptions } from '../../library/health/status-options.js'
 import { checkAddress, KNET_NODE_ID_MAX } from '../../library/membership/member-checks.js'
 import type { ClusterMember } from '../../library/membership/node-list.js'
 import { localSocketPath } from '../../library/network-client/local-socket.js'
@@ -12,6 +15,7 @@ import { getopt, wholeNumber } from '../getopt.js'
 import { integerOption, type OptionValues } from '../services/options.js'
 import { LISTEN_FLAGS, listenOptionsOf, sizeOption } from '../services/serve-options.js'
 import { Failure } from '../tool.js'
+import { environmentOptions, type OptionEnvironment, variableOf } from './environment.js'
 
 export const NODE_PROGRAM = 'corosync-node'
 const RING_PORT = 5405
@@ -48,8 +52,14 @@ this node:
   --status [IP:]PORT       serve the status page, health checks and metrics (on 127.0.0.1)
   --status-names           show the names of locks, queues, maps and clients there
   --status-token-file FILE the token for that port, which is required beyond loopback
+  --status-cert-file FILE, --status-key-file FILE
+                           serve that port over HTTPS
   --engine ENGINE          native, dgram (portable), or auto
   -v, --verbose            also log routine events
+  --version                print the version, and exit
+
+Each option can also come from the environment: COROSYNC_NODE_STATE_DIR for --state-dir, and so on, but
+COROSYNC_NODE_ID for --node-id. Switches take true or false. The command line wins.
 
 exit status: 0 after a signal; 1 after an error, or if the node was removed from its cluster`
 
@@ -63,10 +73,14 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   'next-key-file': ['nodes', 'join'],
   'status-names': ['status'],
   'status-token-file': ['status'],
+  'status-cert-file': ['status'],
+  'status-key-file': ['status'],
 }
+const STATUS_FILES = ['status-token-file', 'status-cert-file', 'status-key-file']
+const SWITCHES = ['verbose', 'status-names']
 const VALUE_OPTIONS = [
   ...['nodes', 'node-id', 'join', 'address', 'ring-port', 'next-key-file', ...Object.values(LISTEN_FLAGS)],
-  ...['state-dir', 'restore', 'quota', 'total-memory', 'status', 'status-token-file', 'engine'],
+  ...['state-dir', 'restore', 'quota', 'total-memory', 'status', ...STATUS_FILES, 'engine'],
 ]
 
 export type StandaloneRing =
@@ -88,7 +102,24 @@ export interface StandaloneOptions {
   readonly backupFile: string | undefined
 }
 
-export function parseStandaloneOptions(args: readonly string[]): StandaloneOptions | 'help' {
+export function parseStandaloneOptions(
+  args: readonly string[],
+  environment?: OptionEnvironment,
+): StandaloneOptions | 'help' {
+  const given = commandLineOptions(args)
+  if (given === 'help') return given
+  const inherited =
+    environment && environmentOptions(environment, { withValue: VALUE_OPTIONS, switches: SWITCHES }, given)
+  try {
+    return checkedOptions(new Map([...(inherited ?? []), ...given]))
+  } catch (error) {
+    const withSource = (flag: string, name: string): string =>
+      inherited?.has(name) ? `${flag} (${variableOf(name)})` : flag
+    throw new Failure((error as Error).message.replace(/--([a-z-]+)/g, withSource))
+  }
+}
+
+function commandLineOptions(args: readonly string[]): OptionValues | 'help' {
   const long = { help: 'h', verbose: 'v', 'status-names': 'status-names' }
   const commandLine = getopt(NODE_PROGRAM, args, { short: 'hv', long, longWithArgument: VALUE_OPTIONS })
   const options = new Map<string, string>()
@@ -97,10 +128,14 @@ export function parseStandaloneOptions(args: readonly string[]): StandaloneOptio
     if (name === 'h') return 'help'
     if (VALUE_OPTIONS.includes(name) && value === '') throw new Failure(`--${name} must not be empty`)
     if (options.get(name)) throw new Failure(`--${name} is given twice`)
-    options.set(name, value)
+    options.set(name === 'v' ? 'verbose' : name, value)
   }
   const [extra] = commandLine.operands
   if (extra !== undefined) throw new Failure(`unexpected argument: '${extra}'; see --help`)
+  return options
+}
+
+function checkedOptions(options: OptionValues): StandaloneOptions {
   for (const name of ['nodes', 'restore'])
     if (options.has(name) && options.has('join')) throw new Failure(`--${name} contradicts --join`)
   for (const [name, others] of Object.entries(NEEDS)) {
@@ -154,16 +189,38 @@ function nodeOf(options: OptionValues): StandaloneOptions['node'] {
   const quotaBytes = sizeOption(options, 'quota')
   const memoryBytes = sizeOption(options, 'total-memory')
   const keyFile = listen.secretsDir && resolve(listen.secretsDir, 'ring.key')
-  const address = options.get('status')?.replace(/^\d+$/, '127.0.0.1:$&')
-  const tokenFile = options.get('status-token-file')
+  const status = statusOptionsOf(options)
   return {
     stateDir,
     engine,
     listen: { ...listen, socket },
-    logLevel: options.has('v') ? 'info' : 'notice',
+    logLevel: options.has('verbose') ? 'info' : 'notice',
     ...(quotaBytes && { quotaBytes }),
     ...(memoryBytes && { memoryBytes }),
     ...(keyFile && { encryption: { keyFile, nextKeyFile: options.get('next-key-file') } }),
-    ...(address && { status: { address, showNames: options.has('status-names'), ...(tokenFile && { tokenFile }) } }),
+    ...(status && { status }),
   }
+}
+
+function statusOptionsOf(options: OptionValues): StatusOptions | undefined {
+  const text = options.get('status')
+  if (text === undefined) return undefined
+  const address = text.trim().replace(/^\d+$/, '127.0.0.1:$&')
+  const parsed = parseStatusAddress(address)
+  if (parsed === undefined)
+    throw new Failure(`--status must be PORT, localhost:PORT or IP:PORT, such as 8080 or 0.0.0.0:8080, not '${text}'`)
+  const [tokenFile, certFile, keyFile] = STATUS_FILES.map(name => options.get(name))
+  if (!tokenFile && !isLoopback(parsed.address)) throw new Failure('--status needs --status-token-file beyond loopback')
+  if (!certFile !== !keyFile) throw new Failure('HTTPS needs both --status-cert-file and --status-key-file')
+  return {
+    address,
+    showNames: options.has('status-names'),
+    ...(tokenFile && { tokenFile }),
+    ...(certFile && keyFile && { certFile, keyFile }),
+  }
+}
+
+/** The engine's messages name keys of corosync.conf, which a standalone node does not have. */
+export function withOptionNames(message: string): string {
+  return message.replace(/\b(?:system\.)?status_(token|cert|key)_file\b/g, '--status-$1-file')
 }

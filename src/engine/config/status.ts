@@ -2,7 +2,7 @@
 // credentials. Any client that connects can read the cluster's state, so an address beyond loopback needs credentials.
 
 import { errorText } from './errors.js'
-import { isLoopback, parseIp } from './ip.js'
+import { type IpAddress, isLoopback, parseIp } from './ip.js'
 import type { LoadOptions } from './load.js'
 import { PARSE_ERROR, type Settings } from './settings.js'
 
@@ -24,6 +24,14 @@ export interface StatusListen {
   readonly tls?: { readonly certFile: string; readonly keyFile: string; readonly clientCaFile?: string }
 }
 
+/** Parses IP:PORT or localhost:PORT. It resolves no name: a resolver must not decide whether a token is required. */
+export function parseStatusAddress(text: string): { readonly address: IpAddress; readonly port: number } | undefined {
+  const [, host = '', digits] = /^\[?([^\]]+)\]?:(\d+)$/.exec(text) ?? []
+  const address = parseIp(host.toLowerCase() === 'localhost' ? '127.0.0.1' : host)
+  const port = Number(digits)
+  return address === undefined || port < 1 || port > PORT_MAX ? undefined : { address, port }
+}
+
 /** Undefined if there is no status server. */
 export function readStatusListen(settings: Settings, options: Pick<LoadOptions, 'read'>): StatusListen | undefined {
   const text = settings.given(LISTEN)
@@ -34,10 +42,8 @@ export function readStatusListen(settings: Settings, options: Pick<LoadOptions, 
     return undefined
   }
   const invalid = `${PARSE_ERROR}Invalid ${LISTEN} value ${text}`
-  const match = /^\[?([^\]]+)\]?:(\d+)$/.exec(text)
-  const address = match === null ? undefined : parseIp(match[1]!)
-  const port = Number(match?.[2])
-  if (address === undefined || port < 1 || port > PORT_MAX) {
+  const parsed = parseStatusAddress(text)
+  if (parsed === undefined) {
     const prefix = /\/\d+(?=\]?(:\d+)?$)/.exec(text)?.[0]
     const advice = 'use an IP address and a port, for example 127.0.0.1:9644 or [::1]:9644'
     return settings.fail(
@@ -46,6 +52,7 @@ export function readStatusListen(settings: Settings, options: Pick<LoadOptions, 
       prefix === undefined ? advice : `remove the prefix length "${prefix}"; ${advice}`,
     )
   }
+  const { address, port } = parsed
   const tokenFile = readPath(settings, TOKEN, options)
   const tls = readTls(settings, options)
   if (!isLoopback(address)) {

@@ -20,6 +20,10 @@ describe('corosync-node', () => {
       ['--nodes a --nodes b', /given twice/],
       ['--listen 127.0.0.1', /--listen needs credentials/],
       ['--engine fast', /--engine must be/],
+      ['--status n1:8080', /--status must be PORT, localhost:PORT or IP:PORT/],
+      ['--status 0', /--status must be/],
+      ['--status 0.0.0.0:8080', /needs --status-token-file/],
+      ['--status localhost:8080 --status-key-file k', /needs both/],
       ['--status-names', /needs --status/],
       [`--nodes 4=a,7=b --node-id 1 ${SECRETS}`, /must be one of 4, 7/],
       [`--nodes a,a ${SECRETS}`, /its own id and address/],
@@ -27,6 +31,23 @@ describe('corosync-node', () => {
       [`--join a --restore f ${SECRETS}`, /--restore contradicts --join/],
     ] as const)
       assert.throws(() => parseStandaloneOptions(line.split(' ')), message, line)
+  })
+
+  it('takes each option from the environment, and reports variables without an effect', () => {
+    const warnings: string[] = []
+    const parse = (values: Record<string, string>, ...args: string[]) => {
+      const variables = Object.fromEntries(
+        Object.entries(values).map(([name, text]) => [`COROSYNC_NODE_${name}`, text]),
+      )
+      return parseStandaloneOptions(args, { variables, warn: warning => warnings.push(warning) })
+    }
+    const values = { ID: '2\r', NODES: 'a, b', SECRETS_DIR: 's', LISTEN: '127.0.0.1:0', VERBOSE: 'True', JOIN: '' }
+    assert.deepEqual(parse(values), parse({}, ...`--node-id 2 --nodes a,b --ver ${SECRETS}`.split(' ')))
+    assert.deepEqual(parse({ STATUS_NAMES: 'false', SERVICE_HOST: 'a', RING_PORT: 'udp://a:1' }), parse({}))
+    assert.deepEqual(parse({ QUOTA: '1G', QOUTA: '1G' }, '--quota=2G'), parse({}, '--quota=2G'))
+    assert.match(warnings.join('\n'), /^--quota overrides COROSYNC_NODE_QUOTA\nCOROSYNC_NODE_QOUTA is ignored.*$/)
+    assert.throws(() => parse({ QUOTA: 'much' }), /COROSYNC_NODE_QUOTA.* must be a size/)
+    assert.throws(() => parse({ VERBOSE: 'maybe' }), /COROSYNC_NODE_VERBOSE must be true or false/)
   })
 
   it('is private and durable on both engines, and keeps other nodes out of its directory', async t => {
