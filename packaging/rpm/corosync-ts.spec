@@ -4,7 +4,7 @@
 %bcond_with libraries
 
 %global program /usr/lib/%{name}
-%global units corosync.service corosync-notifyd.service corosync-services.service
+%global units corosync.service corosync-notifyd.service corosync-services.service corosync-node.service
 
 # The files are final: no stripping, no debug package, no rewritten interpreter lines.
 %global __os_install_post %{nil}

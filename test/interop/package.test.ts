@@ -93,7 +93,12 @@ describe('the Debian package', { skip: interopSkip() }, () => {
   })
 
   it('has units that systemd takes', async () => {
-    for (const unit of ['corosync.service', 'corosync-notifyd.service', 'corosync-services.service']) {
+    for (const unit of [
+      'corosync.service',
+      'corosync-notifyd.service',
+      'corosync-services.service',
+      'corosync-node.service',
+    ]) {
       const path = (await succeeds('dpkg', '-L', 'corosync-ts')).split('\n').find(line => line.endsWith(`/${unit}`))
       assert.equal(await succeeds('systemd-analyze', 'verify', '--man=no', path ?? unit), '')
     }
