@@ -20,6 +20,7 @@ import {
   withFate,
 } from '../core/errors.js'
 import type { Timer, Timers } from '../core/timers.js'
+import { RULE_LEVELS } from '../replication/consensus/feature-rules.js'
 import { CallQueue, type QueuedCall, type QueueTerms } from './call-queue.js'
 import type { OwnershipPeriods } from './ownership-periods.js'
 import { SendWindow } from './send-window.js'
@@ -85,6 +86,7 @@ interface HeartbeatReply {
   readonly session?: number
   readonly leaseMs?: number
   readonly nowMicros?: number
+  readonly level?: number
   readonly identity?: StateIdentity
 }
 
@@ -92,6 +94,8 @@ export class ServiceSession {
   readonly lease: SessionLease
   /** The requests for locks or jobs, as the last server that confirmed the session has reported them. */
   tickets = new ShortLivedMap<number, ClientTicket>()
+  /** The feature level at the last heartbeat. Servers of 0.2.0 do not report theirs. */
+  level: number = RULE_LEVELS.sessions
   readonly #options: ServiceSessionOptions
   readonly #listener: ServiceSessionListener
   readonly #calls = new CallQueue()
@@ -365,7 +369,9 @@ export class ServiceSession {
     return { call: 'session.resume', args: { service, session: session.id, epoch: ++session.epoch } }
   }
 
-  #confirmed(connection: Connection, { session, leaseMs, nowMicros, identity }: HeartbeatReply, sentAt: number): void {
+  #confirmed(connection: Connection, reply: HeartbeatReply, sentAt: number): void {
+    const { session, leaseMs, nowMicros, identity, level = RULE_LEVELS.sessions } = reply
+    this.level = level
     if (session !== undefined) {
       this.#session = { id: session, epoch: 0 }
       this.lease.opened(sentAt, leaseMs!)
@@ -428,6 +434,7 @@ export class ServiceSession {
   }
 
   #tickAfter(ms: number): void {
+    this.lease.expectTick(ms)
     this.#timer?.cancel()
     this.#timer = this.#options.timers.after(ms, () => this.#tick()).unref()
   }

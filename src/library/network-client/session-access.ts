@@ -1,6 +1,7 @@
 // Lets the services of locks, maps and queues run on a session, as they do on a replica or a coordination server.
 // In: reads and named writes. Out: calls on a remote store, of which each connection has its own.
 
+import { CsError } from '../../base/cs-errors.js'
 import type { CallClient } from '../call-protocol/client.js'
 import type { HeldLease, LeaseHolder } from '../coordination/common/lease.js'
 import { GRANTS_PAUSED } from '../coordination/common/session-protocol.js'
@@ -8,6 +9,7 @@ import type {
   OwnershipPeriod,
   StateListener,
   StoreAccess,
+  StoreRule,
   WriteArguments,
   WriteTable,
   WriteTerms,
@@ -15,11 +17,13 @@ import type {
 import type { StoreConnection } from '../coordination/server-connection/connection.js'
 import { ServerCaller } from '../coordination/server-connection/server-caller.js'
 import type { ClusterContext } from '../core/context.js'
+import { ClusterError, withFate } from '../core/errors.js'
 import type { Timers } from '../core/timers.js'
+import { hasRule } from '../replication/consensus/feature-rules.js'
 import { ServiceSession, type ServiceSessionOptions } from './service-session.js'
 
 /** That many jobs with the longest errors fit in one request. */
-const RELEASES_MAX = 128
+const RELEASES_MAX = 32
 
 export interface SessionAccessOptions<Store> extends ServiceSessionOptions {
   readonly context: ClusterContext
@@ -75,9 +79,12 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
   }
 
   get blockingReason(): string | undefined {
-    return (
-      this.session.blockingReason ?? (this.session.lease.isValid ? undefined : 'this process or its server has stalled')
-    )
+    const { blockingReason, lease } = this.session
+    return blockingReason ?? (lease.isValid ? undefined : (lease.stall ?? 'this process or its server has stalled'))
+  }
+
+  get stall(): string | undefined {
+    return this.session.lease.stall
   }
 
   connected(client: CallClient): void {
@@ -150,12 +157,15 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
     return this.session.lease.serviceTime()
   }
 
-  /** A server refuses a session below the feature level that has them. */
-  supports(): boolean {
-    return true
+  supports(rule: StoreRule): boolean {
+    return hasRule(this.session.level, rule)
   }
 
-  checkSupport(): void {}
+  checkSupport(rule: StoreRule, operation: string): void {
+    if (this.supports(rule)) return
+    const message = `${operation} is not available until the service '${this.#options.service}' is upgraded`
+    throw withFate(new ClusterError(CsError.NOT_SUPPORTED, `${message}; see corosync-services --versions`), 'no')
+  }
 
   createLease(holder: LeaseHolder): HeldLease {
     this.session.lease.holder = holder

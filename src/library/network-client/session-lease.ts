@@ -2,7 +2,7 @@
 // so that no delay in the network or a server makes a holder stop late. In: confirmations. Out: the lease's expiry.
 
 import type { HeldLease, LeaseHolder } from '../coordination/common/lease.js'
-import type { Timers } from '../core/timers.js'
+import { LOOP_STALL_MS, type Timers } from '../core/timers.js'
 
 /** By how much a server's clock may run faster than this one. */
 const DRIFT = 0.001
@@ -16,6 +16,8 @@ export class SessionLease implements HeldLease {
   readonly renew: () => Promise<void>
   readonly #timers: Timers
   #wasValid = false
+  #tickDueAt = Number.POSITIVE_INFINITY
+  #stall: { readonly ms: number; readonly endedAt: number } | undefined
   #reading: { readonly micros: number; readonly atMs: number } | undefined
 
   constructor(timers: Timers, lengthMs: number, renew: () => Promise<void>) {
@@ -69,7 +71,30 @@ export class SessionLease implements HeldLease {
     const { isValid } = this
     if (isValid === this.#wasValid) return
     this.#wasValid = isValid
+    this.#noteStall()
     this.holder?.changed(isValid)
+  }
+
+  /** The session's timer is due after this time. If it is late, this process is to blame for an expiry. */
+  expectTick(ms: number): void {
+    if (this.#wasValid) this.#noteStall()
+    this.#tickDueAt = this.#timers.now() + ms
+  }
+
+  #noteStall(): void {
+    const now = this.#timers.now()
+    const ms = Math.round(now - this.#tickDueAt)
+    if (ms > Math.max(LOOP_STALL_MS, this.lengthMs / 3) && !this.hasTimeLeft) this.#stall = { ms, endedAt: now }
+  }
+
+  /** The cause and the remedy, if a stall of this process has ended the lease a moment ago. */
+  get stall(): string | undefined {
+    const stall = this.#stall
+    if (stall === undefined || this.#timers.now() > stall.endedAt + this.lengthMs) return undefined
+    return (
+      `this process has stalled for at least ${stall.ms} ms, so it could not renew its lease. If synchronous code ` +
+      'blocks the event loop, set the option maxBlockedMs of connect to its longest run time'
+    )
   }
 
   /** An upper bound of the service time, in microseconds. */

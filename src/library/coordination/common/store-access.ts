@@ -8,8 +8,8 @@ import type { FeatureRule } from '../../replication/consensus/feature-rules.js'
 import type { HeldLease, LeaseHolder } from './lease.js'
 import type { CommandSource } from './service-backend.js'
 
-/** The rules that code above a store may ask for. All predate sessions, whose clients do not know the level. */
-type StoreRule = Extract<FeatureRule, 'serviceTime' | 'mapRevisions' | 'jobOptions'>
+/** The rules that code above a store may ask for. */
+export type StoreRule = Extract<FeatureRule, 'serviceTime' | 'mapRevisions' | 'jobOptions' | 'jobHistory'>
 
 export interface StateListener {
   /** A later state has replaced the current one, without a notification of each change. */
@@ -39,6 +39,8 @@ export interface ServiceView {
   readonly keepsOwnership: boolean
   /** Why no command is committed. Undefined while the service is active. */
   readonly blockingReason: string | undefined
+  /** The cause and the remedy, if this process has just been blocked beyond its lease. */
+  readonly stall?: string | undefined
   /** Why the replica in this process cannot write to its disk. */
   readonly diskError?: Error | undefined
   /** True if the feature level of the state has this rule. */

@@ -82,14 +82,19 @@ export class ClientFeed implements StateFollower {
     return !hasRule(this.#options.level, 'reportedLevel')
   }
 
+  #effect(): ReturnType<LegacyView['effect']> {
+    const { replica, level } = this.#options
+    return this.#legacy?.effect() ?? (replica.machine.legacy?.isUnknownAt?.(level) ? 'snapshot' : 'same')
+  }
+
   applied(owner: Owner, number: number, command: Uint8Array): void {
-    const { self, replica, level } = this.#options
+    const { self } = this.#options
     const isOwn = owner.nodeId === self.nodeId && owner.pid === self.pid
     if (this.#mustSkip() || this.#resendAfterViolation()) {
       if (isOwn) this.reply({ kind: 'failed', number, error: new ResultUnknownError('yes') })
       return
     }
-    const effect = this.#legacy?.effect() ?? (replica.machine.legacy?.isUnknownAt?.(level) ? 'snapshot' : 'same')
+    const effect = this.#effect()
     if (typeof effect !== 'string') this.#sendCommands(effect, isOwn ? number : 0)
     else {
       const substitute = isOwn ? this.#legacy?.substitute?.() : undefined
@@ -101,7 +106,7 @@ export class ClientFeed implements StateFollower {
 
   left(owners: readonly Owner[]): void {
     if (this.#mustSkip() || this.#resendAfterViolation()) return
-    const effect = this.#legacy?.effect() ?? 'same'
+    const effect = this.#effect()
     if (effect === 'same') this.#write({ kind: 'left', owners })
     else if (typeof effect === 'string') this.#sendState()
     else this.#sendCommands(effect, 0)

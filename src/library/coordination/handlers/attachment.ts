@@ -43,6 +43,7 @@ export class ServiceAttachment implements StateFollower {
   state: 'opening' | 'attached' | 'closed' = 'opening'
   readonly #send: (event: AttachmentEvent) => void
   readonly #tickets: TicketFeed
+  readonly #ownWrites = new Set<Promise<unknown>>()
   #status: AttachmentEvent<'status'> | undefined
   #timer: Timer | undefined
 
@@ -79,13 +80,17 @@ export class ServiceAttachment implements StateFollower {
   async #submit(command: CommandSource, isOwner: boolean): Promise<unknown> {
     const { clients, timers } = this.replica
     if (clients.replica === undefined) throw new ClosedError('the service')
+    const write = clients.replica.submit(command, undefined, isOwner ? this.self.pid : undefined)
+    if (isOwner) this.#ownWrites.add(write)
     try {
-      return await clients.replica.submit(command, undefined, isOwner ? this.self.pid : undefined)
+      return await write
     } catch (error) {
       if (!(error instanceof GrantsPausedError)) throw error
       // The client repeats the request at once.
       await grantsResumed(error, timers)
       throw new CommandOutdatedError()
+    } finally {
+      this.#ownWrites.delete(write)
     }
   }
 
@@ -146,7 +151,21 @@ export class ServiceAttachment implements StateFollower {
 
   close(): void {
     this.#timer?.cancel()
-    if (this.state === 'attached') this.replica.clients.remove(this, this.self.pid)
+    if (this.state === 'attached') this.#release()
     this.state = 'closed'
+  }
+
+  /** The departure of the owner would cost each of its jobs an attempt, so those that were never sent go back first. */
+  async #release(): Promise<void> {
+    const { replica, self } = this
+    const { clients } = replica
+    const backend = clients.replica
+    if (backend?.driver.isClosed === false && this.#tickets.returnsUnsent) {
+      clients.owners.set(self.pid, undefined)
+      if (this.#ownWrites.size > 0) await Promise.allSettled(this.#ownWrites)
+      const command = !backend.driver.isClosed && replica.machine.commandAtDisconnect(self, this.#tickets.unsent())
+      if (command) backend.relayFor(self.pid, 0, command).catch(() => {})
+    }
+    clients.remove(this, self.pid)
   }
 }

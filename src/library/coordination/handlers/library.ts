@@ -26,6 +26,7 @@ import { checkedLeaderValue } from '../locks/leader-value.js'
 import { locksOf } from '../locks/replica.js'
 import { LOCK_WRITES } from '../locks/writes.js'
 import { mapsOf } from '../maps/replica.js'
+import { ERROR_DETAILS_LENGTH_MAX } from '../queues/error-details.js'
 import { JOB_ERROR_LENGTH_MAX } from '../queues/options.js'
 import { DELIVERY_OUTCOMES } from '../queues/records.js'
 import { queuesOf } from '../queues/replica.js'
@@ -69,14 +70,19 @@ function checkLeaderValue(name: string, value: unknown): void {
 
 function checkDeliveryEnd(name: string, value: unknown): void {
   checkObject(name, value)
-  const { number, outcome, error, delayMs, ...unknown } = value as CallMessage
+  const { number, outcome, error, details, delayMs, ...unknown } = value as CallMessage
   checkOptions(unknown, {}, name, STRICT)
   checkRequestNumber(`${name}.number`, number)
   checkWord(`${name}.outcome`, outcome, DELIVERY_OUTCOMES)
   if (delayMs !== undefined) checkWhole(`${name}.delayMs`, delayMs, 0, DURATION_MAX_MS)
-  if (error === undefined) return
-  checkText(`${name}.error`, error)
-  checkWhole(`the length of ${name}.error`, error.length, 0, JOB_ERROR_LENGTH_MAX)
+  checkErrorText(`${name}.error`, error, JOB_ERROR_LENGTH_MAX)
+  checkErrorText(`${name}.details`, details, ERROR_DETAILS_LENGTH_MAX)
+}
+
+function checkErrorText(name: string, text: unknown, lengthMax: number): void {
+  if (text === undefined) return
+  checkText(name, text)
+  checkWhole(`the length of ${name}`, text.length, 0, lengthMax)
 }
 
 export const LIBRARY_CALLS: CallTable = {

@@ -8,6 +8,7 @@ import { checkName } from '../../core/validation/values.js'
 import { checkTime } from '../../core/validation/wait-options.js'
 import type { CommandSink } from '../common/store-access.js'
 import { withMark } from '../lifecycle/mark-writes.js'
+import { ERROR_DETAILS_LENGTH_MAX, truncatedText } from '../queues/error-details.js'
 import {
   checkedPutOptions,
   checkJobId,
@@ -19,6 +20,7 @@ import {
   failureOf,
   PUT_CHECKS,
   type PutOptions,
+  postponementOf,
   selectedIds,
   type TakeOptions,
 } from '../queues/options.js'
@@ -121,15 +123,27 @@ export const QUEUE_CALLS: CallTable = {
     required: HANDLE_CHECKS,
     run: ({ handle }, { session }) => endJob(session, handle, (jobs, claim) => jobs.acknowledge(claim)),
   }),
-  ...defineCall<HandleArguments & FailOptions & { readonly error?: string }>('job.fail', {
+  ...defineCall<HandleArguments & FailOptions & { readonly error?: string; readonly details?: string }>('job.fail', {
     required: HANDLE_CHECKS,
-    optional: { ...FAIL_CHECKS, error: checkText },
-    run({ handle, error, ...options }, { session }) {
+    optional: { ...FAIL_CHECKS, error: checkText, details: checkText },
+    run({ handle, error, details, ...options }, { session }) {
       // A call that is refused leaves the handle open.
-      const failure = failureOf(error, options, STRICT)
+      const failure = {
+        ...failureOf(error, options, STRICT),
+        details: details && truncatedText(details, ERROR_DETAILS_LENGTH_MAX),
+      }
       if (session.get(handle, ServedJob).claim.state === 'held')
         queuesOf(session.cluster).replica.checkSupport('jobOptions', 'job.fail')
       return endJob(session, handle, (jobs, claim) => jobs.end(claim, failure))
+    },
+  }),
+  ...defineCall<HandleArguments & { readonly delayMs?: number }>('job.postpone', {
+    required: HANDLE_CHECKS,
+    optional: { delayMs: FAIL_CHECKS.delayMs },
+    run({ handle, delayMs }, { session }) {
+      if (session.get(handle, ServedJob).claim.state === 'held')
+        queuesOf(session.cluster).replica.checkSupport('jobHistory', 'job.postpone')
+      return endJob(session, handle, (jobs, claim) => jobs.end(claim, postponementOf(delayMs)))
     },
   }),
   ...defineCall<HandleArguments>('job.putBack', {

@@ -1,5 +1,5 @@
 // One connection's hold on a session of one service (spec: sessions). In: the calls of sessions.ts, and writes. Out:
-// session commands, and the session's tickets. When the connection closes, the session and all that it owns remain.
+// session commands, and the session's tickets. When the connection closes, the session and all that it holds remain.
 
 import { randomInt } from 'node:crypto'
 import { CsError } from '../../../base/cs-errors.js'
@@ -29,6 +29,7 @@ import { type SessionMember, SessionService } from './session-service.js'
 import { TicketFeed } from './ticket-feed.js'
 
 const ID_LIMIT = 2 ** 48
+const DISCONNECT_RETRY_MS = 500
 
 const served = new WeakMap<CallSession, Map<AnyServiceReplica, ServedSession>>()
 
@@ -46,6 +47,7 @@ export class ServedSession implements SessionMember {
   #tickets: TicketFeed | undefined
   /** Set after a write whose fate only a `resume` can tell. Later writes must not overtake it. */
   #interruption: Error | undefined
+  #pendingWrites = 0
   #isOpening = false
   #isClosed = false
 
@@ -141,6 +143,7 @@ export class ServedSession implements SessionMember {
     const write = { id: connection.id, epoch: connection.epoch, sequence, acknowledged }
     const window = backend.sessions.advisedWindow
     if (window !== undefined) this.#notify({ event: 'overloaded', service: this.#name, window })
+    this.#pendingWrites++
     try {
       // Before the checks of the quota, which would report an applied write as refused.
       return backend.sessions.storedResult(write) ?? (await backend.writeInSession(write, command))
@@ -161,6 +164,9 @@ export class ServedSession implements SessionMember {
       const error = withFate(new ConnectionLostError(quorumFailureOf(cause) ?? (cause as Error).message), 'unknown')
       if (connection === this.#connection) this.#interruption = error
       throw error
+    } finally {
+      // A request that was in flight at the close may have been queued or granted since.
+      if (--this.#pendingWrites === 0 && this.#isClosed) this.#reportDisconnect()
     }
   }
 
@@ -183,7 +189,6 @@ export class ServedSession implements SessionMember {
     const turn = command.kind === 'resume' && service.resumeTurn()
     if (turn) await turn
     const owner = (await service.backend.submitForSessions(command)) as Owner
-    if (this.#isClosed) throw new ClosedError('the connection')
     const connection = { id: command.id, epoch }
     const isCurrent = (): boolean => {
       const session = service.backend.sessions.of(owner)
@@ -201,7 +206,9 @@ export class ServedSession implements SessionMember {
     })
     replica.clients.sessions.set(owner.pid, this.#tickets.changed)
     this.#tickets.reportAll()
-    return service
+    if (!this.#isClosed) return service
+    this.close()
+    throw new ClosedError('the connection')
   }
 
   replaced(): void {
@@ -231,5 +238,19 @@ export class ServedSession implements SessionMember {
     this.#isClosed = true
     this.#service?.members.delete(this)
     this.#unfollow()
+    // rule: closed-connection-gets-no-job
+    this.#reportDisconnect()
+  }
+
+  #reportDisconnect(): void {
+    const unsent = this.#hasSession ? this.#tickets!.unsent() : []
+    if (unsent.length === 0) return
+    const command = { kind: 'disconnect', ...this.#connection!, unsent } as const
+    const submit = (): void => {
+      if (!this.#hasSession) return
+      const retry = (): unknown => this.replica.timers.after(DISCONNECT_RETRY_MS, submit).unref()
+      this.#service!.backend.submitForSessions(command).catch(retry)
+    }
+    submit()
   }
 }

@@ -41,6 +41,7 @@ async function timed({ client, replica }: ServedSession, work: Promise<unknown>,
   const now = replica.now()
   return {
     nowMicros: now && Math.ceil(now - (timers.now() - start) * 1000),
+    level: replica.level,
     identity: hasIdentity ? replica.identity : undefined,
   }
 }

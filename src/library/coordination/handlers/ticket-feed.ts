@@ -32,6 +32,21 @@ export class TicketFeed {
     this.report()
   }
 
+  /** True if the service takes back the requests of a client whose connection has closed. */
+  get returnsUnsent(): boolean {
+    return this.#replica.machine.commandAtDisconnect !== undefined && this.#replica.supports('disconnectedWorkers')
+  }
+
+  /** The tickets whose job this feed has never reported. It is final only once the connection has closed. */
+  unsent(): readonly number[] {
+    const tickets: readonly ClientTicket[] = this.returnsUnsent ? this.#replica.machine.ticketsOf(this.owner) : []
+    return tickets.flatMap(({ number }) => {
+      // rule: sent-job-keeps-attempt
+      const isUnsent = this.#known.get(number) === undefined
+      return isUnsent ? number : []
+    })
+  }
+
   report(): void {
     if (this.#unreported.size === 0) return
     const removed: number[] = []

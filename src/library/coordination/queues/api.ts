@@ -26,6 +26,8 @@ import { type JobHandler, QueueWorker, type WorkOptions } from './worker.js'
 export interface DeadLetter<Value> extends DeadLetterInfo {
   /** Undefined if the job is not JSON. A queue that is opened with `{ bytes: true }` lists its bytes. */
   readonly value: Value | undefined
+  /** The messages and codes of the last error and its causes, and the first stack frames, in several lines. */
+  readonly lastErrorDetails?: string
 }
 
 export class JobQueue<Value> {

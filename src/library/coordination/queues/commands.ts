@@ -19,7 +19,7 @@ import {
   variantOf,
 } from '../../codecs/codecs.js'
 import { EXPIRED_TICKETS, ONE_TICKET, RELEASED_TICKETS, type TimedTicket } from '../state/tickets.js'
-import { DELIVERY_OUTCOMES, type Deduplication, type DeliveryEnd, type RetryPolicy } from './records.js'
+import { DELIVERY_OUTCOMES, type Deduplication, type DeliveryEnd, FIRST_OUTCOMES, type RetryPolicy } from './records.js'
 
 export interface TakeRequest {
   readonly number: number
@@ -50,7 +50,16 @@ const ADD = recordOf({
 })
 export type AddJobRequest = Decoded<typeof ADD>
 
-const END = recordOf({ number: U53, outcome: enumOf(DELIVERY_OUTCOMES), error: optional(TEXT), delayMs: optional(U53) })
+export type NumberedEnd = DeliveryEnd & { readonly number: number }
+
+const END_FIELDS = {
+  number: U53,
+  outcome: enumOf<DeliveryEnd['outcome']>(FIRST_OUTCOMES),
+  error: optional(TEXT),
+  delayMs: optional(U53),
+}
+const END = recordOf(END_FIELDS)
+const DETAILED_END = recordOf({ ...END_FIELDS, outcome: enumOf(DELIVERY_OUTCOMES), details: optional(TEXT) })
 /** Command body: a selection of dead letters. Without `ids`, it selects all dead letters of the queue. */
 const DEAD_LETTERS = recordOf({ clock: U53, queue: TEXT, ids: optional(listOf(U53)) })
 
@@ -76,8 +85,15 @@ const TIMED_COMMANDS = {
 } as const
 /** The commands of feature level 4. */
 export const TIMED_QUEUE_COMMAND = variantOf(TIMED_COMMANDS, unknownCommand)
+const REMOVING_COMMANDS = {
+  ...TIMED_COMMANDS,
+  forget: [13, recordOf({ queue: TEXT })],
+  cancel: [14, recordOf({ queue: TEXT, id: U53 })],
+} as const
+/** The commands of feature level 5. */
+export const REMOVING_QUEUE_COMMAND = variantOf(REMOVING_COMMANDS, unknownCommand)
 export const QUEUE_COMMAND = variantOf(
-  { ...TIMED_COMMANDS, forget: [13, recordOf({ queue: TEXT })], cancel: [14, recordOf({ queue: TEXT, id: U53 })] },
+  { ...REMOVING_COMMANDS, detailedEnd: [15, recordOf({ clock: U53, ends: listOf(DETAILED_END) })] },
   unknownCommand,
 )
 export type JobCommand = Decoded<typeof QUEUE_COMMAND>
@@ -122,19 +138,20 @@ export function addJobCommand(request: AddJobRequest): Uint8Array {
   return encodeWith(QUEUE_COMMAND, { kind: 'add', ...request })
 }
 
-/** Like `returnCommand`, with the outcome of each delivery. */
-export function endDeliveriesCommand(
-  ends: readonly (DeliveryEnd & { readonly number: number })[],
-  clock: number,
-): Uint8Array {
-  return encodeWith(QUEUE_COMMAND, { kind: 'end', clock, ends })
+/** Like `returnCommand`, with the outcome of each delivery. Details and `postponed` need feature level 6. */
+export function endDeliveriesCommand(ends: readonly NumberedEnd[], clock: number): Uint8Array {
+  if (ends.every(({ outcome, details }) => outcome !== 'postponed' && details === undefined))
+    return encodeWith(QUEUE_COMMAND, { kind: 'end', clock, ends })
+  const detailed = ends.map(end => ({ ...end, details: end.details }))
+  return encodeWith(QUEUE_COMMAND, { kind: 'detailedEnd', clock, ends: detailed })
 }
 
 /** The same command without the error texts of failed attempts. */
 export function withoutErrorTexts(bytes: Uint8Array): Uint8Array {
   const command = tryDecodeWith(QUEUE_COMMAND, bytes)
-  if (command?.kind !== 'end') return bytes
-  return encodeWith(QUEUE_COMMAND, { ...command, ends: command.ends.map(end => ({ ...end, error: undefined })) })
+  if (command?.kind !== 'end' && command?.kind !== 'detailedEnd') return bytes
+  const ends = command.ends.map(end => ({ ...end, error: undefined, details: undefined }))
+  return endDeliveriesCommand(ends, command.clock)
 }
 
 /** Sent by any replica. Delivers the delayed jobs that are due, and forgets expired deduplication ids. */

@@ -11,6 +11,7 @@ import {
   type JobCounts,
   type JobState,
   type JobTicket,
+  MICROS_PER_MS,
   type QueuedJob,
   type RememberedId,
   timeAfter,
@@ -100,6 +101,19 @@ export class QueueContent {
     const due = this.#backingOff.countUntil(time) + this.#scheduled.countUntil(time)
     const { pendingCount, delayedCount, taken, dead } = this
     return { pending: pendingCount + due, delayed: delayedCount - due, taken: taken.size, dead: dead.size }
+  }
+
+  /**
+   * The longest wait among the pending jobs that are next in line, or 0. It counts from the `put`, or from the end of
+   * the last delay. Before feature level 6, only the id tells when a job was put, as a time of day in microseconds.
+   */
+  oldestWaitMs(time: number, timeOfDay: number): number {
+    const waits = [this.returned.peek(this.dueUntil), this.fresh.first?.id].map(id => {
+      if (id === undefined) return 0
+      const { at } = this.#records.peek(id, this.name)!
+      return at === 0 ? timeOfDay - id : time - at
+    })
+    return Math.floor(Math.max(0, time - this.#dueAt, ...waits) / MICROS_PER_MS)
   }
 
   /** A job of this queue, and its state at `time`. It is valid until the state changes. */

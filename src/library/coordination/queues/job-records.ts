@@ -12,7 +12,7 @@ import type { QueuedJob } from './records.js'
 
 const KEY = new FieldPacker()
 const VALUE = new FieldPacker()
-const Has = { RETRY: 1, DEDUPLICATION: 2, ERROR: 4 } as const
+const Has = { RETRY: 1, DEDUPLICATION: 2, ERROR: 4, DETAILS: 8, LOSSES: 16 } as const
 
 /** The records and heap objects at one moment. */
 export interface JobsView {
@@ -40,14 +40,20 @@ export class JobRecords {
     this.#background = background
   }
 
-  put({ id, value, grants, unseen, at, retry, deduplication, lastError }: QueuedJob): void {
+  put({ id, value, grants, unseen, losses, at, retry, deduplication, lastError, lastErrorDetails }: QueuedJob): void {
     const flags =
-      (retry ? Has.RETRY : 0) | (deduplication ? Has.DEDUPLICATION : 0) | (lastError === undefined ? 0 : Has.ERROR)
+      (retry ? Has.RETRY : 0) |
+      (deduplication ? Has.DEDUPLICATION : 0) |
+      (lastError === undefined ? 0 : Has.ERROR) |
+      (lastErrorDetails === undefined ? 0 : Has.DETAILS) |
+      (losses > 0 ? Has.LOSSES : 0)
     VALUE.reset().uint(flags).uint(grants).uint(unseen).uint(at)
     if (retry)
       for (const setting of [retry.maxAttempts, retry.backoffMs, retry.maxBackoffMs]) VALUE.uint((setting ?? -1) + 1)
     if (deduplication) VALUE.text(deduplication.id).uint(deduplication.windowMs)
     if (lastError !== undefined) VALUE.text(lastError)
+    if (lastErrorDetails !== undefined) VALUE.text(lastErrorDetails)
+    if (losses > 0) VALUE.uint(losses)
     this.#jobs.set(keyOf(id), VALUE.finish(), value)
   }
 
@@ -137,7 +143,21 @@ function unpackJob(id: number, queue: string, record: Uint8Array | undefined): Q
       : undefined
   const deduplication = flags & Has.DEDUPLICATION ? { id: fields.text(), windowMs: fields.uint() } : undefined
   const lastError = flags & Has.ERROR ? fields.text() : undefined
-  return { id, queue, value: fields.rest(), grants, unseen, retry, deduplication, lastError, at }
+  const lastErrorDetails = flags & Has.DETAILS ? fields.text() : undefined
+  const losses = flags & Has.LOSSES ? fields.uint() : 0
+  return {
+    id,
+    queue,
+    value: fields.rest(),
+    grants,
+    unseen,
+    losses,
+    retry,
+    deduplication,
+    lastError,
+    lastErrorDetails,
+    at,
+  }
 }
 
 function settingOf(fields: FieldUnpacker): number | undefined {

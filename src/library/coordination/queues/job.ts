@@ -5,7 +5,7 @@
 import { abortableWait } from '../../core/abortable.js'
 import { type CallOptions, signalIn, trailingSignal } from '../../core/validation/call-options.js'
 import { Holder } from './holder.js'
-import { type FailOptions, failureOf } from './options.js'
+import { type FailOptions, failureOf, postponementOf } from './options.js'
 import { attemptsOf, type DeliveryEnd, deliveryEnd, PUT_BACK } from './records.js'
 import type { JobClaim, Jobs } from './service.js'
 
@@ -15,7 +15,7 @@ export class Job<Value> extends Holder {
   /** The job's id. Ids increase with every job. */
   readonly id: number
   readonly value: Value
-  /** The number of deliveries so far, including this one. */
+  /** The number of deliveries so far, including this one, but none that was postponed. */
   readonly attempts: number
   /** Why the previous attempt failed. */
   readonly lastError: string | undefined
@@ -73,6 +73,14 @@ export class Job<Value> extends Holder {
       'For a delay, use fail(error, { delayMs }).',
     )
     await this.#end(PUT_BACK, signal)
+  }
+
+  /**
+   * Returns the job to the queue for `delayMs`, without using an attempt. Call it only if the job is safe to run again.
+   * Does nothing if the job is already done or lost.
+   */
+  async postpone(delayMs?: number, options?: CallOptions): Promise<void> {
+    await this.#end(postponementOf(delayMs), signalIn(options, 'job.postpone', this.#jobs.context))
   }
 
   #end(end: DeliveryEnd, signal: AbortSignal | undefined): Promise<void> {

@@ -17,8 +17,12 @@ const OPTION_FIELDS = {
 export const UNTIMED_JOB = recordOf(JOB_FIELDS)
 /** The fields that version 2 adds to a job. */
 export const JOB_OPTIONS = recordOf(OPTION_FIELDS)
-export const SAVED_JOB = recordOf({ ...JOB_FIELDS, ...OPTION_FIELDS })
-/** An optional job follows and, in version 2, `expiresAt`. */
+const HISTORY_FIELDS = { losses: U32, lastErrorDetails: optional(TEXT) }
+/** The fields that version 3 adds. */
+export const JOB_HISTORY = recordOf(HISTORY_FIELDS)
+export const TIMED_JOB = recordOf({ ...JOB_FIELDS, ...OPTION_FIELDS })
+export const SAVED_JOB = recordOf({ ...JOB_FIELDS, ...OPTION_FIELDS, ...HISTORY_FIELDS })
+/** An optional job follows and, from version 2 on, `expiresAt`. */
 export const TICKET_HEAD = recordOf({ ...TIMED_TICKET_FIELDS, queue: TEXT })
 export const REMEMBERED_ID = recordOf({ queue: TEXT, id: TEXT, jobId: U53, until: U53 })
 
@@ -28,22 +32,26 @@ export class QueueSizes {
   bytes = 0
   /** The size in a snapshot of version 2. */
   snapshotBytes = 0
+  /** What the details of errors add to it in version 3. */
+  detailsBytes = 0
 
-  add({ jobs, bytes, snapshotBytes }: QueueSizes, sign: 1 | -1): void {
+  add({ jobs, bytes, snapshotBytes, detailsBytes }: QueueSizes, sign: 1 | -1): void {
     this.jobs += sign * jobs
     this.bytes += sign * bytes
     this.snapshotBytes += sign * snapshotBytes
+    this.detailsBytes += sign * detailsBytes
   }
 
   addJob(job: QueuedJob, sign: 1 | -1): void {
-    const { queue, value, retry, deduplication, lastError } = job
-    let bytes = SAVED_JOB.minBytes + utf8Length(queue) + value.length
+    const { queue, value, retry, deduplication, lastError, lastErrorDetails } = job
+    let bytes = TIMED_JOB.minBytes + utf8Length(queue) + value.length
     if (retry !== undefined) bytes += RETRY_POLICY.minBytes
     if (retry?.maxAttempts !== undefined) bytes += U32.minBytes
     if (retry?.backoffMs !== undefined) bytes += U53.minBytes
     if (retry?.maxBackoffMs !== undefined) bytes += U53.minBytes
     if (deduplication !== undefined) bytes += DEDUPLICATION.minBytes + utf8Length(deduplication.id)
     if (lastError !== undefined) bytes += TEXT.minBytes + utf8Length(lastError)
+    if (lastErrorDetails !== undefined) this.detailsBytes += sign * (TEXT.minBytes + utf8Length(lastErrorDetails))
     this.jobs += sign
     this.bytes += sign * jobBytes(job)
     this.snapshotBytes += sign * bytes

@@ -69,7 +69,13 @@ export class LocalQueueStore implements QueueStore {
       const { job, state } = found
       const info = state === 'delayed' || state === 'dead' ? describerAt(time)[state](job) : infoOf(job)
       const { lastError, value } = job
-      return { ...info, state, value: new Uint8Array(value), ...(lastError !== undefined && { lastError }) }
+      return {
+        ...info,
+        state,
+        value: new Uint8Array(value),
+        ...(lastError !== undefined && { lastError }),
+        ...detailsOf(job),
+      }
     })
   }
 
@@ -87,7 +93,7 @@ export class LocalQueueStore implements QueueStore {
       const dead = await runInSteps(timers, table.listings.deadLetters(queue, after, limit))
       return runInSteps(
         timers,
-        collect(dead, job => Object.assign(deadLetterInfoOf(job, time), { value: job.value })),
+        collect(dead, job => Object.assign(deadLetterInfoOf(job, time), { value: job.value }, detailsOf(job))),
       )
     })
   }
@@ -123,6 +129,10 @@ function describerAt(time: ServiceClockReading, sessions?: SessionTable): InfoDe
 
 function infoOf(job: QueuedJob): JobInfo {
   return { id: job.id, attempts: attemptsOf(job) }
+}
+
+function detailsOf({ lastErrorDetails }: QueuedJob): Pick<StoredDeadLetter, 'lastErrorDetails'> {
+  return lastErrorDetails === undefined ? {} : { lastErrorDetails }
 }
 
 function deadLetterInfoOf(job: QueuedJob, { offset }: ServiceClockReading): DeadLetterInfo {

@@ -9,6 +9,7 @@ import { checkOptions } from '../../core/validation/options.js'
 import { checkName } from '../../core/validation/values.js'
 import { checkTime, DURATION_MAX_MS, WAIT_CHECKS, type WaitOptions } from '../../core/validation/wait-options.js'
 import type { AddJobRequest } from './commands.js'
+import { errorDetailsOf, truncatedText } from './error-details.js'
 import { type DeliveryEnd, deliveryEnd } from './records.js'
 
 /** A longer error is truncated, because every replica stores it with the job. */
@@ -23,6 +24,7 @@ export interface PutOptions {
   /**
    * The delay before the second attempt; it doubles with each further one. Without this option, it is 1 s after `fail`,
    * and there is none after a timeout. After a crash it is 10 s, or none for a job without any retry option.
+   * A job that is lost repeatedly always backs off.
    */
   readonly backoffMs?: number
   /** The longest backoff. The default is one hour, or `backoffMs` if that is longer. */
@@ -113,7 +115,13 @@ export function failureOf(error: unknown, given: FailOptions | undefined, strict
   if (options.retry === false && delayMs !== undefined) {
     throw wrongArgument('delayMs', 'absent if retry is false', delayMs)
   }
-  return deliveryEnd(options.retry === false ? 'rejected' : 'failed', jobErrorText(error), delayMs)
+  const outcome = options.retry === false ? 'rejected' : 'failed'
+  return { outcome, error: jobErrorText(error), details: errorDetailsOf(error), delayMs }
+}
+
+export function postponementOf(delayMs = 0): DeliveryEnd {
+  checkDelay('delayMs', delayMs)
+  return deliveryEnd('postponed', undefined, wholeMs(delayMs))
 }
 
 /** A thrown object with a message is an error, even if it has a field `retry`. */
@@ -124,8 +132,7 @@ function looksLikeFailOptions(error: unknown): boolean {
 
 export function jobErrorText(error: unknown = 'the worker gave no reason'): string {
   const text = error instanceof Error || typeof error === 'string' ? String(error) : inspect(error)
-  // The cut may split a surrogate pair.
-  return text.slice(0, JOB_ERROR_LENGTH_MAX).replace(/\p{Surrogate}/gu, '\ufffd')
+  return truncatedText(text, JOB_ERROR_LENGTH_MAX)
 }
 
 /** Returns a copy of the selected job ids, or 'all'. */

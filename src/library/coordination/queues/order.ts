@@ -105,11 +105,22 @@ export class JobOrder {
 
   /** Removes the first row whose value is at most `maxValue`, and returns its id. */
   shift(maxValue = Number.POSITIVE_INFINITY): number | undefined {
+    const found = this.#firstUpTo(maxValue)
+    return found && this.#remove(found.index, found.at)
+  }
+
+  /** The id that `shift` would return. */
+  peek(maxValue: number): number | undefined {
+    const found = this.#firstUpTo(maxValue)
+    return found && rowAt(this.#chunks[found.index]!.cells, found.at).id
+  }
+
+  #firstUpTo(maxValue: number): { index: number; at: number } | undefined {
     for (let index = 0; index < this.#chunks.length; index++) {
       const chunk = this.#chunks[index]!
       if (chunk.min > maxValue) continue
       const { cells } = chunk
-      for (let at = 0; at < cells.length; at += WIDTH) if (cells[at + 2]! <= maxValue) return this.#remove(index, at)
+      for (let at = 0; at < cells.length; at += WIDTH) if (cells[at + 2]! <= maxValue) return { index, at }
       chunk.min = chunkOf(cells).min
     }
     return undefined

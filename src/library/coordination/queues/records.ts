@@ -38,12 +38,15 @@ export interface QueuedJob {
   value: Uint8Array
   /** The number of grants so far. See `attemptsOf`. */
   grants: number
-  /** Grants that never reached the application, because `take` was cancelled. */
+  /** Grants that never reached the application, or that it has postponed. */
   unseen: number
+  /** The attempts that ended because a lease or a time to live did. */
+  losses: number
   readonly retry: RetryPolicy | undefined
   readonly deduplication: Deduplication | undefined
   lastError: string | undefined
-  /** When a delayed job is due, or when a dead letter failed. */
+  lastErrorDetails: string | undefined
+  /** When a delayed job is due, or when a dead letter failed. Before that, the time of its `put`, or 0. */
   at: number
 }
 
@@ -72,13 +75,15 @@ export interface RememberedId {
  * How a delivery ended without an acknowledgement. `unseen`: the application never got the job. `returned`: the worker
  * called `putBack`. `abandoned`: the worker timed out or lost the job. `failed`: the worker called `fail`. `rejected`:
  * the job must not be retried. `crashed`: the worker is gone, or left its loop or block, as after an uncaught
- * exception.
+ * exception. `postponed`: the worker has handed the job back unprocessed.
  */
-export const DELIVERY_OUTCOMES = ['unseen', 'returned', 'abandoned', 'failed', 'rejected', 'crashed'] as const
+export const FIRST_OUTCOMES = ['unseen', 'returned', 'abandoned', 'failed', 'rejected', 'crashed'] as const
+export const DELIVERY_OUTCOMES = [...FIRST_OUTCOMES, 'postponed'] as const
 
 export interface DeliveryEnd {
   readonly outcome: (typeof DELIVERY_OUTCOMES)[number]
   readonly error: string | undefined
+  readonly details?: string | undefined
   /** The delay before the next attempt. If set, it overrides the backoff. */
   readonly delayMs: number | undefined
 }
@@ -97,13 +102,26 @@ export function newJob(
   retry?: RetryPolicy,
   deduplication?: Deduplication,
 ): QueuedJob {
-  return { id, queue, value, grants: 0, unseen: 0, retry, deduplication, lastError: undefined, at: 0 }
+  return {
+    id,
+    queue,
+    value,
+    grants: 0,
+    unseen: 0,
+    losses: 0,
+    retry,
+    deduplication,
+    lastError: undefined,
+    lastErrorDetails: undefined,
+    at: 0,
+  }
 }
 
 /** Resets the attempts. The record of a requeued dead letter still has its earlier ones. */
 export function asFresh(job: QueuedJob): QueuedJob {
   job.grants = 0
   job.unseen = 0
+  job.losses = 0
   return job
 }
 
@@ -117,16 +135,38 @@ export function attemptsOf({ grants, unseen }: QueuedJob): number {
   return grants - unseen
 }
 
+/**
+ * The one rule for attempts. A grant is an attempt, unless the client or server that had to pass it on reports that it
+ * has not, or its holder postpones it. Silence proves nothing, so no timeout or departure returns an attempt.
+ */
+export function returnsAttempt({ outcome }: DeliveryEnd): boolean {
+  // rule: attempt-returns-on-evidence
+  return outcome === 'unseen' || outcome === 'postponed'
+}
+
 /** How long the job waits for its next attempt. Undefined if it has none, and becomes a dead letter. */
 export function retryDelayMs(job: QueuedJob, { outcome, delayMs }: DeliveryEnd): number | undefined {
   const attempts = attemptsOf(job)
   // rule: last-attempt-ends-job
   if (outcome === 'rejected' || attempts >= (job.retry?.maxAttempts ?? Number.POSITIVE_INFINITY)) return undefined
   if (outcome === 'unseen' || outcome === 'returned') return 0
-  if (delayMs !== undefined) return delayMs
-  const firstMs = job.retry?.backoffMs ?? defaultBackoffMs(job, outcome)
-  const maxMs = job.retry?.maxBackoffMs ?? Math.max(firstMs, DEFAULT_MAX_BACKOFF_MS)
-  return Math.min(firstMs * 2 ** Math.min(attempts - 1, DOUBLINGS_MAX), maxMs)
+  if (delayMs !== undefined || outcome === 'postponed') return delayMs ?? 0
+  return backoffMs(job, job.retry?.backoffMs ?? defaultBackoffMs(job, outcome), attempts - 1)
+}
+
+/**
+ * The least delay after a loss. The first may be an accident. After that the job is the likely cause, and must let
+ * others pass. A worker that has departed may still be busy with it, and needs longer to ask for the next.
+ */
+export function lossDelayMs(job: QueuedJob, { outcome }: DeliveryEnd): number {
+  // rule: repeated-loss-backs-off
+  if (job.losses < 2) return 0
+  return backoffMs(job, outcome === 'crashed' ? CRASH_BACKOFF_MS : DEFAULT_BACKOFF_MS, job.losses - 2)
+}
+
+function backoffMs({ retry }: QueuedJob, firstMs: number, doublings: number): number {
+  const maxMs = retry?.maxBackoffMs ?? Math.max(firstMs, DEFAULT_MAX_BACKOFF_MS)
+  return Math.min(firstMs * 2 ** Math.min(doublings, DOUBLINGS_MAX), maxMs)
 }
 
 function defaultBackoffMs({ retry }: QueuedJob, outcome: DeliveryEnd['outcome']): number {
@@ -136,9 +176,13 @@ function defaultBackoffMs({ retry }: QueuedJob, outcome: DeliveryEnd['outcome'])
 
 /** The stored size of a job. It includes the deduplication id, so that finishing a job never makes the state grow. */
 export function jobBytes(job: Pick<QueuedJob, 'queue' | 'value'> & Partial<QueuedJob>): number {
-  const { queue, value, deduplication, lastError = '' } = job
+  const { queue, value, deduplication } = job
   const idBytes = deduplication === undefined ? 0 : rememberedIdBytes(queue, deduplication.id)
-  return ITEM_BYTES + utf8Length(queue) + value.length + utf8Length(lastError) + idBytes
+  return ITEM_BYTES + utf8Length(queue) + value.length + errorBytes(job) + idBytes
+}
+
+export function errorBytes({ lastError = '', lastErrorDetails = '' }: Partial<QueuedJob>): number {
+  return utf8Length(lastError) + utf8Length(lastErrorDetails)
 }
 
 export function rememberedIdBytes(queue: string, id: string): number {

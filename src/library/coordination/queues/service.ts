@@ -51,6 +51,7 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
   readonly #deliveries = new Map<number, Delivery>()
   /** Claims for which the application has called `done`. */
   readonly #acknowledged = new WeakSet<JobClaim>()
+  readonly #postponed = new WeakSet<JobClaim>()
   readonly #setAside: JobClaim[] = []
   #setAsideTimer: Timer | undefined
   #warnedAt = Number.NEGATIVE_INFINITY
@@ -137,8 +138,9 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
       this.access.write('queue.acknowledge', { number: claim.number }, signal && { signal }),
     )
     this.#deliveries.delete(claim.number)
-    if (state === 'gone')
-      throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before it was acknowledged`)
+    if (state !== 'gone') return
+    const cause = this.access.stall === undefined ? '' : `: ${this.access.stall}`
+    throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before it was acknowledged${cause}`)
   }
 
   /** Releases the job without acknowledging it. Does nothing if the delivery has already ended. */
@@ -146,13 +148,18 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
     if (claim.state !== 'held') return
     const needsSwitch = end.outcome === 'failed' || end.outcome === 'rejected'
     if (needsSwitch) this.access.checkSupport('jobOptions', 'job.fail')
+    if (end.outcome === 'postponed') {
+      this.access.checkSupport('jobHistory', 'job.postpone')
+      this.#postponed.add(claim)
+    }
     this.#deliveries.set(claim.number, { claim, end })
     await this.release(claim)
   }
 
-  /** Takes a job from the application, whose signal aborts. The attempt counts. */
-  async revoke(claim: JobClaim, reason: string): Promise<void> {
+  /** Takes a job from the application, whose signal aborts. Without `end`, the job counts as lost. */
+  async revoke(claim: JobClaim, reason: string, end?: DeliveryEnd): Promise<void> {
     if (claim.state !== 'held') return
+    this.#deliveries.set(claim.number, { claim, end })
     claim.lose(new OwnershipLostError(`${this.nameOf(claim.request)} was lost: ${reason}`))
     await this.releaseLost(claim)
   }
@@ -182,7 +189,10 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
     const delivery = this.#deliveries.get(number)
     // rule: cancelled-take-is-unseen
     if (delivery === undefined) return UNSEEN
-    if (delivery.end !== undefined) return delivery.end
+    const { end } = delivery
+    if (end !== undefined && this.access.supports('jobHistory')) return end
+    // An older server would refuse the whole release, again and again.
+    if (end !== undefined && end.outcome !== 'postponed') return { ...end, details: undefined }
     const loss: Error | undefined = delivery.claim.signal.reason
     return deliveryEnd(
       'abandoned',
@@ -212,6 +222,7 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
 
   protected override endingOf(claim: JobClaim): string {
     if (this.#acknowledged.has(claim)) return 'is no longer held: done() was already called'
+    if (this.#postponed.has(claim)) return 'is no longer held: postpone() was called'
     return 'is no longer held: fail() or putBack() was called, or its loop or block was left'
   }
 

@@ -1,6 +1,6 @@
-// The two snapshot formats of job queues. Version 1 is written at feature level 1, and for older clients of a
+// The snapshot formats of job queues. Version 1 is written at feature level 1, and for older clients of a
 // coordination server: a head, and the lists of pending jobs and of tickets. Version 2 adds the lists of delayed jobs,
-// dead letters and remembered ids. layout.ts has the records.
+// dead letters and remembered ids, and version 3 the losses and error details of each job. layout.ts has the records.
 
 import { recordOf, U32, U53 } from '../../codecs/codecs.js'
 import { type FieldReader, FieldWriter } from '../../codecs/fields.js'
@@ -9,14 +9,13 @@ import { type SnapshotView, STEP_BYTES } from '../../codecs/snapshot-view.js'
 import { type Encoding, eachOf, encodedView, stepsOf } from '../state/steps.js'
 import type { QueueContent } from './content.js'
 import { type JobsView, ownJob } from './job-records.js'
-import { JOB_OPTIONS, REMEMBERED_ID, SAVED_JOB, TICKET_HEAD, UNTIMED_JOB } from './layout.js'
+import { JOB_HISTORY, JOB_OPTIONS, REMEMBERED_ID, SAVED_JOB, TICKET_HEAD, TIMED_JOB, UNTIMED_JOB } from './layout.js'
 import type { JobRow } from './order.js'
 import type { QueueSet } from './queue-set.js'
 import { asFresh, type JobTicket, newJob, type QueuedJob } from './records.js'
 
 export interface QueuesHead {
-  /** True for version 2. */
-  readonly isTimed: boolean
+  readonly version: 1 | 2 | 3
   readonly lastId: number
   readonly clock: number
   /** The service time of the last command. */
@@ -27,10 +26,12 @@ const HEAD = recordOf({ version: U32, lastId: U53, clock: U53 })
 
 /** For version 1, the queues must contain nothing that needs version 2. */
 export function openQueuesSnapshot(set: QueueSet, head: QueuesHead): SnapshotView {
-  const { jobs, snapshotBytes } = set.records.sizes
-  const bytes = head.isTimed
-    ? U53.minBytes + 5 * U32.minBytes + snapshotBytes
-    : 2 * U32.minBytes + snapshotBytes - jobs * JOB_OPTIONS.minBytes - set.tickets.size * U53.minBytes
+  const { jobs, snapshotBytes, detailsBytes } = set.records.sizes
+  const historyBytes = head.version === 3 ? jobs * JOB_HISTORY.minBytes + detailsBytes : 0
+  const bytes =
+    head.version > 1
+      ? U53.minBytes + 5 * U32.minBytes + snapshotBytes + historyBytes
+      : 2 * U32.minBytes + snapshotBytes - jobs * JOB_OPTIONS.minBytes - set.tickets.size * U53.minBytes
   const view = set.records.openView()
   return encodedView(HEAD.minBytes + bytes, view, fields => encode(set, head, view, fields))
 }
@@ -45,7 +46,7 @@ export function encodeQueues(set: QueueSet, head: QueuesHead): Uint8Array {
 }
 
 function* encode({ queues }: QueueSet, head: QueuesHead, view: JobsView, fields: FieldWriter): Encoding {
-  const { isTimed } = head
+  const isTimed = head.version > 1
   const { heap } = view
 
   function* list(countOf: (queue: QueueContent) => number, write: (queue: QueueContent) => Encoding): Encoding {
@@ -71,6 +72,7 @@ function* encode({ queues }: QueueSet, head: QueuesHead, view: JobsView, fields:
     else for (let at = 0; at < length; at += STEP_BYTES) yield read().value.subarray(at, at + STEP_BYTES)
     fields.u32(job.grants)
     if (isTimed) JOB_OPTIONS.write(fields, job)
+    if (head.version === 3) JOB_HISTORY.write(fields, job)
     yield
   }
 
@@ -107,7 +109,7 @@ function* encode({ queues }: QueueSet, head: QueuesHead, view: JobsView, fields:
     })
   }
 
-  HEAD.write(fields, { ...head, version: isTimed ? 2 : 1 })
+  HEAD.write(fields, head)
   if (isTimed) fields.u53(head.time)
   yield* list(queue => queue.pendingCount, writePending)
   yield* list(({ taken, waiting }) => taken.sizeIn(heap) + waiting.sizeIn(heap), writeTickets)
@@ -126,10 +128,11 @@ function* encode({ queues }: QueueSet, head: QueuesHead, view: JobsView, fields:
 /** Fills an empty set. Throws a RangeError for a malformed snapshot. */
 export function* decodeQueues(input: SnapshotInput, set: QueueSet): Generator<void, QueuesHead> {
   const { version, lastId, clock } = yield* input.one(HEAD.read)
-  if (version !== 1 && version !== 2) throw new RangeError(`the queues are of version ${version}, not 2`)
-  const isTimed = version === 2
+  if (version !== 1 && version !== 2 && version !== 3)
+    throw new RangeError(`the queues are of version ${version}, not 3`)
+  const isTimed = version > 1
   const time = isTimed ? yield* input.one(U53.read) : 0
-  const readJob = isTimed ? SAVED_JOB.read : readUntimedJob
+  const readJob = { 1: readUntimedJob, 2: readTimedJob, 3: SAVED_JOB.read }[version]
   const readTicket = (fields: FieldReader): JobTicket =>
     Object.assign(TICKET_HEAD.read(fields), {
       job: fields.u32() === 0 ? undefined : readJob(fields),
@@ -150,7 +153,11 @@ export function* decodeQueues(input: SnapshotInput, set: QueueSet): Generator<vo
     yield* input.list(REMEMBERED_ID.read, id => set.change(id.queue).remember(id))
   }
   yield* stepsOf(eachOf(set.queues.values(), queue => set.recount(queue)))
-  return { isTimed, lastId, clock, time }
+  return { version, lastId, clock, time }
+}
+
+function readTimedJob(fields: FieldReader): QueuedJob {
+  return Object.assign(TIMED_JOB.read(fields), { losses: 0, lastErrorDetails: undefined })
 }
 
 function readUntimedJob(fields: FieldReader): QueuedJob {

@@ -8,14 +8,16 @@ import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../code
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { LegacyView } from '../state/owned-machine.js'
-import { STATE_BYTES_MAX, stateSizeOf, utf8Length, type WriteKind } from '../state/size-limit.js'
+import { STATE_BYTES_MAX, stateSizeOf, type WriteKind } from '../state/size-limit.js'
 import { AT_ONCE, type Background } from '../state/steps.js'
 import { findExpired, type Owner, type Stake } from '../state/tickets.js'
 import {
   type AddJobRequest,
+  endDeliveriesCommand,
   type JobCommand,
   putCommand,
   QUEUE_COMMAND,
+  REMOVING_QUEUE_COMMAND,
   returnCommand,
   type TakeRequest,
   TIMED_QUEUE_COMMAND,
@@ -28,16 +30,20 @@ import {
   asFresh,
   type DeliveryEnd,
   deliveryEnd,
+  errorBytes,
   type JobTicket,
   jobBytes,
   jobTicketBytes,
+  lossDelayMs,
   MICROS_PER_MS,
   newJob,
   PUT_BACK,
   type QueuedJob,
   queueBytes,
   retryDelayMs,
+  returnsAttempt,
   timeAfter,
+  UNSEEN,
 } from './records.js'
 import { decodeQueues, encodeQueues, openQueuesSnapshot, type QueuesHead } from './snapshot.js'
 
@@ -61,7 +67,7 @@ const TIMED_OUT = deliveryEnd('abandoned', 'the worker held the job for longer t
 export const DEPARTED = deliveryEnd('crashed', 'the worker exited or lost its connection to the cluster')
 
 export class QueueTable {
-  readonly isBookkeeping = QUEUE_COMMAND.hasKind('take', 'return', 'renew', 'expire', 'end', 'wake')
+  readonly isBookkeeping = QUEUE_COMMAND.hasKind('take', 'return', 'renew', 'expire', 'end', 'detailedEnd', 'wake')
   readonly stored = Object.assign(
     stateSizeOf(
       () => this.#set.records.sizes.bytes,
@@ -89,10 +95,12 @@ export class QueueTable {
   )
   /** The copies of older clients have only the pending jobs and the tickets, and count every grant as an attempt. */
   readonly legacy: LegacyView = {
-    snapshot: () => encodeQueues(this.#set, this.#head(false)),
+    snapshot: () => encodeQueues(this.#set, this.#head(1)),
+    snapshotAt: level => bytesOf(this.#openSnapshot(hasRule(level, 'jobHistory'))),
     effect: () => this.#oldEffect(),
     isUnknownAt: level =>
-      !hasRule(level, 'queueRemovals') && ['forget', 'cancel'].includes(this.#last?.command.kind ?? ''),
+      (!hasRule(level, 'jobHistory') && this.#usedHistory) ||
+      (!hasRule(level, 'queueRemovals') && ['forget', 'cancel'].includes(this.#last?.command.kind ?? '')),
   }
   readonly #output: QueueOutput
   readonly #background: Background
@@ -102,7 +110,10 @@ export class QueueTable {
   #clock = 0
   #isTimed = false
   #hasRemovals = false
-  /** True if the state was restored from a version 2 snapshot. It then keeps that format at any feature level. */
+  #hasHistory = false
+  /** True if the last call has done what a state machine without `jobHistory` would not. */
+  #usedHistory = false
+  /** True if the state was restored from version 2 or later. It then keeps that format at any feature level. */
   #wasTimed = false
   /** True if the state may contain what version 1 cannot express. */
   #mayHaveOptions = false
@@ -125,6 +136,7 @@ export class QueueTable {
   featureLevelChanged(level: number): void {
     this.#isTimed = hasRule(level, 'jobOptions')
     this.#hasRemovals = hasRule(level, 'queueRemovals')
+    this.#hasHistory = hasRule(level, 'jobHistory')
     this.#mayHaveOptions ||= this.#isTimed
   }
 
@@ -176,6 +188,13 @@ export class QueueTable {
     return numbers.length === 0 ? undefined : returnCommand(numbers, this.#clock)
   }
 
+  commandAtDisconnect(owner: Owner, unsent: readonly number[]): Uint8Array | undefined {
+    const listed = new Set(unsent)
+    const tickets = this.ticketsOf(owner).filter(({ job, number }) => job === undefined || listed.has(number))
+    const ends = tickets.map(({ number }) => ({ number, ...UNSEEN }))
+    return ends.length === 0 ? undefined : endDeliveriesCommand(ends, this.#clock)
+  }
+
   checkSessionLimits(bytes: Uint8Array, session: Owner): void {
     if (isTake(bytes)) this.#set.tickets.checkRoom(session, 'jobs', () => (this.#decode(bytes) as TakeRequest).number)
   }
@@ -186,6 +205,7 @@ export class QueueTable {
     this.#change = 'none'
     const command = this.#decode(bytes)
     this.#last = { command, owner }
+    this.#usedHistory = command.kind === 'detailedEnd'
     this.#lastTime = this.#time
     if ('clock' in command) this.#clock = command.clock
     switch (command.kind) {
@@ -201,7 +221,8 @@ export class QueueTable {
         return this.#renew(this.find(owner, command.number))
       case 'return':
         return this.#endAll(this.#set.tickets.findAll(owner, command.numbers), () => PUT_BACK)
-      case 'end': {
+      case 'end':
+      case 'detailedEnd': {
         const ends = new Map(command.ends.map(end => [end.number, end]))
         return this.#endAll(this.#set.tickets.findAll(owner, [...ends.keys()]), ({ number }) => ends.get(number)!)
       }
@@ -228,6 +249,7 @@ export class QueueTable {
   left(owners: readonly Owner[]): void {
     this.#last = undefined
     this.#change = 'none'
+    this.#usedHistory = false
     // rule: requeue-jobs-of-departed
     this.#endAll(this.#set.tickets.of(owners), () => DEPARTED)
   }
@@ -244,7 +266,9 @@ export class QueueTable {
   }
 
   #decode(bytes: Uint8Array): JobCommand {
-    if (this.#hasRemovals) return decodeWith(QUEUE_COMMAND, bytes)
+    // rule: postponing-begins-at-switch
+    if (this.#hasHistory) return decodeWith(QUEUE_COMMAND, bytes)
+    if (this.#hasRemovals) return decodeWith(REMOVING_QUEUE_COMMAND, bytes)
     // rule: job-options-begin-at-switch
     if (this.#isTimed) return decodeWith(TIMED_QUEUE_COMMAND, bytes)
     return decodeWith(UNTIMED_QUEUE_COMMAND, bytes)
@@ -283,6 +307,7 @@ export class QueueTable {
     const id = Math.max(this.#lastId + 1, clock)
     this.#lastId = id
     const job = newJob(id, queue.name, value, retry, deduplication)
+    if (this.#hasHistory) job.at = this.#time
     queue.register(job)
     if (this.#change === 'none') this.#change = 'appended'
     this.#enqueue(queue, job, delayMs)
@@ -388,11 +413,11 @@ export class QueueTable {
   }
 
   #retry(queue: QueueContent, job: QueuedJob, end: DeliveryEnd): void {
-    if (end.outcome === 'unseen') job.unseen++
-    else if (this.#isTimed || this.#wasTimed) this.#recordError(job, end.error)
+    if (returnsAttempt(end)) job.unseen++
+    else if (this.#isTimed || this.#wasTimed) this.#recordError(job, end)
     const delayMs = retryDelayMs(job, end)
     if (delayMs !== undefined) {
-      this.#enqueue(queue, job, delayMs)
+      this.#enqueue(queue, job, Math.max(delayMs, this.#countLoss(job, end)))
       return
     }
     job.at = this.#time || this.#lastTime
@@ -401,14 +426,26 @@ export class QueueTable {
     this.#change = 'other'
   }
 
+  /** Returns the least delay of the job. A worker that itself reports `crashed` has not lost its lease. */
+  #countLoss(job: QueuedJob, end: DeliveryEnd): number {
+    // rule: losses-begin-at-switch
+    if (!this.#hasHistory) return 0
+    if (end.outcome !== 'abandoned' && end !== DEPARTED) return 0
+    job.losses++
+    const delayMs = lossDelayMs(job, end)
+    this.#usedHistory ||= delayMs > 0
+    return delayMs
+  }
+
   /** Stores the error text of an attempt. At the size limit the text is dropped, so that the delivery can still end. */
-  #recordError(job: QueuedJob, error: string | undefined): void {
+  #recordError(job: QueuedJob, { error, details }: DeliveryEnd): void {
     const { sizes } = this.#set.records
-    const bytes = this.stored.bytes - utf8Length(job.lastError ?? '') + utf8Length(error ?? '')
+    const bytes = this.stored.bytes - errorBytes(job) + errorBytes({ lastError: error, lastErrorDetails: details })
     // rule: job-errors-obey-size-limit
     const fits = bytes <= STATE_BYTES_MAX
     sizes.addJob(job, -1)
     job.lastError = fits ? error : undefined
+    job.lastErrorDetails = fits ? details : undefined
     sizes.addJob(job, 1)
   }
 
@@ -466,9 +503,10 @@ export class QueueTable {
     if (command.kind === 'add' && this.#change === 'appended') {
       return [{ owner, command: putCommand(command.queue, command.value, command.clock) }]
     }
-    if (!['add', 'end', 'wake', 'requeueDead', 'removeDead', 'forget', 'cancel'].includes(command.kind)) return 'same'
+    if (!['add', 'end', 'detailedEnd', 'wake', 'requeueDead', 'removeDead', 'forget', 'cancel'].includes(command.kind))
+      return 'same'
     // With no ticket numbers, the `return` command only updates the older client's clock.
-    const numbers = command.kind === 'end' ? [...new Set(command.ends.map(({ number }) => number))] : []
+    const numbers = 'ends' in command ? [...new Set(command.ends.map(({ number }) => number))] : []
     return [{ owner, command: returnCommand(numbers, this.#clock) }]
   }
 
@@ -481,22 +519,29 @@ export class QueueTable {
   }
 
   openSnapshot(): SnapshotView {
-    const isTimed = this.#isTimed || this.#wasTimed
-    if (!isTimed && this.#mayHaveOptions) return viewOf(this.legacy.snapshot())
-    return openQueuesSnapshot(this.#set, this.#head(isTimed))
+    return this.#openSnapshot(true)
   }
 
-  #head(isTimed: boolean): QueuesHead {
-    return { isTimed, lastId: this.#lastId, clock: this.#clock, time: this.#lastTime }
+  #openSnapshot(mayHaveHistory: boolean): SnapshotView {
+    const isTimed = this.#isTimed || this.#wasTimed
+    if (!isTimed && this.#mayHaveOptions) return viewOf(this.legacy.snapshot())
+    if (!isTimed) return openQueuesSnapshot(this.#set, this.#head(1))
+    // A backup is restored at a lower level, and must keep the details.
+    const hasHistory = this.#hasHistory || this.#set.records.sizes.detailsBytes > 0
+    return openQueuesSnapshot(this.#set, this.#head(mayHaveHistory && hasHistory ? 3 : 2))
+  }
+
+  #head(version: QueuesHead['version']): QueuesHead {
+    return { version, lastId: this.#lastId, clock: this.#clock, time: this.#lastTime }
   }
 
   /** Replaces the whole state without any output: the caller must look up its own tickets afterwards. */
   *restoreInSteps(input: SnapshotInput): RestoreSteps {
     const set = new QueueSet(this.#background)
-    const { isTimed, lastId, clock, time } = yield* decodeQueues(input, set)
+    const { version, lastId, clock, time } = yield* decodeQueues(input, set)
     return () => {
       this.#set = set
-      this.#wasTimed = isTimed
+      this.#wasTimed = version > 1
       this.#mayHaveOptions = this.#isTimed
       this.#lastId = lastId
       this.#clock = clock

@@ -18,13 +18,15 @@ export interface DeadLetterInfo extends JobInfo {
   readonly failedAt: Date
 }
 
-export type StoredDeadLetter = DeadLetterInfo & { readonly value: Uint8Array }
+export type StoredDeadLetter = DeadLetterInfo & Pick<JobDetails<Uint8Array>, 'value' | 'lastErrorDetails'>
 
 export interface JobDetails<Value> extends JobInfo {
   readonly state: JobState
   readonly value: Value
   /** Why the last attempt failed. */
   readonly lastError?: string
+  /** The messages and codes of that error and its causes, and the first stack frames, in several lines. */
+  readonly lastErrorDetails?: string
   /** Set for a delayed job. */
   readonly dueAt?: Date
   /** Set for a dead letter. */

@@ -6,12 +6,13 @@ import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import { escapeControls } from '../../../base/printable.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
 import { afterLongDelay, type Timer } from '../../core/timers.js'
-import { checkAmount, checkFunction, checkWhole } from '../../core/validation/arguments.js'
+import { checkAmount, checkBoolean, checkFunction, checkWhole, wrongArgument } from '../../core/validation/arguments.js'
 import { checkOptions } from '../../core/validation/options.js'
 import type { ValueFormat } from '../../core/validation/values.js'
 import { checkTime } from '../../core/validation/wait-options.js'
+import { errorDetailsOf } from './error-details.js'
 import { Job } from './job.js'
-import { jobErrorText, type TakeOptions } from './options.js'
+import { jobErrorText, postponementOf, type TakeOptions } from './options.js'
 import { UNSEEN } from './records.js'
 import type { JobClaim, Jobs } from './service.js'
 
@@ -46,6 +47,8 @@ export interface WorkOptions<Value> {
 export interface WorkerStopOptions {
   /** After this time, running jobs are aborted and redelivered. By default there is no limit. */
   readonly waitMs?: number
+  /** The jobs that are aborted after `waitMs` keep their attempt. They run again even with `maxAttempts: 1`. */
+  readonly postpone?: boolean
 }
 
 export class QueueWorker {
@@ -60,6 +63,8 @@ export class QueueWorker {
   readonly #requests = new Set<AbortController>()
   /** A job counts until its handler has finished, even if it is lost. */
   readonly #running = new Set<JobClaim>()
+  /** Their handlers throw because they were asked to, which is no failure. */
+  readonly #postponed = new WeakSet<JobClaim>()
   #pause: Timer | undefined
   #isStopping = false
   #isAborting = false
@@ -99,14 +104,22 @@ export class QueueWorker {
   /** Takes no more jobs, and resolves when the running ones have finished. A handler must not await it. */
   async stop(options: WorkerStopOptions = {}): Promise<void> {
     const { context } = this.#jobs
-    checkOptions(options, { waitMs: checkAmount }, 'worker.stop', context)
+    checkOptions(options, { waitMs: checkAmount, postpone: checkBoolean }, 'worker.stop', context)
     const waitMs = options.waitMs ?? undefined
+    const postpones = options.postpone === true
+    if (postpones && waitMs === undefined) throw wrongArgument('waitMs', 'given with postpone', waitMs)
     this.#stopRequests()
-    const timer = waitMs ? afterLongDelay(context.timers, waitMs, () => this.#abort()) : undefined
-    if (waitMs === 0) this.#abort()
-    this.#advance()
-    await this.stopped.catch(() => {})
-    timer?.cancel()
+    await new Promise<void>((resolve, reject) => {
+      const abort = (): unknown => this.#abort(postpones).catch(reject)
+      const timer = waitMs ? afterLongDelay(context.timers, waitMs, abort) : undefined
+      const finish = (): void => {
+        timer?.cancel()
+        resolve()
+      }
+      if (waitMs === 0) abort()
+      this.#advance()
+      this.stopped.then(finish, finish)
+    })
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -119,12 +132,18 @@ export class QueueWorker {
     for (const request of this.#requests) request.abort()
   }
 
-  async #abort(): Promise<void> {
+  async #abort(postpones: boolean): Promise<void> {
     if (this.#isAborting) return
+    const held = [...this.#running].filter(({ state }) => state === 'held')
+    for (const claim of postpones ? held : []) {
+      this.#jobs.access.checkSupport('jobHistory', 'worker.stop with postpone')
+      this.#postponed.add(claim)
+    }
     this.#isAborting = true
     const timer = this.#jobs.context.timers.after(RELEASE_MS, this.#finish)
     const reason = 'the worker was stopped before the job had finished'
-    await Promise.all([...this.#running].map(claim => this.#jobs.revoke(claim, reason)))
+    const end = postpones ? postponementOf(0) : undefined
+    await Promise.all(held.map(claim => this.#jobs.revoke(claim, reason, end)))
     timer.cancel()
     this.#finish()
   }
@@ -183,7 +202,7 @@ export class QueueWorker {
       if (claim.state === 'held') await job.done()
       else job.signal.throwIfAborted()
     } catch (error) {
-      this.#report(error, job)
+      if (!this.#postponed.has(claim)) this.#report(error, job)
       await job.fail(error, {}).catch(() => this.#putBackLater(job))
     }
     this.#running.delete(claim)
@@ -212,6 +231,9 @@ export class QueueWorker {
   }
 
   #describe(what: string, error: unknown): string {
-    return escapeControls(`A worker of the queue '${this.#queue}' ${what}: ${jobErrorText(error)}`)
+    // The library's own errors explain themselves.
+    const details = error instanceof ClusterError ? undefined : errorDetailsOf(error)
+    const text = details?.replace(/\n(?: +(?=at )|(?=caused by|includes))/g, '; ') ?? jobErrorText(error)
+    return escapeControls(`A worker of the queue '${this.#queue}' ${what}: ${text}`)
   }
 }

@@ -8,7 +8,7 @@ import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
 import { placeMark } from '../lifecycle/mark-writes.js'
 import { submitUpgraded } from '../lifecycle/upgraded-command.js'
-import type { TakeRequest } from './commands.js'
+import type { NumberedEnd, TakeRequest } from './commands.js'
 import {
   addJobCommand,
   cancelJobCommand,
@@ -24,7 +24,6 @@ import {
 } from './commands.js'
 import type { CheckedPutOptions } from './options.js'
 import { jobSettingsOf } from './options.js'
-import type { DeliveryEnd } from './records.js'
 import type { QueueAnswer } from './state.js'
 
 type Sink = CommandSink<QueueAnswer>
@@ -103,13 +102,16 @@ export const QUEUE_WRITES = {
     return sink.submit(doneCommand(number))
   },
 
-  'queue.release'(sink: Sink, { ends }: { readonly ends: readonly (OfRequest & DeliveryEnd)[] }): Promise<QueueAnswer> {
+  'queue.release'(sink: Sink, { ends }: { readonly ends: readonly NumberedEnd[] }): Promise<QueueAnswer> {
     const now = clock(sink.service.timers)
     // Older replicas would requeue a job twice if its number were repeated.
     const numbers = [...new Set(ends.map(({ number }) => number))]
-    return sink.submit(level =>
-      hasRule(level, 'jobOptions') ? endDeliveriesCommand(ends, now) : returnCommand(numbers, now),
-    )
+    return sink.submit(level => {
+      if (hasRule(level, 'jobHistory')) return endDeliveriesCommand(ends, now)
+      if (ends.some(({ outcome }) => outcome === 'postponed')) throw sink.service.unsupported('job.postpone')
+      const plain = ends.map(end => ({ ...end, details: undefined }))
+      return hasRule(level, 'jobOptions') ? endDeliveriesCommand(plain, now) : returnCommand(numbers, now)
+    })
   },
 }
 

@@ -114,6 +114,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
         return this.#applyCommand(command, owner, 0)
       },
       left: owners => this.#left(owners),
+      disconnected: (owner, unsent) => this.#disconnected(owner, unsent),
       owns: owner => (machine.stakeOf?.(owner) ?? 'none') !== 'none',
     }
     this.sessions = new SessionTable(output, this.#invariants)
@@ -383,12 +384,22 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   #applyAbsence(replica: Owner): void {
-    for (const owner of this.#ownersOf(replica)) {
-      const command = this.#machine.commandAtAbsence?.(owner)
-      if (command === undefined) continue
-      this.#machine.apply(command, owner)
-      this.#follower.applied(owner, 0, command)
+    for (const owner of this.#ownersOf(replica)) this.#applyFor(owner, this.#machine.commandAtAbsence?.(owner))
+    for (const { id, nodeId } of this.sessions.values()) {
+      // rule: absent-server-disconnects-sessions
+      if (nodeId === replica.nodeId) this.#disconnected(this.sessions.ownerOf(id)!, [])
     }
+  }
+
+  #disconnected(owner: Owner, unsent: readonly number[]): void {
+    if (hasRule(this.#level, 'disconnectedWorkers'))
+      this.#applyFor(owner, this.#machine.commandAtDisconnect?.(owner, unsent))
+  }
+
+  #applyFor(owner: Owner, command: Uint8Array | undefined): void {
+    if (command === undefined) return
+    this.#machine.apply(command, owner)
+    this.#follower.applied(owner, 0, command)
   }
 
   /** Records which replicas are absent or have returned. Returns those whose owners lose their resources now. */

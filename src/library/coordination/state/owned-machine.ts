@@ -68,13 +68,15 @@ export interface OwnedMachine<Result> {
   leaseMsOf?(owner: Owner): number | undefined
   /** With `stakeOf`: a command that is applied in the owner's name when its replica leaves. It must not throw. */
   commandAtAbsence?(owner: Owner): Uint8Array | undefined
+  /** The same when a client has lost its connection. `unsent`: the tickets whose grants it has certainly not seen. */
+  commandAtDisconnect?(owner: Owner, unsent: readonly number[]): Uint8Array | undefined
   /** The view of the state for older clients. Present if feature level 4 changes commands or snapshots. */
   readonly legacy?: LegacyView
 }
 
 /** The state as older clients need it. They apply commands to their own, older state machine. */
 export interface LegacyView {
-  /** True if a client of this level reads the current snapshots, but cannot apply the last command. */
+  /** True if a client of this level reads the current snapshots, but cannot apply the last command or departure. */
   isUnknownAt?(level: number): boolean
   /** The snapshot for a client of this level that the view does not serve, if later levels extend the format. */
   snapshotAt?(level: number): Uint8Array

@@ -29,6 +29,8 @@ export const SESSION_COMMAND = variantOf({
   write: [6, recordOf({ ...CONNECTION, sequence: U53, acknowledged: U53, command: REST })],
   /** No session of an earlier state can hold a lock. */
   forget: [7, recordOf({})],
+  /** The connection has closed without having sent a grant of these tickets. From feature level 6 on. */
+  disconnect: [9, recordOf({ ...CONNECTION, unsent: listOf(U53) })],
 })
 
 export type SessionCommand<Kind = string> = Extract<Decoded<typeof SESSION_COMMAND>, { readonly kind: Kind }>

@@ -63,6 +63,8 @@ export interface SessionOutput {
   /** The result must be an object of JSON values and maps. A command that throws must change nothing. */
   apply(command: Uint8Array, owner: Owner): unknown
   left(owners: readonly Owner[]): void
+  /** The session can receive no grant for now, and has received none of the tickets in `unsent`. */
+  disconnected?(owner: Owner, unsent: readonly number[]): void
   /** True if the owner has a lock, a job, a request or an ephemeral entry. */
   owns?(owner: Owner): boolean
 }
@@ -154,6 +156,13 @@ export class SessionTable {
           this.#renew(session, acknowledged)
           return []
         })
+      case 'disconnect': {
+        const session = this.#byId.get(command.id)
+        // A later connection may have sent the grants.
+        // rule: disconnect-needs-current-epoch
+        if (session?.epoch === command.epoch) this.#output.disconnected?.(session.owner, command.unsent)
+        return undefined
+      }
       case 'forget':
         return this.forgetEarlierLeases()
       case 'close':

@@ -92,6 +92,10 @@ export const RULE_LEVELS = {
   largeResults: V0_3_LEVEL,
   /** The quota counts each queue and map itself. Without a quota, the memory of the replicas limits the data. */
   memoryCounts: V0_3_LEVEL,
+  /** A client without a connection waits for no job, and a job that was never sent to it keeps its attempt. */
+  disconnectedWorkers: V0_3_LEVEL,
+  /** A job can be postponed, backs off after repeated losses, and stores its time and the details of its error. */
+  jobHistory: V0_3_LEVEL,
 
   // SA Forum services
 
