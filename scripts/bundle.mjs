@@ -27,6 +27,9 @@ const SPLIT_BUNDLE = {
   logLevel: 'warning',
 }
 
+/** It has no file in bin/, which the archive of the client lacks. */
+const LEASE_THREAD = { in: 'src/library/network-client/lease-thread-program.js', out: 'lease-thread' }
+
 /** Provides `import.meta.url`. An application's bundle has either that or `__filename`, depending on its format. */
 const LOCATION = {
   'location.cjs':
@@ -107,10 +110,13 @@ async function forBundlers(entryPoints) {
 export async function bundle(folder, entryPoints, programs) {
   const { outputFiles, metafile } = await build({
     ...SPLIT_BUNDLE,
-    entryPoints: [...entryPoints, ...programs].map(name => ({
-      in: `src/${name}.js`,
-      out: basename(start.chunkOf(name), '.cjs'),
-    })),
+    entryPoints: [
+      LEASE_THREAD,
+      ...[...entryPoints, ...programs].map(name => ({
+        in: `src/${name}.js`,
+        out: basename(start.chunkOf(name), '.cjs'),
+      })),
+    ],
     outExtension: { '.js': '.cjs' },
     metafile: true,
     // Constants of other modules become plain numbers.

@@ -14,9 +14,11 @@ import { ClusterContext } from '../core/context.js'
 import { ClosedError, ClusterError, ConnectionLostError, WaitTimeoutError } from '../core/errors.js'
 import { ArgumentError } from '../core/validation/arguments.js'
 import { type ClientEnvironment, Connector } from './connector.js'
+import type { LeaseThread } from './lease-thread.js'
 import { OwnershipPeriods } from './ownership-periods.js'
 import { SessionAccess, type SessionAccessOptions } from './session-access.js'
 import type { ClientSettings } from './settings.js'
+import { newSharedTime, PULSE_MS, writeSharedTime } from './shared-leases.js'
 
 /** Two thirds of it outlast a membership change with the default timeouts, and the move to another server. */
 const LEASE_MS = 20_000
@@ -54,6 +56,8 @@ export class ClientConnection {
   #server: string | undefined
   #leaseMs = LEASE_MS
   #opened: (error?: Error) => void = () => {}
+  #thread: LeaseThread | undefined
+  #shareSessions: () => void = () => {}
   #closing: Promise<void> | undefined
   #end: Error | undefined
 
@@ -82,6 +86,7 @@ export class ClientConnection {
 
   /** Resolves when a server has accepted the client. */
   open(signal?: AbortSignal): Promise<void> {
+    if (signal?.aborted) this.#stop(signal.reason)
     signal?.throwIfAborted()
     const ignoreSignal = signal && onAbort(signal, () => this.#stop(signal.reason))
     const { timeoutMs } = this.#settings
@@ -99,6 +104,25 @@ export class ClientConnection {
     })
   }
 
+  /** Lets the thread renew the leases for up to `maxBlockedMs`. Call it before `open`. */
+  renewFrom(thread: LeaseThread): void {
+    const { timers } = this.context
+    const pulseAt = newSharedTime(timers.now())
+    const pulse = (): void => {
+      writeSharedTime(pulseAt, timers.now())
+      if (this.#thread !== undefined) timers.after(PULSE_MS, pulse).unref()
+    }
+    this.#thread = thread
+    this.#shareSessions = () =>
+      this.#thread?.postMessage({
+        settings: this.#connector.plainSettings,
+        maxBlockedMs: this.#settings.maxBlockedMs!,
+        pulseAt,
+        sessions: [...this.#services.values()].flatMap(({ session }) => session.shared ?? []),
+      })
+    pulse()
+  }
+
   /** Call it once for each service, after `open`. */
   use<Store, Writes extends WriteTable>(
     service: string,
@@ -106,7 +130,7 @@ export class ClientConnection {
   ): SessionAccess<Store, Writes> {
     const { context } = this
     const { timeoutMs, label } = this.#settings
-    const access = new SessionAccess<Store, Writes>({
+    const access: SessionAccess<Store, Writes> = new SessionAccess({
       service,
       context,
       timers: context.timers,
@@ -115,6 +139,7 @@ export class ClientConnection {
       label,
       createStore,
       periods: this.#periods,
+      sharedChanged: this.#shareSessions,
       reasons: () => this.#connector.reasons,
       callSeparately: (...call) => this.#connector.callSeparately(...call),
       replaced: () => {
@@ -127,7 +152,8 @@ export class ClientConnection {
       expired: () =>
         this.#alert(
           this.emit('sessionExpired', { service }),
-          `The session of the service '${service}' has expired, and the cluster has released what it owned.`,
+          `The session of the service '${service}' has expired, and the cluster has released what it owned` +
+            (access.stall === undefined ? '.' : `: ${access.stall}.`),
         ),
     })
     this.#services.set(service, access as SessionAccess<unknown, WriteTable>)
@@ -167,6 +193,8 @@ export class ClientConnection {
     this.#end = error
     this.context.departure.isClosed = true
     this.#connector.stop()
+    this.#thread?.terminate()
+    this.#thread = undefined
     for (const access of this.#services.values()) {
       access.session.stop(error)
       access.refuse(error)
@@ -177,13 +205,16 @@ export class ClientConnection {
       this.#alert(this.emit('end', error), `The client has closed: ${error.message}.`)
   }
 
-  #connected(client: CallClient, { maxLeaseMs }: CallMessage, server: string): void {
+  #connected(client: CallClient, { maxLeaseMs, maxRequestBytes }: CallMessage, server: string): void {
     const { leaseMs } = this.#settings
     const isFirst = this.#client === undefined
     if (typeof maxLeaseMs !== 'number')
       throw new ClusterError(CsError.NOT_SUPPORTED, `${client.name}: ${NO_SESSIONS_SERVED}`)
     if (isFirst && leaseMs !== undefined && leaseMs > maxLeaseMs)
       throw new ArgumentError(`leaseMs is ${leaseMs}, but ${client.name} allows at most ${maxLeaseMs} (maxLeaseMs)`)
+    // That field is as old as the call with which the thread renews.
+    if (isFirst && this.#thread !== undefined && maxRequestBytes === undefined)
+      throw new ClusterError(CsError.NOT_SUPPORTED, `maxBlockedMs needs version 0.3.0 or later on ${client.name}`)
     this.#leaseMs = leaseMs ?? Math.min(LEASE_MS, maxLeaseMs)
     this.#client = client
     this.#server = server

@@ -32,6 +32,7 @@ import { type ByteOptions, type JsonOptions, type ValueOptions, valueFormatOf } 
 import { type ChannelAccess, ClientChannel } from './channel.js'
 import { ClientConnection, type ClientEvents } from './client-connection.js'
 import { SYSTEM_ENVIRONMENT } from './connector.js'
+import { startLeaseThread } from './lease-thread.js'
 import { type ClientOptions, clientSettingsOf } from './settings.js'
 
 /**
@@ -40,6 +41,8 @@ import { type ClientOptions, clientSettingsOf } from './settings.js'
  */
 export async function connectClient(options: ClientOptions = {}): Promise<ClusterClient> {
   const connection = new ClientConnection(await clientSettingsOf(options), SYSTEM_ENVIRONMENT)
+  if (options.maxBlockedMs)
+    connection.renewFrom(await startLeaseThread(message => connection.context.alert('warning', message)))
   await connection.open(options.signal ?? undefined)
   return new ClusterClient(connection)
 }

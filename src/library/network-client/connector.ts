@@ -105,6 +105,12 @@ export class Connector {
     this.#servers = new ServerList(settings.servers, environment.random, environment.lookUp)
   }
 
+  /** The current settings, without the functions, which cannot be sent to a thread. */
+  get plainSettings(): ClientSettings {
+    const { servers, ca, token, timeoutMs, label } = this.#settings
+    return { servers, ca, token, timeoutMs, label }
+  }
+
   /** The last failure of each server. */
   get reasons(): string {
     const messages = this.#servers.all.map(

@@ -20,11 +20,11 @@ import {
   withFate,
 } from '../core/errors.js'
 import type { Timer, Timers } from '../core/timers.js'
-import { RULE_LEVELS } from '../replication/consensus/feature-rules.js'
 import { CallQueue, type QueuedCall, type QueueTerms } from './call-queue.js'
 import type { OwnershipPeriods } from './ownership-periods.js'
 import { SendWindow } from './send-window.js'
 import { SessionLease } from './session-lease.js'
+import type { SharedSession } from './shared-leases.js'
 
 /** Silence is counted in ticks, so that a blocked event loop is not mistaken for a frozen server. */
 const TICK_MS = 125
@@ -50,6 +50,8 @@ export interface ServiceSessionOptions {
   readonly timeoutMs: number
   readonly label: string
   readonly periods: OwnershipPeriods
+  /** Called when `shared` has changed. */
+  sharedChanged?(): void
   /** Why no server is usable. */
   reasons(): string
   /** Uses a second connection to the same server. Resolves with false if the call fails. */
@@ -94,13 +96,13 @@ export class ServiceSession {
   readonly lease: SessionLease
   /** The requests for locks or jobs, as the last server that confirmed the session has reported them. */
   tickets = new ShortLivedMap<number, ClientTicket>()
-  /** The feature level at the last heartbeat. Servers of 0.2.0 do not report theirs. */
-  level: number = RULE_LEVELS.sessions
+  /** The feature level at the last heartbeat. */
+  level: number | undefined
   readonly #options: ServiceSessionOptions
   readonly #listener: ServiceSessionListener
   readonly #calls = new CallQueue()
   #connection: Connection | undefined
-  #session: { readonly id: number; epoch: number } | undefined
+  #session: { readonly id: number; epoch: number; confirmedEpoch: number } | undefined
   /** The connections that this service has given up since its last success. */
   #failures = 0
   /** Writes do not postpone it: they renew the lease too, but do not report the service time. */
@@ -135,6 +137,13 @@ export class ServiceSession {
   /** False if nothing of this client can be in the state, now or after its pending writes. */
   get mayOwn(): boolean {
     return this.#end === undefined && !this.#isEnding && (this.#session !== undefined || this.#calls.hasWrites)
+  }
+
+  /** What another thread needs to renew the lease. */
+  get shared(): SharedSession | undefined {
+    if (this.#session === undefined) return undefined
+    const { id, epoch, confirmedEpoch } = this.#session
+    return { service: this.#options.service, id, epochs: [...new Set([epoch, confirmedEpoch])], ...this.lease.share() }
   }
 
   /** Runs `action` after the earlier calls are sent, and again on each new connection until it has a result. */
@@ -366,15 +375,21 @@ export class ServiceSession {
       return { call: 'service.probe', args: { service, mayWait } }
     }
     if (state === 'ready') return { call: 'session.renew', args: { service, mayWait } }
-    return { call: 'session.resume', args: { service, session: session.id, epoch: ++session.epoch } }
+    session.epoch++
+    this.#options.sharedChanged?.()
+    return { call: 'session.resume', args: { service, session: session.id, epoch: session.epoch } }
   }
 
   #confirmed(connection: Connection, reply: HeartbeatReply, sentAt: number): void {
-    const { session, leaseMs, nowMicros, identity, level = RULE_LEVELS.sessions } = reply
+    const { session, leaseMs, nowMicros, identity, level } = reply
     this.level = level
     if (session !== undefined) {
-      this.#session = { id: session, epoch: 0 }
+      this.#session = { id: session, epoch: 0, confirmedEpoch: 0 }
       this.lease.opened(sentAt, leaseMs!)
+    }
+    if (this.#session !== undefined && (session !== undefined || connection.state !== 'ready')) {
+      this.#session.confirmedEpoch = this.#session.epoch
+      this.#options.sharedChanged?.()
     }
     if (identity !== undefined) this.#listener.stateSeen(identity)
     this.#scheduleHeartbeat(sentAt)
@@ -402,6 +417,7 @@ export class ServiceSession {
     if (session !== this.#session || this.#end !== undefined) return
     this.#session = undefined
     this.lease.hasSession = false
+    this.#options.sharedChanged?.()
     this.tickets.takeAll()
     this.#connection?.tickets.takeAll()
     const error = new ResultUnknownError('unknown', 'the session has expired')

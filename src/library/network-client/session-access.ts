@@ -4,7 +4,7 @@
 import { CsError } from '../../base/cs-errors.js'
 import type { CallClient } from '../call-protocol/client.js'
 import type { HeldLease, LeaseHolder } from '../coordination/common/lease.js'
-import { GRANTS_PAUSED } from '../coordination/common/session-protocol.js'
+import { GRANTS_PAUSED, sessionSupports } from '../coordination/common/session-protocol.js'
 import type {
   OwnershipPeriod,
   StateListener,
@@ -19,7 +19,6 @@ import { ServerCaller } from '../coordination/server-connection/server-caller.js
 import type { ClusterContext } from '../core/context.js'
 import { ClusterError, withFate } from '../core/errors.js'
 import type { Timers } from '../core/timers.js'
-import { hasRule } from '../replication/consensus/feature-rules.js'
 import { ServiceSession, type ServiceSessionOptions } from './service-session.js'
 
 /** That many jobs with the longest errors fit in one request. */
@@ -158,7 +157,7 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
   }
 
   supports(rule: StoreRule): boolean {
-    return hasRule(this.session.level, rule)
+    return sessionSupports(this.session.level, rule)
   }
 
   checkSupport(rule: StoreRule, operation: string): void {

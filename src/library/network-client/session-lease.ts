@@ -3,6 +3,9 @@
 
 import type { HeldLease, LeaseHolder } from '../coordination/common/lease.js'
 import { LOOP_STALL_MS, type Timers } from '../core/timers.js'
+import { newSharedTime, readSharedTime, type SharedSession, writeSharedTime } from './shared-leases.js'
+
+type SharedLease = Pick<SharedSession, 'leaseMs' | 'confirmedAt' | 'keptAliveAt'>
 
 /** By how much a server's clock may run faster than this one. */
 const DRIFT = 0.001
@@ -12,9 +15,10 @@ export class SessionLease implements HeldLease {
   /** With a session, a read confirms nothing, because the cluster does not count it as a renewal. */
   hasSession = false
   holder: LeaseHolder | undefined
-  confirmedAt = Number.NEGATIVE_INFINITY
   readonly renew: () => Promise<void>
   readonly #timers: Timers
+  #confirmedAt = Number.NEGATIVE_INFINITY
+  #shared: SharedLease | undefined
   #wasValid = false
   #tickDueAt = Number.POSITIVE_INFINITY
   #stall: { readonly ms: number; readonly endedAt: number } | undefined
@@ -24,6 +28,17 @@ export class SessionLease implements HeldLease {
     this.#timers = timers
     this.lengthMs = lengthMs
     this.renew = renew
+  }
+
+  get confirmedAt(): number {
+    return this.#shared ? Math.max(this.#confirmedAt, readSharedTime(this.#shared.keptAliveAt)) : this.#confirmedAt
+  }
+
+  /** Lets another thread prolong the lease of the current session. */
+  share(): SharedLease {
+    const at = this.#confirmedAt
+    this.#shared ??= { leaseMs: this.lengthMs, confirmedAt: newSharedTime(at), keptAliveAt: newSharedTime(at) }
+    return this.#shared
   }
 
   get end(): number {
@@ -55,14 +70,17 @@ export class SessionLease implements HeldLease {
 
   opened(sentAt: number, lengthMs: number): void {
     this.hasSession = true
-    this.confirmedAt = sentAt
+    this.#confirmedAt = sentAt
+    // A renewal of the previous session says nothing about this one.
+    this.#shared = undefined
     this.lengthMs = lengthMs
   }
 
   renewed(sentAt: number): void {
     this.review()
     // rule: session-lease-from-sending
-    this.confirmedAt = Math.max(this.confirmedAt, sentAt)
+    this.#confirmedAt = Math.max(this.#confirmedAt, sentAt)
+    if (this.#shared) writeSharedTime(this.#shared.confirmedAt, this.#confirmedAt)
     if (!this.#wasValid) this.review()
   }
 
@@ -93,7 +111,7 @@ export class SessionLease implements HeldLease {
     if (stall === undefined || this.#timers.now() > stall.endedAt + this.lengthMs) return undefined
     return (
       `this process has stalled for at least ${stall.ms} ms, so it could not renew its lease. If synchronous code ` +
-      'blocks the event loop, set the option maxBlockedMs of connect to its longest run time'
+      'blocks the event loop, set the option maxBlockedMs of connect above its longest run time'
     )
   }
 

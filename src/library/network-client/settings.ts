@@ -37,6 +37,8 @@ export interface ClientOptions {
   readonly ca?: string | Uint8Array | undefined
   /** How long the cluster keeps this client's locks, jobs and ephemeral entries without hearing from it (20 000). */
   readonly leaseMs?: number | undefined
+  /** While synchronous code blocks the event loop, a thread renews the lease, for at most this long. Off by default. */
+  readonly maxBlockedMs?: number | undefined
   /** How long `connect` and each call wait for a server with a majority (30 000). It may be `Infinity`. */
   readonly timeoutMs?: number | undefined
   /** Ends the wait of `connect`, which then rejects with its reason. It has no effect on a connected client. */
@@ -49,7 +51,8 @@ export interface ClientOptions {
   readonly strict?: boolean | undefined
 }
 
-export interface ClientSettings extends Pick<ClientOptions, 'token' | 'ca' | 'leaseMs' | 'log' | 'strict'> {
+export interface ClientSettings
+  extends Pick<ClientOptions, 'token' | 'ca' | 'leaseMs' | 'maxBlockedMs' | 'log' | 'strict'> {
   readonly servers: readonly ServerAddress[]
   readonly timeoutMs: number
   readonly label: string
@@ -81,6 +84,7 @@ const CHECKS: OptionChecks<ClientOptions> = {
   token: checkToken,
   ca: checkCertificates,
   leaseMs: (name, ms) => checkWhole(name, ms, SESSION_LEASE_MIN_MS, TIME_MAX_MS),
+  maxBlockedMs: (name, ms) => checkWhole(name, ms, 1, TIME_MAX_MS),
   timeoutMs: (name, ms) => ms === Number.POSITIVE_INFINITY || checkWhole(name, ms, 1, TIME_MAX_MS),
   ...CALL_CHECKS,
   label: checkLabel,

@@ -3,7 +3,7 @@
 import { LockKind } from '../../../src/library/coordination/locks/kind.js'
 import * as locks from '../../../src/library/coordination/locks/state.js'
 import * as jobs from '../../../src/library/coordination/queues/commands.js'
-import { DELIVERY_OUTCOMES } from '../../../src/library/coordination/queues/records.js'
+import { FIRST_OUTCOMES } from '../../../src/library/coordination/queues/records.js'
 import { QueueTable } from '../../../src/library/coordination/queues/state.js'
 import type { OwnedMachine } from '../../../src/library/coordination/state/owned-machine.js'
 import type { Background } from '../../../src/library/coordination/state/steps.js'
@@ -109,7 +109,7 @@ export const SERVICE_HISTORIES: Readonly<Record<string, ServiceHistories>> = {
           yield jobs.takeCommand({ ...TAKE, number: each, queue, mayWait: random.chance(0.5), clock })
         const end = {
           number,
-          outcome: random.pick(DELIVERY_OUTCOMES),
+          outcome: random.pick(FIRST_OUTCOMES),
           error: maybe(random, 'ü'),
           delayMs: maybe(random, random.int(40)),
         }

@@ -4,7 +4,9 @@ import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, OwnershipLostError, ReplicaFilesError, WriteSkippedError } from '../../core/errors.js'
 import { checkWhole } from '../../core/validation/arguments.js'
 import { checkName } from '../../core/validation/values.js'
+import { hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import type { TicketChanges } from './call-protocol.js'
+import type { StoreRule } from './store-access.js'
 
 export const SESSION_LEASE_MIN_MS = 1000
 /** The longest time that a heartbeat with `mayWait` waits for its batch. */
@@ -62,4 +64,9 @@ export function heartbeatLeadMs(dueTimeOfDay: number): number {
 export function checkLabel(name: string, value: unknown): void {
   checkName(name, value)
   checkWhole(`the length of ${name}`, (value as string).length, 0, LABEL_LENGTH_MAX)
+}
+
+/** `level` is that of the last heartbeat. Servers of 0.2.0 report none, but open no session at a lower one. */
+export function sessionSupports(level: number | undefined, rule: StoreRule): boolean {
+  return hasRule(level ?? RULE_LEVELS.sessions, rule)
 }

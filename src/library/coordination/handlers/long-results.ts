@@ -20,11 +20,12 @@ const LISTED_SHARE = 1 / 16
 interface SizedItem {
   readonly key?: string
   readonly name?: string
+  readonly lastErrorDetails?: string
   readonly value?: Uint8Array | string | undefined
 }
 
-export function sizeOfItem({ key, name, value }: SizedItem): number {
-  return ITEM_OVERHEAD_BYTES + ((key ?? name)?.length ?? 0) + (value?.length ?? 0)
+export function sizeOfItem({ key, name, value, lastErrorDetails }: SizedItem): number {
+  return ITEM_OVERHEAD_BYTES + ((key ?? name ?? lastErrorDetails)?.length ?? 0) + (value?.length ?? 0)
 }
 
 /** The size that a list counts against the limits. It is capped, so that a list of any length can be read. */

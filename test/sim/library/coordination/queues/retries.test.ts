@@ -1,4 +1,4 @@
-// The state machine of job queues at feature level 4, on a service time that the tests set.
+// The state machine of job queues from feature level 4 on, with a service time that the tests set.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -23,6 +23,7 @@ import {
   DELIVERY_OUTCOMES,
   type DeliveryEnd,
   deliveryEnd,
+  FIRST_OUTCOMES,
 } from '../../../../../src/library/coordination/queues/records.js'
 import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
 import { STATE_BYTES_MAX } from '../../../../../src/library/coordination/state/size-limit.js'
@@ -48,12 +49,13 @@ function addCommand(value: number, options: PutOptions, clock = 0): Uint8Array {
 
 /** One worker with one ticket at a time. Every command is applied to a table that was just restored. */
 class Timed {
+  level = 4
   table = tableAt(4)
   ms = 0
   #number = 0
 
   apply(command: Uint8Array) {
-    this.table = tableAt(4, this.table.snapshot())
+    this.table = tableAt(this.level, this.table.snapshot())
     this.table.advance(START + this.ms * 1000)
     return this.table.apply(command, WORKER)
   }
@@ -315,9 +317,85 @@ describe('queues at feature level 1', () => {
   })
 })
 
+describe('a job at feature level 6', () => {
+  function withJob(options: PutOptions, level = 6): Timed {
+    const queue = Object.assign(new Timed(), { level })
+    queue.put(1, options)
+    return queue
+  }
+
+  it('keeps its attempt when its holder postpones it, but not after a loss', () => {
+    const queue = withJob({ maxAttempts: 2 })
+    queue.backoffs('failed', 1)
+    queue.take()
+    queue.end('postponed', undefined, 50)
+    assert.equal(queue.take(), undefined)
+    queue.ms += 50
+    assert.deepEqual(queue.backoffs('postponed', 3), [0, 0, 0])
+    queue.take()
+    queue.table.left([WORKER])
+    queue.end('postponed')
+    assert.match(`${queue.dead}`, /^1 after 2: the worker exited/)
+  })
+
+  it('backs off from its second loss on, up to its limit', () => {
+    assert.deepEqual(withJob({}).backoffs('abandoned', 4), [0, 1000, 2000, 4000])
+    assert.deepEqual(withJob({ backoffMs: 0, maxBackoffMs: 1500 }).backoffs('abandoned', 3), [0, 1000, 1500])
+    assert.equal(withJob({}).backoffs('abandoned', 20).at(-1), 3_600_000)
+    assert.deepEqual(withJob({}).backoffs('returned', 3), [0, 0, 0])
+  })
+
+  it('lets the next job pass after its second lost lease, which older copies learn from a snapshot', () => {
+    const queue = withJob({})
+    queue.put(2)
+    for (const isSecond of [false, true]) {
+      assert.equal(queue.take(), 1)
+      queue.table.left([WORKER])
+      assert.equal(queue.table.legacy.isUnknownAt?.(5), isSecond)
+    }
+    assert.deepEqual([queue.table.snapshot()[0], queue.table.legacy.snapshotAt?.(5)[0]], [3, 2])
+    queue.ms = 9999
+    assert.equal(queue.take(), 2)
+  })
+
+  it('has the rules and the snapshot of 0.2.0 until the switch', () => {
+    const queue = withJob({}, 5)
+    assert.deepEqual(queue.backoffs('abandoned', 3), [0, 0, 0])
+    assert.throws(() => queue.end('postponed'), { message: 'unknown command: 15' })
+    assert.equal(queue.table.snapshot()[0], 2)
+    queue.level = 6
+    assert.deepEqual(queue.backoffs('abandoned', 2), [0, 1000])
+  })
+
+  it('counts the details of its error as data, and keeps them through the restore of a backup', () => {
+    const queue = withJob({})
+    queue.take()
+    const before = queue.table.stored.bytes
+    queue.apply(endDeliveriesCommand([{ number: 1, ...deliveryEnd('rejected'), details: 'é' }], 0))
+    assert.equal(queue.table.stored.bytes, before + 2)
+    const restored = tableAt(6, tableAt(4, queue.table.snapshot()).snapshot())
+    assert.equal(queueState(restored, 'q').dead[0]?.lastErrorDetails, 'é')
+  })
+
+  it('has waited since its put, or since the end of its delay', () => {
+    const waitAt = ({ table }: Timed, ms: number) => table.byName.get('q')!.oldestWaitMs(START + ms * 1000, 0)
+    const [plain, delayed] = [withJob({}), withJob({ delayMs: 100 })]
+    assert.deepEqual([waitAt(plain, 70), waitAt(delayed, 70), waitAt(delayed, 130)], [70, 0, 30])
+    plain.take()
+    assert.equal(waitAt(plain, 70), 0)
+    plain.end('unseen')
+    assert.equal(waitAt(plain, 70), 70)
+  })
+})
+
 describe('random commands', () => {
   /** `isOld`: an older client can send it. */
-  function randomCommand(prng: Prng, table: QueueTable, clock: number): { bytes: Uint8Array; isOld: boolean } {
+  function randomCommand(
+    prng: Prng,
+    table: QueueTable,
+    clock: number,
+    level: number,
+  ): { bytes: Uint8Array; isOld: boolean } {
     const number = prng.int(4)
     const options = {
       ...(prng.chance(0.3) && { delayMs: prng.int(20) }),
@@ -337,7 +415,12 @@ describe('random commands', () => {
       expireJobsCommand([...table.held()].slice(0, 1), clock),
       ...(prng.chance(0.1) ? [clearQueueCommand('q')] : []),
     ]
-    const end = { number, ...deliveryEnd(prng.pick(DELIVERY_OUTCOMES), 'é'.repeat(prng.int(4))) }
+    const details = level === 6 && prng.chance(0.3) ? 'à'.repeat(prng.int(4)) : undefined
+    const end = {
+      number,
+      details,
+      ...deliveryEnd(prng.pick(level === 6 ? DELIVERY_OUTCOMES : FIRST_OUTCOMES), 'é'.repeat(prng.int(4))),
+    }
     const all = [
       ...old,
       addCommand(2, options, clock),
@@ -352,14 +435,15 @@ describe('random commands', () => {
   }
 
   it('keep a restored replica and the copy of an older client in step', () => {
-    for (let seed = 1; seed <= 8; seed++) {
+    for (let seed = 1; seed <= 12; seed++) {
       const prng = new Prng(seed, 'queues')
-      const [table, old] = [tableAt(4), tableAt(1)]
+      const level = 4 + (seed % 3)
+      const [table, old] = [tableAt(level), tableAt(1)]
       for (let step = 0; step < 150; step++) {
-        const late = tableAt(4, table.snapshot())
+        const late = tableAt(level, table.snapshot())
         for (const replica of [table, late]) replica.advance(START + step * 1000)
         const owner = { nodeId: 1 + prng.int(2), pid: 7 }
-        const { bytes, isOld } = randomCommand(prng, table, step)
+        const { bytes, isOld } = randomCommand(prng, table, step, level)
         const isLeaving = prng.chance(0.05)
         const call = (target: QueueTable) => (isLeaving ? target.left([owner]) : target.apply(bytes, owner))
         const result = call(table)
@@ -367,7 +451,9 @@ describe('random commands', () => {
           [call(late), late.snapshot(), late.stored.bytes, late.stored.overhead.bytes, late.ticketMemory.bytes],
           [result, table.snapshot(), table.stored.bytes, table.stored.overhead.bytes, table.ticketMemory.bytes],
         )
-        assert.ok(table.stored.bytes + 60 + 80 * queueState(table, 'q').waiting.length >= table.snapshot().length)
+        const { waiting, taken } = queueState(table, 'q')
+        const ticketBytes = 80 * waiting.length + (level === 6 ? 12 * taken.length : 0)
+        assert.ok(table.stored.bytes + 60 + ticketBytes >= table.snapshot().length)
         const effect = table.legacy.effect()
         if (effect === 'snapshot') old.restore(table.legacy.snapshot())
         else if (typeof effect !== 'string') for (const sent of effect) old.apply(sent.command, sent.owner)

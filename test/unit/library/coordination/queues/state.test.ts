@@ -139,7 +139,7 @@ describe('a snapshot of the queues', () => {
     copy.table.restore(snapshot)
     assert.deepEqual(copy.table.snapshot(), snapshot)
     assert.equal(copy.content, '1 2 4 | 2:3 | ')
-    assert.throws(() => copy.table.restore(Uint8Array.from([3, ...snapshot.subarray(1)])), /version 3, not 2/)
+    assert.throws(() => copy.table.restore(Uint8Array.from([4, ...snapshot.subarray(1)])), /version 4, not 3/)
     assert.throws(() => copy.table.restore(snapshot.subarray(0, -1)), /malformed data: truncated/)
     for (const bytes of [returnCommand([1], 0).subarray(0, -1), Uint8Array.of(99, 0, 0, 0)]) {
       assert.throws(() => copy.table.apply(bytes, owner(2)), RangeError)

@@ -1,0 +1,125 @@
+// Renews the leases of a client from another thread, while its event loop is blocked. In: the sessions, and the time at
+// which that loop last ran. Out: `session.keepAlive` to any server, and the time of sending of each confirmed one.
+// It opens and resumes nothing, so it can only prolong what the main thread already has.
+
+import type { CallClient } from '../call-protocol/client.js'
+import { ConnectionLostError, SessionExpiredError } from '../core/errors.js'
+import { type ClientEnvironment, Connector } from './connector.js'
+import { PULSE_MS, type RenewalOrder, readSharedTime, type SharedSession, writeSharedTime } from './shared-leases.js'
+
+/** After this much silence, the next server is tried. It is shorter for a short lease. */
+const REPLY_MS = 2000
+
+export class LeaseRenewer {
+  readonly #environment: ClientEnvironment
+  readonly #warn: (message: string) => void
+  /** By session id: when the next attempt may start, and why the last one failed. */
+  readonly #attempts = new Map<number, { notBefore: number; failure?: string }>()
+  #order: RenewalOrder | undefined
+  /** Each thread may have its own clock. That of the main thread is at least this far ahead. */
+  #offsetMs = Number.NEGATIVE_INFINITY
+  #connector: Connector | undefined
+  #client: CallClient | undefined
+
+  constructor(environment: ClientEnvironment, warn: (message: string) => void) {
+    this.#environment = environment
+    this.#warn = warn
+    this.#tick()
+  }
+
+  update(order: RenewalOrder): void {
+    this.#order = order
+    this.#review(order)
+  }
+
+  /** Never later than the clock of the main thread. */
+  get #now(): number {
+    return this.#environment.timers.now() + this.#offsetMs
+  }
+
+  #tick(): void {
+    if (this.#order !== undefined) this.#review(this.#order)
+    this.#environment.timers.after(PULSE_MS, () => this.#tick())
+  }
+
+  #review(order: RenewalOrder): void {
+    const pulseAt = readSharedTime(order.pulseAt)
+    this.#offsetMs = Math.max(this.#offsetMs, pulseAt - this.#environment.timers.now())
+    const blockedMs = this.#now - pulseAt
+    // rule: thread-gives-up-on-hung-process
+    const isHung = blockedMs > order.maxBlockedMs + PULSE_MS
+    if (blockedMs < 2 * PULSE_MS || isHung) {
+      this.#rest()
+      return
+    }
+    for (const session of order.sessions) {
+      const ageMs = this.#ageOf(session)
+      if (ageMs >= session.leaseMs) this.#reportExpiry(session)
+      else if (ageMs >= session.leaseMs / 3) this.#renew(order, session)
+    }
+  }
+
+  #ageOf({ confirmedAt, keptAliveAt }: SharedSession): number {
+    return this.#now - Math.max(readSharedTime(confirmedAt), readSharedTime(keptAliveAt))
+  }
+
+  async #renew(order: RenewalOrder, session: SharedSession): Promise<void> {
+    const { id, leaseMs } = session
+    const attempt = this.#attempts.get(id) ?? { notBefore: Number.NEGATIVE_INFINITY }
+    this.#attempts.set(id, attempt)
+    this.#connector ??= this.#connect(order)
+    const client = this.#client
+    const sentAt = this.#now
+    if (client === undefined || client.end !== undefined || sentAt < attempt.notBefore) return
+    attempt.notBefore = Number.POSITIVE_INFINITY
+    const leave = (reason: string): void => client.close(new ConnectionLostError(`${client.name}: ${reason}`))
+    const timer = this.#environment.timers.after(Math.min(REPLY_MS, leaseMs / 3), () => leave('no reply'))
+    try {
+      // rule: thread-awaits-confirmation
+      await keepAlive(client, session)
+      this.#attempts.delete(id)
+      // After the end of a lease, only the session's own connection can tell what the client still owns.
+      if (this.#ageOf(session) < leaseMs)
+        writeSharedTime(session.keptAliveAt, /* rule: thread-lease-from-sending */ sentAt)
+    } catch (error) {
+      attempt.failure = (error as Error).message
+      // No server would renew it, and the other sessions need the connection.
+      if (error instanceof SessionExpiredError) return
+      attempt.notBefore = this.#now + leaseMs / 16
+      leave(attempt.failure)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  #connect({ settings }: RenewalOrder): Connector {
+    const connector = new Connector(settings, this.#environment, {
+      connected: client => {
+        this.#client = client
+      },
+      disconnected: () => {},
+      refused: () => {},
+      leaseEnd: () => Number.POSITIVE_INFINITY,
+      mayMoveTo: async () => false,
+    })
+    connector.start()
+    return connector
+  }
+
+  #reportExpiry({ id, service }: SharedSession): void {
+    const reason = this.#attempts.get(id)?.failure ?? this.#connector?.reasons
+    if (this.#attempts.delete(id))
+      this.#warn(`The thread of maxBlockedMs could not renew the lease of the service '${service}': ${reason}.`)
+  }
+
+  #rest(): void {
+    this.#connector?.stop()
+    this.#connector = undefined
+    this.#attempts.clear()
+  }
+}
+
+async function keepAlive(client: CallClient, { service, id, epochs }: SharedSession): Promise<void> {
+  const calls = epochs.map(epoch => client.call('session.keepAlive', { service, session: id, epoch }))
+  await Promise.any(calls).catch(() => calls[0])
+}

@@ -1,0 +1,10 @@
+// The thread that lease-thread.ts starts. In: orders. Out: a message when it is ready, and then warnings.
+
+import { parentPort } from 'node:worker_threads'
+import { SYSTEM_ENVIRONMENT } from './connector.js'
+import { LeaseRenewer } from './lease-renewer.js'
+
+const port = parentPort!
+const renewer = new LeaseRenewer(SYSTEM_ENVIRONMENT, message => port.postMessage(message))
+port.on('message', order => renewer.update(order))
+port.postMessage('ready')
