@@ -4,7 +4,6 @@ import { pooledCopy } from '../../../base/pooled-bytes.js'
 import { FieldPacker, FieldUnpacker } from '../../codecs/packing.js'
 import { ITEM_BYTES, utf8Length } from '../state/size-limit.js'
 import { type Owner, ownerKey } from '../state/tickets.js'
-import type { VersionedValue } from './history.js'
 
 export interface SharedEntry {
   readonly map: string
@@ -39,16 +38,9 @@ export interface PendingChanges {
 }
 
 const MICROS_PER_MS = 1000
-/** The work of one step, in the units of `entryWork`. It takes a few milliseconds. */
-export const ENTRY_WORK_PER_STEP = 500
 const RecordFlag = { EPHEMERAL: 1, TTL: 2, LOCAL_DEADLINE: 4 } as const
 const KEY = new FieldPacker()
 const HEAD = new FieldPacker()
-
-/** The work of visiting an entry: 1 for a small one. */
-export function entryWork(entry: { readonly key?: string; readonly value: Uint8Array } | undefined): number {
-  return 1 + (((entry?.key?.length ?? 0) + (entry?.value.length ?? 0)) >> 11)
-}
 
 /** The size of an entry as the size limit counts it; 0 for an absent entry. */
 export function entryBytes(map: string, key: string, entry: Pick<SharedEntry, 'value'> | undefined): number {
@@ -163,14 +155,4 @@ export class EntryTotals {
     if (this.count <= 0 || this.bytes <= 0 || this.withTtl < 0) throw new Error('the totals of a map are inconsistent')
     return fields.uint(this.count).uint(this.bytes).uint(this.withTtl).finish()
   }
-}
-
-/** True if both are the same write. Values are compared too, because two states may have used the same version. */
-export function isSameWrite(a: VersionedValue | undefined, b: VersionedValue | undefined): boolean {
-  if (a === b) return true
-  if (a === undefined || b === undefined || a.version !== b.version) return false
-  const [first, second] = [a.value, b.value]
-  if (first.length !== second.length) return false
-  for (let i = 0; i < first.length; i++) if (first[i] !== second[i]) return false
-  return true
 }

@@ -11,7 +11,6 @@ import { EntryCopies } from './entry-copies.js'
 import { EntryOwners, packOwner } from './entry-owners.js'
 import {
   EntryTotals,
-  entryWork,
   mapBytes,
   type PendingChanges,
   type PlacedEntry,
@@ -21,6 +20,7 @@ import {
   unlessDeparted,
   unpackEntry,
 } from './entry-record.js'
+import { entryWork } from './entry-steps.js'
 import { type EntryScan, entriesInOrder, type KeyRange, MapView } from './entry-view.js'
 
 export interface StoredMap {

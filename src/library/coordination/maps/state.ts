@@ -15,15 +15,8 @@ import { type Owner, ownerKey, type Stake } from '../state/tickets.js'
 import { CatchUpReport, type ChangeReport, copiedValue } from './catch-up.js'
 import { decodeMapCommand, isExpireCommand, type MapCommand, MapFlag, type MapWrite, writeKindOf } from './commands.js'
 import { COUNTER_BYTES_MAX, decodeCounter, encodeCounter } from './counter.js'
-import {
-  copiedEntry,
-  entryBytes,
-  entryDeadline,
-  entryWork,
-  mapBytes,
-  type PlacedEntry,
-  type SharedEntry,
-} from './entry-record.js'
+import { copiedEntry, entryBytes, entryDeadline, mapBytes, type PlacedEntry, type SharedEntry } from './entry-record.js'
+import { entryWork } from './entry-steps.js'
 import { EntryStore } from './entry-store.js'
 import { ChangeHistory, HISTORY_BYTES_MAX, HISTORY_CHANGES_MAX, type StoredChange } from './history.js'
 import { LegacyEffects } from './legacy.js'

@@ -2,7 +2,7 @@
 // In: reports and their watches. Out: calls of those watches. A short report is delivered at once if none precedes it.
 
 import type { ChangeListener, ChangeReport } from './catch-up.js'
-import { ENTRY_WORK_PER_STEP } from './entry-record.js'
+import { ENTRY_WORK_PER_STEP } from './entry-steps.js'
 import type { Prefixed, PrefixIndex } from './prefix-index.js'
 
 export interface ReportRecipient extends ChangeListener, Prefixed {
