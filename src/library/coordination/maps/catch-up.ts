@@ -4,8 +4,8 @@
 
 import { FieldPacker, FieldUnpacker } from '../../codecs/packing.js'
 import { RecordTree } from '../../codecs/record-tree.js'
+import { entryWork, isSameWrite } from '../state/entry-work.js'
 import { type PlacedEntry, packKey } from './entry-record.js'
-import { entryWork, isSameWrite } from './entry-steps.js'
 import type { EntryStore } from './entry-store.js'
 import type { MapView } from './entry-view.js'
 import type { StoredChange, VersionedValue } from './history.js'

@@ -1,8 +1,8 @@
 // Copies entries out of their pages for lists. Long lists that exist at the same time share the copies of unchanged
 // entries, so a hundred clients that read a large map cost one copy of it. The copies last only as long as the lists.
 
+import { entryWork } from '../state/entry-work.js'
 import { copiedEntry, type PlacedEntry } from './entry-record.js'
-import { entryWork } from './entry-steps.js'
 
 /** One weak reference covers this many consecutive positions. */
 const GROUP_ENTRIES = 128

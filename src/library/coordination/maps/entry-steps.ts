@@ -1,32 +1,15 @@
-// Visits, compares and sorts many entries without blocking the event loop.
+// Visits and sorts many entries without blocking the event loop.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { ENTRY_WORK_PER_STEP, entryWork } from '../state/entry-work.js'
 import type { PlacedEntry } from './entry-record.js'
-import type { VersionedValue } from './history.js'
 
-/** The work of one step, in the units of `entryWork`. It takes a few milliseconds. */
-export const ENTRY_WORK_PER_STEP = 500
 /** Reading an entry is cheaper than changing it. */
 const SCAN_WORK_PER_STEP = 4 * ENTRY_WORK_PER_STEP
 export const SORT_ENTRIES_PER_STEP = 10_000
 const SORT_BUCKETS = 2048
 
 type Placed = Pick<PlacedEntry, 'position'>
-
-/** The work of visiting an entry: 1 for a small one. */
-export function entryWork(entry: { readonly key?: string; readonly value: Uint8Array } | undefined): number {
-  return 1 + (((entry?.key?.length ?? 0) + (entry?.value.length ?? 0)) >> 11)
-}
-
-/** True if both are the same write. Values are compared too, because two states may have used the same version. */
-export function isSameWrite(a: VersionedValue | undefined, b: VersionedValue | undefined): boolean {
-  if (a === b) return true
-  if (a === undefined || b === undefined || a.version !== b.version) return false
-  const [first, second] = [a.value, b.value]
-  if (first.length !== second.length) return false
-  for (let i = 0; i < first.length; i++) if (first[i] !== second[i]) return false
-  return true
-}
 
 /** Stops when `visit` returns true. The first step is synchronous; the result is undefined if it was the only one. */
 export function visitEntries<Entry extends { readonly value: Uint8Array }>(

@@ -6,6 +6,7 @@
 
 import { FieldPacker, FieldUnpacker } from '../../codecs/packing.js'
 import { RecordTree } from '../../codecs/record-tree.js'
+import { entryWork } from '../state/entry-work.js'
 import { type Owner, ownerKey } from '../state/tickets.js'
 import { EntryCopies } from './entry-copies.js'
 import { EntryOwners, packOwner } from './entry-owners.js'
@@ -20,7 +21,6 @@ import {
   unlessDeparted,
   unpackEntry,
 } from './entry-record.js'
-import { entryWork } from './entry-steps.js'
 import { type EntryScan, entriesInOrder, type KeyRange, MapView } from './entry-view.js'
 
 export interface StoredMap {

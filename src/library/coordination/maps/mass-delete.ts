@@ -2,11 +2,11 @@
 // and the changes for watchers are the same as if the entries were deleted one by one, up to RUN_SCAN_MAX.
 
 import { FieldUnpacker } from '../../codecs/packing.js'
+import { entryWork } from '../state/entry-work.js'
 import type { Owner } from '../state/tickets.js'
 import { type ChangeReport, copiedValue } from './catch-up.js'
 import { packOwner } from './entry-owners.js'
 import { type EntryTotals, entryBytes, type PlacedEntry } from './entry-record.js'
-import { entryWork } from './entry-steps.js'
 import type { EntryStore, StoredMap } from './entry-store.js'
 import type { EntryScan } from './entry-view.js'
 import type { ChangeHistory, StoredChange } from './history.js'

@@ -1,8 +1,8 @@
 // Delivers the changes of each map in order, even if some take many turns of the event loop, such as those of a clear.
 // In: reports and their watches. Out: calls of those watches. A short report is delivered at once if none precedes it.
 
+import { ENTRY_WORK_PER_STEP } from '../state/entry-work.js'
 import type { ChangeListener, ChangeReport } from './catch-up.js'
-import { ENTRY_WORK_PER_STEP } from './entry-steps.js'
 import type { Prefixed, PrefixIndex } from './prefix-index.js'
 
 export interface ReportRecipient extends ChangeListener, Prefixed {

@@ -4,7 +4,7 @@
 import { keptBytes } from '../../../base/pooled-bytes.js'
 import type { EventBatch } from '../common/call-protocol.js'
 import type { ServerStreamReader } from '../server-connection/stream-reader.js'
-import { isSameWrite } from './entry-steps.js'
+import { isSameWrite } from '../state/entry-work.js'
 import type { VersionedValue } from './history.js'
 import type { MapTable } from './state.js'
 import type { EntryChange, KeyedValue, MapWatcher } from './watchers.js'

@@ -4,14 +4,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { RecordCursor } from '../../../../../src/library/codecs/record-tree.js'
 import { bytesOf, type SnapshotView } from '../../../../../src/library/codecs/snapshot-view.js'
 import { clearCommand, expireEntriesCommand } from '../../../../../src/library/coordination/maps/commands.js'
-import {
-  ENTRY_WORK_PER_STEP,
-  SORT_ENTRIES_PER_STEP,
-  sortEntries,
-} from '../../../../../src/library/coordination/maps/entry-steps.js'
+import { SORT_ENTRIES_PER_STEP, sortEntries } from '../../../../../src/library/coordination/maps/entry-steps.js'
 import { RUN_SCAN_MAX } from '../../../../../src/library/coordination/maps/mass-delete.js'
 import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import type { EntryChange, MapTracking } from '../../../../../src/library/coordination/maps/watchers.js'
+import { ENTRY_WORK_PER_STEP } from '../../../../../src/library/coordination/state/entry-work.js'
 import { ClosedError } from '../../../../../src/library/core/errors.js'
 import { JSON_VALUES } from '../../../../../src/library/core/validation/values.js'
 import { createTestCluster } from '../../../../../src/testing.js'
