@@ -139,6 +139,12 @@ await runNamed(
       usage: '[ROUNDS [FAULT_PATTERN]]',
     },
     {
+      name: 'deployments',
+      what: 'workers whose jobs have one attempt are redeployed under load, while the servers restart; needs root',
+      file: 'dist/test/support/client-faults/deploy-campaign.js',
+      usage: '[ROUNDS [WORKERS]]',
+    },
+    {
       name: 'reconnect',
       what: 'reconnecting clients of our daemon and of C corosync: all scenarios, knet, random kills; needs root',
       file: 'dist/test/support/reconnect/campaign.js',

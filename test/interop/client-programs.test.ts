@@ -53,6 +53,17 @@ console.log(job.value, await first(events))
 await client.close()
 `
 
+const BLOCKING = `
+const { connect } = await import(process.argv[2])
+const client = await connect({ ...JSON.parse(process.argv[3]), leaseMs: 2000, maxBlockedMs: 60_000 })
+await client.queue('blocking').put('job')
+const job = await client.queue('blocking').take()
+Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100)
+console.log(String(job.isHeld))
+await job.done()
+await client.close()
+`
+
 const FOLLOWER = `
 import { connect } from 'corosync-ts/client'
 const client = await connect(JSON.parse(process.argv[2]))
@@ -162,6 +173,12 @@ describe('a program with corosync-ts/client', { skip: interopSkip(), timeout: 3 
     it(`uses every service over TLS on ${runtime}, and verifies the server`, t =>
       tour(t, 'corosync-ts/client', runtime))
 
+  it('keeps a job through a blocked event loop with maxBlockedMs, on each runtime', async t => {
+    const args = ['corosync-ts/client', JSON.stringify(options)]
+    for (const runtime of Object.keys(RUNTIMES) as Runtime[])
+      assert.equal(await outputOf(start(t, BLOCKING, args, runtime)), 'true\n', runtime)
+  })
+
   it('has a small bundle without the engine, state machines or native code, which works', async t => {
     const outfile = join(site.home, 'bundle.mjs')
     const stdin = { contents: "export * from 'corosync-ts/client'", resolveDir: site.home }
@@ -183,5 +200,8 @@ describe('a program with corosync-ts/client', { skip: interopSkip(), timeout: 3 
       [],
     )
     await tour(t, './bundle.mjs', 'node')
+    const blocking = start(t, BLOCKING, ['./bundle.mjs', JSON.stringify(options)])
+    await blocking.ended
+    assert.match(blocking.stderr, /ClusterError: maxBlockedMs needs a thread: .*Keep the package outside/)
   })
 })

@@ -6,6 +6,7 @@ import type { BrokenRule } from './broken-rules.js'
 import { CLOCK_MUTATIONS } from './clock-rules.js'
 import { DURABILITY_MUTATIONS, type TestedMutation } from './durability-rules.js'
 import { FORWARDING_MUTATIONS } from './forwarding-rules.js'
+import { JOB_MUTATIONS } from './job-rules.js'
 import { LINK_MUTATIONS } from './link-rules.js'
 import { PRIMARY_MUTATIONS } from './primary-rules.js'
 import { REMOVAL_MUTATIONS } from './removal-rules.js'
@@ -20,6 +21,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...REPEAT_MUTATIONS,
   ...LINK_MUTATIONS,
   ...CLOCK_MUTATIONS,
+  ...JOB_MUTATIONS,
   ...SICK_NODE_MUTATIONS,
   ...REMOVAL_MUTATIONS,
   ...PRIMARY_MUTATIONS,

@@ -76,11 +76,17 @@ export class SessionHistory {
   }
 
   #spawn(): Promise<void> {
-    return this.#site.spawn(worker => {
-      const acts = this.#workloads.flatMap(({ acts }) => acts)
-      this.#busy.set(worker, acts.length)
-      for (const act of acts) this.#repeat(worker, act).catch(this.#site.stage.scheduler.fail)
-    })
+    // Every second worker has a thread, which gives up during the longer freezes.
+    const { workers, stage, maxLeaseMs } = this.#site
+    const hasThread = workers.length % 2 === 1 && stage.setup.services.includes('queues')
+    return this.#site.spawn(
+      worker => {
+        const acts = this.#workloads.flatMap(({ acts }) => acts)
+        this.#busy.set(worker, acts.length)
+        for (const act of acts) this.#repeat(worker, act).catch(this.#site.stage.scheduler.fail)
+      },
+      hasThread ? maxLeaseMs / 2 : undefined,
+    )
   }
 
   async #repeat(worker: Worker, act: (worker: Worker) => Promise<void>): Promise<void> {

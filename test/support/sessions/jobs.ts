@@ -1,4 +1,5 @@
 // Clients put and take jobs. Each `put` adds at most one job, which is delivered until it is done, and never after.
+// Each delivery uses an attempt, unless its holder postpones it.
 
 import assert from 'node:assert/strict'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'
@@ -8,6 +9,8 @@ import { Holders } from './holders.js'
 import type { SessionWorkload, Site, Worker } from './site.js'
 
 const QUEUE = 'q'
+/** No job is still delayed when a history is verified. */
+const MAX_BACKOFF_MS = 1000
 
 interface JobRecord {
   id?: number
@@ -15,6 +18,8 @@ interface JobRecord {
   isDone?: boolean
   /** The calls of `done` that may have been applied. */
   completions: number
+  /** The attempts that have reached the application, except those that it has tried to postpone. */
+  readonly attempts: Set<number>
 }
 
 export class SessionJobs implements SessionWorkload {
@@ -31,9 +36,9 @@ export class SessionJobs implements SessionWorkload {
 
   async #put(worker: Worker): Promise<void> {
     if (this.#site.stage.prng.chance(0.5)) return
-    const value = this.#records.push({ completions: 0 }) - 1
+    const value = this.#records.push({ completions: 0, attempts: new Set() }) - 1
     try {
-      this.#identify(value, await worker.client.queue(QUEUE).put(value))
+      this.#identify(value, await worker.client.queue(QUEUE).put(value, { maxBackoffMs: MAX_BACKOFF_MS }))
     } catch (error) {
       this.#records[value]!.isRefused = this.#site.failed(worker, error) === 'no'
     }
@@ -46,9 +51,11 @@ export class SessionJobs implements SessionWorkload {
     return record
   }
 
-  #delivered({ value, id }: Job<number>): JobRecord {
+  #delivered({ value, id, attempts }: Job<number>): JobRecord {
     const record = this.#identify(value, id)
     assert.ok(!record.isDone, `job ${value} is delivered after it was done`)
+    assert.ok(!record.attempts.has(attempts), `attempt ${attempts} of job ${value} is delivered twice`)
+    record.attempts.add(attempts)
     return record
   }
 
@@ -60,7 +67,14 @@ export class SessionJobs implements SessionWorkload {
     if (job.signal.aborted) return
     const record = this.#delivered(job)
     await this.#holders.hold({ worker, name: `job ${job.value}`, held: job, ttlMs: options.ttlMs, askedAt })
-    if (job.signal.aborted || stage.prng.chance(0.2)) return job.putBack()
+    // After a loss, this must return no attempt.
+    if (job.signal.aborted) return job.postpone()
+    if (stage.prng.chance(0.1)) return job.putBack()
+    if (stage.prng.chance(0.15)) {
+      record.attempts.delete(job.attempts)
+      stage.count('jobs postponed')
+      return job.postpone(stage.prng.pick([0, MAX_BACKOFF_MS]))
+    }
     record.completions++
     try {
       await job.done()

@@ -41,6 +41,18 @@ export const SESSION_RULES: readonly BrokenRule[] = [
     fault: /expires within its lease/,
   },
   {
+    words: 'a departure or a timeout returns an attempt',
+    change: force('attempt-returns-on-evidence', true),
+    fault: /is delivered twice/,
+    focus: { services: ['queues'] },
+  },
+  {
+    words: 'a server takes back a job that it has sent',
+    change: force('sent-job-keeps-attempt', true),
+    fault: /is delivered twice|two holders|loses job/,
+    focus: { services: ['queues'] },
+  },
+  {
     words: 'grants resume at once after a loss of the lock state',
     firstSeed: 18,
     change: skip('pause-waits-for-sessions'),

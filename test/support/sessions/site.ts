@@ -14,6 +14,8 @@ import { SYSTEM_TIMERS } from '../../../src/library/core/timers.js'
 import { parseServerAddress, type ServerAddress } from '../../../src/library/network-client/addresses.js'
 import { ClusterClient } from '../../../src/library/network-client/client.js'
 import { ClientConnection } from '../../../src/library/network-client/client-connection.js'
+import { LeaseRenewer } from '../../../src/library/network-client/lease-renewer.js'
+import type { LeaseThread } from '../../../src/library/network-client/lease-thread.js'
 import type { ClientSettings } from '../../../src/library/network-client/settings.js'
 import { keepReplica } from '../../../src/library/operations/services.js'
 import { Prng } from '../../../src/sim/prng.js'
@@ -26,6 +28,7 @@ const CREDENTIAL: Credential = { id: 'id', name: 'workers', role: 'write', prefi
 const SERVICES = ['locks', 'maps', 'queues'] as const
 const SINGLE_FAULTS: readonly FaultName[] = ['block', 'freeze', 'kill', 'rollingRestart']
 const LEAVE_MS = 1000
+const THREAD_CLOCK_LEAD_MS = 50_000
 const HANDSHAKE_FRAMES = 2
 
 export interface Worker {
@@ -82,7 +85,7 @@ export class Site {
   }
 
   /** Runs `main` in a new process, once it has connected. */
-  spawn(main: (worker: Worker) => void): Promise<void> {
+  spawn(main: (worker: Worker) => void, maxBlockedMs?: number): Promise<void> {
     const { stage, isTolerable, maxLeaseMs } = this
     const { prng } = stage
     const clocks = { clockStartMs: Date.UTC(2026, 0, prng.int(3)), wallRate: 1, monotonicRate: prng.pick([1, 0.9999]) }
@@ -91,6 +94,7 @@ export class Site {
     const settings: ClientSettings = {
       servers: [...this.#processes.keys()].map(parseServerAddress),
       label: name,
+      maxBlockedMs,
       leaseMs: isTolerable ? undefined : maxLeaseMs / prng.pick([1, 1, 2]),
       timeoutMs: isTolerable ? 30_000 : prng.pick([2000, 8000, 30_000]),
       log: ({ message }) => stage.tell(`${name} logs: ${message}`),
@@ -98,6 +102,7 @@ export class Site {
     stage.tell(`${name} starts with leaseMs ${settings.leaseMs} and timeoutMs ${settings.timeoutMs}`)
     return stage.deployment.runIn(process, async () => {
       const connection = new ClientConnection(settings, { timers: SYSTEM_TIMERS, random: prng.float, dial: this.#dial })
+      if (maxBlockedMs !== undefined) connection.renewFrom(this.#threadOf(process))
       try {
         await connection.open()
       } catch (error) {
@@ -122,6 +127,22 @@ export class Site {
       this.workers.push(worker)
       main(worker)
     })
+  }
+
+  /** It runs while the process is blocked, and its clock has another origin. */
+  #threadOf({ pid, host, exitListeners }: SimulatedProcess): LeaseThread {
+    const { stage } = this
+    const thread = new SimulatedProcess(pid, host, stage.now - THREAD_CLOCK_LEAD_MS)
+    const environment = { timers: SYSTEM_TIMERS, random: stage.prng.float, dial: this.#dial }
+    let renewer: LeaseRenewer | undefined
+    const terminate = (): void => thread.kill()
+    exitListeners.push(terminate)
+    const postMessage: LeaseThread['postMessage'] = order =>
+      stage.scheduler.after(0, thread, () => {
+        renewer ??= new LeaseRenewer(environment, line => stage.tell(line))
+        renewer.update(order)
+      })
+    return { postMessage, terminate }
   }
 
   /** An assertion for callbacks of the library, which must not throw. */

@@ -120,6 +120,12 @@ export class TcpNetwork {
     return socket
   }
 
+  /** Kills the process, but not its host, so all peers notice. */
+  exit(process: SimulatedProcess): void {
+    for (const { owner, peer } of this.#sockets) if (owner === process) peer.reset()
+    process.kill()
+  }
+
   /** Resolves when the host has written, before the data arrives; at the latest after `limitMs`. */
   nextWrite(host: SimulatedHost, limitMs: number): Promise<void> {
     return new Promise(resolve => {

@@ -17,6 +17,7 @@ const DELAYS_MS = [1000, 6000, 30_000] as const
 /** The default backoff then stays below the longest delay. */
 const RETRIES_MAX = 5
 const BACKOFF_MS = 2000
+const LOSS_BACKOFF_MS = 10_000
 const MAX_BACKOFF_MS = 6000
 /** Longer than any history. */
 const DEDUPLICATION_MS = 100 * 3_600_000
@@ -121,7 +122,10 @@ export class JobWorkload implements Workload {
     const calledAt = stage.now
     const outcome =
       job.attempts > RETRIES_MAX ? 'done' : prng.pick(['done', 'done', 'done', 'fail', 'putBack'] as const)
-    if (outcome === 'putBack') await stage.call(client, outcome, job.putBack())
+    if (outcome === 'putBack' && job.value % 3 === 0) {
+      if (!job.signal.aborted) tracked.attempts.delete(job.attempts)
+      await stage.call(client, 'postpone', job.postpone())
+    } else if (outcome === 'putBack') await stage.call(client, outcome, job.putBack())
     else if (outcome === 'done') await stage.call(client, outcome, acknowledge(job, tracked))
     else {
       await stage.call(client, outcome, job.fail(new Error('failed')))
@@ -186,8 +190,9 @@ export class JobWorkload implements Workload {
       if (jobs.length + delayed.length === 0) return
       // After a downtime that a wrong clock has measured, a delay may be much longer.
       if (jobs.length === 0 && !this.#areTimesExact) await queue.clear().then(() => this.#excuse(delayed))
+      const backoffsMs = delayed.map(({ attempts }) => LOSS_BACKOFF_MS * 2 ** (attempts - 2))
       const takes = Array.from({ length: jobs.length + (this.#areTimesExact ? delayed.length : 0) }, async () => {
-        const job = await queue.take({ waitMs: Math.max(...DELAYS_MS) + DUE_MS }).catch(error => {
+        const job = await queue.take({ waitMs: Math.max(...DELAYS_MS, ...backoffsMs) + DUE_MS }).catch(error => {
           assert.ok(!(error instanceof WaitTimeoutError), 'jobs are left that no worker gets')
           throw error
         })

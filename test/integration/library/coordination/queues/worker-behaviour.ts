@@ -53,6 +53,33 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.match(stores.log.join('\n'), /'hanging' failed in attempt 1 of job .* the worker was stopped/)
   })
 
+  it('use no attempt for a job that a stop or its holder postpones', async () => {
+    const jobs = stores.on(1).queue<string>('deployed')
+    const worker = jobs.work(job => once(job.signal, 'abort'))
+    const id = await jobs.put('x', { maxAttempts: 1 })
+    await idle()
+    await assert.rejects(worker.stop({ postpone: true }), /waitMs must be given with postpone/)
+    await stores.cluster.advanceUntil(worker.stop({ waitMs: 50, postpone: true }))
+    const job = await jobs.take()
+    await assert.rejects(job.postpone({ delayMs: 1 } as never), /delayMs must be a number/)
+    await job.postpone(60_000)
+    await assert.rejects(job.done(), /postpone\(\) was called/)
+    const { state, attempts, lastError } = (await jobs.get(id))!
+    assert.deepEqual([job.attempts, state, attempts, lastError], [1, 'delayed', 0, undefined])
+    assert.doesNotMatch(stores.log.join('\n'), /'deployed'/)
+  })
+
+  it('store and log the cause of a failure', async () => {
+    const jobs = stores.on(1).queue<string>('caused')
+    await using _ = jobs.work(() => Promise.reject(new Error('outer', { cause: new Error('inner') })))
+    const id = await jobs.put('x', { maxAttempts: 1 })
+    await idle()
+    const [dead] = await jobs.deadLetters()
+    assert.equal(dead?.lastError, 'Error: outer')
+    for (const text of [dead.lastErrorDetails, (await jobs.get(id))?.lastErrorDetails, stores.log.join()])
+      assert.match(text!, /caused by: Error: inner/)
+  })
+
   it('keep a worker running through a partition', async () => {
     const jobs = stores.on(2).queue<string>('outage')
     const errors: string[] = []

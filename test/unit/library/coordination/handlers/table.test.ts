@@ -6,6 +6,7 @@ import { CallClient } from '../../../../../src/library/call-protocol/client.js'
 import { CallSession } from '../../../../../src/library/call-protocol/session.js'
 import { scanInTurn } from '../../../../../src/library/coordination/common/background.js'
 import { completeResult, EXECUTING_CALLS_MAX } from '../../../../../src/library/coordination/common/call-protocol.js'
+import { ServiceAttachment } from '../../../../../src/library/coordination/handlers/attachment.js'
 import { CallScheduler } from '../../../../../src/library/coordination/handlers/call-scheduler.js'
 import { CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from '../../../../../src/library/coordination/handlers/share.js'
 import { COORDINATION_CALLS } from '../../../../../src/library/coordination/handlers/table.js'
@@ -14,6 +15,7 @@ import { locksOf } from '../../../../../src/library/coordination/locks/replica.j
 import { commandLimitOf } from '../../../../../src/library/coordination/replica/local-replica.js'
 import { ClusterContext } from '../../../../../src/library/core/context.js'
 import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 
 // biome-ignore lint/suspicious/noExplicitAny: the tests check the shapes of results.
 type Result = any
@@ -160,6 +162,25 @@ describe('the calls of maps, queues and channels', { timeout: 120_000 }, () => {
     await b.call('job.done', { handle: job.handle })
     await assert.rejects(b.call('job.done', { handle: job.handle }), { code: 'CS_ERR_BAD_HANDLE' })
     assert.deepEqual(Object.values(await b.call('queue.info', queue)).flat(), [])
+  })
+
+  it('use no attempt for a job that is granted to a closed connection, or postponed', async t => {
+    const { nodes, a, b, onAll } = await served(t)
+    await onAll(cluster => cluster.queue('q').info())
+    const queue = { queue: 'q' }
+    const { id } = await b.call('queue.put', { ...queue, value: 'job', maxAttempts: 1 })
+    await a.call('service.attach', { service: 'queues' })
+    // The ring stands still until the server has seen the close.
+    const { mock } = t.mock.method(ServiceAttachment.prototype, 'close')
+    a.send('queue.request', { ...queue, number: 1, mayWait: true, pid: 1, ttlMs: 0 }).catch(() => {})
+    await a.send('ping')
+    a.client.close()
+    await eventually(() => mock.callCount() > 0)
+    await nodes.advance(100)
+    await b.call('job.postpone', { handle: (await b.call('queue.take', { ...queue, waitMs: 0 })).handle })
+    const { handle, attempts } = await b.call('queue.take', queue)
+    await b.call('job.fail', { handle, details: 'why' })
+    assert.deepEqual([attempts, (await b.call('queue.get', { ...queue, id })).job.lastErrorDetails], [1, 'why'])
   })
 
   it('deliver retained events first, until the channel is closed', async t => {

@@ -1,0 +1,214 @@
+// Workers with sessions that exit, are redeployed or block their event loop, in virtual time.
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { describe, it } from 'node:test'
+import type { ClusterClient, Job, JobQueue } from '../../../src/client.js'
+import { queuesOf } from '../../../src/library/coordination/queues/replica.js'
+import type { Host } from '../../support/coordination/history/deployment.js'
+import { Site, type Worker } from '../../support/sessions/site.js'
+import type { SimulatedProcess } from '../../support/simulation/scheduler.js'
+
+const LEASE_MS = 20_000
+const MAX_BLOCKED_MS = 60_000
+
+class Scene {
+  readonly site = new Site(1, undefined, {
+    nodes: [1, 2, 3],
+    isDurable: false,
+    isTolerable: true,
+    services: ['queues'],
+  })
+  readonly deployment = this.site.stage.deployment
+  readonly scheduler = this.site.stage.scheduler
+  worker!: Worker
+  /** The worker's first server, and another one. */
+  server!: Host
+  other!: Host
+
+  async #in<Result>(process: SimulatedProcess, act: () => Result): Promise<Awaited<Result>> {
+    let result: Awaited<Result> | undefined
+    await this.deployment.runIn(process, async () => {
+      result = await act()
+    })
+    return result!
+  }
+
+  inWorker<Result>(act: (queue: JobQueue<unknown>, client: ClusterClient) => Result) {
+    const { process, client } = this.worker
+    return this.#in(process, () => act(client.queue('q'), client))
+  }
+
+  onNode<Result>(act: (queue: JobQueue<unknown>) => Result, { keeper } = this.other) {
+    return this.#in(keeper!.process, () => act(keeper!.cluster.queue('q')))
+  }
+
+  put(host = this.other): Promise<number> {
+    return this.onNode(queue => queue.put('job', { maxAttempts: 1 }), host)
+  }
+
+  async stateOf(id: number): Promise<string> {
+    const job = await this.onNode(queue => queue.get(id))
+    return job ? `${job.state} after ${job.attempts}` : 'done'
+  }
+
+  async work(handler: (job: Job<unknown>) => unknown = job => once(job.signal, 'abort')) {
+    const worker = await this.inWorker(queue => queue.work(handler))
+    await this.scheduler.sleep(2000)
+    return worker
+  }
+
+  /** Takes a job, and blocks the worker's main thread. */
+  async block(): Promise<Job<unknown>> {
+    await this.put()
+    const job = await this.inWorker(queue => queue.take())
+    this.scheduler.block(this.worker.process)
+    return job
+  }
+
+  /** Asks as synchronous code of the worker would. */
+  isHeld(job: Job<unknown>): boolean {
+    this.scheduler.current = this.worker.process
+    const { isHeld } = job
+    this.scheduler.current = undefined
+    return isHeld
+  }
+
+  finish(job: Job<unknown>): Promise<string> {
+    this.scheduler.unblock(this.worker.process, true)
+    return this.inWorker(() => job.done().then(() => 'done', String))
+  }
+}
+
+function play(script: (scene: Scene) => Promise<void>, maxBlockedMs?: number): Promise<void> {
+  const scene = new Scene()
+  const { site, deployment } = scene
+  return site.stage.run(async () => {
+    for (const host of deployment.hosts) await deployment.start(host)
+    await scene.onNode(queue => queue.counts(), deployment.hosts[0])
+    await site.spawn(() => {}, maxBlockedMs)
+    scene.worker = site.workers[0]!
+    const { server } = scene.worker.client.removeAllListeners('sessionExpired')
+    scene.server = deployment.hosts.find(({ nodeId }) => server === `node${nodeId}`)!
+    scene.other = deployment.hosts.find(host => host !== scene.server)!
+    await script(scene)
+  })
+}
+
+describe('a session without a connection', () => {
+  for (const isServerKilled of [false, true]) {
+    it(`gets no job after ${isServerKilled ? 'its server has died with it' : 'its worker has exited'}`, () =>
+      play(async scene => {
+        await scene.work()
+        if (isServerKilled) scene.deployment.killKeeper(scene.server)
+        scene.site.network.exit(scene.worker.process)
+        await scene.scheduler.sleep(LEASE_MS / 2)
+        assert.equal(await scene.stateOf(await scene.put()), 'pending after 0')
+      }))
+  }
+
+  it('costs no attempt of a job that is granted before the others know', () =>
+    play(async scene => {
+      await scene.work()
+      const { process } = scene.server.keeper!
+      scene.scheduler.block(process)
+      scene.site.network.exit(scene.worker.process)
+      await scene.scheduler.sleep(50)
+      const id = await scene.put()
+      assert.equal(await scene.stateOf(id), 'taken after 1')
+      scene.scheduler.unblock(process, false)
+      await scene.scheduler.sleep(1000)
+      assert.equal(await scene.stateOf(id), 'pending after 0')
+    }))
+
+  it('keeps a job that was sent, whose attempt counts', () =>
+    play(async scene => {
+      const id = await scene.put()
+      await scene.work()
+      scene.site.network.exit(scene.worker.process)
+      await scene.scheduler.sleep(1000)
+      assert.equal(await scene.stateOf(id), 'taken after 1')
+      await scene.scheduler.sleep(2 * LEASE_MS)
+      assert.equal(await scene.stateOf(id), 'dead after 1')
+    }))
+
+  it('gets jobs when it resumes, which a late report of its old server cannot take back', () =>
+    play(async scene => {
+      await scene.work()
+      scene.site.network.reset(() => true)
+      await scene.scheduler.sleep(2000)
+      const id = await scene.put()
+      await scene.onNode(() => {
+        const { clients, machine, sessions } = queuesOf(scene.other.keeper!.cluster).replica
+        const [{ owner, number } = assert.fail()] = machine.held()
+        return clients.replica!.submitForSessions({
+          kind: 'disconnect',
+          id: sessions!.of(owner)!.id,
+          epoch: 0,
+          unsent: [number],
+        })
+      })
+      assert.equal(await scene.stateOf(id), 'taken after 1')
+      assert.equal(queuesOf(scene.other.keeper!.cluster).replica.machine.held().next().value.job.grants, 1)
+    }))
+})
+
+it('a worker that stops while its server dies postpones its job through the next one', () =>
+  play(async scene => {
+    const id = await scene.put()
+    const worker = await scene.work()
+    scene.scheduler.block(scene.server.keeper!.process)
+    const stopping = scene.inWorker((_, client) =>
+      worker.stop({ waitMs: 0, postpone: true }).then(() => client.close()),
+    )
+    await scene.scheduler.sleep(100)
+    scene.deployment.killKeeper(scene.server)
+    await stopping
+    assert.equal(await scene.stateOf(id), 'pending after 0')
+  }))
+
+describe('a worker whose event loop is blocked', () => {
+  it('loses its job, and learns the cause and the remedy', () =>
+    play(async scene => {
+      const job = await scene.block()
+      await scene.scheduler.sleep(2 * LEASE_MS)
+      assert.match(await scene.finish(job), /OwnershipLostError.*blocks the event loop.*maxBlockedMs/)
+    }))
+
+  it('keeps it with a thread, while each server restarts', () =>
+    play(async scene => {
+      const job = await scene.block()
+      for (const host of scene.deployment.hosts) {
+        await scene.scheduler.sleep(MAX_BLOCKED_MS / 4)
+        await scene.deployment.stop(host)
+        await scene.deployment.start(host)
+      }
+      assert.equal(await scene.finish(job), 'done')
+    }, MAX_BLOCKED_MS))
+
+  it('loses it in spite of the thread if it hangs', () =>
+    play(async scene => {
+      const job = await scene.block()
+      await scene.scheduler.sleep(MAX_BLOCKED_MS)
+      assert.ok(scene.isHeld(job))
+      await scene.scheduler.sleep(LEASE_MS + 3000)
+      assert.equal(await scene.stateOf(job.id), 'dead after 1')
+      assert.match(await scene.finish(job), /OwnershipLostError/)
+    }, MAX_BLOCKED_MS))
+
+  it('counts only the renewals of the thread that are confirmed, from their sending', () =>
+    play(async scene => {
+      const { network } = scene.site
+      const { host } = scene.worker.process
+      const job = await scene.block()
+      await scene.scheduler.sleep(LEASE_MS)
+      await network.nextWrite(host, LEASE_MS)
+      network.cut((_, to) => to === host, 1500)
+      await scene.scheduler.sleep(100)
+      network.cut(from => from === host, 2 * LEASE_MS)
+      await scene.scheduler.sleep(LEASE_MS - 1000)
+      assert.ok(scene.isHeld(job))
+      await scene.scheduler.sleep(1000)
+      assert.ok(!scene.isHeld(job))
+    }, MAX_BLOCKED_MS))
+})
