@@ -30,9 +30,14 @@ const SPLIT_BUNDLE = {
 /** It has no file in bin/, which the archive of the client lacks. */
 const LEASE_THREAD = { in: 'src/library/network-client/lease-thread-program.js', out: 'lease-thread' }
 
+/** Runs before any chunk. Node.js 21 to 22.2 lack a function that 20.19 has. */
+const VERSION_CHECK =
+  "if (!process.getBuiltinModule) throw new Error('corosync-ts needs Node.js 20.19, or 22.3 or newer, not ' + process.version)\n"
+
 /** Provides `import.meta.url`. An application's bundle has either that or `__filename`, depending on its format. */
 const LOCATION = {
   'location.cjs':
+    VERSION_CHECK +
     "if (typeof __filename === 'string') exports.url = process.getBuiltinModule('node:url').pathToFileURL(__filename).href\n" +
     'exports.update = url => { if (url) exports.url = url }\n',
   'location.js': "import location from './location.cjs'\nlocation.update(import.meta.url)\n",
@@ -144,6 +149,8 @@ export async function bundle(folder, entryPoints, programs) {
   for (const name of [...texts.keys()].filter(each => each.endsWith('.cjs'))) {
     const { code, map } = toCommonJs(texts.get(name), texts.get(`${name}.map`), loadedBy)
     let text = code + originalNames(texts.get(name), Object.keys(metafile.outputs[`exports/${name}`].inputs))
+    // On the first line, so that the source map stays valid.
+    if (metafile.outputs[`exports/${name}`].entryPoint) text = text.replace('\n', ' require("./location.cjs");\n')
     if (programs.map(start.chunkOf).includes(name))
       text += `module.reachable = ${JSON.stringify(reachableChunks(name, metafile))};\n`
     // start.cjs uses this hash to check that a code cache belongs to the chunk.

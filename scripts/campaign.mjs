@@ -201,6 +201,12 @@ await runNamed(
       usage: 'NODE_EXE',
     },
     {
+      name: 'runtimes',
+      what: 'clients and listeners over TLS on Node.js 20 to 26, which it installs with npm, Bun and Deno',
+      file: 'dist/test/support/access/runtimes-campaign.js',
+      usage: '[CACHE_DIR]',
+    },
+    {
       name: 'bundlers',
       what: 'a stateDir in builds of webpack, Rollup, Vite and Next.js, which it installs with npm',
       file: 'dist/test/support/packages/bundlers-campaign.js',

@@ -3,7 +3,7 @@
 // the errors that `corosync -t` finds in the new file.
 
 import { textBytes } from '../base/wire/text.js'
-import { textFileBytes } from '../base/wire/text-file.js'
+import { textFileBytes } from '../base/wire/text-file-bytes.js'
 import { type ConfigurationSource, configurationSource } from '../daemon/configuration-source.js'
 import { numericAddress } from '../engine/config/addresses.js'
 import { parseText } from '../engine/config/grammar.js'

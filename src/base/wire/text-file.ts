@@ -3,44 +3,12 @@
 // files are read through this module.
 
 import { readText } from './text.js'
-
-const NUL = 0
-const LINE_FEED = 10
-const CARRIAGE_RETURN = 13
-const UTF8_MARK = [0xef, 0xbb, 0xbf]
-/**
- * The sample size for detecting UTF-16 without a byte-order mark. It is enough to rule out UTF-8 with a stray NUL byte.
- */
-const UTF16_SAMPLE = 16
-
-type Utf16 = 'utf-16le' | 'utf-16be'
-
-/** Converts a text file to UTF-8 with line feeds and no byte-order mark. Bytes that are not valid UTF-8 are kept. */
-export function textFileBytes(bytes: Uint8Array): Uint8Array {
-  const utf16 = utf16Of(bytes)
-  if (utf16 !== undefined) return unixLines(new TextEncoder().encode(new TextDecoder(utf16).decode(bytes)))
-  return unixLines(UTF8_MARK.every((byte, i) => bytes[i] === byte) ? bytes.subarray(UTF8_MARK.length) : bytes)
-}
+import { textFileBytes } from './text-file-bytes.js'
 
 /** Decodes a text file. See base/wire/text.ts for how the string represents bytes that are not valid UTF-8. */
 export function textFileText(bytes: Uint8Array): string {
   const plain = textFileBytes(bytes)
   return readText(plain, 0, plain.length)
-}
-
-function utf16Of(bytes: Uint8Array): Utf16 | undefined {
-  if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
-  if (bytes[0] === 0xfe && bytes[1] === 0xff) return 'utf-16be'
-  const sample = bytes.subarray(0, Math.min(UTF16_SAMPLE, bytes.length & ~1))
-  if (sample.length < 4) return undefined
-  const zeros = (parity: number) => sample.every((byte, i) => (byte === NUL) === (i % 2 === parity))
-  return zeros(1) ? 'utf-16le' : zeros(0) ? 'utf-16be' : undefined
-}
-
-/** Converts classic Mac line endings: in a file without any line feed, each carriage return becomes one. */
-function unixLines(bytes: Uint8Array): Uint8Array {
-  if (bytes.includes(LINE_FEED) || !bytes.includes(CARRIAGE_RETURN)) return bytes
-  return bytes.map(byte => (byte === CARRIAGE_RETURN ? LINE_FEED : byte))
 }
 
 /** Blanks that are neither space nor tab. A lone byte 0xA0 is the no-break space of Latin 1. */

@@ -42,7 +42,7 @@ const TEXT_OPTIONS = ['socket', 'address', ...FILE_OPTIONS] as const
 /** Undefined unless the text is `host`, `host:port`, an IPv6 address, or `[address]:port`. */
 export function parseEndpoint(text: string): TcpEndpoint | undefined {
   if (isIP(text) === 6) return { host: text, port: CALLS_PORT }
-  const [, bracketed, name, port = CALLS_PORT] = /^(?:\[(.+)\]|(\w[\w.-]*))(?::(\d+))?$/.exec(text) ?? []
+  const [, bracketed, name, port = CALLS_PORT] = /^(?:\[(.+)\]|(\w[\w.-]*))(?::(\d+))?\/?$/.exec(text.trim()) ?? []
   const host = bracketed ?? name
   if (host === undefined || Number(port) > 0xffff) return undefined
   // The resolver would take a bare port number for an IPv4 address.

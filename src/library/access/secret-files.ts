@@ -1,14 +1,16 @@
 // The certificate and the credentials file of a listener. In: paths. Out: their last valid content, and log lines.
 // The files are polled and compared by content: change notifications miss swapped symbolic links and network mounts.
 
-import { constants, createPrivateKey, X509Certificate } from 'node:crypto'
+import { constants, type X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { CsError } from '../../base/cs-errors.js'
+import { textFileText } from '../../base/wire/text-file.js'
 import type { ClusterContext } from '../core/context.js'
 import { ClusterError } from '../core/errors.js'
 import type { Timer } from '../core/timers.js'
+import { parseServerIdentity } from '../core/validation/pem.js'
 import { type HashedCredential, parseCredentialsFile } from './credentials.js'
 import type { NetworkSettings } from './options.js'
 
@@ -26,18 +28,8 @@ interface ServerCertificate {
   readonly warnsFrom: number
 }
 
-function explained<Value>(problem: string, work: () => Value): Value {
-  try {
-    return work()
-  } catch (cause) {
-    throw new Error(`${problem} (${(cause as Error).message})`, { cause })
-  }
-}
-
-function parseCertificate(cert: string, key: string): ServerCertificate {
-  const certificate = explained('the first file has no PEM certificate', () => new X509Certificate(cert))
-  const privateKey = explained('the second file has no unencrypted PEM key', () => createPrivateKey(key))
-  if (!certificate.checkPrivateKey(privateKey)) throw new Error('the key does not belong to the certificate')
+function parseCertificate(chainText: string, keyText: string): ServerCertificate {
+  const { certificate, cert, key } = parseServerIdentity(chainText, keyText)
   const expiresAt = Date.parse(certificate.validTo)
   if (expiresAt <= Date.now()) throw new Error(`it expired at ${new Date(expiresAt).toISOString()}`)
   const startsAt = Date.parse(certificate.validFrom)
@@ -85,7 +77,7 @@ class FileSet<Value> {
     try {
       const texts: string[] = []
       // One at a time, so that a hung mount occupies one thread of the pool.
-      for (const path of this.#paths) texts.push(await readFile(path, 'utf8'))
+      for (const path of this.#paths) texts.push(textFileText(await readFile(path)))
       if (texts.every((text, index) => text === this.#texts[index])) return false
       this.value = this.#parse(...texts)
       this.#texts = texts

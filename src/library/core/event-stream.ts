@@ -20,6 +20,8 @@ interface Unread {
 export interface Tracking<Event> extends AsyncIterable<Event> {
   /** Stops the tracking; earlier events can still be read. */
   stop(): Promise<void>
+  /** Stops the tracking at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 export class EventStream<Event> implements Tracking<Event> {
@@ -80,6 +82,10 @@ export class EventStream<Event> implements Tracking<Event> {
     return this.#stopping
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
+  }
+
   /** Yields the events in order. Only one iterator may be active; leaving the loop does not stop the tracking. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Event, void, undefined> {
     if (this.#iterating) throw new ClusterError(CsError.BUSY, `the events of ${this.#what} are already being read`)
@@ -125,6 +131,10 @@ class TrackingHandle<Event> implements Tracking<Event> {
 
   stop(): Promise<void> {
     return this.#stream.stop()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
   }
 
   [Symbol.asyncIterator](): AsyncIterator<Event> {

@@ -1,12 +1,14 @@
 // The credentials of the status server: a token, a server certificate, an authority for client certificates. In: their
 // files, a request. Out: TLS settings, and whether the request may be served. Messages never contain a secret.
 
-import { createHash, createPrivateKey, timingSafeEqual, X509Certificate } from 'node:crypto'
+import { createHash, timingSafeEqual, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { createSecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
+import { textFileText } from '../../base/wire/text-file.js'
 import type { StatusListen } from '../../engine/config/status.js'
+import { parseServerIdentity } from '../core/validation/pem.js'
 import type { HttpReply } from './routes.js'
 
 /** Requests are not rate-limited, so the token must be too long to guess. */
@@ -26,7 +28,7 @@ export interface StatusCredentials {
 export async function loadStatusCredentials(listen: StatusListen): Promise<StatusCredentials> {
   const texts = new Map<string, string>()
   for (const path of [listen.tokenFile, ...Object.values(listen.tls ?? {})]) {
-    if (path !== undefined) texts.set(path, await readFile(path, 'utf8'))
+    if (path !== undefined) texts.set(path, textFileText(await readFile(path)))
   }
   return parseCredentials(listen, path => texts.get(path)!)
 }
@@ -34,7 +36,7 @@ export async function loadStatusCredentials(listen: StatusListen): Promise<Statu
 /** For `corosync -t`: why the files are invalid. The configuration's own checks report unreadable ones. */
 export function whyCredentialsInvalid(listen: StatusListen): string | undefined {
   try {
-    parseCredentials(listen, path => readFileSync(path, 'utf8'))
+    parseCredentials(listen, path => textFileText(readFileSync(path)))
     return undefined
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException
@@ -101,16 +103,16 @@ function readTls(
   { certFile, keyFile, clientCaFile }: NonNullable<StatusListen['tls']>,
   read: ReadText,
 ): StatusCredentials['tls'] {
-  const cert = readCertificates(certFile, read)
-  const key = read(keyFile)
+  const chainText = readCertificates(certFile, read)
+  const keyText = read(keyFile)
+  const authority = clientCaFile === undefined ? {} : { ca: readCertificates(clientCaFile, read) }
   try {
+    const { cert, key } = parseServerIdentity(chainText, keyText)
     createSecureContext({ cert, key })
-    // An empty key is accepted above, and so is a key of another algorithm.
-    if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) throw new Error('they do not match')
+    return { cert, key, ...authority }
   } catch (error) {
     throw new Error(`${keyFile} is not an unencrypted private key for ${certFile}: ${(error as Error).message}`)
   }
-  return { cert, key, ...(clientCaFile === undefined ? {} : { ca: readCertificates(clientCaFile, read) }) }
 }
 
 /** Node.js would silently replace an empty list of authorities with the public ones. */

@@ -1,9 +1,11 @@
 // The addresses of servers. In: their text. Out: sockets, on which a server beyond loopback is always verified.
 
+import { X509Certificate } from 'node:crypto'
 import { lookup } from 'node:dns/promises'
 import { connect, isIP, type Socket } from 'node:net'
-import tls, { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls'
+import tls, { connect as connectTls, createSecureContext, type PeerCertificate, type SecureContext } from 'node:tls'
 import { isNodeJs } from '../../base/sys/runtime.js'
+import { textFileBytes } from '../../base/wire/text-file-bytes.js'
 import { CALLS_PORT, loopbackAddressOf } from '../call-protocol/network.js'
 import { ConnectionLostError } from '../core/errors.js'
 import { ArgumentError, describeValue } from '../core/validation/arguments.js'
@@ -14,8 +16,13 @@ export type ServerAddress = {
   readonly ip?: string
 } & ({ readonly kind: 'socket' } | { readonly kind: 'tls' | 'tcp'; readonly host: string; readonly port: number })
 
-export function parseServerAddress(text: string): ServerAddress {
-  if (!text.includes('://') && /[/\\]|\.sock$/.test(text)) return { kind: 'socket', text }
+/** Text that has a slash, but is not meant as a path. */
+const URL_LIKE = /:\/\/|^unix:\/|^[^/]*:\d+\/(?!.*\.sock$)/
+
+export function parseServerAddress(written: string): ServerAddress {
+  // The path of a socket never ends with a slash.
+  const text = written.replace(/(?<=[\w\]])\/$/, '').replace(/^\w+:\/\//, scheme => scheme.toLowerCase())
+  if (!URL_LIKE.test(text) && /[/\\]|\.sock$/.test(text)) return { kind: 'socket', text }
   const [, kind = 'tls', name, ipv6, digits] = /^(?:(tls|tcp):\/\/)?(?:([\w.-]+)|\[(.+)\])(?::(\d+))?$/.exec(text) ?? []
   const host = name ?? (ipv6 !== undefined && isIP(ipv6) === 6 ? ipv6 : undefined)
   const port = Number(digits ?? CALLS_PORT)
@@ -62,6 +69,11 @@ export function byIpVersion<Item extends { readonly address: ServerAddress }>(
   return [servers.filter(server => !ipv6.includes(server)), ipv6].filter(({ length }) => length > 0)
 }
 
+/** Accepts the byte order marks and the UTF-16 of Windows. */
+export function decodeText(file: Uint8Array): string {
+  return Buffer.from(textFileBytes(file)).toString().replaceAll('\ufeff', '')
+}
+
 let lastTrusted: { readonly ca: string; readonly context: SecureContext } | undefined
 
 /** Parsing the CA takes a sixth of a handshake, and more of an attempt that is given up. */
@@ -80,6 +92,12 @@ function createContext(ca: string): SecureContext {
   return createSecureContext({ ca })
 }
 
+/** Node.js 22.23.1 takes an IPv6 address for a host name, so OpenSSL has the last word. */
+function checkIpv6Identity(host: string, certificate: PeerCertificate): Error | undefined {
+  const error = tls.checkServerIdentity(host, certificate)
+  return error && new X509Certificate(certificate.raw).checkIP(host.replace(/%.*/, '')) ? undefined : error
+}
+
 /** Calls `onReady` when the server is verified. Nothing may be written earlier. */
 export function dialServer(address: ServerAddress, ca: string | Uint8Array | undefined, onReady: () => void): Socket {
   if (address.kind === 'socket') return connect({ path: address.text }, onReady)
@@ -90,8 +108,11 @@ export function dialServer(address: ServerAddress, ca: string | Uint8Array | und
     port,
     // Overrides NODE_TLS_REJECT_UNAUTHORIZED.
     rejectUnauthorized: true,
-    ...(ca === undefined ? {} : { secureContext: contextFor(Buffer.from(ca as string).toString()) }),
+    ...(ca === undefined ? {} : { secureContext: contextFor(decodeText(Buffer.from(ca as string))) }),
     ...(isIP(host) === 0 ? { servername: host } : {}),
+    ...(isIP(host) === 6
+      ? { checkServerIdentity: (_: string, peer: PeerCertificate) => checkIpv6Identity(host, peer) }
+      : {}),
   }
   const socket = connectTls(options, () => {
     socket.setNoDelay()

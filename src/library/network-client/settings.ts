@@ -17,7 +17,7 @@ import {
 import { CALL_CHECKS } from '../core/validation/call-options.js'
 import { STRICT } from '../core/validation/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../core/validation/options.js'
-import { parseServerAddress, type ServerAddress } from './addresses.js'
+import { decodeText, parseServerAddress, type ServerAddress } from './addresses.js'
 import { localSocketPath } from './local-socket.js'
 
 const TIMEOUT_MS = 30_000
@@ -74,7 +74,7 @@ function checkToken(name: string, value: unknown): void {
 
 function checkCertificates(name: string, value: unknown): void {
   const isText = typeof value === 'string' || value instanceof Uint8Array
-  if (!isText || !Buffer.from(value as string).includes('-----BEGIN '))
+  if (!isText || !decodeText(Buffer.from(value as string)).includes(' CERTIFICATE-----'))
     throw new ArgumentError(`${name} must contain certificates in PEM format; read the file first`)
 }
 
@@ -109,7 +109,7 @@ function settingsWith(options: ClientOptions, file: CredentialFile): ClientSetti
   const listed = options.servers ?? file.servers ?? (token ? [] : localSocketPath())
   const texts = (typeof listed === 'string' ? listed.split(',') : listed).map(text => text.trim())
   if (texts.length === 0) throw new ArgumentError('there is no server: pass servers, or set COROSYNC_SERVERS')
-  const servers = [...new Set(texts)].map(parseServerAddress)
+  const servers = [...new Map(texts.map(parseServerAddress).map(server => [server.text, server])).values()]
   const remote = servers.find(({ kind }) => kind !== 'socket')
   if (remote !== undefined && servers.some(({ kind }) => kind === 'socket'))
     throw new ArgumentError('servers cannot mix sockets and network addresses: a session is bound to its credential')
@@ -130,7 +130,7 @@ function settingsWith(options: ClientOptions, file: CredentialFile): ClientSetti
 
 export async function readCredentialFile(path: string): Promise<CredentialFile> {
   try {
-    const file: CredentialFile = JSON.parse(await readFile(path, 'utf8')) ?? {}
+    const file: CredentialFile = JSON.parse(decodeText(await readFile(path))) ?? {}
     checkToken('token', file.token)
     if (file.ca) checkCertificates('ca', file.ca)
     if (file.servers) checkServers('servers', file.servers)

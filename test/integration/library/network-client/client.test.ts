@@ -6,7 +6,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, afterEach, describe, it } from 'node:test'
-import { type ClientOptions, type ClusterClient, connect } from '../../../../src/client.js'
+import { type ClientOptions, type ClusterClient, type Coordinator, connect } from '../../../../src/client.js'
 import { type Cluster, restoreBackup, type StartOptions, startNode } from '../../../../src/index.js'
 import { ClientListener } from '../../../../src/library/access/listener.js'
 import { sessionsOf } from '../../../../src/library/coordination/lifecycle/session-list.js'
@@ -47,6 +47,31 @@ afterEach(async () => {
   for (const each of [...clients.splice(0), ...nodes.splice(0)]) await each.close()
 })
 after(() => rmSync(folder, { recursive: true }))
+
+describe('a Coordinator', () => {
+  async function watchBriefly(coordinator: Coordinator): Promise<AsyncIterable<unknown>[]> {
+    const channel = await coordinator.channel<number>('c')
+    await using events = await channel.subscribe()
+    await using changes = await coordinator.map<number>('m').watch()
+    await using leaders = await coordinator.followLeader('e')
+    return [events, changes, leaders]
+  }
+
+  async function use(coordinator: Coordinator): Promise<void> {
+    // Each loop ends only if its watch has stopped.
+    for (const watch of await watchBriefly(coordinator)) for await (const _ of watch);
+    await using _outlastsClose = await coordinator.map('m').watch()
+    await coordinator.close()
+  }
+
+  it('is a client, an embedded node or a test node, and `await using` stops its watches', async () => {
+    const node = await start()
+    await use(await open())
+    await use(node)
+    await using cluster = await createTestCluster({ nodes: 1 })
+    await cluster.advanceUntil(use(cluster.node(1)))
+  })
+})
 
 describe('connect', () => {
   it('rejects a wrong token, a wrong CA, a lease above the cap, and TCP without TLS', async () => {

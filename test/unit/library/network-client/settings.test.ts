@@ -22,6 +22,9 @@ describe('the settings of a client', () => {
       n1: { kind: 'tls', host: 'n1', port: 5410 },
       '[::1]:7': { kind: 'tls', host: '::1', port: 7 },
       'tcp://localhost:7': { kind: 'tcp', host: '127.0.0.1', port: 7 },
+      'n1:7/': { kind: 'tls', host: 'n1', port: 7, text: 'n1:7' },
+      'TLS://[::1]/': { kind: 'tls', host: '::1', port: 5410, text: 'tls://[::1]' },
+      '/run/a:1/b': { kind: 'socket' },
       'node.sock': { kind: 'socket' },
     }
     for (const [text, address] of Object.entries(forms))
@@ -30,6 +33,8 @@ describe('the settings of a client', () => {
 
   it('refuse a bad address', async () => {
     for (const servers of ['', '5410', 'n1:0', 'n1:65536', 'n1:x', '::1', '[n1]:7', 'n1,,n2', 'redis://u:SECRET@n1'])
+      await refuses({ servers, token: 'SECRET' }, /a server must be HOST:PORT/)
+    for (const servers of ['n1:7/0', 'n1:7/ n2:7/', 'https://n1:7/', 'unix:/run/node.sock'])
       await refuses({ servers, token: 'SECRET' }, /a server must be HOST:PORT/)
     for (const servers of ['tcp://192.0.2.1', 'tcp://127.example'])
       await refuses({ servers, token: 'SECRET' }, /would send the credential unencrypted/)
@@ -48,6 +53,17 @@ describe('the settings of a client', () => {
     await refuses({ leaseMs: 999 }, /leaseMs .* 1000/)
     await refuses({ timeoutMs: 0 }, /timeoutMs/)
     await refuses({ label: 'x'.repeat(129) }, /length of label/)
+  })
+
+  it('accept a credential file as Windows saves it', async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-settings-'))
+    t.after(() => rmSync(folder, { recursive: true }))
+    const credentialFile = join(folder, 'app.json')
+    for (const encoding of ['utf8', 'utf16le'] as const) {
+      writeFileSync(credentialFile, '\ufeff{"token":"SECRET",\r\n"servers":"n1/, n1"}\r\n', encoding)
+      const { token, servers } = await clientSettingsOf({ credentialFile })
+      assert.deepEqual([token, servers.length], ['SECRET', 1])
+    }
   })
 
   it('name the fault of a credential file, but not its token', async t => {
