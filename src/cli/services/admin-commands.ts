@@ -1,15 +1,16 @@
 // `corosync-services node ...` and `credential ...`. In: the command line. Out: one call of a server, and its result
 // as text, as JSON or as a credential file.
 
-import { X509Certificate } from 'node:crypto'
 import { open, readFile, rm } from 'node:fs/promises'
 import { escapeControls, printableJson } from '../../base/printable.js'
+import { textFileText } from '../../base/wire/text-file.js'
 import { errorText } from '../../engine/config/errors.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
 import type { Credential } from '../../library/call-protocol/session.js'
 import type { MemberStatus } from '../../library/cluster/cluster-membership.js'
 import { nodesInWords } from '../../library/core/members.js'
 import { U32_MAX } from '../../library/core/validation/arguments.js'
+import { parseCertificates } from '../../library/core/validation/pem.js'
 import { parseServerAddress } from '../../library/network-client/addresses.js'
 import { type ClientOptions, type ClientSettings, readCredentialFile } from '../../library/network-client/settings.js'
 import { wholeNumber } from '../getopt.js'
@@ -207,9 +208,7 @@ async function contactOf({ options, settings, target }: AdminRequest): Promise<P
   if (caFile === undefined) return { servers, ca: settings.ca }
   try {
     // The file may also have a private key.
-    const blocks = (await readFile(caFile, 'utf8')).match(/-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+/g)
-    if (blocks === null) throw new Error('it has no PEM certificate')
-    return { servers, ca: blocks.map(block => new X509Certificate(block).toString()).join('') }
+    return { servers, ca: parseCertificates(textFileText(await readFile(caFile))).join('') }
   } catch (error) {
     throw servicesFailure(`cannot use --ca-file ${caFile}: ${(error as Error).message}`)
   }

@@ -1,13 +1,15 @@
 // `corosync-services init`: creates the secrets of a first cluster, and renews its certificate. In: a folder and the
 // names of the servers. Out: files that only their owner can read. It is loaded on demand, with its ASN.1 library.
 
-import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto'
+import { randomBytes, X509Certificate } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { escapeControls } from '../../base/printable.js'
+import { textFileText } from '../../base/wire/text-file.js'
 import { parseIp } from '../../engine/config/ip.js'
 import { createCredential } from '../../library/access/credentials.js'
 import { endpointText, parseEndpoint, SECRET_FILES, type TcpEndpoint } from '../../library/access/options.js'
+import { parsePrivateKey } from '../../library/core/validation/pem.js'
 import { getopt } from '../getopt.js'
 import { Failure, type Terminal } from '../tool.js'
 import { certifiedHosts, certifyServer, createAuthority, createCertificateKey } from './certificates.js'
@@ -124,10 +126,10 @@ export function createSecrets(
 
 /** Keeps the key, so that one file changes, in one step. */
 function renewCertificate(folder: string, servers: readonly TcpEndpoint[], wildcards: readonly string[]): string {
-  const read = (name: string): string => readFileSync(join(folder, name), 'utf8')
+  const read = (name: string): string => textFileText(readFileSync(join(folder, name)))
   const authority = { key: read('ca.key'), certificate: read('ca.crt') }
   const issuer = new X509Certificate(authority.certificate)
-  if (!issuer.checkPrivateKey(createPrivateKey(authority.key))) throw new Error('ca.key does not belong to ca.crt')
+  if (!issuer.checkPrivateKey(parsePrivateKey(authority.key))) throw new Error('ca.key does not belong to ca.crt')
   const previous = read(CERTIFICATE)
   const certificate = certifyServer(authority, read(KEY), hostsOf(servers, [...wildcards, ...certifiedHosts(previous)]))
   if (![previous, certificate].every(each => new X509Certificate(each).checkIssued(issuer))) {
