@@ -3,7 +3,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { REPLICATED_SERVICES, traitsOf } from '../../base/service-traits.js'
-import type { CallTable } from '../call-protocol/session.js'
+import type { CallSession, CallTable } from '../call-protocol/session.js'
 import type { Cluster } from '../cluster/cluster.js'
 import { type CallDefinition, defineCall } from '../coordination/handlers/define.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
@@ -34,14 +34,18 @@ interface AdminCall<Args> extends Omit<CallDefinition<Args>, 'run'> {
 /** The methods check these. */
 const MEMBER = { nodeId: unchecked, address: unchecked }
 
+/** The subject of a log line. */
+export function callerOf({ credential, peer }: CallSession): string {
+  return credential ? `The credential '${credential.name}'` : `The local user ${peer.uid}`
+}
+
 function adminCall<Args>(name: string, { run, isChange, ...checks }: AdminCall<Args>): CallTable {
   return defineCall<Args>(name, {
     ...checks,
     async run(args, { session }) {
-      const { cluster, credential, peer } = session
+      const { cluster, credential } = session
       if (credential === undefined) await session.authorize('administration')
-      const caller = credential ? `The credential '${credential.name}'` : `The local user ${peer.uid}`
-      if (isChange) cluster.context.log('notice', `${caller} has requested ${name}.`)
+      if (isChange) cluster.context.log('notice', `${callerOf(session)} has requested ${name}.`)
       return run(cluster as Cluster, args, credential !== undefined)
     },
   })

@@ -38,6 +38,7 @@ export const CREDENTIAL_CALLS: CallTable = {
       const own = session.credential?.prefix ?? ''
       const { token, credential } = createCredential({ name, role, prefix: prefix ?? own })
       if (!manages(session, credential)) throw refusal(CsError.ACCESS, `the prefix must start with your own, '${own}'`)
+      const author = session.credential?.name ?? `user ${session.peer.uid} on node ${session.cluster.nodeId}`
       await store.change(stored => {
         if (store.validWith(stored).some(other => other.name === name)) {
           throw refusal(CsError.EXIST, `there is already a credential '${name}'`)
@@ -45,7 +46,8 @@ export const CREDENTIAL_CALLS: CallTable = {
         if (stored.credentials.length >= ADDED_CREDENTIALS_MAX) {
           throw refusal(CsError.NO_RESOURCES, `a cluster has at most ${ADDED_CREDENTIALS_MAX} added credentials`)
         }
-        return { ...stored, credentials: [...stored.credentials, credential] }
+        const addedBy = { ...stored.addedBy, [credential.id]: author }
+        return { ...stored, credentials: [...stored.credentials, credential], addedBy }
       })
       logChange(session, `The credential '${name}' with role ${role} and prefix '${credential.prefix}' was added`)
       return { ...withoutHash(credential), token }
@@ -58,7 +60,12 @@ export const CREDENTIAL_CALLS: CallTable = {
       const credentials = store
         .validWith(stored)
         .filter(each => manages(session, each))
-        .map(each => ({ ...withoutHash(each), source: stored.credentials.includes(each) ? 'cluster' : 'file' }))
+        .map(each => ({
+          ...withoutHash(each),
+          ...(stored.credentials.includes(each)
+            ? { source: 'cluster', addedBy: stored.addedBy?.[each.id] }
+            : { source: 'file' }),
+        }))
       return { credentials }
     },
   }),
@@ -79,6 +86,7 @@ export const CREDENTIAL_CALLS: CallTable = {
         return {
           credentials: stored.credentials.filter(each => !named.includes(each)),
           revoked: [...stored.revoked, ...inFile.map(({ sha256 }) => sha256)],
+          addedBy: { ...stored.addedBy, ...Object.fromEntries(named.map(({ id }) => [id, undefined])) },
         }
       })
       await revoking.catch(async error => {

@@ -22,6 +22,8 @@ export interface StoredCredentials {
   readonly credentials: readonly HashedCredential[]
   /** The hashes of revoked credentials of the file. Added ones are deleted instead. */
   readonly revoked: readonly string[]
+  /** Who added each, by its id. Version 0.2.0 refuses further fields in a credential, but only drops this one. */
+  readonly addedBy?: Readonly<Record<string, string | undefined>> | undefined
 }
 
 function jsonOf(entry: VersionedValue | undefined): string {
@@ -30,8 +32,8 @@ function jsonOf(entry: VersionedValue | undefined): string {
 
 export function parseStoredCredentials(json: string): StoredCredentials {
   try {
-    const { credentials, revoked } = JSON.parse(json)
-    return { credentials: checkedCredentials(credentials), revoked: revoked.map(String) }
+    const { credentials, revoked, addedBy } = JSON.parse(json)
+    return { credentials: checkedCredentials(credentials), revoked: revoked.map(String), addedBy }
   } catch (cause) {
     throw new ClusterError(CsError.LIBRARY, `the map '${CREDENTIALS_MAP}' has an invalid entry`, { cause })
   }

@@ -33,12 +33,14 @@ import { endpointText, LEASE_CAP_MS, type ListenOptions, type NetworkSettings, n
 import { RefusalLog } from './refusals.js'
 import { ACCESS_RULES, type AccessRules } from './rules.js'
 import { SecretFiles } from './secret-files.js'
+import { SESSION_ADMIN_CALLS } from './session-calls.js'
 
 export const LISTENER_CALLS: CallTable = {
   ...SERVER_CALLS,
   ...CREDENTIAL_CALLS,
   ...IN_USE_CALLS,
   ...ADMIN_CALLS,
+  ...SESSION_ADMIN_CALLS,
   ...BACKUP_CALLS,
 }
 

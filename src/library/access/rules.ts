@@ -38,7 +38,7 @@ export const ACCESS_RULES: AccessRules = {
   ...allow('read', 'map', 'map.get map.has map.entries map.page map.watch service.entry'),
   ...allow('read', 'queue', 'queue.info queue.counts queue.get queue.deadLetters'),
   ...allow('read', 'channel', 'service.retained'),
-  ...allow('read', 'own', 'more next stop channel.subscribe lock.list election.list service.inUse'),
+  ...allow('read', 'own', 'more next stop channel.subscribe lock.list election.list service.inUse session.list'),
   ...allow('read', 'own', 'node.status', { worksWithoutMajority: true }),
   ...allow('write', 'service', 'session.open session.resume session.renew session.keepAlive session.close'),
   ...allow('write', 'name', 'lock.request lock.campaign map.mark queue.mark'),
@@ -49,7 +49,7 @@ export const ACCESS_RULES: AccessRules = {
   ...allow('write', 'own', 'lock.renew lock.publish lock.release queue.renew queue.acknowledge queue.release'),
   ...allow('write', 'own', 'channel.publish channel.clear'),
   ...allow('admin', 'own', 'credential.add credential.list credential.revoke'),
-  ...allow('admin', 'cluster', 'node.add node.remove cluster.finalizeUpgrade backup.start backup.read'),
+  ...allow('admin', 'cluster', 'node.add node.remove cluster.finalizeUpgrade backup.start backup.read session.end'),
   ...allow('admin', 'cluster', 'node.explain node.list node.setAddress cluster.forceRecovery', {
     worksWithoutMajority: true,
   }),

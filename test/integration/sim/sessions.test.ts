@@ -13,7 +13,7 @@ describe('clients with sessions, in virtual time', () => {
       await assert.doesNotReject(history.run(), `seed ${seed}`)
       for (const name of Object.keys(history.counts)) seen.add(name)
     }
-    for (const name of ['moves', 'replayed results', 'expiries', 'grants', 'increments', 'jobs done'])
+    for (const name of ['moves', 'replayed results', 'expiries', 'ended sessions', 'grants', 'increments', 'jobs done'])
       assert.ok(seen.has(name), `no history has ${name}`)
   })
 

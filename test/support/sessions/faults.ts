@@ -1,6 +1,10 @@
 // The faults of a session history: those of nodes (../coordination/history/faults.ts), of the clients' network, and of
 // clients. Each resolves when it is repaired.
 
+import { calledReplica } from '../../../src/library/coordination/handlers/services.js'
+import { listedSessionId } from '../../../src/library/coordination/lifecycle/session-list.js'
+import { ClusterError } from '../../../src/library/core/errors.js'
+import { endSession } from '../../../src/library/operations/sessions.js'
 import type { Host } from '../coordination/history/deployment.js'
 import { Faults } from '../coordination/history/faults.js'
 import type { SimulatedHost } from '../simulation/scheduler.js'
@@ -39,6 +43,27 @@ export class SessionFaults {
     }
     await prng.pick(faults)()
     stage.burst()
+  }
+
+  /** An administrator ends a session through any node, preferably that of a holder, while a request is in flight. */
+  async endSession(): Promise<void> {
+    const { stage, network, running } = this.#site
+    const { prng, deployment } = stage
+    await stage.scheduler.sleep(prng.pick([0, 0, 30, 1500]))
+    if (running.length > 0 && prng.chance(0.5)) await network.nextWrite(prng.pick(running).process.host, 1000)
+    const { keeper } = prng.pick(deployment.hosts)
+    if (!keeper?.process.isAlive) return
+    const service = prng.pick(stage.setup.services)
+    const { sessions, machine } = calledReplica(keeper.cluster, service)
+    const all = [...(sessions?.values() ?? [])]
+    if (all.length === 0) return
+    const session = all.find(({ id }) => machine.stakeOf(sessions!.ownerOf(id)) === 'leased') ?? prng.pick(all)
+    // The node may be killed before it has a result.
+    deployment.runIn(keeper.process, () =>
+      endSession(keeper.cluster, listedSessionId(service, session), () => {}).catch(error =>
+        this.#site.check(error instanceof ClusterError, `session.end fails with ${error}`),
+      ),
+    )
   }
 
   /** Closes or kills the client. */

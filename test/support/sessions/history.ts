@@ -66,6 +66,7 @@ export class SessionHistory {
       await scheduler.sleep(prng.int(40))
       // If the clients finish during a fault, no later release makes up for one that was dropped.
       this.#isOver = left === 1 && prng.chance(0.3)
+      if (this.#site.endsSessions) repairs.push(this.#faults.endSession().catch(scheduler.fail))
       repairs.push(this.#faults.inject().catch(scheduler.fail))
       if (isTolerable || !prng.chance(OVERLAP)) await repairs.at(-1)
       if (isTolerable) await this.#recovered()

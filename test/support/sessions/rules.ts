@@ -1,7 +1,7 @@
 // The safety rules of sessions, each broken, with the fault that random histories then find.
 
 import type { BrokenRule } from '../mutants/broken-rules.js'
-import { force, set, skip } from '../mutants/edits.js'
+import { force, rewrite, set, skip } from '../mutants/edits.js'
 import { TRANSFERS } from './transfers.js'
 
 export const SESSION_RULES: readonly BrokenRule[] = [
@@ -28,6 +28,18 @@ export const SESSION_RULES: readonly BrokenRule[] = [
     change: set('session-lease-from-sending', 'performance.now()'),
     fault: /two holders/,
     focus: { services: ['locks'] },
+  },
+  {
+    words: 'ending a session releases its locks at once',
+    change: rewrite('revocation-releases-nothing', 'this.#release([this.#remove(session)])'),
+    fault: /two holders/,
+    focus: { services: ['locks'], isTolerable: false },
+  },
+  {
+    words: 'an ended session can be renewed',
+    change: force('revoked-session-is-unusable', false),
+    fault: /an ended session is renewed/,
+    focus: { isTolerable: false },
   },
   {
     words: 'a session expires after half of its lease',

@@ -54,10 +54,12 @@ export class Site {
   readonly network: TcpNetwork
   /** One server fails at a time, and clients have the default settings. No call may fail, and nothing may be lost. */
   readonly isTolerable: boolean
+  /** An administrator ends a session beside each fault. */
+  readonly endsSessions: boolean
   readonly maxLeaseMs: number
   readonly transfers: Focus['transfers']
   readonly workers: Worker[] = []
-  /** The client of each session that the cluster has expired. */
+  /** The client of each session that the cluster has expired, or an administrator has ended. */
   readonly expired = new Map<number, string>()
   /** The latest process of each address. */
   readonly #processes = new Map<string, SimulatedProcess>()
@@ -75,6 +77,7 @@ export class Site {
     if (!this.isTolerable) faults.push('partition', 'partition', 'blockInRestart', 'overflow')
     if (!this.isTolerable && (isDurable || `${services}` === 'locks')) faults.push('stopAll', 'stopAll', 'stopMajority')
     const nodes = prng.chance(0.9) ? [1, 2, 3] : [1, 2, 3, 4, 5]
+    this.endsSessions = !this.isTolerable && !prng.chance(0.6)
     const setup: Focus = { kind: 'embedded', nodes, services, isDurable, faults, changesVoters: false, ...focus }
     this.stage = new Stage(seed, ({ cluster }) => this.#serve(cluster), tell, setup)
     this.network = new TcpNetwork(this.stage.scheduler, this.stage.prng)

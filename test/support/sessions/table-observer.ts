@@ -1,5 +1,5 @@
 // Observes the session tables of all replicas. In: the commands that they apply. Out: counts, and a failure if a
-// session expires within its lease, or if an earlier connection writes for it.
+// session expires within its lease or is renewed after its revocation, or if an earlier connection writes for it.
 
 import { SessionTable } from '../../../src/library/coordination/state/sessions.js'
 import type { Site } from './site.js'
@@ -11,6 +11,8 @@ export function observeTables(site: Site): () => void {
   const { apply, storedResult } = prototype
   /** When the first replica applied the latest renewal of each session. */
   const renewed = new Map<number, { readonly renewals: number; readonly at: number }>()
+  /** The renewals of each revoked session. No replica may ever count more. */
+  const revoked = new Map<number, number>()
   const counted = new Set<string>()
   const countOnce = (name: string, detail: string): void => {
     const line = `${name}: ${detail}`
@@ -26,9 +28,16 @@ export function observeTables(site: Site): () => void {
       // A write that is refused renews its session too.
       for (const { id, renewals } of this.values()) {
         if (renewals > (renewed.get(id)?.renewals ?? -1)) renewed.set(id, { renewals, at: stage.now })
+        site.check(renewals <= (revoked.get(id) ?? renewals), 'an ended session is renewed')
       }
     }
     const after = [...this.values()]
+    const ended = command.kind === 'revoke' && after.find(({ id }) => id === command.id)
+    if (ended) {
+      revoked.set(ended.id, ended.renewals)
+      site.expired.set(ended.id, ended.label)
+      countOnce('ended sessions', `session ${ended.id} of ${ended.label}`)
+    }
     for (const { id, label, leaseMs } of before.filter(session => !after.includes(session))) {
       site.check(stage.now >= renewed.get(id)!.at + leaseMs, `the session of ${label} expires within its lease`)
       site.expired.set(id, label)

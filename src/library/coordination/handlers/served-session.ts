@@ -79,7 +79,8 @@ export class ServedSession implements SessionMember {
   get #hasSession(): boolean {
     if (this.#connection === undefined) return false
     const { driver, sessions } = this.#service!.backend
-    return !driver.isClosed && sessions.of(this.#tickets!.owner)?.id === this.#connection.id
+    const { id } = this.#connection
+    return !driver.isClosed && sessions.of(this.#tickets!.owner)?.id === id && !sessions.isRevoked(id)
   }
 
   async #open(leaseMs: number, label: string): Promise<number> {
@@ -192,7 +193,7 @@ export class ServedSession implements SessionMember {
     const connection = { id: command.id, epoch }
     const isCurrent = (): boolean => {
       const session = service.backend.sessions.of(owner)
-      return session?.id === connection.id && session.epoch === epoch
+      return session?.id === connection.id && session.epoch === epoch && !service.backend.sessions.isRevoked(session.id)
     }
     if (!isCurrent()) throw service.backend.sessions.refusalOf(connection)
     this.#unfollow()

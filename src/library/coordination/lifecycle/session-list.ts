@@ -1,7 +1,13 @@
 // Lists the clients that have a session, from the replicas of this process. Without a majority it may be stale.
 
+import { SESSION_SERVICES } from '../../../base/service-traits.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { wrongArgument } from '../../core/validation/arguments.js'
+import type { StoredSession } from '../state/sessions.js'
+import { type Owner, SESSION_NODE_ID } from '../state/tickets.js'
 import { loadedReplicas } from './service-replica.js'
+
+const CHECK_DIGITS = 4
 
 export interface SessionInfo {
   /** Chosen by the client. By default, its host name and process id. */
@@ -32,4 +38,18 @@ export function sessionsOf(cluster: ClusterHandle, limit = Number.POSITIVE_INFIN
     }
   }
   return [...clients.values()]
+}
+
+/**
+ * The id for operators, such as `locks-12-a3f9`. The whole random id would let another client resume the session. Its
+ * last digits guard against a typing error, and against a number that is reused after a loss of the state.
+ */
+export function listedSessionId(service: string, { number, id }: StoredSession): string {
+  return `${service}-${number}-${id.toString(16).padStart(CHECK_DIGITS, '0').slice(-CHECK_DIGITS)}`
+}
+
+export function parseListedSessionId(id: string): { readonly service: string; readonly owner: Owner } {
+  const [, service = '', number] = /^([a-z]+)-(\d{1,10})-[\da-f]{4}$/.exec(id) ?? []
+  if (SESSION_SERVICES.includes(service)) return { service, owner: { nodeId: SESSION_NODE_ID, pid: Number(number) } }
+  throw wrongArgument('the id', "one that 'session list' shows, such as locks-12-a3f9", id)
 }

@@ -333,6 +333,11 @@ export class LockTable {
     return this.#tickets.stakeOf(owner, ({ fence }) => fence > 0)
   }
 
+  commandAtRevocation(owner: Owner): Uint8Array {
+    const waiting = this.ticketsOf(owner).flatMap(({ number, fence }) => (fence === 0 ? number : []))
+    return releaseCommand(waiting, this.#clock)
+  }
+
   featureLevelChanged(level: number): void {
     this.#level = level
     this.#invariants.level = level

@@ -1,4 +1,4 @@
-import { decodeWith, recordOf, U32 } from '../../codecs/codecs.js'
+import { decodeWith, listOf, recordOf, U32, U53 } from '../../codecs/codecs.js'
 import { FieldWriter } from '../../codecs/fields.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
@@ -34,6 +34,9 @@ const CLOCKS_EXTENDED = 0xffff_fffd
 const CLOCKS_EXTENSION = recordOf({ epoch: U32, reports: CLOCK_REPORTS })
 /** Replaces `CLOCKS_EXTENDED` once the service has had a session. The sessions follow the clocks. */
 const SESSIONS_EXTENDED = 0xffff_fffc
+/** Replaces `SESSIONS_EXTENDED` while sessions are revoked (feature level 6). Their ids follow the sessions. */
+const REVOKED_EXTENDED = 0xffff_fffa
+const SESSION_IDS = listOf(U53)
 /** Starts a snapshot that has the marks of holders (feature level 6). Any of the layouts above follows them. */
 const WITH_MARKS = 0xffff_fffb
 
@@ -115,6 +118,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       },
       left: owners => this.#left(owners),
       disconnected: (owner, unsent) => this.#disconnected(owner, unsent),
+      revoked: owner => {
+        this.#disconnected(owner, [])
+        this.#applyFor(owner, machine.commandAtRevocation?.(owner))
+      },
       owns: owner => (machine.stakeOf?.(owner) ?? 'none') !== 'none',
     }
     this.sessions = new SessionTable(output, this.#invariants)
@@ -475,6 +482,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   openSnapshot(): SnapshotView {
     const fields = new FieldWriter()
     const parts: (Uint8Array | SnapshotView)[] = []
+    const { revoked } = this.sessions
     if (hasRule(this.#level, 'serviceTime')) {
       const head = new FieldWriter()
       if (this.credentials.stamp !== 0) {
@@ -486,9 +494,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
         head.u32(WITH_MARKS)
         MARKS_STATE.write(head, marks)
       }
-      head.u32(
-        this.sessions.wasUsed ? SESSIONS_EXTENDED : hasRule(this.#level, 'clockOffsets') ? CLOCKS_EXTENDED : EXTENDED,
-      )
+      if (this.sessions.wasUsed) head.u32(revoked.length > 0 ? REVOKED_EXTENDED : SESSIONS_EXTENDED)
+      else head.u32(hasRule(this.#level, 'clockOffsets') ? CLOCKS_EXTENDED : EXTENDED)
       GATE_STATE.write(head, this.gate?.state ?? OPEN_GATE)
       parts.push(head.finish(), (this.#machine.starts ?? new RetentionStarts()).openSnapshot())
       EXTENSION.write(fields, { time: this.#time, absences: this.absences.state })
@@ -498,6 +505,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     // A restore writes at level 4 to drop the clocks, but the layout with sessions always has them.
     else if (this.sessions.wasUsed) CLOCKS_EXTENSION.write(fields, { epoch: 0, reports: [] })
     if (this.sessions.wasUsed) SESSIONS_STATE.write(fields, this.sessions.state)
+    if (revoked.length > 0) SESSION_IDS.write(fields, revoked)
     fields.list([...this.#connections], ([replica, connections]) => {
       fields.text(replica)
       fields.list([...connections], connection => fields.u32(connection))
@@ -515,7 +523,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const first = prefix === CREDENTIAL_COPY_PREFIX ? yield* input.one(U32.read) : prefix
     const marks = first === WITH_MARKS ? yield* input.one(MARKS_STATE.read) : []
     const layout = first === WITH_MARKS ? yield* input.one(U32.read) : first
-    const hasClocks = layout === CLOCKS_EXTENDED || layout === SESSIONS_EXTENDED
+    const hasSessions = layout === SESSIONS_EXTENDED || layout === REVOKED_EXTENDED
+    const hasClocks = layout === CLOCKS_EXTENDED || hasSessions
     const isExtended = layout === EXTENDED || hasClocks
     const gate = isExtended ? yield* input.one(GATE_STATE.read) : OPEN_GATE
     const starts = new RetentionStarts()
@@ -524,7 +533,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const { epoch, reports } = hasClocks
       ? yield* input.one(fields => CLOCKS_EXTENSION.read(fields))
       : { epoch: 0, reports: [] }
-    const sessions = layout === SESSIONS_EXTENDED ? yield* input.one(SESSIONS_STATE.read) : NO_SESSIONS
+    const sessions = hasSessions ? yield* input.one(SESSIONS_STATE.read) : NO_SESSIONS
+    const revoked = layout === REVOKED_EXTENDED ? yield* input.one(SESSION_IDS.read) : []
     const connections: [string, number[]][] = []
     yield* input.each(
       isExtended ? yield* input.one(fields => fields.u32()) : layout,
@@ -540,6 +550,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       this.offsets.reports = reports
       this.absences.state = absences
       this.sessions.state = sessions
+      this.sessions.revoked = revoked
       this.#marks.state = marks
       this.#advance(time.micros)
       this.#connections.clear()

@@ -70,6 +70,8 @@ export interface OwnedMachine<Result> {
   commandAtAbsence?(owner: Owner): Uint8Array | undefined
   /** The same when a client has lost its connection. `unsent`: the tickets whose grants it has certainly not seen. */
   commandAtDisconnect?(owner: Owner, unsent: readonly number[]): Uint8Array | undefined
+  /** The same, after `commandAtDisconnect`, when an administrator ends a session. It must release no grant. */
+  commandAtRevocation?(owner: Owner): Uint8Array | undefined
   /** The view of the state for older clients. Present if feature level 4 changes commands or snapshots. */
   readonly legacy?: LegacyView
 }

@@ -23,6 +23,8 @@ export const SESSION_COMMAND = variantOf({
   /** The client repeats no write up to `acknowledged`. The result lists the indexes that were not renewed. */
   renew: [3, recordOf({ sessions: listOf(recordOf({ ...CONNECTION, acknowledged: U53 })) })],
   close: [4, recordOf(CONNECTION)],
+  /** From feature level 6 on: the client can no longer use the session, which keeps what it owns until it expires. */
+  revoke: [8, recordOf({ id: U53 })],
   /** Sent by any replica. `renewals` detects a concurrent renewal. */
   expire: [5, recordOf({ sessions: listOf(recordOf({ id: U53, renewals: U53 })) })],
   /** A command of the service. A `sequence` of 0 means that the client never repeats it. */

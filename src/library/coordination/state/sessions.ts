@@ -65,6 +65,8 @@ export interface SessionOutput {
   left(owners: readonly Owner[]): void
   /** The session can receive no grant for now, and has received none of the tickets in `unsent`. */
   disconnected?(owner: Owner, unsent: readonly number[]): void
+  /** The session can never again receive a grant. */
+  revoked?(owner: Owner): void
   /** True if the owner has a lock, a job, a request or an ephemeral entry. */
   owns?(owner: Owner): boolean
 }
@@ -79,6 +81,7 @@ export class SessionTable {
   readonly #invariants: Invariants
   readonly #byId = new Map<number, Session>()
   readonly #byNumber = new Map<number, Session>()
+  #revoked = new Set<number>()
   #lastNumber = 0
   #resultBytes = 0
 
@@ -116,6 +119,20 @@ export class SessionTable {
     }
   }
 
+  /** The ids of the sessions that an administrator has ended. Set it after `state`. */
+  get revoked(): readonly number[] {
+    return [...this.#revoked]
+  }
+
+  set revoked(ids: readonly number[]) {
+    this.#revoked = new Set(ids)
+  }
+
+  isRevoked(id: number): boolean {
+    // rule: revoked-session-is-unusable
+    return this.#revoked.has(id)
+  }
+
   values(): Iterable<StoredSession> {
     return this.#byId.values()
   }
@@ -132,6 +149,7 @@ export class SessionTable {
   clear(): void {
     this.#byId.clear()
     this.#byNumber.clear()
+    this.#revoked.clear()
     this.#resultBytes = 0
   }
 
@@ -151,7 +169,7 @@ export class SessionTable {
         return this.#resume(command, nodeId)
       case 'renew':
         return command.sessions.flatMap(({ id, epoch, acknowledged }, index) => {
-          const session = this.#byId.get(id)
+          const session = this.#usable(id)
           if (session?.epoch !== epoch) return index
           this.#renew(session, acknowledged)
           return []
@@ -167,6 +185,8 @@ export class SessionTable {
         return this.forgetEarlierLeases()
       case 'close':
         return this.#release([this.#remove(this.#connected(command))])
+      case 'revoke':
+        return this.#revoke(command.id)
       case 'expire':
         return this.#release(
           command.sessions.flatMap(({ id, renewals }) => {
@@ -180,7 +200,7 @@ export class SessionTable {
 
   /** The error for a connection that can no longer act for its session. */
   refusalOf({ id }: SessionConnection): Error {
-    if (!this.#byId.has(id)) return new SessionExpiredError()
+    if (this.#usable(id) === undefined) return new SessionExpiredError()
     return new ConnectionLostError('the session has moved to another connection')
   }
 
@@ -197,8 +217,23 @@ export class SessionTable {
     throw withFate(new ClusterError(CsError.NO_RESOURCES, message), 'unknown')
   }
 
+  /** All commands of a client find their session here. */
+  #usable(id: number): Session | undefined {
+    return this.isRevoked(id) ? undefined : this.#byId.get(id)
+  }
+
+  /** Releases nothing: the client may not hear of this, and relies on its last renewal until the session expires. */
+  #revoke(id: number): void {
+    if (!hasRule(this.level, 'revokedSessions')) throw new RangeError('unknown command: revoke')
+    const session = this.#usable(id)
+    if (session === undefined) return
+    this.#output.revoked?.(session.owner)
+    // rule: revocation-releases-nothing
+    this.#revoked.add(id)
+  }
+
   #connected(connection: SessionConnection): Session {
-    const session = this.#byId.get(connection.id)
+    const session = this.#usable(connection.id)
     // rule: session-epoch-fences
     if (session?.epoch !== connection.epoch) throw this.refusalOf(connection)
     return session
@@ -247,7 +282,7 @@ export class SessionTable {
   }
 
   #resume(command: SessionCommand<'resume'>, nodeId: number): Owner {
-    const session = this.#byId.get(command.id)
+    const session = this.#usable(command.id)
     if (session !== undefined) checkCredential(session, command.credentialId)
     // A server that was frozen may submit a request of an earlier connection.
     if (session === undefined || command.epoch <= session.epoch) throw this.refusalOf(command)
@@ -308,6 +343,7 @@ export class SessionTable {
   #remove({ id, number, owner, resultBytes }: Session): Owner {
     this.#byId.delete(id)
     this.#byNumber.delete(number)
+    this.#revoked.delete(id)
     this.#resultBytes -= resultBytes
     return owner
   }

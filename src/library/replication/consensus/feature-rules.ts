@@ -65,6 +65,8 @@ export const RULE_LEVELS = {
   replicatedQuota: V0_2_LEVEL,
   /** Clients have sessions, which move between servers. */
   sessions: V0_2_LEVEL,
+  /** An administrator can end a session. */
+  revokedSessions: V0_3_LEVEL,
   /** A grant or a session command that would violate an invariant is refused. */
   invariantRefusals: V0_3_LEVEL,
 

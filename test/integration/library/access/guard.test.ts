@@ -24,7 +24,7 @@ const PERMITTED = {
     map.page map.watch queue.info queue.deadLetters channel.open channel.subscribe service.attach service.sync
     service.heartbeat service.probe service.checkPosition
     service.holder service.entry service.retained service.list
-    service.inUse node.status
+    service.inUse node.status session.list
     queue.counts queue.get`),
   write: words(`session.open session.resume session.renew session.keepAlive session.close
     lock.request lock.campaign map.mark queue.mark lock.publish
@@ -32,7 +32,7 @@ const PERMITTED = {
     queue.forgetDeduplicationIds queue.requeueDeadLetters queue.removeDeadLetters queue.request queue.renew
     queue.acknowledge queue.release queue.cancel channel.publish channel.clear retained.add retained.clear`),
   admin: words(`credential.add credential.list credential.revoke node.explain node.list node.add node.remove
-    node.setAddress cluster.finalizeUpgrade cluster.forceRecovery backup.start backup.read`),
+    node.setAddress cluster.finalizeUpgrade cluster.forceRecovery backup.start backup.read session.end`),
 }
 const SOCKET_ONLY = [
   ...words(`service.submit lock.acquire election.campaign election.publish queue.take job.done job.fail job.putBack
