@@ -3,6 +3,7 @@
 // harmless because each one is complete.
 
 import type { ServerResponse } from 'node:http'
+import { printableJson } from '../../base/printable.js'
 
 const TELL_MS = 1000
 /** The maximum number of clients per event stream. */
@@ -40,7 +41,7 @@ export class EventFollowers {
     if (this.#followers.size === 0) return
     this.#state().then(
       state => {
-        const event = `data: ${JSON.stringify(state)}\n\n`
+        const event = `data: ${printableJson(state)}\n\n`
         const now = performance.now()
         for (const [follower, tookAt] of this.#followers) {
           if (!follower.writableNeedDrain) {

@@ -8,11 +8,13 @@ import { createServer as createHttpsServer, type Server as HttpsServer } from 'n
 import { isIP } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import type { LogSink } from '../../base/log-types.js'
+import { printableJson } from '../../base/printable.js'
 import { connectionBound } from '../../base/sys/unix-socket.js'
 import type { StatusListen } from '../../engine/config/status.js'
 import { membershipEvidence, membershipSentence } from '../../runtime/observe/explain-membership.js'
 import { Fresh } from '../../runtime/observe/fresh.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
+import { withRepairCommands } from '../../runtime/observe/repair-commands.js'
 import type { Health } from './api.js'
 import {
   credentialsRefusal,
@@ -261,7 +263,8 @@ export class StatusServer {
   async #readUsage(): Promise<object> {
     const { health } = this.#options
     const { queueSeries: _, ...usage } = (await health.usage()) ?? {}
-    return { schema: USAGE_SCHEMA, time: Date.now(), showsNames: health.showsNames, ...usage }
+    const time = Date.now()
+    return { schema: USAGE_SCHEMA, time, showsNames: health.showsNames, ...withRepairCommands(usage, time) }
   }
 
   /**
@@ -285,7 +288,7 @@ function connectionsMax(): number {
 }
 
 function answerJson(response: ServerResponse, data: object): void {
-  response.writeHead(200, { 'content-type': 'application/json' }).end(`${JSON.stringify(data, undefined, 2)}\n`)
+  response.writeHead(200, { 'content-type': 'application/json' }).end(`${printableJson(data, 2)}\n`)
 }
 
 /** Serves the page conf/NAME.html. */

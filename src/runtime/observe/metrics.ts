@@ -2,6 +2,7 @@
 // health, a snapshot, and what the main thread counts. Out: text. Names begin with corosync_. The names of the
 // SUSE exporter for clusters (ha_cluster_corosync_*) are available as well, because dashboards use them.
 
+import { escapeControls } from '../../base/printable.js'
 import { SHARED_COUNTS, type SharedCounts } from '../../base/wire/shared-counts.js'
 import { type AvailabilityReading, availabilityFamilies } from './availability-reading.js'
 import { departureOf, tokenLost } from './departure.js'
@@ -121,7 +122,9 @@ class Writer {
     const sampleName = type === 'counter' ? `${name}_total` : name
     const familyName = this.#format === 'text' ? sampleName : name
     this.text += `# HELP ${familyName} ${help}\n# TYPE ${familyName} ${type}\n`
-    for (const [labels, value] of samples) this.text += `${sampleName}${labelText(labels)} ${numberText(value)}\n`
+    // A name may equal the escaped form of another, and a repeated series would fail the scrape.
+    const series = new Map(samples.map(([labels, value]) => [labelText(labels), value]))
+    for (const [labels, value] of series) this.text += `${sampleName}${labels} ${numberText(value)}\n`
   }
 
   gauge(name: string, help: string, value: number): void {
@@ -149,8 +152,13 @@ class Writer {
 }
 
 function labelText(labels: Labels): string {
-  const parts = Object.entries(labels).map(([name, value]) => `${name}="${String(value).replace(/[\\"\n]/g, escaped)}"`)
+  const parts = Object.entries(labels).map(([name, value]) => `${name}="${labelValue(String(value))}"`)
   return parts.length === 0 ? '' : `{${parts.join(',')}}`
+}
+
+/** The format has an escape only for the newline. Other control characters would reach the terminal of `curl`. */
+function labelValue(text: string): string {
+  return text.replace(/[^\n]+/g, escapeControls).replace(/[\\"\n]/g, escaped)
 }
 
 function escaped(character: string): string {
@@ -405,20 +413,26 @@ function sharedMetrics(out: Writer, counts: Partial<SharedCounts>): void {
   }
 }
 
-function usageMetrics(out: Writer, { locks, queues, maps, queueSeries, grantPauseMs }: Usage): void {
+function usageMetrics(out: Writer, { locks, queues, maps, queueSeries, grantPauseMs, oldestWaitMs }: Usage): void {
   const stale = Object.entries({ locks, queues, maps }).flatMap(([name, list]): Sample[] =>
     list === undefined ? [] : [[{ name }, list.staleReason === undefined ? 0 : 1]],
   )
   out.family('corosync_replica_stale', 'gauge', '1 when the counts of this service may be out of date.', stale)
   if (grantPauseMs !== undefined)
     out.gauge('corosync_lock_grant_pause_seconds', 'Time until locks are granted again.', grantPauseMs / 1000)
+  if (oldestWaitMs !== undefined)
+    out.gauge('corosync_oldest_job_age_seconds', 'Wait of the oldest pending job of any queue.', oldestWaitMs / 1000)
   if (queueSeries === undefined) return
-  const each = (count: Exclude<keyof QueueUsage, 'name'>, labels: Labels = {}): Sample[] =>
+  const each = (count: Exclude<keyof QueueUsage, 'name' | 'oldestWaitMs'>, labels: Labels = {}): Sample[] =>
     queueSeries.rows.map(row => [{ queue: row.name ?? '', ...labels }, row[count]])
   const jobs = (['pending', 'delayed', 'taken'] as const).flatMap(state => each(state, { state }))
   out.family('corosync_queue_jobs', 'gauge', 'Jobs in the queue, by state.', jobs)
   out.family('corosync_queue_dead_letters', 'gauge', 'Jobs of the queue that are no longer retried.', each('dead'))
   out.family('corosync_queue_waiting_workers', 'gauge', 'Workers that wait for a job of the queue.', each('waiting'))
+  const ages = queueSeries.rows.flatMap(({ name = '', oldestWaitMs: ms }): Sample[] =>
+    ms === undefined ? [] : [[{ queue: name }, ms / 1000]],
+  )
+  out.family('corosync_queue_oldest_job_age_seconds', 'gauge', 'Wait of the oldest pending job of the queue.', ages)
   out.gauge('corosync_queues_unlabelled', 'Queues that appear only in the totals.', queueSeries.unlabelled)
 }
 

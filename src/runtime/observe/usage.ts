@@ -3,6 +3,9 @@
 
 import type { SharedCounts } from '../../base/wire/shared-counts.js'
 
+/** Longer names are cut on the page, and get no label in the metrics. */
+export const NAME_LENGTH_MAX = 200
+
 export interface Named {
   /** Absent if names are hidden. */
   readonly name?: string
@@ -11,6 +14,8 @@ export interface Named {
 /** A holder or waiter. The name is the label of a client with a session. */
 export interface OwnerUsage extends Named {
   readonly hasSession: boolean
+  /** The id that `corosync-services session end` takes. */
+  readonly sessionId?: string
   /** For a client with a session, the node to which it has last connected. */
   readonly nodeId: number
   readonly pid: number
@@ -34,6 +39,8 @@ export interface QueueUsage extends Named {
   readonly dead: number
   /** Clients that wait for a job. Each counts once, whatever its concurrency. */
   readonly waiting: number
+  /** How long the oldest pending job has waited, or 0. Absent if the server is of version 0.2.0. */
+  readonly oldestWaitMs?: number
 }
 
 export interface MapUsage extends Named {
@@ -87,6 +94,8 @@ export interface Usage {
   readonly grantPauseMs?: number | undefined
   readonly elections?: UsageList<LockUsage> | undefined
   readonly queues?: UsageList<QueueUsage> | undefined
+  /** The longest `oldestWaitMs` of the examined queues. */
+  readonly oldestWaitMs?: number
   readonly maps?: UsageList<MapUsage> | undefined
   readonly clients?: UsageList<ClientUsage>
   readonly listener?: ListenerUsage | undefined
@@ -96,7 +105,7 @@ export interface Usage {
   readonly queueSeries?: { readonly rows: readonly QueueUsage[]; readonly unlabelled: number } | undefined
 }
 
-const NAME_FIELDS: readonly string[] = ['name', 'credentialName', 'queueSeries']
+const NAME_FIELDS: readonly string[] = ['name', 'credentialName', 'sessionId', 'queueSeries']
 
 export function withoutNames(usage: Usage): Usage {
   return JSON.parse(JSON.stringify(usage, (field, value) => (NAME_FIELDS.includes(field) ? undefined : value)))

@@ -1,9 +1,9 @@
 // Decides which queues have a label in the metrics. A queue keeps its label, so that a drained queue reports 0, and an
 // application with a queue for each request cannot flood Prometheus with series. In: names and the time. Out: names.
 
-import { NAME_LENGTH_MAX } from './rows.js'
+import { NAME_LENGTH_MAX } from '../../../runtime/observe/usage.js'
 
-/** Each label costs five series on each node. */
+/** Each label costs six series on each node. */
 export const QUEUE_LABELS_MAX = 100
 /** A queue that has not been seen for this long loses its label. */
 export const LABEL_KEPT_MS = 3_600_000

@@ -2,7 +2,9 @@
 // It submits nothing and never waits, so it also works without a majority, and then marks its lists as stale.
 
 import type { LockUsage, MapUsage, OwnerUsage, QueueUsage, Usage, UsageList } from '../../../runtime/observe/usage.js'
+import { clock } from '../../coordination/common/clock.js'
 import type { AnyServiceReplica } from '../../coordination/lifecycle/service-replica.js'
+import { listedSessionId } from '../../coordination/lifecycle/session-list.js'
 import { LockKind, type LockKindCode } from '../../coordination/locks/kind.js'
 import { pausedRequestsOf } from '../../coordination/locks/paused-requests.js'
 import type { LockTable, PausedRequest } from '../../coordination/locks/state.js'
@@ -77,7 +79,7 @@ function firstOwners({ sessions }: AnyServiceReplica, tickets: Requests): OwnerU
     if (owners.length === OWNERS_MAX) break
     const session = sessions?.of(owner)
     owners.push({
-      ...(session && { name: shortName(session.label) }),
+      ...(session && { name: shortName(session.label), sessionId: listedSessionId('locks', session) }),
       hasSession: session !== undefined,
       nodeId: (session ?? owner).nodeId,
       pid,
@@ -87,14 +89,15 @@ function firstOwners({ sessions }: AnyServiceReplica, tickets: Requests): OwnerU
   return owners
 }
 
-function queueLists(replica: AnyServiceReplica): Pick<Usage, 'queues' | 'queueSeries'> {
+function queueLists(replica: AnyServiceReplica): Pick<Usage, 'queues' | 'queueSeries' | 'oldestWaitMs'> {
   const table: QueueTable = replica.machine
   const { byName } = table
   const time = replica.now() ?? replica.stateTime
+  const waitMsOf = (queue: QueueContent): number => queue.oldestWaitMs(time, clock(replica.timers))
   const describe = (name: string): QueueUsage => {
     const queue = byName.get(name)
-    if (queue === undefined) return { name, pending: 0, delayed: 0, taken: 0, dead: 0, waiting: 0 }
-    return { name, ...queue.countsAt(time), waiting: waitingWorkers(queue) }
+    if (queue === undefined) return { name, pending: 0, delayed: 0, taken: 0, dead: 0, waiting: 0, oldestWaitMs: 0 }
+    return { name, ...queue.countsAt(time), waiting: waitingWorkers(queue), oldestWaitMs: waitMsOf(queue) }
   }
   const examined = examine(table.queues())
   const exists = (name: string): boolean => byName.get(name) !== undefined
@@ -103,6 +106,7 @@ function queueLists(replica: AnyServiceReplica): Pick<Usage, 'queues' | 'queueSe
   const labelled = labels.update(replica.timers.now(), exists, candidates)
   return {
     queues: { ...topRows(examined, largestFirst, ({ name }) => describe(name)), staleReason: replica.blockingReason },
+    oldestWaitMs: Math.max(0, ...examined.items.map(waitMsOf)),
     queueSeries: { rows: labelled.map(describe), unlabelled: byName.size - labelled.filter(exists).length },
   }
 }

@@ -1,14 +1,12 @@
 // Chooses the rows of the status page. In: the objects of a service, in any number. Out: the most important of the
 // first ones, with short names. The work does not grow with the state.
 
-import type { UsageList } from '../../../runtime/observe/usage.js'
+import { NAME_LENGTH_MAX, type UsageList } from '../../../runtime/observe/usage.js'
 
 /** More rows are of no use on a page without a search. */
 export const ROWS_MAX = 50
 /** Examining this many objects takes a few milliseconds. */
 export const EXAMINED_MAX = 1000
-/** Longer names are cut on the page, and get no label in the metrics. */
-export const NAME_LENGTH_MAX = 200
 /** The names of maps must be decoded, and may be very long. */
 const EXAMINED_NAMES_LENGTH_MAX = 1 << 20
 

@@ -15,9 +15,9 @@ import { listenerSourceOf } from '../../../../src/library/coordination/server/li
 import { healthSourceOf } from '../../../../src/library/health/cluster-source.js'
 import { LABEL_KEPT_MS, QUEUE_LABELS_MAX, QueueLabels } from '../../../../src/library/operations/usage/queue-labels.js'
 import { OWNERS_MAX, usageOf } from '../../../../src/library/operations/usage/reading.js'
-import { EXAMINED_MAX, examine, NAME_LENGTH_MAX, ROWS_MAX } from '../../../../src/library/operations/usage/rows.js'
+import { EXAMINED_MAX, examine, ROWS_MAX } from '../../../../src/library/operations/usage/rows.js'
 import { startConfiguration } from '../../../../src/library/startup/start.js'
-import { withoutNames } from '../../../../src/runtime/observe/usage.js'
+import { NAME_LENGTH_MAX, withoutNames } from '../../../../src/runtime/observe/usage.js'
 import { createTestCluster } from '../../../../src/testing/test-cluster.js'
 import { lockInSession } from '../../../support/health/sessions.js'
 
@@ -61,6 +61,17 @@ describe('the usage of a node', () => {
     assert.equal(await jobs(), '0,0,1')
     await job.done()
     assert.equal(await jobs(), '0,0,0')
+  })
+
+  it('has the age of the oldest waiting job, and neither control characters nor repeated series', async t => {
+    const { cluster, node } = await start(t)
+    for (const name of ['a\x1b\r', 'a\\x1b\\x0d']) await node.queue(name).put(1)
+    await cluster.advance(5500)
+    assert.match(await node.health.metrics(), /^corosync_oldest_job_age_seconds 5\./m)
+    healthSourceOf(node).showsNames = true
+    assert.deepEqual((await node.health.metrics()).match(/(?<=^corosync_queue_oldest_job_age_seconds)[^.]+/gm), [
+      '{queue="a\\\\x1b\\\\x0d"} 5',
+    ])
   })
 
   it('counts a worker once, whatever its concurrency', async t => {
