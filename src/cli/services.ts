@@ -10,7 +10,7 @@ import { getopt } from './getopt.js'
 import { targetSettings } from './services/admin-connection.js'
 import { administer, type ClusterAdministration } from './services/administration.js'
 import { doubtLines, isEmptyOverview, onlyNamed, overviewLines, storageLines } from './services/lines.js'
-import { durationOption, SERVICES_PROGRAM as PROGRAM, servicesFailure } from './services/options.js'
+import { CREDENTIAL_OPTIONS, durationOption, SERVICES_PROGRAM as PROGRAM, servicesFailure } from './services/options.js'
 import { waitUntilReady } from './services/ready.js'
 import { serve } from './services/serve.js'
 import { parseServeOptions, SOCKET_MODE } from './services/serve-options.js'
@@ -21,7 +21,7 @@ import { backupCommand } from './services-backup.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
 const SERVE = 'serve'
-const ADMIN_NOUNS = ['node', 'credential']
+const ADMIN_NOUNS = ['node', 'credential', 'job', 'session', 'key']
 const MS_PER_S = 1000
 const READY_S = 60
 
@@ -47,11 +47,19 @@ const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and 
        ${PROGRAM} put QUEUE [VALUE]           add a job, and print its id
        ${PROGRAM} take QUEUE [-- COMMAND...]  print a job, or pass it to a command's standard input
 
-       ${PROGRAM} node list [--json]          list the standalone or embedded nodes
+       each of these has its own --help, and takes --json:
+       ${PROGRAM} job list QUEUE              list the jobs and dead letters
+       ${PROGRAM} job show QUEUE ID           show one, with its value and last error
+       ${PROGRAM} job retry QUEUE ID          return a dead letter to its queue
+       ${PROGRAM} job remove QUEUE ID         delete a job or dead letter
+       ${PROGRAM} session list [NAME]         list the sessions: all, or the holders of NAME
+       ${PROGRAM} session end ID              end one; its locks and jobs pass on after its lease
+       ${PROGRAM} key list MAP [PREFIX]       list the keys of a map
+       ${PROGRAM} node list                   list the standalone or embedded nodes
        ${PROGRAM} node add ID HOST            add a node, before its first start
        ${PROGRAM} node remove ID,...          remove nodes, which may be down
        ${PROGRAM} node set-address ID HOST    give a stopped node a new address
-       ${PROGRAM} credential list [--json]    list the valid credentials
+       ${PROGRAM} credential list             list the valid credentials, and who added each
        ${PROGRAM} credential add NAME FILE    create a credential, and write it to a new file
        ${PROGRAM} credential revoke NAME      revoke it on all nodes
 
@@ -105,10 +113,7 @@ options of init:
   --renew               issue a new server certificate, for the previous hosts and any --host
 
 options of credential add:
-  --role ROLE           read, write or admin (write)
-  --prefix PREFIX       allow only names that start with this
-  --hosts HOST,..., --ca-file FILE
-                        the servers and certificates for the new file (those of your own credential file)
+${CREDENTIAL_OPTIONS}
 
 options of backup:
   --stopped-node DIR    read the state directory of a stopped node instead; it may lack the latest writes
@@ -120,7 +125,7 @@ options of restore:
   --node-id ID
 
 exit status: 0; 1 after an error, or if the list may be out of date; 2 if --ready timed out,
-  or if there is no such key or no job
+  or if there is no such key, job or session
 with a COMMAND: its status; 124 if it was stopped because the lock or job was lost; 125 after an error;
   126 if it cannot be run; 127 if it was not found`
 
@@ -168,7 +173,7 @@ async function run(args: readonly string[], given: Target | undefined, terminal:
   if (second !== undefined && isShellCommand(first)) return runShellCommand(first, args, given, USAGE, terminal)
   if (second !== undefined && ADMIN_NOUNS.includes(first!)) {
     const { runAdminCommand } = await import('./services/admin-commands.js')
-    await runAdminCommand(commandLine.operands, args, chooseTarget(given), USAGE, terminal)
+    await runAdminCommand(commandLine.operands, args, given, terminal)
     return 0
   }
   const meant = first === undefined ? undefined : meantCommand(first)
@@ -217,15 +222,16 @@ function hintAtCommand(word: string, terminal: Terminal): void {
   if (meant !== undefined) terminal.err(`${taken}; did you mean the command '${meant}'?`)
   else if (isShellCommand(word) || word === 'init' || ADMIN_NOUNS.includes(word))
     terminal.err(`${taken}; the command '${word}' needs arguments, see --help`)
+  else terminal.err(`${taken}; omit it to list everything, or see --help for the commands`)
 }
 
 function meantCommand(word: string): string | undefined {
-  const names = [SERVE, 'init', 'backup', 'restore', ...ADMIN_NOUNS, ...SHELL_COMMAND_NAMES]
+  const names = [SERVE, 'init', 'backup', 'restore', ...SHELL_COMMAND_NAMES, ...ADMIN_NOUNS]
   return names.includes(word) ? undefined : names.find(name => isMisspelling(word, name))
 }
 
 function misuse(message: string): Failure {
-  return new Failure(`${PROGRAM}: ${message}\n${USAGE}`)
+  return new Failure(`${PROGRAM}: ${escapeControls(message)}\n${USAGE}`)
 }
 
 async function runServer(args: readonly string[], terminal: Terminal): Promise<void> {

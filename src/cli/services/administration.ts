@@ -1,18 +1,18 @@
 // What the listing, backups, upgrades and forced recovery need of a cluster. In: a target. Out: the same operations
 // through this host's daemon, or through the calls of a server.
 
-import { Errno } from '../../base/sys/errno.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { readHostReports } from '../../library/coordination/replica/disk/host-reports.js'
 import { nodesInWords } from '../../library/core/members.js'
+import { isDaemonAbsent } from '../../library/daemon-ipc/daemon-access.js'
 import type { BackupInfo } from '../../library/operations/backup.js'
 import { connect } from '../../library/startup/connect.js'
 import { changeOn, nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
 import { servicesFailure } from './options.js'
 import { overviewOf, overviewOnServer, type SharedOverview } from './overview.js'
-import type { Target } from './target.js'
+import { meansDaemon, NO_SERVER, OTHER_NODE_ADVICE, standaloneSocket, type Target } from './target.js'
 
 interface Recovered {
   readonly services: readonly string[]
@@ -31,11 +31,17 @@ export async function administer<Result>(
   work: (cluster: ClusterAdministration) => Promise<Result>,
 ): Promise<Result> {
   if (target !== undefined) return withServer(await targetSettings(target), server => work(throughServer(server)))
-  const cluster = await connect().catch(error => {
-    if (error.cause?.errno !== Errno.ECONNREFUSED) throw error
-    throw servicesFailure(`${error.message}; start corosync or corosync-node, or name a node with --server`)
-  })
+  const cluster = await connectToDaemon()
   return work(throughDaemon(cluster)).finally(() => cluster.close())
+}
+
+export function connectToDaemon(): Promise<Cluster> {
+  return connect().catch(error => {
+    if (!isDaemonAbsent(error.cause?.errno)) throw error
+    const own = standaloneSocket()
+    const other = own === undefined ? OTHER_NODE_ADVICE : `use your corosync-node with --server ${own}`
+    throw servicesFailure(meansDaemon() ? `the corosync daemon is not running; start it, or ${other}` : NO_SERVER)
+  })
 }
 
 function throughServer(server: CallClient): ClusterAdministration {

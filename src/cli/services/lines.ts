@@ -153,8 +153,8 @@ function plain(line: string): Thing {
 
 function lockThing(how: string, { name, holders, waiting }: LockInfo, excerpt: Excerpt): Thing {
   return {
-    line: `${name}: ${how} ${excerpt.join(holders.map(describe))}`,
-    details: waiting.map(program => `${describe(program)} waits`),
+    line: `${name}: ${how} ${excerpt.join(holders.map(requesterText))}`,
+    details: waiting.map(program => `${requesterText(program)} waits`),
   }
 }
 
@@ -167,8 +167,8 @@ function queueThing(queue: SharedOverview['queues'][number]): Thing {
   return {
     line: `${name}: ${counts.join(', ')}`,
     details: [
-      ...taken.map(job => `${describe(job)} has job ${job.id}, attempt ${job.attempts}`),
-      ...waiting.map(program => `${describe(program)} waits`),
+      ...taken.map(job => `${requesterText(job)} has job ${job.id}, attempt ${job.attempts}`),
+      ...waiting.map(program => `${requesterText(program)} waits`),
       ...dead.map(job => `job ${job.id} failed after ${counted(job.attempts, 'attempt')}: ${job.lastError}`),
     ],
   }
@@ -190,7 +190,7 @@ function messageQueueLine({ name, messages, openedBy, closedAt }: MessageQueueIn
   return `${name}: ${counted(messages, 'message')}, ${user}`
 }
 
-function describe({ nodeId, pid, since, client }: LockHolder): string {
+export function requesterText({ nodeId, pid, since, client }: LockHolder): string {
   return `${client === undefined ? `process ${pid} on node ${nodeId}` : `client ${client}`} since ${since.toISOString()}`
 }
 

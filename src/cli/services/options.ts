@@ -1,6 +1,7 @@
 // Option values and errors that the commands of corosync-services share. In: parsed options. Out: checked numbers, or
 // a Failure that names the option.
 
+import { escapeControls } from '../../base/printable.js'
 import { wholeNumber } from '../getopt.js'
 import { Failure } from '../tool.js'
 
@@ -8,6 +9,11 @@ export const SERVICES_PROGRAM = 'corosync-services'
 const MS_PER_S = 1000
 /** The default maximum of the options that take seconds: one day. */
 const SECONDS_MAX = 86_400
+
+export const CREDENTIAL_OPTIONS = `  --role ROLE           read, write or admin (write)
+  --prefix PREFIX       allow only names that start with this
+  --hosts HOST,..., --ca-file FILE
+                        the servers and certificates for the new file (those of your own credential file)`
 
 /** Option values by name. An option without an argument has an empty value. */
 export type OptionValues = ReadonlyMap<string, string>
@@ -19,7 +25,7 @@ export function servicesFailure(message: string): Failure {
 /** An expected result with its own exit status, such as a lock that is not free. With status 0, nothing is printed. */
 export class ShellOutcome extends Failure {
   constructor(message: string, status: number) {
-    super(status === 0 ? '' : `${SERVICES_PROGRAM}: ${message}`, status)
+    super(status === 0 ? '' : `${SERVICES_PROGRAM}: ${escapeControls(message)}`, status)
   }
 }
 

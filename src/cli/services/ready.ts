@@ -10,9 +10,9 @@ import type { ServerAddress } from '../../library/network-client/addresses.js'
 import type { ClientSettings } from '../../library/network-client/settings.js'
 import { completeStatus, statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
 import { SERVICE_NAMES } from '../../library/operations/services.js'
-import { connect } from '../../library/startup/connect.js'
 import { Failure, type Terminal } from '../tool.js'
 import { nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
+import { connectToDaemon } from './administration.js'
 import type { Target } from './target.js'
 
 const NOT_READY = 2
@@ -22,7 +22,7 @@ const CONNECT_MS = 4000
 
 export async function waitUntilReady(target: Target | undefined, waitMs: number, terminal: Terminal): Promise<void> {
   const settings = target && (await targetSettings(target))
-  const cluster = settings ? undefined : await connect()
+  const cluster = settings ? undefined : await connectToDaemon()
   try {
     await untilReady(() => (settings ? findMissingOnServers(settings) : findMissing(cluster!)), { waitMs })
     terminal.out('ready')

@@ -3,6 +3,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { readFileSync } from 'node:fs'
+import { escapeControls } from '../../base/printable.js'
 import { getopt } from '../getopt.js'
 import { Failure } from '../tool.js'
 import { type OptionValues, SERVICES_PROGRAM, servicesFailure } from './options.js'
@@ -42,6 +43,11 @@ export interface ShellArguments {
   readonly target: Target | undefined
 }
 
+export function usageLine(name: string, { operands, runs }: ShellSyntax): string {
+  const tail = runs === undefined ? [] : [runs === 'always' ? '-- COMMAND...' : '[-- COMMAND...]']
+  return ['usage:', SERVICES_PROGRAM, name, '[options]', ...operands, ...tail].join(' ')
+}
+
 /** `args` includes the command's name. Returns undefined for `--help`. */
 export function parseShellArguments(
   name: string,
@@ -49,9 +55,8 @@ export function parseShellArguments(
   args: readonly string[],
 ): Omit<ShellArguments, 'target'> | undefined {
   const { runs, withArgument = [] } = syntax
-  const tail = runs === undefined ? [] : [runs === 'always' ? '-- COMMAND...' : '[-- COMMAND...]']
-  const usage = ['usage:', SERVICES_PROGRAM, name, '[options]', ...syntax.operands, ...tail].join(' ')
-  const misuse = (message: string): Failure => servicesFailure(`${message}\n${usage}`)
+  const usage = usageLine(name, syntax)
+  const misuse = (message: string): Failure => servicesFailure(`${escapeControls(message)}\n${usage}`)
   const end = runs !== undefined && args.includes('--') ? args.indexOf('--') : args.length
   const flags = ['help', ...syntax.flags]
   const commandLine = getopt(SERVICES_PROGRAM, args.slice(0, end), {
@@ -71,7 +76,7 @@ export function parseShellArguments(
     throw misuse(`unexpected argument: '${extra}'; put -- before the command`)
   const options = new Map<string, string>()
   for (const option of commandLine.options) {
-    if (option.name === '?') throw new Failure(`${option.value}\n${usage}`)
+    if (option.name === '?') throw new Failure(`${escapeControls(option.value)}\n${usage}`)
     options.set(LONG_NAMES[option.name] ?? option.name, option.value)
   }
   if (options.has('help')) return undefined

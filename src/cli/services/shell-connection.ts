@@ -11,7 +11,7 @@ import { daemonOptions } from '../../library/daemon-ipc/daemon-access.js'
 import { unlessFrozen } from './frozen-server.js'
 import { servicesFailure } from './options.js'
 import type { Holding, ShellBackend, ShellChange, ShellClaim, ShellWatch } from './shell-backend.js'
-import { standaloneSocket } from './target.js'
+import { meansDaemon, NO_SERVER, standaloneSocket } from './target.js'
 
 const START_ADVICE = "start it with 'systemctl enable --now corosync-services' or 'corosync-services serve'"
 const ADVICE: Readonly<Record<string, string>> = {
@@ -33,6 +33,16 @@ export function daemonServerPath(): string {
   throw servicesFailure('this command needs the coordination server, but COROSYNC_SERVICES_SOCKET is empty')
 }
 
+/** Adds what to do if the error is that of connecting to the daemon's coordination server. */
+export function withServerAdvice(error: Error): Error {
+  const advice = ADVICE[(error.cause as NodeJS.ErrnoException | undefined)?.code ?? '']
+  if (advice === undefined) return error
+  if (advice === START_ADVICE && !meansDaemon()) return servicesFailure(NO_SERVER)
+  const own = standaloneSocket()
+  const other = own === undefined ? '' : `. To use your corosync-node instead, pass --server ${own}`
+  return servicesFailure(`${error.message}; ${advice}${other}`)
+}
+
 export class ShellConnection extends CallClient implements ShellBackend {
   readonly #path: string
 
@@ -44,10 +54,7 @@ export class ShellConnection extends CallClient implements ShellBackend {
   static async open(): Promise<ShellConnection> {
     const connection = new ShellConnection(daemonServerPath())
     await connection.unlessFrozen(connection.ready).catch(error => {
-      const advice = ADVICE[error.cause?.code]
-      const own = standaloneSocket()
-      const other = own === undefined ? '' : `. To use your corosync-node instead, pass --server ${own}`
-      throw advice === undefined ? error : servicesFailure(`${error.message}; ${advice}${other}`)
+      throw withServerAdvice(error)
     })
     return connection
   }

@@ -13,6 +13,9 @@ export const TARGET_USAGE = `options that select a standalone or embedded node, 
   --credential-file FILE   such as admin.json of init (COROSYNC_CREDENTIAL_FILE)
   On a host without a daemon, the default is this user's corosync-node.`
 
+export const OTHER_NODE_ADVICE = 'name a node with --credential-file FILE or --server ADDRESS'
+export const NO_SERVER = `no server found: neither corosync nor this user's corosync-node is running; start one, or ${OTHER_NODE_ADVICE}`
+
 export interface Target {
   readonly servers?: readonly string[]
   readonly credentialFile?: string
@@ -44,9 +47,14 @@ export function chooseTarget(given: Target | undefined, hasDaemon = hostHasDaemo
   if (given?.servers?.includes('')) throw new ArgumentError('--server needs an address')
   if (given?.credentialFile === '') throw new ArgumentError('--credential-file needs the name of a file')
   if (given !== undefined || env.COROSYNC_SERVERS || env.COROSYNC_CREDENTIAL_FILE) return given ?? {}
-  if (env.COROSYNC_SERVICES_SOCKET !== undefined || env.COROSYNC_IPC_PREFIX || env.COROSYNC_IPC_DIR) return undefined
   const socket = standaloneSocket()
-  return socket === undefined || hasDaemon() ? undefined : { servers: [socket] }
+  return socket === undefined || meansDaemon(hasDaemon) ? undefined : { servers: [socket] }
+}
+
+/** True if the environment names a daemon, or this host has one. */
+export function meansDaemon(hasDaemon = hostHasDaemon): boolean {
+  const { COROSYNC_SERVICES_SOCKET, COROSYNC_IPC_PREFIX, COROSYNC_IPC_DIR } = process.env
+  return COROSYNC_SERVICES_SOCKET !== undefined || Boolean(COROSYNC_IPC_PREFIX || COROSYNC_IPC_DIR) || hasDaemon()
 }
 
 export function standaloneSocket(): string | undefined {

@@ -22,7 +22,7 @@ export interface StoredCredentials {
   readonly credentials: readonly HashedCredential[]
   /** The hashes of revoked credentials of the file. Added ones are deleted instead. */
   readonly revoked: readonly string[]
-  /** Who added each, by its id. Version 0.2.0 refuses further fields in a credential, but only drops this one. */
+  /** The author of each, by id. Version 0.2.0 refuses further fields in a credential, but only drops this one. */
   readonly addedBy?: Readonly<Record<string, string | undefined>> | undefined
 }
 

@@ -27,6 +27,8 @@ export interface DaemonAccessOptions extends ConnectServiceOptions {
 }
 
 /** The location of a daemon. */
+const NOT_RUNNING = 'cannot connect to the corosync daemon: it is not running'
+
 export interface DaemonAddress {
   /** Prefix of the names of the daemon's sockets; the default is COROSYNC_IPC_PREFIX, or no prefix. */
   readonly prefix?: string
@@ -76,7 +78,12 @@ export async function openConnection(
     } catch (error) {
       if (!(error instanceof IpcError)) throw error
       if (error.errno !== Errno.EAGAIN || performance.now() >= until) {
-        throw new ConnectionError(error.errno, error.message, { cause: error })
+        // Every daemon has cfg, and any since version 2 has cmap. It may lack another service.
+        const isDown = isDaemonAbsent(error.errno) && (service === 'cfg' || service === 'cmap')
+        const message = isDown
+          ? `${NOT_RUNNING} (${error.message.replace('cannot connect to', 'service')})`
+          : error.message
+        throw new ConnectionError(error.errno, message, { cause: error })
       }
     }
     await pause(wait)
@@ -94,4 +101,9 @@ export function daemonAccess(options: DaemonAccessOptions): ServiceAccess {
 /** Saves system calls in bursts, in the whole process. Only for one that runs no application code. */
 export function batchMulticasts(): void {
   IpcClient.batchesPosts = true
+}
+
+/** True for the error of connecting to a socket on which no process listens. */
+export function isDaemonAbsent(errno: number | undefined): boolean {
+  return errno === Errno.ECONNREFUSED || errno === Errno.ENOENT
 }

@@ -45,7 +45,7 @@ export interface ListedSession {
   readonly credential: string | undefined
   readonly nodeId: number
   readonly leaseMs: number
-  /** An administrator has ended it, and it has not yet expired. */
+  /** True from `session.end` until it expires. */
   readonly isEnded: boolean
 }
 

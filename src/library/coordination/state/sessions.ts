@@ -119,7 +119,7 @@ export class SessionTable {
     }
   }
 
-  /** The ids of the sessions that an administrator has ended. Set it after `state`. */
+  /** The ids of the sessions that an administrator has revoked. Set it after `state`. */
   get revoked(): readonly number[] {
     return [...this.#revoked]
   }

@@ -1,0 +1,128 @@
+// The commands `credential ...` of corosync-services. In: parsed arguments. Out: calls on one server, their results,
+// and the file of a new credential.
+
+import { open, readFile, rm } from 'node:fs/promises'
+import { textFileText } from '../../base/wire/text-file.js'
+import { errorText } from '../../engine/config/errors.js'
+import type { CallClient } from '../../library/call-protocol/client.js'
+import type { Credential } from '../../library/call-protocol/session.js'
+import type { MemberStatus } from '../../library/cluster/cluster-membership.js'
+import { parseCertificates } from '../../library/core/validation/pem.js'
+import { parseServerAddress } from '../../library/network-client/addresses.js'
+import { type ClientOptions, readCredentialFile } from '../../library/network-client/settings.js'
+import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput, tableLines } from './admin-command.js'
+import { changeOn, withServer } from './admin-connection.js'
+import { nodesOf } from './node-commands.js'
+import { CREDENTIAL_OPTIONS, SERVICES_PROGRAM, servicesFailure } from './options.js'
+
+const ROLE = 'It needs the role admin, and is limited to the prefix of your own credential.'
+
+export const CREDENTIAL_COMMANDS: AdminCommands = {
+  'credential list': { help: `Lists the valid credentials, and who added each.\n${ROLE}`, run: listCredentials },
+  'credential add': {
+    operands: ['NAME', 'FILE'],
+    withArgument: ['role', 'prefix', 'hosts', 'ca-file'],
+    help: `Creates a credential, and writes it to a new file.\n${ROLE}\n\n${CREDENTIAL_OPTIONS}`,
+    run: addCredential,
+  },
+  'credential revoke': {
+    operands: ['NAME'],
+    help: `Revokes a credential on all nodes. Those that it has added stay valid.\n${ROLE}`,
+    run: revokeCredential,
+  },
+}
+
+async function listCredentials({ settings }: AdminRequest): Promise<AdminOutput> {
+  const { credentials } = await withServer(settings, server =>
+    server.call<{ credentials: (Credential & { source: string; addedBy?: string })[] }>('credential.list'),
+  )
+  const rows = credentials.map(({ name, role, source, prefix, addedBy }) => [
+    name,
+    role,
+    source,
+    prefix,
+    addedBy ?? (source === 'file' ? '' : '(unknown)'),
+  ])
+  const lines = tableLines([['NAME', 'ROLE', 'SOURCE', 'PREFIX', 'ADDED BY'], ...rows])
+  return adminOutput('credentials', { credentials }, lines)
+}
+
+async function revokeCredential({ operands: [name], settings }: AdminRequest): Promise<AdminOutput> {
+  await withServer(settings, server => changeOn(server, 'credential.revoke', { name }))
+  const line = `revoked '${name}'; its locks and jobs are released when their lease ends`
+  return adminOutput('credential-revoke', { name }, [line])
+}
+
+async function addCredential(request: AdminRequest): Promise<AdminOutput> {
+  const { operands, options, settings, terminal } = request
+  const [name, path] = operands as [string, string]
+  // This is usually an unset variable, which would grant all names.
+  if (options.get('prefix') === '') throw servicesFailure('--prefix must not be empty; omit it to allow all names')
+  if (path === '-') throw servicesFailure('credential add needs a regular file, and cannot use standard output')
+  const rights = { name, role: options.get('role') ?? 'write', prefix: options.get('prefix') }
+  const contact = await contactOf(request)
+  let nodes: readonly MemberStatus[] = []
+  const add = async (server: CallClient): Promise<Credential> => {
+    // A daemon has no such list, and an administrator with a prefix may not read it.
+    if (!options.has('hosts')) nodes = await nodesOf(server).catch(() => [])
+    // The file is created first, because the token cannot be read again.
+    const file = await open(path, 'wx', 0o600).catch(error => {
+      throw servicesFailure(`cannot create ${path}: ${errorText(error)}`)
+    })
+    try {
+      const added = await changeOn<Credential & { token: string }>(server, 'credential.add', rights)
+      const text = `${JSON.stringify({ token: added.token, ...contact }, undefined, 2)}\n`
+      await file
+        .writeFile(text)
+        .then(() => file.sync())
+        .catch(error => {
+          throw servicesFailure(`cannot write ${path}: ${errorText(error)}; revoke '${name}', and add it again`)
+        })
+      return added
+    } catch (error) {
+      await rm(path, { force: true })
+      throw error
+    } finally {
+      await file.close()
+    }
+  }
+  const { role, prefix } = await withServer(settings, add)
+  if (contact.servers === undefined)
+    terminal.err(`${SERVICES_PROGRAM}: warning: ${path} names no servers; see --hosts and --ca-file`)
+  else
+    for (const { nodeId, address } of omittedNodes(nodes, contact.servers))
+      terminal.err(
+        `${SERVICES_PROGRAM}: warning: ${path} may lack node ${nodeId} (${address}): add it to 'servers' there and in your own file`,
+      )
+  const scope = prefix === '' ? 'all names' : `names that start with '${prefix}'`
+  const line = `wrote ${path}: '${name}' has the role ${role} for ${scope}`
+  return adminOutput('credential-add', { name, role, prefix, file: path }, [line])
+}
+
+/** The list has the addresses of the ring, which need not be those for clients, so they cannot just be added. */
+function omittedNodes(nodes: readonly MemberStatus[], servers: string | readonly string[]): readonly MemberStatus[] {
+  const hosts = `${servers}`.split(',').map(text => text.trim().replace(/^\w+:\/\/|:\d+$|[[\]]/g, ''))
+  const omitted = nodes.filter(({ address }) => !hosts.includes(address))
+  const usesOtherNames = omitted.length === nodes.length && hosts.length >= nodes.length
+  return usesOtherNames ? [] : omitted
+}
+
+/** By default, a new credential file has the servers and certificates of the administrator's own. */
+async function contactOf({ options, settings, target }: AdminRequest): Promise<Pick<ClientOptions, 'servers' | 'ca'>> {
+  const ownFile = target?.credentialFile ?? process.env.COROSYNC_CREDENTIAL_FILE
+  const own = ownFile ? await readCredentialFile(ownFile) : {}
+  const hosts = options
+    .get('hosts')
+    ?.split(',')
+    .map(host => parseServerAddress(host.trim()).text)
+  const used = settings.servers.filter(({ kind }) => kind !== 'socket').map(({ text }) => text)
+  const servers = [hosts, own.servers, used].find(list => list?.length)
+  const caFile = options.get('ca-file')
+  if (caFile === undefined) return { servers, ca: settings.ca }
+  try {
+    // The file may also have a private key.
+    return { servers, ca: parseCertificates(textFileText(await readFile(caFile))).join('') }
+  } catch (error) {
+    throw servicesFailure(`cannot use --ca-file ${caFile}: ${(error as Error).message}`)
+  }
+}

@@ -1,0 +1,42 @@
+// The command `key list` of corosync-services. In: parsed arguments. Out: the keys of a map, read page by page.
+
+import type { CallClient } from '../../library/call-protocol/client.js'
+import { completeResult } from '../../library/coordination/common/call-protocol.js'
+import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
+import { withServer } from './admin-connection.js'
+import { tabSeparated } from './shell-values.js'
+
+const PAGE_ENTRIES = 1000
+
+type KeyPage = { readonly entries: readonly { readonly key: string }[]; readonly next?: string }
+
+export const KEY_COMMANDS: AdminCommands = {
+  'key list': {
+    operands: ['MAP', '[PREFIX]'],
+    help: `Lists the keys of a map in order: all, or those that start with PREFIX. It needs the role read.
+Backslashes and control characters are escaped; Bash's printf %b reverses that.`,
+    run: listKeys,
+  },
+}
+
+async function listKeys({ operands: [map, prefix], settings }: AdminRequest): Promise<AdminOutput> {
+  const keys = await withServer(settings, server => keysOf(server, map!, prefix))
+  const lines = keys.map(key => tabSeparated([key]))
+  return adminOutput('keys', { map, keys }, lines)
+}
+
+async function keysOf(server: CallClient, map: string, prefix: string | undefined): Promise<readonly string[]> {
+  // The values of a whole page may not fit the memory, so they are dropped from each part.
+  const call = async (name: string, args: object): Promise<KeyPage> => {
+    const part = await server.call<KeyPage>(name, args)
+    return { ...part, entries: part.entries.map(({ key }) => ({ key })) }
+  }
+  const keys: string[] = []
+  let after: string | undefined
+  do {
+    const page = await completeResult({ call }, await call('map.page', { map, prefix, after, limit: PAGE_ENTRIES }))
+    keys.push(...page.entries.map(({ key }) => key))
+    after = page.next
+  } while (after !== undefined)
+  return keys
+}
