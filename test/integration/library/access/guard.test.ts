@@ -36,7 +36,7 @@ const PERMITTED = {
 }
 const SOCKET_ONLY = [
   ...words(`service.submit lock.acquire election.campaign election.publish queue.take job.done job.fail job.putBack
-    lease lost mark renew`),
+    job.postpone lease lost mark renew`),
   ...Object.keys({ ...SA_CALLS, ...SA_BULK_CALLS }),
 ]
 const ALL = Object.keys(LISTENER_CALLS)
