@@ -10,7 +10,7 @@ packages=(
   pacemaker pacemaker-cli-utils pacemaker-resource-agents resource-agents fence-agents redis-server nginx-light keepalived
   dbus snmptrapd smitools procps systemd
   tshark iproute2 nftables ethtool util-linux chromium prometheus openssl dnsmasq-base
-  augeas-tools rpm rpmlint dnf zypper python3 librdmacm-dev libibverbs-dev
+  augeas-tools rpm rpmlint dnf zypper python3 python3-venv librdmacm-dev libibverbs-dev
 )
 
 "$(dirname "$0")/install-runtimes.sh"

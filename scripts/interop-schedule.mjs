@@ -34,6 +34,7 @@ const COSTS = {
   'old-files': [45, 0.35],
   standalone: [56, 0.6],
   'python-client': [35, 0.5],
+  'python-install': [10, 0.8],
   'embedded-key-rotation': [16, 0.6],
   'client-faults': [40, 1],
   'portable-daemon': [30, 0.6],

@@ -147,6 +147,7 @@ stage_system_files() {
 stage_documents() {
   mkdir -p "$documents/examples"
   cp -r conf/corosync.conf.example.* examples/* "$documents/examples/"
+  rm -rf "$documents/examples/languages/__pycache__"
   cp -r docs/* README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE "$documents/"
   # The package has the contents of docs/ beside the top-level pages, and conf/ merged into examples/.
   sed -Ei 's#\]\(docs/#](#g; s#\]\((\.\./)?(conf|examples)/#](examples/#g; s#\]\(\.\./([A-Z]+\.md)#](\1#g' "$documents"/*.md

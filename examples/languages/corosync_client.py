@@ -1,12 +1,17 @@
-"""A client of the coordination services (docs/spec/calls.md). Only sessions need the other corosync_*.py files."""
+"""A client of the coordination services (docs/spec/calls.md). Only sessions and workers need other files."""
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import socket
 import struct
+import sys
 import weakref
+from contextlib import suppress
+from pathlib import Path
+from urllib.parse import quote
 
 GREETING = struct.pack("<IIII", 18, 1, 1, 6) + b"?calls"
 TAG = 64
@@ -49,32 +54,95 @@ def take_message(buffer: bytearray) -> dict | None:
     return json.loads(text, object_hook=lambda o: data[o["$bytes"][0] : sum(o["$bytes"])] if "$bytes" in o else o)
 
 
+def names_servers(servers: object, options: dict) -> bool:
+    variables = ("COROSYNC_SERVERS", "COROSYNC_CREDENTIAL_FILE", "COROSYNC_TOKEN")
+    return servers is not None or bool(options) or any(map(os.environ.get, variables))
+
+
+def host_has_daemon() -> bool:
+    """A stopped daemon with stored state counts too: during its restart, a lock must not come from another cluster.
+    The rule is that of corosync-services."""
+    namespace = ""
+    with suppress(OSError):
+        namespace = f".{os.stat('/proc/self/ns/net').st_ino}"
+    variables = ("COROSYNC_IPC_PREFIX", "COROSYNC_IPC_DIR", "COROSYNC_RUN_DIR", "COROSYNC_MAIN_CONFIG_FILE")
+    signs = (
+        lambda: any(map(os.environ.get, variables)),
+        lambda: re.fullmatch(r"/.*\.[cm]?js", os.environ.get("COROSYNC_DEFAULT_CONFIG_IFACE", "")),
+        lambda: re.search(rb"(?m)[@/](cmap|corosync-services\.sock)@*$", Path("/proc/net/unix").read_bytes()),
+        lambda: os.lstat(f"/var/run/corosync-ipc{namespace}"),
+        lambda: os.geteuid() and os.lstat(f"/tmp/corosync-{os.geteuid()}{namespace}").st_uid == os.geteuid(),
+        lambda: any(name.startswith(("services-", "marker-services-")) for name in os.listdir("/var/lib/corosync")),
+        lambda: re.search(rb"(?m)^\s*state_dir\s*:", Path("/etc/corosync/corosync.conf").read_bytes()),
+    )
+    try:
+        for is_present in signs:
+            with suppress(FileNotFoundError):
+                if is_present():
+                    return True
+    except OSError:  # unknown is not absent
+        return True
+    return False
+
+
+def default_socket() -> str:
+    """That of the daemon's coordination server or, on a host without a daemon, of this user's standalone node."""
+    if (path := os.environ.get("COROSYNC_SERVICES_SOCKET")) is not None:
+        if not path:
+            raise ConnectionError("the client needs the coordination server, but COROSYNC_SERVICES_SOCKET is empty")
+        return path
+    if os.path.exists(STANDALONE) and not host_has_daemon():
+        return STANDALONE
+    prefix = quote(os.environ.get("COROSYNC_IPC_PREFIX", ""), safe="!*'()")
+    return f"{'/run' if sys.platform == 'linux' else '/var/run'}/corosync-services{prefix and '-'}{prefix}.sock"
+
+
+def explain(error: OSError, path: str) -> None:
+    """Adds the path and a remedy to the failure to connect to the default socket."""
+    if isinstance(error, PermissionError):
+        error.code, advice = "CS_ERR_ACCESS", "name the user or its primary group in a uidgid section"
+    elif "COROSYNC_SERVICES_SOCKET" in os.environ:
+        advice = "check COROSYNC_SERVICES_SOCKET"
+    elif host_has_daemon():
+        advice = "this host has a daemon or its state: start corosync-services, or set COROSYNC_SERVERS"
+    else:
+        advice = f"no standalone node listens at {STANDALONE}: start corosync-node, or set COROSYNC_SERVERS"
+    error.strerror = f"cannot connect to {path}: {error.strerror}; {advice}"
+
+
 class Client:
     """Uses sessions if an argument or the environment names servers or a credential; `Settings` has the options.
 
-    Otherwise it uses the socket of the coordination server, and makes one call at a time: use one per thread.
+    Otherwise it uses `default_socket`, and makes one call at a time: use one per thread.
     """
 
     def __init__(self, servers: str | list[str] | None = None, **options):
         self._sessions = None
-        variables = ("COROSYNC_SERVERS", "COROSYNC_CREDENTIAL_FILE", "COROSYNC_TOKEN")
-        if servers is not None or options or any(map(os.environ.get, variables)):
+        if names_servers(servers, options):
             from corosync_handles import SessionClient, Settings
 
             self._sessions = SessionClient(Settings(servers, **options))
             weakref.finalize(self, self._sessions.stop)
             return
+        path = default_socket()
         self.socket = socket.socket(socket.AF_UNIX)
         try:
-            self.socket.connect(os.environ.get("COROSYNC_SERVICES_SOCKET", "/run/corosync-services.sock"))
-        except PermissionError as error:
+            self.socket.connect(path)
+        except OSError as error:
             self.socket.close()
-            error.code = "CS_ERR_ACCESS"
-            error.strerror += "; name the user or its primary group in a uidgid section"
+            explain(error, path)
             raise
         self.socket.sendall(GREETING)
         self.last_id = 0
         self._buffer = bytearray()
+
+    @classmethod
+    def on(cls, sessions: object) -> Client:
+        """Wraps a `SessionClient`."""
+        client = cls.__new__(cls)
+        client._sessions = sessions
+        weakref.finalize(client, sessions.stop)
+        return client
 
     def call(self, call: str, timeout: float | None = None, **args) -> dict:
         """Returns the result, with values as bytes. After an OSError, such as a timeout, a write may be applied or

@@ -10,7 +10,7 @@ import math
 import os
 import threading
 from contextlib import suppress
-from queue import SimpleQueue
+from queue import Empty, SimpleQueue
 from time import monotonic
 from typing import Awaitable, Callable
 
@@ -20,8 +20,11 @@ from corosync_sessions import check_number, failure, numbers, ownership_lost, sp
 
 LAST_REPLY = 5  # seconds that a reply may take after `waitMs`, or in `close`
 SLOW_REPLY = 0.25  # seconds; a shorter `ttlMs` may never outlast a round trip
+SIGNAL_POLL = 0.2  # seconds
 DRIFT = 0.001  # by how much a server's clock may run faster
-JOB_ERROR_LENGTH_MAX = 1000
+JOB_ERROR_LENGTH_MAX, JOB_DETAILS_LENGTH_MAX = 1000, 4000
+DELAY_MAX_MS = 3650 * 86_400_000
+POSTPONE_LEVEL = 6  # the feature level of job.postpone, and of the details of a failure
 
 SERVICES = {"lock": "locks", "election": "locks", "map": "maps", "queue": "queues", "channel": "events"}
 MARK_CALLS = {"maps": "map.mark", "queues": "queue.mark"}
@@ -34,6 +37,18 @@ WRITES = """map.set map.swap map.delete map.clear map.increment map.transaction 
 
 def as_bytes(value: str | bytes) -> bytes:
     return value.encode() if isinstance(value, str) else value
+
+
+def truncated(text: object, length: int) -> str:
+    """The server counts UTF-16 units."""
+    return str(text).encode("utf-16-le", "replace")[: 2 * length].decode("utf-16-le", "ignore")
+
+
+def checked_delay(delay_ms: float) -> int:
+    check_number("delayMs", delay_ms, 0)
+    if delay_ms > DELAY_MAX_MS:
+        raise failure("INVALID_PARAM", f"delayMs must be at most ten years, not {delay_ms!r}")
+    return math.ceil(delay_ms)
 
 
 class Claim:
@@ -224,7 +239,7 @@ class Leadership(Lock):
 
 
 class Job(Claim):
-    CALLS = (*Claim.CALLS, "job.done", "job.fail", "job.putBack")
+    CALLS = (*Claim.CALLS, "job.done", "job.fail", "job.putBack", "job.postpone")
     RENEW = "queue.renew"
 
     async def open(self, queue: str, waitMs: float = math.inf, ttlMs: int | None = None) -> dict:
@@ -248,16 +263,28 @@ class Job(Claim):
         return {}
 
     async def fail(
-        self, error: object = "the worker gave no reason", retry: bool = True, delayMs: float | None = None
+        self,
+        error: object = "the worker gave no reason",
+        retry: bool = True,
+        delayMs: float | None = None,
+        details: str | None = None,
     ) -> dict:
-        text = str(error).encode("utf-16-le", "replace")[: 2 * JOB_ERROR_LENGTH_MAX].decode("utf-16-le", "ignore")
-        details: dict = {"error": text}
+        fields: dict = {"error": truncated(error, JOB_ERROR_LENGTH_MAX)}
+        if details and self.session.level >= POSTPONE_LEVEL:
+            fields["details"] = truncated(details, JOB_DETAILS_LENGTH_MAX)
         if delayMs is not None:
-            check_number("delayMs", delayMs, 0)
+            fields["delayMs"] = checked_delay(delayMs)
             if not retry:
                 raise failure("INVALID_PARAM", "delayMs must be absent if retry is false")
-            details["delayMs"] = math.ceil(delayMs)
-        return await super().close(*self._outcome("failed" if retry else "rejected", **details))
+        return await super().close(*self._outcome("failed" if retry else "rejected", **fields))
+
+    async def postpone(self, delayMs: float = 0) -> dict:
+        if self.valid_ms() and self.session.level < POSTPONE_LEVEL:
+            raise failure("NOT_SUPPORTED", f"job.postpone needs feature level {POSTPONE_LEVEL}: upgrade all nodes")
+        return await super().close(*self._outcome("postponed", delayMs=checked_delay(delayMs)))
+
+    async def revoke(self, reason: str) -> dict:
+        return await super().close(*self._outcome("abandoned", error=reason))
 
     async def putBack(self) -> dict:
         return await super().close(*self._outcome("returned", error="the worker put the job back"))
@@ -378,6 +405,13 @@ async def invoke(call: str, method: Callable[..., Awaitable[dict]], args: dict) 
     return await method(**args)
 
 
+def next_reply(replies: SimpleQueue) -> asyncio.Future | None:
+    """Python runs signal handlers in the main thread, but does not wake it if another thread receives the signal."""
+    while True:
+        with suppress(Empty):
+            return replies.get(timeout=SIGNAL_POLL)
+
+
 class SessionClient:
     """Passes the calls of any thread to the event loop."""
 
@@ -408,12 +442,12 @@ class SessionClient:
         if call in CLAIMS:
             check_number("waitMs", wait_ms := args.get("waitMs", math.inf), 0)
             limit = wait_ms / 1000 + LAST_REPLY
-        return self._run(call, limit if timeout is None else timeout, lambda: self._dispatch(call, args))
+        return self.run(call, limit if timeout is None else timeout, lambda: self.dispatch(call, args))
 
     def close(self) -> None:
         try:
             with suppress(OSError):  # the cluster then waits for the end of the leases
-                self._run("close", LAST_REPLY, self._close)
+                self.run("close", LAST_REPLY, self._close)
         finally:
             self.stop()
 
@@ -426,7 +460,7 @@ class SessionClient:
             with suppress(concurrent.futures.InvalidStateError):
                 self.stopped.set_result(None)
 
-    def _run(self, call: str, seconds: float, work: Callable[[], Awaitable]) -> dict:
+    def run(self, call: str, seconds: float, work: Callable[[], Awaitable]) -> dict:
         def reason() -> str:
             failures = {server: error for each in self.sessions.values() for server, error in each.failures.items()}
             return "; ".join([f"{call} timed out", *(f"{server}: {error}" for server, error in failures.items())])
@@ -449,16 +483,16 @@ class SessionClient:
 
         try:
             self.callers.add(replies)
-            reply = replies.get() if self._schedule(start) else None
+            reply = next_reply(replies) if self.schedule(start) else None
             self.callers.discard(replies)
             if reply is None or reply.cancelled():
                 raise ConnectionError("the client is closed")
             return reply.result()
         except BaseException:
-            self._schedule(abandon)
+            self.schedule(abandon)
             raise
 
-    def _schedule(self, callback: Callable[[], None]) -> bool:
+    def schedule(self, callback: Callable[[], None]) -> bool:
         try:
             return not self.is_stopped and bool(self.loop.call_soon_threadsafe(callback))
         except RuntimeError:
@@ -483,7 +517,7 @@ class SessionClient:
             if service in self.sessions:
                 await self.sessions[service].close()
 
-    async def _dispatch(self, call: str, args: dict) -> dict:
+    async def dispatch(self, call: str, args: dict) -> dict:
         if self.is_closing:
             raise ConnectionError("the client is closed")
         if "handle" in args:

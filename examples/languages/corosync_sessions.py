@@ -18,7 +18,7 @@ from contextlib import suppress
 from time import monotonic
 from typing import AsyncIterator, Awaitable, Callable
 
-from corosync_client import GREETING, CallError, encode, take_message
+from corosync_client import GREETING, CallError, default_socket, encode, take_message
 
 # Times are in seconds, unless their name says otherwise.
 PROBE_INTERVAL = 0.5  # between heartbeats while a call is pending
@@ -26,6 +26,7 @@ SILENCE_MIN, SILENCE_MAX = 1.5, 10  # before a move; it doubles whenever all ser
 UPLOAD_BYTES_PER_SECOND = 1e6  # a heartbeat waits behind a large request
 TRANSFER_BYTES_MIN = 64 << 10  # behind fewer, a late heartbeat is due to the server
 REBALANCE_MIN, REBALANCE_MAX = 40, 300  # between the tests of the preferred server; it doubles each time
+SESSION_LEVEL = 5  # the feature level of a server that reports none
 INTERRUPTIONS = {f"CS_ERR_{code}" for code in ("TRY_AGAIN", "INTERRUPT", "LIBRARY", "BAD_HANDLE", "BAD_OPERATION")}
 REFUSALS = ("WriteSkippedError", "OwnershipLostError")  # no other server would decide otherwise
 EARLY_REFUSALS = ("CS_ERR_ACCESS", "CS_ERR_TOO_BIG")  # a server has not looked for a stored result
@@ -72,6 +73,14 @@ async def within(seconds: float, work: Awaitable, reason: Callable[[], str] = la
         task.cancel()
 
 
+def tls_context(ca: str | bytes | None) -> ssl.SSLContext:
+    text = ca.decode(json.detect_encoding(ca), "ignore") if isinstance(ca, bytes) else str(ca or "")
+    if ca and " CERTIFICATE-----" not in text:
+        raise ValueError("ca must contain certificates in PEM format; read the file first")
+    # The ssl module refuses a byte order mark, and comments that are not ASCII.
+    return ssl.create_default_context(cadata=text.encode("ascii", "ignore").decode() or None)
+
+
 class Settings:
     """The options of `Client`, completed from the environment and the credential file."""
 
@@ -101,11 +110,11 @@ class Settings:
                 raise ValueError(f"the credential file {path} must be JSON with a token")
         self.token = (token or file.get("token") or os.environ.get("COROSYNC_TOKEN", "")).strip()
         self._ca_file = os.path.abspath(path) if path and not ca else None
-        if (ca := ca or file.get("ca")) and "-----BEGIN " not in str(ca):
-            raise ValueError("ca must contain certificates in PEM format; read the file first")
-        self.tls = ssl.create_default_context(cadata=ca.decode() if isinstance(ca, bytes) else ca)
+        self.tls = tls_context(ca or file.get("ca"))
         if servers is None:
             servers = os.environ.get("COROSYNC_SERVERS") or file.get("servers")
+        if servers is None and not self.token:
+            servers = [default_socket()]
         if not servers:
             raise ValueError("there is no server: pass servers, or set COROSYNC_SERVERS")
         names = [name.strip() for name in (servers.split(",") if isinstance(servers, str) else servers)]
@@ -157,13 +166,15 @@ class Settings:
             return
         try:
             with open(self._ca_file, "rb") as stream:
-                self.tls = ssl.create_default_context(cadata=json.load(stream).get("ca"))
+                self.tls = tls_context(json.load(stream).get("ca"))
             self.addresses = {name: self._parse(name) for name in self.addresses}
         except (OSError, ValueError, TypeError, AttributeError) as error:
             log.warning("Cannot use the credential file %s: %s", self._ca_file, error)
 
     def _parse(self, server: str) -> dict:
-        if "://" not in server and re.search(r"/|\.sock$", server):
+        server = re.sub(r"(?<=[\w\]])/$", "", server)  # the path of a socket never ends with a slash
+        server = re.sub(r"^\w+://", lambda scheme: scheme[0].lower(), server)
+        if not re.search(r"://|^unix:/|^[^/]*:\d+/(?!.*\.sock$)", server) and re.search(r"/|\.sock$", server):
             return {"path": server}
         match = re.fullmatch(r"(tls://|tcp://)?([\w.-]+|\[.+\])(?::(\d+))?", server)
         if not match or match[2].isdigit() or not 0 < (port := int(match[3] or 5410)) < 65536:
@@ -200,14 +211,14 @@ class Connection(asyncio.Protocol):
         loop = asyncio.get_running_loop()
         connect = loop.create_unix_connection if "path" in address else loop.create_connection
         self.transport, _ = await connect(lambda: self, **address)
-        await self._exchange(0, GREETING + (b"" if "path" in address else encode({"token": token})))
+        await self.exchange(0, GREETING + (b"" if "path" in address else encode({"token": token})))
 
     async def call(self, call: str, args: dict, **fields: int) -> dict:
         number = next(numbers)
         frame = encode({"id": number, "call": call, "args": args, **fields})
         if len(frame) - 4 > self.max_request_bytes:
             raise failure("TOO_BIG", f"a request has at most {self.max_request_bytes} bytes", applied="no")
-        reply = await self._exchange(number, frame)
+        reply = await self.exchange(number, frame)
         if "error" in reply:
             error = CallError(reply["error"])
             if error.name == "ReplicaFilesError" or (error.code in INTERRUPTIONS and error.name not in REFUSALS):
@@ -220,7 +231,7 @@ class Connection(asyncio.Protocol):
                 result[name] = result[name] + part if isinstance(part, list) else part
         return result
 
-    async def _exchange(self, number: int, frame: bytes) -> dict:
+    async def exchange(self, number: int, frame: bytes) -> dict:
         if self.end:
             raise ConnectionError(self.end)
         self.pending[number] = reply = asyncio.get_running_loop().create_future()
@@ -284,6 +295,7 @@ class Session:
         self.id: int | None = None
         self.lease = settings.lease_ms / 1000
         self.confirmed_at = -math.inf
+        self.level = SESSION_LEVEL
         self.connection = Connection(self.notify)  # the last one on which the session was confirmed
         self.failures: dict[str, Exception] = {}
         self.end: CallError | None = None
@@ -481,7 +493,7 @@ class Session:
             if not reply.done() and (len(connection.buffer), connection.busy_events) == progress:
                 raise ConnectionError(connection.blocked or "no reply")
         try:
-            reply.result()
+            self.level = reply.result().get("level", SESSION_LEVEL)
         except CallError as error:
             if error.name != "SessionExpiredError":
                 raise

@@ -14,11 +14,13 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from queue import SimpleQueue
 from unittest.mock import patch
 
 from corosync_client import CallError, Client
 from corosync_handles import SessionClient, Settings
 from corosync_sessions import Connection, Session
+from corosync_worker import Worker
 
 CLUSTER = json.load(sys.stdin)
 PIDS = CLUSTER["pids"]
@@ -47,6 +49,10 @@ class Cases(unittest.TestCase):
         # The first address accepts connections and stays silent, like a frozen server.
         with socket.create_server(("127.0.0.2", port)), patch("socket.getaddrinfo", return_value=found):
             self.assertEqual(self.connect(f"coord:{port}")._sessions.settings.last_server, f"coord:{port} (127.0.0.1)")
+
+    def test_address_with_a_slash_and_ca_with_a_byte_order_mark(self):
+        with open(CLUSTER["credential"]) as file:
+            self.connect([f"{server}/" for server in PIDS], ca=json.load(file)["ca"].encode("utf-8-sig"))
 
     def test_bad_settings(self):
         self.fails("CS_ERR_ACCESS", self.connect, token="wrong")
@@ -89,6 +95,73 @@ class Cases(unittest.TestCase):
             call("lock.list")
             other("lock.acquire", name=f"interrupted {step}", waitMs=WAIT * 1000)
         self.assertGreater(step, 10)
+
+    def work(self, name: str, handler, values: list, **options):
+        """Starts a worker, over TLS unless the name says otherwise. Each job has one attempt."""
+        if "direct" not in name:
+            options.update(LIMITS, servers=list(PIDS), credential_file=CLUSTER["credential"])
+        errors, call = SimpleQueue(), self.connect().call
+        worker = Worker(name, handler, on_error=lambda error, _: errors.put(error), **options)
+        self.addCleanup(worker.client.close)
+        for value in values:
+            call("queue.put", queue=name, value=value, maxAttempts=1)
+        return worker, background(worker.run), errors, lambda what: call(f"queue.{what}", queue=name)
+
+    def test_job_handlers_complete_postpone_and_fail(self):
+        async def handler(job):
+            seen.append(job.value)
+            if seen.count(b"later") == 1 and job.value == b"later":
+                return job.postpone(1)
+            together.wait(WAIT)
+            if job.value == b"bad":
+                error = ValueError("outer")
+                error.password = "SECRET"
+                raise error from KeyError("inner")
+            job.call("map.set", map=name, key="k", value=job.value)
+
+        for name in ("handlers", "direct handlers"):
+            seen, together = [], threading.Barrier(3)
+            worker, run, errors, ask = self.work(name, handler, ["later", "good", "bad"], concurrency=4)
+            self.assertIsInstance(errors.get(timeout=WAIT), ValueError)
+            worker.stop()
+            run.result(WAIT)
+            self.assertEqual(ask("counts"), {"pending": 0, "delayed": 0, "taken": 0, "dead": 1})
+            details = ask("deadLetters")["jobs"][0]["lastErrorDetails"]
+            self.assertRegex(details, r"(?s)^ValueError: outer\n    at handler .*\ncaused by: KeyError: 'inner'$")
+            self.assertNotIn("SECRET", details)
+
+    def test_job_that_a_stop_interrupts_is_never_done(self):
+        for kind, state in itertools.product(("tls", "direct"), ("pending", "dead")):
+            jobs = SimpleQueue()
+            worker, run, _, ask = self.work(f"{kind} {state}", lambda job: (jobs.put(job), job.lost.wait()), ["1"])
+            job = jobs.get(timeout=WAIT)
+            with patch("corosync_worker.RELEASE", WAIT):
+                worker.stop(wait_ms=0, postpone=state == "pending")
+                run.result(WAIT)
+            self.assertTrue(job.lost.is_set())
+            self.assertEqual(ask("counts")[state], 1, (kind, state))
+
+    def test_job_that_outlasts_its_ttl_is_reported(self):
+        for name in ("ttl", "direct ttl"):
+            _, _, errors, _ = self.work(name, lambda job: job.lost.wait(), ["1"], ttl_ms=200)
+            self.assertEqual(errors.get(timeout=WAIT).name, "OwnershipLostError")
+
+    def test_job_that_cannot_be_postponed_finishes(self):
+        steps = threading.Barrier(2, timeout=WAIT)
+        worker, run, errors, ask = self.work("old level", lambda _: (steps.wait(), steps.wait()), ["1"])
+        steps.wait()
+        with patch("corosync_handles.POSTPONE_LEVEL", 99):
+            worker.stop(wait_ms=0, postpone=True)
+            self.assertIn("job.postpone", str(errors.get(timeout=WAIT)))
+        steps.wait()
+        self.fails("CS_ERR_NOT_SUPPORTED", run.result, WAIT)
+        self.assertFalse(any(ask("counts").values()))
+
+    def test_signal_for_another_thread_stops_a_worker(self):
+        worker = Worker("signal", lambda _: signal.pthread_kill(threading.get_ident(), signal.SIGUSR1))
+        signal.signal(signal.SIGUSR1, lambda *_: worker.stop())
+        worker.client.call("queue.put", queue="signal", value="1")
+        worker.run()
 
     def check_streams(self, call, name: str) -> None:
         watch = call("map.watch", map=name)["handle"]
