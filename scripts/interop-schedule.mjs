@@ -37,6 +37,7 @@ const COSTS = {
   'python-install': [10, 0.8],
   'embedded-key-rotation': [16, 0.6],
   'client-faults': [40, 1],
+  'worker-upgrade': [8, 0.7],
   'portable-daemon': [30, 0.6],
   statefulset: [40, 1],
   reconnect: [40, 1.2],
