@@ -94,7 +94,7 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
         await Promise.all(['usage.json', 'status.json', 'metrics'].map(async path => (await fetch(url + path)).text()))
       ).join()
     await browser.open(urls[1]!)
-    await browser.shows(/Names are hidden.*client, pid\s7.*hidden\s+124.*channel \(hidden\)/s)
+    await browser.shows(/Names are hidden.*client, pid\s7.*hidden\s+124.*job retry QUEUE ID.*channel \(hidden\)/s)
     assert.doesNotMatch(await all(urls[0]!), /secret/)
     assert.doesNotMatch(await all(urls[1]!), /secret|invoice|scheduler|mail|carts|worker-|billing/)
     await fits('hidden')
@@ -109,10 +109,12 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
         node(1).map(name).set('k', 1),
       ])
       await lockInSession(node(1), name, name.slice(0, 64), name)
+      await (await node(1).queue(name).take()).fail('secret', { retry: false })
     }
     await times(60, i => node(1).lock(`order/${i}`))
     await browser.open(urls[0]!)
     await browser.shows(/<img src=x.*W{200}….*Showing 50 of 6\d/s)
+    await browser.shows(/job list --state dead '[^\n]*<img src=x/)
     assert.equal(await browser.evaluate('document.images.length'), 0)
     await fits('long')
     await fits('long-narrow', PHONE, 2100)

@@ -45,6 +45,8 @@ export async function runAdminCommand(
   const target = chooseTarget(given)
   const settings = await targetSettings(target ?? { servers: [daemonServerPath()] })
   const { lines, json } = await command.run({ ...parsed, target, settings, terminal }).catch(cause => {
+    if (cause instanceof ClusterError && cause.message.startsWith('there is no call '))
+      throw servicesFailure(`the server runs an older release, which lacks '${name}'; see --versions`)
     const error = target === undefined ? withServerAdvice(cause) : cause
     // A newline in these messages comes from a name.
     if (error instanceof Failure || error instanceof ClusterError) error.message = escapeControls(error.message)

@@ -36,14 +36,12 @@ async function listCredentials({ settings }: AdminRequest): Promise<AdminOutput>
   const { credentials } = await withServer(settings, server =>
     server.call<{ credentials: (Credential & { source: string; addedBy?: string })[] }>('credential.list'),
   )
-  const rows = credentials.map(({ name, role, source, prefix, addedBy }) => [
-    name,
-    role,
-    source,
-    prefix,
-    addedBy ?? (source === 'file' ? '' : '(unknown)'),
-  ])
-  const lines = tableLines([['NAME', 'ROLE', 'SOURCE', 'PREFIX', 'ADDED BY'], ...rows])
+  const rows = credentials.map(({ name, role, source, prefix }) => [name, role, source, prefix])
+  // A further column would pass for the prefix, which may be empty, and which scripts read up to the end of the line.
+  const authors = credentials
+    .filter(({ source }) => source !== 'file')
+    .map(({ name, addedBy = '(unknown)' }) => `# ${name} was added by ${addedBy}`)
+  const lines = [...tableLines([['NAME', 'ROLE', 'SOURCE', 'PREFIX'], ...rows]), ...authors]
   return adminOutput('credentials', { credentials }, lines)
 }
 

@@ -153,6 +153,7 @@ describe('the repair commands', { timeout: 120_000 }, () => {
     }
     await local('credential', 'add', 'local', join(site.folder, 'local'))
     await site.run(admin('credential', 'revoke', 'read0'))
+    assert.match((await admin('credential', 'list')).out, /^read2 +read +cluster +a\/$.*^# read2 was added by admin$/ms)
     const authors = (await json('credential', 'list')).credentials.map((each: { addedBy?: string }) => each.addedBy)
     assert.match(`${authors}`, /^,,(admin,){5}user \d+ on node 1$/)
   })

@@ -137,6 +137,8 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     server = new Child(process.execPath, [SERVICES, 'serve'], { env: daemon.environment })
     await server.until(/serves programs/)
     assert.deepEqual(await run('--ready'), IS_READY)
+    assert.match((await run('session', 'list', 'printer')).stdout, new RegExp(`process ${process.pid} on node 7: lock`))
+    assert.match((await run('job', 'show', 'bills', `${dead}`)).stdout, /no\\x0acustomer/)
     assert.match((await run('news')).stdout, /^channel news: .*\n$/)
     assert.equal((await run('serve', '--help')).code, 0)
     assert.equal((await run('--', 'serve')).stdout, "nothing named 'serve' is shared\n")
