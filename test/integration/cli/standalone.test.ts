@@ -1,11 +1,13 @@
 // corosync-node as a cluster of one. test/interop/standalone.test.ts has clusters of three, and the tools.
 
 import assert from 'node:assert/strict'
-import { statSync, writeFileSync } from 'node:fs'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { chooseTarget, splitTargetOptions } from '../../../src/cli/services/target.js'
 import { parseStandaloneOptions } from '../../../src/cli/standalone/options.js'
 import { connectClient } from '../../../src/library/network-client/client.js'
+import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
+import { eventually } from '../../support/processes/eventually.js'
 import { StandaloneSite } from '../../support/tools/standalone-site.js'
 
 const SECRETS = '--secrets-dir s --listen 127.0.0.1:0'
@@ -49,6 +51,28 @@ describe('corosync-node', () => {
     assert.throws(() => parse({ QUOTA: 'much' }), /COROSYNC_NODE_QUOTA.* must be a size/)
     assert.throws(() => parse({ VERBOSE: 'maybe' }), /COROSYNC_NODE_VERBOSE must be true or false/)
   })
+
+  for (const [variable, engine] of [
+    ['COROSYNC_NODE_ENGINE', 'native'],
+    ['COROSYNC_NODE_ENGINE', 'dgram'],
+    ['COROSYNC_ENGINE', 'portable'],
+  ] as const) {
+    it(`reports to systemd with ${variable}=${engine}`, async t => {
+      const site = new StandaloneSite()
+      const [NOTIFY_SOCKET, log] = [`${site.home}/notify`, `${site.home}/notified`]
+      const receiver = new UnixReceiver(NOTIFY_SOCKET)
+      t.after(() => site.end().finally(() => receiver.close()))
+      writeFileSync(log, '')
+      writeFileSync(`${site.home}/systemd-notify`, `#!/bin/sh\necho "$1" >>'${log}'`, { mode: 0o700 })
+      Object.assign(site.env, { [variable]: engine, NOTIFY_SOCKET, WATCHDOG_USEC: '800000', PATH: site.home })
+      await site.startNode()
+      let received = ''
+      await eventually('all notifications', () => {
+        received += engine === 'portable' ? readFileSync(log, 'utf8') : receiver.take().join()
+        return ['READY=1', 'STATUS=', 'WATCHDOG=1'].every(message => received.includes(message))
+      })
+    })
+  }
 
   it('is private and durable on both engines, and keeps other nodes out of its directory', async t => {
     const site = new StandaloneSite()

@@ -18,11 +18,11 @@ const SETUP = `root=$1; hostname "$2"; shift 2
   mount -t tmpfs -o mode=755 root "$root"; cd "$root"
   mkdir -p proc dev run tmp etc var; chmod 1777 tmp; ln -s /run var/run
   for name in bin sbin lib lib64; do ln -s "usr/$name" "$name"; done
-  echo 'hosts: files' >etc/nsswitch.conf
   while [ "$1" != -- ]; do
     if [ -d "$1" ]; then mkdir -p ".$2"; else install -D /dev/null ".$2"; fi
     mount --bind -o ro "$1" ".$2"; shift 2
   done
+  echo hosts: files $(test ! -e etc/resolv.conf || echo dns) >etc/nsswitch.conf
   mkdir -p ".$3"; mount --bind "$2" ".$3"; shift 3
   mount -t proc proc proc; mount --rbind /dev dev
   mount -o remount,ro "$root"
@@ -38,10 +38,12 @@ function instructionsOf(stage: string): readonly (readonly [keyword: string, res
 }
 
 export interface ContainerOptions {
-  readonly stage: 'daemon' | 'app'
+  readonly stage: 'daemon' | 'app' | 'standalone'
   readonly hostname: string
   /** Files of this machine, by their paths in the container. */
   readonly files: Readonly<Record<string, string>>
+  /** By default, a folder of the host at the stage's VOLUME. */
+  readonly volume?: { readonly source: string; readonly target: string }
   readonly environment?: Readonly<Record<string, string>>
 }
 
@@ -92,7 +94,8 @@ export class Container {
   #arguments(command: readonly string[]): string[] {
     const { hostname, files, environment = {} } = this.#options
     const [uid, gid] = this.#only('USER').split(':').map(Number)
-    const [root, volume] = ['root', 'volume'].map(name => join(this.#host.directory, name)) as [string, string]
+    const root = join(this.#host.directory, 'root')
+    const volume = this.#options.volume?.source ?? join(this.#host.directory, 'volume')
     for (const folder of [root, volume]) mkdirSync(folder, { recursive: true })
     chownSync(volume, uid!, gid!)
     const copies = this.#all('COPY').flatMap(line => {
@@ -111,7 +114,7 @@ export class Container {
     ]
     return [
       ...['--mount', '--uts', '--pid', '--fork', '--kill-child', 'sh', '-ec', SETUP, 'sh', root, hostname],
-      ...[...mounts, '--', volume, this.#only('VOLUME')],
+      ...[...mounts, '--', volume, this.#options.volume?.target ?? this.#only('VOLUME')],
       ...['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--clear-groups', '--bounding-set=-all', '--no-new-privs'],
       ...['--pdeathsig=KILL', 'env', '-i', ...variables, ...command],
     ]

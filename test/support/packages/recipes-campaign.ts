@@ -1,5 +1,6 @@
 // `npm run campaign recipes`: checks the files in examples/containers with the tools that read them. A real Kubernetes
-// API server, in a network namespace, validates the manifests; no pod runs. It needs root, and TOOLS on the PATH.
+// API server, in a network namespace, validates the manifests; no pod runs. Those of corosync-node are then replayed
+// in namespaces. It needs root, and TOOLS on the PATH.
 
 import assert from 'node:assert/strict'
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
@@ -9,8 +10,10 @@ import { after, before, describe, it } from 'node:test'
 import { run } from '../qemu/guest-image.js'
 import { type CommandResult, type Host, Testbed, until } from '../testbed/testbed.js'
 import { RECIPES } from './container.js'
+import { composePlans, statefulSetPlans } from './node-manifests.js'
+import { replayNodes } from './node-replay.js'
 
-const TOOLS = ['docker-compose', 'etcd', 'kube-apiserver', 'kubectl']
+const TOOLS = ['curl', 'dnsmasq', 'docker-compose', 'etcd', 'kube-apiserver', 'kubectl']
 const WAIT_MS = 180_000
 const MANIFESTS = join(RECIPES, 'statefulset.yaml')
 
@@ -34,6 +37,12 @@ describe('Compose', () => {
       )
     })
   }
+
+  it('accepts compose.node.yaml, whose nodes serve a client through a rolling update', async t => {
+    const command = ['docker-compose', '-f', join(RECIPES, 'compose.node.yaml'), 'config', '--format', 'json']
+    const { services } = JSON.parse(run('env', ['NODE_SECRETS=/secrets', ...command]))
+    t.diagnostic(await replayNodes(composePlans(services), 'compose-secrets', 'nodes.corosync.internal'))
+  })
 })
 
 describe('the Kubernetes API server', () => {
@@ -105,5 +114,12 @@ describe('the Kubernetes API server', () => {
     )
     assert.equal(code, 0, stderr)
     assert.equal(stdout.match(/ created$/gm)?.length, 4)
+  })
+
+  it('accepts statefulset.node.yaml, whose nodes serve a client through a rolling update', async t => {
+    const strictly = ['--validate=strict', '--warnings-as-errors', '--output=json']
+    const { code, stdout, stderr } = await kubectl('apply', ...strictly, '-f', join(RECIPES, 'statefulset.node.yaml'))
+    assert.equal(code, 0, stderr)
+    t.diagnostic(await replayNodes(statefulSetPlans(JSON.parse(stdout).items), 'kubernetes-secrets'))
   })
 })

@@ -4,11 +4,12 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { type Host, type HostProcess, pause, Testbed, until } from '../testbed/testbed.js'
+import { NameServer } from './name-server.js'
 
 const APP = fileURLToPath(new URL('../../../examples/containers/app.js', import.meta.url))
 const AGENT = fileURLToPath(new URL('./http-agent.js', import.meta.url))
@@ -39,7 +40,7 @@ export class PodNetwork {
   /** All pods that have ever existed. */
   readonly history: Pod[] = []
   readonly #bed: Testbed
-  readonly #dns: HostProcess
+  readonly #dns: NameServer
   readonly #agent: HostProcess
   readonly #waiting = new Map<number, (reply: Reply) => void>()
   #requests = 0
@@ -52,10 +53,7 @@ export class PodNetwork {
     const control = bed.host(1)
     this.#bed = bed
     writeFileSync(this.#path('key'), randomBytes(256), { mode: 0o400 })
-    writeFileSync(this.#path('resolv.conf'), `nameserver ${control.address()}\n`)
-    writeFileSync(this.#path('names'), '')
-    const alone = ['--no-daemon', '--conf-file=/dev/null', '--no-resolv', '--no-hosts', '--local=/#/']
-    this.#dns = control.spawn('dnsmasq', [...alone, `--addn-hosts=${this.#path('names')}`])
+    this.#dns = new NameServer(control)
     this.#agent = control.spawn(process.execPath, [AGENT])
     createInterface({ input: this.#agent.child.stdout! }).on('line', line => {
       const { id, ...reply } = JSON.parse(line)
@@ -85,7 +83,7 @@ export class PodNetwork {
       unready: 'new',
     }
     this.history.push(pod)
-    const setUp = `hostname app-${ordinal} && mount --bind ${this.#path('resolv.conf')} /etc/resolv.conf`
+    const setUp = `hostname app-${ordinal} && mount --bind ${this.#dns.resolvConf} /etc/resolv.conf`
     assert.equal((await host.run('sh', ['-c', setUp], STEP_MS)).code, 0)
     this.#runContainers(pod)
     this.#probe(pod)
@@ -94,11 +92,8 @@ export class PodNetwork {
 
   async publish(...pods: Pod[]): Promise<void> {
     for (const pod of pods) pod.isNamed = true
-    await until('the DNS server', STEP_MS, () => this.#dns.stderr.includes('read ') || undefined)
-    const lines = this.pods.filter(pod => pod.isNamed).map(pod => `${pod.host.address()} app-${pod.ordinal}${DOMAIN}\n`)
-    writeFileSync(this.#path('names.new'), lines.join(''))
-    renameSync(this.#path('names.new'), this.#path('names'))
-    this.#dns.signal('SIGHUP')
+    const lines = this.pods.filter(pod => pod.isNamed).map(pod => `${pod.host.address()} app-${pod.ordinal}${DOMAIN}`)
+    await this.#dns.publish(lines)
   }
 
   /** Stops the container, and then takes the pod's address off the network and its name out of DNS. */

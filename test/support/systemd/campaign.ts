@@ -9,6 +9,7 @@ import { QemuGuest } from '../qemu/guest.js'
 import { GuestNode } from './node.js'
 import { buildQemuGuest, type SystemdImage } from './root-disk.js'
 import { SCENARIOS } from './scenarios.js'
+import { STANDALONE_QEMU_OPTIONS } from './standalone.js'
 
 const options = readOptions({
   only: { type: 'string', default: Object.keys(SCENARIOS).join(',') },
@@ -22,8 +23,10 @@ async function runScenarios(image: SystemdImage, names: readonly string[]): Prom
   for (const name of names) {
     console.log(name)
     try {
-      if (!guest?.isRunning) {
-        guest = new QemuGuest(image, options.accel)
+      const isStandalone = name === 'standalone'
+      if (isStandalone || !guest?.isRunning) {
+        guest?.powerOff()
+        guest = new QemuGuest(image, options.accel, isStandalone ? STANDALONE_QEMU_OPTIONS : [])
         await guest.reply('the boot')
       }
       await SCENARIOS[name]!(new GuestNode(guest), result => console.log(`  ok: ${result}`))
