@@ -9,7 +9,7 @@ import { QemuGuest } from '../qemu/guest.js'
 import { GuestNode } from './node.js'
 import { buildQemuGuest, type SystemdImage } from './root-disk.js'
 import { SCENARIOS } from './scenarios.js'
-import { STANDALONE_QEMU_OPTIONS } from './standalone.js'
+import { STANDALONE_QEMU_OPTIONS, STANDALONE_SCENARIOS } from './standalone.js'
 
 const options = readOptions({
   only: { type: 'string', default: Object.keys(SCENARIOS).join(',') },
@@ -23,13 +23,16 @@ async function runScenarios(image: SystemdImage, names: readonly string[]): Prom
   for (const name of names) {
     console.log(name)
     try {
-      const isStandalone = name === 'standalone'
+      const isStandalone = name in STANDALONE_SCENARIOS
       if (isStandalone || !guest?.isRunning) {
         guest?.powerOff()
         guest = new QemuGuest(image, options.accel, isStandalone ? STANDALONE_QEMU_OPTIONS : [])
         await guest.reply('the boot')
       }
       await SCENARIOS[name]!(new GuestNode(guest), result => console.log(`  ok: ${result}`))
+      if (!isStandalone) continue
+      guest.powerOff()
+      guest = undefined
     } catch (error) {
       failed.push(name)
       console.log(`  FAILED: ${(error as Error).stack}`)

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { ADDRESS, DAEMON_PID, GUARD_PID, type GuestNode } from './node.js'
-import { standalone } from './standalone.js'
+import { STANDALONE_SCENARIOS } from './standalone.js'
 
 type Passed = (result: string) => void
 export type Scenario = (node: GuestNode, passed: Passed) => Promise<void>
@@ -246,7 +246,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   units,
   maintenance,
   shutdown,
-  standalone,
+  ...STANDALONE_SCENARIOS,
   watchdog: watchdogKept,
   'failing-stop': watchdogReset('exit 1', 'systemctl --no-block stop corosync', 'a failing stop command'),
   'hanging-stop': watchdogReset('sleep infinity', `kill -KILL $(${DAEMON_PID})`, 'a hanging cleanup after kill -9'),

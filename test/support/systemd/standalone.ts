@@ -1,6 +1,7 @@
-// The scenario of corosync-node.service: the commands of the how-to, a reboot, a crash and a hang.
+// The scenarios of corosync-node.service: the commands of the how-to, a reboot, a crash and a hang.
 
 import assert from 'node:assert/strict'
+import type { QemuGuest } from '../qemu/guest.js'
 import { exampleOf } from '../tools/page-examples.js'
 import type { Scenario } from './scenarios.js'
 
@@ -14,20 +15,12 @@ const step = (name: string): string => exampleOf('docs/how-to/deploy.md', name)
 const show = (property: string): string => `systemctl show --value --property=${property} corosync-node`
 const PID = `$(${show('MainPID')})`
 
-export const standalone: Scenario = async ({ guest }, passed) => {
-  const untilReady = (): Promise<void> => guest.until(`${show('StatusText')} | grep -x Ready`)
-  const hasData = async (): Promise<void> => {
-    await untilReady()
-    await guest.until(`${TOOL} get settings mode | grep -w on`)
-  }
-  assert.equal(await guest.run(show('UnitFileState')), 'disabled')
-  await guest.run(step('unit-secrets').replace(OTHER_HOSTS, '') + step('unit'))
-  await guest.until(`${show('StatusText')} | grep '^Not ready'`)
-  passed(`without its peers, the unit is active, with the status "${await guest.run(show('StatusText'))}"`)
+const untilReady = (guest: QemuGuest): Promise<void> => guest.until(`${show('StatusText')} | grep -x Ready`)
 
-  await guest.run(`systemctl stop corosync-node; rm -r /var/lib/corosync-node
-    sed -i 's/${OTHER_HOSTS}//' ${ENVIRONMENT}; systemctl start corosync-node`)
-  await untilReady()
+const reboot: Scenario = async ({ guest }, passed) => {
+  assert.equal(await guest.run(show('UnitFileState')), 'disabled')
+  await guest.run((step('unit-secrets') + step('unit')).replaceAll(OTHER_HOSTS, ''))
+  await untilReady(guest)
   await guest.until(`${step('unit-ready')} corosync-services set settings mode on`)
   await guest.run(`wget -qO- http://localhost:8080/readyz; grep koffi /proc/${PID}/maps`)
   assert.equal(await guest.run(`stat -c %U /proc/${PID}`), 'corosync-node')
@@ -41,14 +34,22 @@ export const standalone: Scenario = async ({ guest }, passed) => {
   await guest.waitFor('the reboot', () => guest.console.some(line => line.includes('reboot: Restarting')))
   await guest.reply('the second boot')
   assert.notEqual(await bootId(), firstBoot)
-  await hasData()
+  await untilReady(guest)
+  await guest.until(`${TOOL} get settings mode | grep -w on`)
   assert.equal(await guest.run(show('NRestarts')), '0')
   passed('after a reboot, it starts by itself, and has its data')
+}
+
+const faults: Scenario = async ({ guest }, passed) => {
+  const waitsForPeers = `systemctl is-active corosync-node && ${show('StatusText')} | grep '^Not ready.*nodes 2 3'`
+  await guest.run(step('unit-secrets') + step('unit'))
+  await guest.until(waitsForPeers)
+  passed('without its peers, the unit is active, and its status names them')
 
   await guest.run(`echo COROSYNC_ENGINE=portable >>${ENVIRONMENT}; kill -KILL ${PID}`)
   await guest.until(`${show('NRestarts')} | grep -x 1`)
-  await hasData()
-  await guest.run(`systemctl is-active corosync-node; ! grep koffi /proc/${PID}/maps`)
+  await guest.until(waitsForPeers)
+  await guest.run(`! grep koffi /proc/${PID}/maps`)
   const heartbeat = show('WatchdogTimestampMonotonic')
   await guest.until(`test $(${heartbeat}) -gt ${await guest.run(heartbeat)}`)
   assert.equal(await guest.run(show('NRestarts')), '1')
@@ -56,9 +57,10 @@ export const standalone: Scenario = async ({ guest }, passed) => {
 
   await guest.run(`kill -STOP ${PID}`)
   await guest.until(`${show('NRestarts')} | grep -x 2`)
-  await hasData()
+  await guest.until(waitsForPeers)
   assert.equal(await guest.run(`systemctl stop corosync-node; ${show('Result')}`), 'success')
   passed('the watchdog replaces a frozen node, and a stop succeeds')
-  guest.powerOff()
-  await guest.waitFor('the power to go off', () => !guest.isRunning)
 }
+
+/** Each needs a guest of its own. */
+export const STANDALONE_SCENARIOS = { 'node-reboot': reboot, 'node-faults': faults }
