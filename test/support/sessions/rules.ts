@@ -24,7 +24,7 @@ export const SESSION_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a client counts its lease from the reply',
-    firstSeed: 385,
+    firstSeed: 425,
     change: set('session-lease-from-sending', 'performance.now()'),
     fault: /two holders/,
     focus: { services: ['locks'] },

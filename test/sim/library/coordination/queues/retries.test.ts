@@ -361,6 +361,11 @@ describe('a job at feature level 6', () => {
   it('has the rules and the snapshot of 0.2.0 until the switch', () => {
     const queue = withJob({}, 5)
     assert.deepEqual(queue.backoffs('abandoned', 3), [0, 0, 0])
+    // Without a snapshot in between, which has no room for losses.
+    for (const number of [7, 8, 9]) {
+      assert.equal(queue.table.apply(takeCommand({ ...TAKE, number }), WORKER).state, 'given')
+      queue.table.left([WORKER])
+    }
     assert.throws(() => queue.end('postponed'), { message: 'unknown command: 15' })
     assert.equal(queue.table.snapshot()[0], 2)
     queue.level = 6
