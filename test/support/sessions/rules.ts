@@ -31,6 +31,7 @@ export const SESSION_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'ending a session releases its locks at once',
+    firstSeed: 20,
     change: rewrite('revocation-releases-nothing', 'this.#release([this.#remove(session)])'),
     fault: /two holders/,
     focus: { services: ['locks'], isTolerable: false },
