@@ -30,7 +30,7 @@ const REFERENCE = `(?:(?:${DOCUMENT})(?: ${PLACES})?|${PLACES})`
 const CITATION = new RegExp(`(?=${DOCUMENT})${REFERENCE}(?:(?:,|;| and) ${REFERENCE})*\\)`, 'y')
 const WORDS = new RegExp(`${PLACE}|(${DOCUMENT})|(${SECTION})`, 'g')
 /** Where a citation begins, or what looks like one and lacks the word. */
-const BEGINNING = new RegExp(`\\bspec: ?|(?<![\\w-])(?:${DOCUMENT}|configuration) \\d+\\.\\d`, 'g')
+const BEGINNING = new RegExp(`\\bspec:(?! \\{) ?|(?<![\\w-])(?:${DOCUMENT}|configuration) \\d+\\.\\d`, 'g')
 
 /** The section labels of a document, in lower case. */
 function sectionsOf(text: string): Set<string> {
