@@ -11,7 +11,7 @@ import { serveOptionsProblem } from './services/serve-options.js'
 
 /** `withServer` also runs the coordination server, as `aisexec` does. */
 export async function main(args: readonly string[], { withServer = false } = {}): Promise<void> {
-  const commandLine = parseCommandLine(args[0] === '--version' ? ['-v'] : args)
+  const commandLine = parseCommandLine(args)
   if (commandLine.kind === 'version') {
     process.stdout.write(`${versionText()}\n`)
     return

@@ -57,6 +57,7 @@ export function parseCommandLine(args: readonly string[]): DaemonCommand {
   for (let i = 0; i < args.length; i++) {
     const arg = args[i] ?? ''
     if (arg === '--') break
+    if (arg === '--version') return { kind: 'version' }
     if (arg === '--record' || arg.startsWith('--record=')) {
       const value = arg === '--record' ? args[++i] : arg.slice('--record='.length)
       if (value === undefined || value === '')

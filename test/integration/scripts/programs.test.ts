@@ -79,9 +79,9 @@ describe('the programs', () => {
       `require(${JSON.stringify(join(ROOT, 'bin/start.cjs'))})(['cli/corosync'], ({ main }) =>
          main(null).catch(error => console.log(error.stack)))`,
     )
-    const [, path, line] = /at main \((.+):(\d+):\d+\)/.exec(run(file).stdout) ?? []
+    const [, path, line] = /at parseCommandLine \((.+):(\d+):\d+\)/.exec(run(file).stdout) ?? []
     assert.ok(path && line)
-    assert.match(readFileSync(fileURLToPath(path), 'utf8').split('\n')[Number(line) - 1]!, /args\[0\]/)
+    assert.match(readFileSync(fileURLToPath(path), 'utf8').split('\n')[Number(line) - 1]!, /args\.length/)
   })
 
   it('tell errors of any shape', () => {
