@@ -1,7 +1,7 @@
 // libconfdb and libsam under the sanitizers, on both engines (docs/spec/confdb.md, docs/spec/sam.md).
 
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -177,6 +177,15 @@ for (const { name, flags, engine, wire } of BUILDS) {
         assert.equal(await state(), signal === 'SIGKILL' ? 'failed' : undefined)
       })
     }
+
+    it('SAM stops a process that has called exec when its supervisor is killed', async () => {
+      const { run, send, program } = sam()
+      const supervisor = await run('pid')
+      await run(`initialize 0 ${RESTART};register;start`)
+      send('exec')
+      await eventually(async () => Number(spawnSync('pgrep', ['-cP', supervisor]).stdout) === 2)
+      assert.equal(await program.stop('SIGKILL'), 'SIGKILL')
+    })
 
     it('SAM exits as the process did with the policy quit', async () => {
       const { send, program } = sam()

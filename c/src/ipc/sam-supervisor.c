@@ -19,6 +19,7 @@
 /* What shells add to the number of a fatal signal. */
 #define SIGNAL_EXIT 128
 #define HEARTBEATS_PER_READ 4096
+#define GUARD_POLL_MS 10
 
 static const int caught[] = { SIGCHLD, SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2 };
 
@@ -35,6 +36,9 @@ static struct {
 static struct child {
 	pid_t pid;
 	int request_fd, heartbeat_fd;
+	/* See start_guard. The pid is not positive without a guard. */
+	pid_t guard_pid;
+	int guard_fd;
 	/* An unwatched child may exit freely. A condemned one has been warned or killed. */
 	enum { UNWATCHED, WATCHED, CONDEMNED } phase;
 	/* Either prevents a restart. */
@@ -216,6 +220,35 @@ static void serve_request(void)
 	}
 }
 
+/* A child that has called exec has lost the thread that stops it when the supervisor is killed. A process does that. */
+static void start_guard(void)
+{
+	int fds[2] = { -1, -1 };
+
+	child.guard_pid = open_socket_pair(fds) ? fork() : -1;
+	if (child.guard_pid == 0) {
+		close(fds[0]);
+		while (poll(&(struct pollfd){ .fd = fds[1], .events = POLLIN }, 1, -1) <= 0)
+			continue;
+		condemn(supervisor.rules->warn_signal);
+		while (kill(child.pid, 0) == 0 && monotonic_ms() < child.deadline_ms)
+			poll(NULL, 0, GUARD_POLL_MS);
+		kill(child.pid, SIGKILL);
+		_exit(EXIT_SUCCESS);
+	}
+	child.guard_fd = fds[0];
+	close_fd(&fds[1]);
+	if (child.guard_pid < 0)
+		recover("its guard process cannot be started");
+}
+
+static void stop_guard(void)
+{
+	if (child.guard_pid > 0 && kill(child.guard_pid, SIGKILL) == 0)
+		waitpid(child.guard_pid, NULL, 0);
+	close_fd(&child.guard_fd);
+}
+
 static void read_heartbeats(void)
 {
 	uint8_t bytes[HEARTBEATS_PER_READ];
@@ -223,8 +256,11 @@ static void read_heartbeats(void)
 
 	if (count > 0)
 		record_heartbeat();
-	else if (count == 0)
-		close_fd(&child.heartbeat_fd);
+	if (count != 0)
+		return;
+	close_fd(&child.heartbeat_fd);
+	if (child.phase != UNWATCHED)
+		start_guard();
 }
 
 /* ---- signals ---- */
@@ -299,6 +335,7 @@ static int watch_child(void)
 		if (child.deadline_ms != 0 && now_ms >= child.deadline_ms)
 			expire();
 	}
+	stop_guard();
 	close_fd(&child.request_fd);
 	close_fd(&child.heartbeat_fd);
 	free(child.incoming);
@@ -311,7 +348,7 @@ static pid_t fork_child(struct instance *instance)
 	int requests[2] = { -1, -1 }, heartbeats[2] = { -1, -1 };
 	pid_t pid = open_socket_pair(requests) && open_socket_pair(heartbeats) ? fork() : -1;
 
-	child = (struct child){ .pid = pid, .request_fd = requests[0], .heartbeat_fd = heartbeats[0] };
+	child = (struct child){ .pid = pid, .request_fd = requests[0], .heartbeat_fd = heartbeats[0], .guard_fd = -1 };
 	*instance = (struct instance){ instance->id + 1, requests[1], heartbeats[1] };
 	if (pid <= 0) {
 		close_fd(&child.request_fd);

@@ -96,6 +96,8 @@ static long run(const char *command, int number, int second)
 		return sam_data_getsize(&size) == CS_OK ? (long)size : -1;
 	if (IS("catch"))
 		return signal(number, save_and_stay) != SIG_ERR;
+	if (IS("exec"))
+		return execlp("sleep", "sleep", "600", (char *)NULL);
 	if (IS("pid"))
 		return getpid();
 	if (IS("freeze") && sam_start() == CS_OK) {
