@@ -68,7 +68,7 @@ describe('a portable daemon', { skip: interopSkip(), concurrency: 2 }, () => {
     const { testbed, peers } = await createCluster(['c', 'portable'], { record: false })
     t.after(() => testbed.down())
     const host = testbed.host(2)
-    testbed.configure({ transport: 'knet', totem: TOKEN + quickLinks(1) })
+    testbed.configure({ transport: 'udpu', totem: TOKEN })
     writeFileSync(host.configFile, readFileSync(host.configFile, 'utf8').replace(/ name: n\d/g, ''))
     host.network('sh', ['-c', 'echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind'])
     host.cut()

@@ -3,6 +3,7 @@
 // call that starts it.
 
 import { GenerationLog } from '../../../base/generation-log.js'
+import { isPortableEngine } from '../../../base/sys/engine-choice.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
 import { isDeathNotice } from '../../../base/wire/death-notice.js'
 import { ipFromBytes } from '../../../engine/config/ip.js'
@@ -58,7 +59,8 @@ export class PlainTransport implements RingTransport {
       host,
       stats: this.stats,
       refusals: this.#refusals,
-      mayStartDown: config.transport === 'udp',
+      // To Node.js, an interface without a carrier is missing too.
+      mayStartDown: config.transport === 'udp' || isPortableEngine(),
       learn: config.transport === 'udp' && config.members.length === 0,
       keepsErrors: true,
       started: now => this.#node!.start(now, this.#ringSequence),
