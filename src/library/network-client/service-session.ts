@@ -139,7 +139,7 @@ export class ServiceSession {
     return this.#end === undefined && !this.#isEnding && (this.#session !== undefined || this.#calls.hasWrites)
   }
 
-  /** What another thread needs to renew the lease. */
+  /** The fields that another thread needs to renew the lease. */
   get shared(): SharedSession | undefined {
     if (this.#session === undefined) return undefined
     const { id, epoch, confirmedEpoch } = this.#session

@@ -105,7 +105,7 @@ export class SessionLease implements HeldLease {
     if (ms > Math.max(LOOP_STALL_MS, this.lengthMs / 3) && !this.hasTimeLeft) this.#stall = { ms, endedAt: now }
   }
 
-  /** The cause and the remedy, if a stall of this process has ended the lease a moment ago. */
+  /** The cause and the remedy, if the lease has just expired because this process stalled. */
   get stall(): string | undefined {
     const stall = this.#stall
     if (stall === undefined || this.#timers.now() > stall.endedAt + this.lengthMs) return undefined

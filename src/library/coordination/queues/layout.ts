@@ -32,7 +32,7 @@ export class QueueSizes {
   bytes = 0
   /** The size in a snapshot of version 2. */
   snapshotBytes = 0
-  /** What the details of errors add to it in version 3. */
+  /** The additional size of the error details in version 3. */
   detailsBytes = 0
 
   add({ jobs, bytes, snapshotBytes, detailsBytes }: QueueSizes, sign: 1 | -1): void {

@@ -115,6 +115,8 @@ export class QueueTable {
   #usedHistory = false
   /** True if the state was restored from version 2 or later. It then keeps that format at any feature level. */
   #wasTimed = false
+  /** The same for version 3: a backup is restored at a lower level. */
+  #hadHistory = false
   /** True if the state may contain what version 1 cannot express. */
   #mayHaveOptions = false
   /** The service time; 0 while it is unknown. */
@@ -526,8 +528,7 @@ export class QueueTable {
     const isTimed = this.#isTimed || this.#wasTimed
     if (!isTimed && this.#mayHaveOptions) return viewOf(this.legacy.snapshot())
     if (!isTimed) return openQueuesSnapshot(this.#set, this.#head(1))
-    // A backup is restored at a lower level, and must keep the details.
-    const hasHistory = this.#hasHistory || this.#set.records.sizes.detailsBytes > 0
+    const hasHistory = this.#hasHistory || this.#hadHistory
     return openQueuesSnapshot(this.#set, this.#head(mayHaveHistory && hasHistory ? 3 : 2))
   }
 
@@ -542,6 +543,7 @@ export class QueueTable {
     return () => {
       this.#set = set
       this.#wasTimed = version > 1
+      this.#hadHistory = version > 2
       this.#mayHaveOptions = this.#isTimed
       this.#lastId = lastId
       this.#clock = clock

@@ -382,6 +382,13 @@ describe('a job at feature level 6', () => {
     assert.equal(queueState(restored, 'q').dead[0]?.lastErrorDetails, 'é')
   })
 
+  it('keeps its losses in each snapshot after a restore at a lower level', () => {
+    const queue = withJob({})
+    queue.backoffs('abandoned', 1)
+    queue.table = tableAt(5, tableAt(4, queue.table.snapshot()).snapshot())
+    assert.deepEqual(queue.backoffs('abandoned', 1), [1000])
+  })
+
   it('has waited since its put, or since the end of its delay', () => {
     const waitAt = ({ table }: Timed, ms: number) => table.byName.get('q')!.oldestWaitMs(START + ms * 1000, 0)
     const [plain, delayed] = [withJob({}), withJob({ delayMs: 100 })]
