@@ -67,3 +67,19 @@ it('a node whose id has changed uses no folder until it has its old id again', a
   await startServerOn(host)
   await allReady(cluster)
 })
+
+it('a new node with the id of a member exits, and the ring continues', async t => {
+  const cluster = await ServiceCluster.create(['ours', 'ours', 'ours'])
+  t.after(() => cluster.down())
+  const clone = cluster.host(3)
+  useYkdFile(cluster)
+  for (const node of [1, 2]) cluster.start(node)
+  await cluster.settled([1, 2])
+  const rings = () => cluster.host(1).log().split('A new membership').length
+  const before = rings()
+  writeFileSync(clone.configFile, readFileSync(clone.configFile, 'utf8').replace('nodeid: 3', 'nodeid: 2'))
+  cluster.start(3)
+  await until('the exit', 60_000, () => /already has the node id 2.*status 8/s.test(clone.log()) || undefined)
+  await until('the next ring', 60_000, () => rings() > before || undefined)
+  assert.doesNotMatch(cluster.host(1).log(), /Members left/)
+})

@@ -70,6 +70,8 @@ export type TotemEvent =
   | { readonly kind: 'unableToForm' }
   /** Two members of a proposed ring have this id. Only 1.4 and 2.4, which identify nodes by address, allow that. */
   | { readonly kind: 'duplicateNodeId'; readonly nodeId: number }
+  /** This node has been alone since its start, and a member of a larger ring has its id. */
+  | { readonly kind: 'nodeIdTaken'; readonly by: string }
   /** An internal invariant was violated, which indicates a bug. Reported once for each text. */
   | { readonly kind: 'invariantBroken'; readonly text: string }
   /**

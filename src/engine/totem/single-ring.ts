@@ -370,6 +370,7 @@ export class SingleRing {
         break
       case MessageType.join:
         if (wire.readJoin(buf, off, len, this.#join)) {
+          if (this.#membership.showsIdTaken(this.#join)) this.#event({ kind: 'nodeIdTaken', by: from })
           this.#lower.joinReceived?.(this.#join.nodeId)
           this.#membership.receiveJoin(this.#join)
           this.#notices.joinCame(this.#join)

@@ -8,6 +8,7 @@ import { optimiseSooner, preferQuickCompiler } from '../../base/sys/jit.js'
 import { Epoll } from '../../base/sys/layout.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { STATE_DIR_KEY } from '../../base/wire/host-report.js'
+import { ExitCode } from '../../engine/config/exit-codes.js'
 import { ClusterNode } from '../../engine/node/node.js'
 import type { NodeConfig, NodeMembership } from '../../engine/node/types.js'
 import type { ConfigurationRead } from '../../engine/services/cfg/types.js'
@@ -78,6 +79,8 @@ export class Executive {
   #drainUntil: number | undefined
   /** The position from which the ring counts as in use; undefined while it is not synchronised. */
   #inUseFrom: number | undefined
+  /** The address of another node with this node's id. */
+  #idTakenBy: string | undefined
   #isTuned = false
   #hasSynchronised = false
 
@@ -184,6 +187,10 @@ export class Executive {
     this.#loop.close()
     this.#ringId.close()
     this.#expectedVotes?.close()
+    if (this.#idTakenBy !== undefined) {
+      const message = `The node at ${this.#idTakenBy} already has the node id ${this.#node.nodeId}. Give this node another.`
+      return { type: 'fatal', code: ExitCode.CONFIGURATION, message }
+    }
     return killedReason === undefined ? { type: 'left', reason: leaveReason } : { type: 'killed', reason: killedReason }
   }
 
@@ -287,6 +294,7 @@ export class Executive {
         this.#explanations.take(now, event)
         this.#mtu.take(now, event)
         if (event.kind === 'membershipFormed') this.#absences.joined(event.joined)
+        if (event.kind === 'nodeIdTaken') this.#idTakenBy ??= event.by
         transport.totemEvent?.(now, event)
       },
       tokenReceived: now => {
@@ -431,7 +439,7 @@ export class Executive {
   #shouldStop(): boolean {
     this.#members.worked()
     const { stopWish, killedReason } = this.#main
-    if (stopWish === StopWish.AT_ONCE || killedReason !== undefined) return true
+    if (stopWish === StopWish.AT_ONCE || (killedReason ?? this.#idTakenBy) !== undefined) return true
     if (stopWish === StopWish.NONE) return false
     const now = this.#loop.clock()
     if (this.#drainUntil === undefined) {

@@ -124,6 +124,7 @@ export class Membership {
    * 13.5).
    */
   #lostRings = 0
+  #hadPeers = false
   /**
    * The time until which joins from C daemons that have already installed the ring are ignored; see `#awaitsLastToken`.
    * Undefined until such a join arrives in this RECOVERY.
@@ -320,6 +321,13 @@ export class Membership {
     this.#pace.sent()
     const notes = this.#watcher.completeNotes(this.#connectivity.notes(this.#sets.proc, this.#members))
     this.messages.sendJoin(this.#sets, this.#ringSeq.forJoins(this.ring.seq), this.features.completeNotes(notes))
+  }
+
+  /** No ring can form with both, so the newcomer must yield. */
+  showsIdTaken({ nodeId, systemFrom, procList }: Join): boolean {
+    const { wire, nodeId: ownId } = this.#environment
+    const isTwin = nodeId === ownId && systemFrom !== this.#self && wire.nodeIdOf(systemFrom) === ownId
+    return isTwin && !this.#hadPeers && procList.some(processor => wire.nodeIdOf(processor) !== ownId)
   }
 
   receiveJoin(join: Join): void {
@@ -766,6 +774,7 @@ export class Membership {
     // rule: install-all-members
     this.#members = [...this.#newMembers]
     this.#memberIds = this.#newMemberIds
+    this.#hadPeers ||= this.#members.length > 1
     // rule: transitional-configuration
     this.#configured({
       kind: 'transitional',
