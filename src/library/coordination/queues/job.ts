@@ -57,22 +57,19 @@ export class Job<Value> extends Holder {
    * Does nothing if the job is already done or lost.
    */
   async fail(error?: unknown, options?: FailOptions & CallOptions): Promise<void> {
-    const failure = failureOf(error, options, this.#jobs.context)
-    await this.#end(failure, options?.signal ?? undefined)
+    await this.#handBack(async () =>
+      this.#end(failureOf(error, options, this.#jobs.context), options?.signal ?? undefined),
+    )
   }
 
   /** Returns the job to the queue without a backoff, ahead of all newer jobs. The attempt counts. */
   putBack(options?: CallOptions): Promise<void>
   putBack(): Promise<void>
   async putBack(): Promise<void> {
-    const signal = trailingSignal(
-      'job.putBack',
-      arguments,
-      [],
-      this.#jobs.context,
-      'For a delay, use fail(error, { delayMs }).',
+    const advice = 'For a delay, use fail(error, { delayMs }).'
+    await this.#handBack(async () =>
+      this.#end(PUT_BACK, trailingSignal('job.putBack', arguments, [], this.#jobs.context, advice)),
     )
-    await this.#end(PUT_BACK, signal)
   }
 
   /**
@@ -80,7 +77,16 @@ export class Job<Value> extends Holder {
    * Does nothing if the job is already done or lost.
    */
   async postpone(delayMs?: number, options?: CallOptions): Promise<void> {
-    await this.#end(postponementOf(delayMs), signalIn(options, 'job.postpone', this.#jobs.context))
+    await this.#handBack(async () =>
+      this.#end(postponementOf(delayMs), signalIn(options, 'job.postpone', this.#jobs.context)),
+    )
+  }
+
+  /** A worker must not acknowledge the job afterwards, even if the call is refused and its handler does not await it. */
+  #handBack(call: () => Promise<void>): Promise<void> {
+    const result = call()
+    this.#jobs.handBacks.set(this.#claim, result)
+    return result
   }
 
   #end(end: DeliveryEnd, signal: AbortSignal | undefined): Promise<void> {

@@ -51,6 +51,10 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
   readonly #deliveries = new Map<number, Delivery>()
   /** Claims for which the application has called `done`. */
   readonly #acknowledged = new WeakSet<JobClaim>()
+  /** The application's last call of `fail`, `putBack` or `postpone` for each job. */
+  readonly handBacks = new WeakMap<JobClaim, Promise<void>>()
+  /** Counts the handlers of all workers that have blocked the event loop. */
+  blockingHandlers = 0
   readonly #postponed = new WeakSet<JobClaim>()
   readonly #setAside: JobClaim[] = []
   #setAsideTimer: Timer | undefined

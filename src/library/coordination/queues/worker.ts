@@ -5,11 +5,11 @@ import { CsError } from '../../../base/cs-errors.js'
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import { escapeControls } from '../../../base/printable.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
-import { afterLongDelay, type Timer } from '../../core/timers.js'
+import { afterLongDelay, LOOP_STALL_MS, type Timer } from '../../core/timers.js'
 import { checkAmount, checkBoolean, checkFunction, checkWhole, wrongArgument } from '../../core/validation/arguments.js'
 import { checkOptions } from '../../core/validation/options.js'
 import type { ValueFormat } from '../../core/validation/values.js'
-import { checkTime } from '../../core/validation/wait-options.js'
+import { checkTime, unlessAborted } from '../../core/validation/wait-options.js'
 import { errorDetailsOf } from './error-details.js'
 import { Job } from './job.js'
 import { jobErrorText, postponementOf, type TakeOptions } from './options.js'
@@ -81,6 +81,9 @@ export class QueueWorker {
   ) {
     const { context } = jobs
     checkFunction('handler', handler)
+    // Its call would return at once, and each job would count as done.
+    if (Object.prototype.toString.call(handler).includes('Generator'))
+      throw wrongArgument('handler', 'a function without yield', handler)
     checkOptions(options, WORK_CHECKS, 'queue.work', context)
     if (context.departure.isClosed) throw new ClosedError('the cluster')
     this.#jobs = jobs
@@ -140,7 +143,12 @@ export class QueueWorker {
       this.#postponed.add(claim)
     }
     this.#isAborting = true
-    const timer = this.#jobs.context.timers.after(RELEASE_MS, this.#finish)
+    const { context } = this.#jobs
+    const timer = context.timers.after(RELEASE_MS, () => {
+      const risk = 'each uses an attempt unless a majority is reached before the close'
+      if (postpones) context.alert('warning', this.#describe('could not postpone its jobs yet', risk))
+      this.#finish()
+    })
     const reason = 'the worker was stopped before the job had finished'
     const end = postpones ? postponementOf(0) : undefined
     await Promise.all(held.map(claim => this.#jobs.revoke(claim, reason, end)))
@@ -164,13 +172,21 @@ export class QueueWorker {
     const { signal } = request
     const { ttlMs } = this.#options
     const options: TakeOptions = ttlMs ? { signal, ttlMs } : { signal }
+    let blocked = this.#jobs.blockingHandlers
     this.#requests.add(request)
     try {
       const { claim, value } = await this.#jobs.take(this.#queue, options, (claim, bytes) => ({
         claim,
         value: this.#format.decode(bytes),
       }))
-      if (this.#isStopping) this.#jobs.end(claim, UNSEEN)
+      // Jobs may arrive together, and the handler of an earlier one may have used up the lease.
+      while (blocked !== this.#jobs.blockingHandlers && this.#jobs.isHeld(claim)) {
+        blocked = this.#jobs.blockingHandlers
+        await unlessAborted(signal, Promise.all([this.#jobs.lease.renew(), ttlMs && this.#jobs.renew(claim)])).catch(
+          () => {},
+        )
+      }
+      if (this.#isStopping || !this.#jobs.isHeld(claim)) this.#jobs.end(claim, UNSEEN)
       else this.#run(claim, new Job(this.#jobs, claim, value))
     } catch (error) {
       if (!this.#isStopping) this.#requestFailed(error)
@@ -194,10 +210,10 @@ export class QueueWorker {
   }
 
   async #run(claim: JobClaim, job: Job<unknown>): Promise<void> {
-    const handler = this.#handler
     this.#running.add(claim)
     try {
-      await handler(job)
+      await this.#callHandler(job)
+      if (claim.state === 'held' && this.#jobs.handBacks.has(claim)) await this.#jobs.handBacks.get(claim)
       // The handler may have finished the attempt itself.
       if (claim.state === 'held') await job.done()
       else job.signal.throwIfAborted()
@@ -207,6 +223,17 @@ export class QueueWorker {
     }
     this.#running.delete(claim)
     this.#advance()
+  }
+
+  #callHandler(job: Job<unknown>): unknown {
+    const { timers } = this.#jobs.context
+    const handler = this.#handler
+    const start = timers.now()
+    try {
+      return handler(job)
+    } finally {
+      if (timers.now() - start > LOOP_STALL_MS) this.#jobs.blockingHandlers++
+    }
   }
 
   /** Feature level 1 has no `fail`, and so no backoff. */

@@ -69,6 +69,18 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.doesNotMatch(stores.log.join('\n'), /'deployed'/)
   })
 
+  it('acknowledge no job that its handler has tried to hand back, or cannot have run', async () => {
+    const jobs = stores.on(1).queue<boolean>('refused')
+    await using _ = jobs.work(
+      job => void (job.value ? job.postpone(Number.NaN) : job.fail('jam', { delayMs: -1 })).catch(() => {}),
+      { onError() {} },
+    )
+    for (const value of [true, false]) await jobs.put(value, { maxAttempts: 1 })
+    await idle()
+    assert.match((await jobs.deadLetters()).map(job => job.lastError).join(), /delayMs must be.*delayMs must be/)
+    assert.throws(() => jobs.work(async function* () {}), /a function without yield/)
+  })
+
   it('store and log the cause of a failure', async () => {
     const jobs = stores.on(1).queue<string>('caused')
     await using _ = jobs.work(() => Promise.reject(new Error('outer', { cause: new Error('inner') })))

@@ -1,24 +1,41 @@
-// How a worker ends without `stop`. worker-behaviour.ts has the tests that run on each store.
-
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { CsError } from '../../../../../src/base/cs-errors.js'
-import { queuesOf } from '../../../../../src/library/coordination/queues/replica.js'
-import { ClusterError } from '../../../../../src/library/core/errors.js'
-import { createTestCluster } from '../../../../../src/testing.js'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { QueueWorker } from '../../../../../src/library/coordination/queues/worker.js'
 
-it('a worker ends with an error if access is denied, and without one if the cluster closes', async t => {
-  const log: string[] = []
-  await using cluster = await createTestCluster({ nodes: 1, log: ({ message }) => log.push(message) })
-  const node = cluster.node(1)
-  const start = () => node.queue('q').work(() => {})
-  const denied = new ClusterError(CsError.ACCESS, 'denied')
-  t.mock.method(queuesOf(node).service, 'take', () => Promise.reject(denied), { times: 1 })
-  await assert.rejects(start().stopped, denied)
-  assert.match(log.join(), /'q' has stopped: ClusterError: denied/)
-  const worker = start()
-  await cluster.advance(0)
-  await node.close()
-  await worker.stopped
-  assert.throws(start, /closed/)
+const LEASE_MS = 20_000
+
+/** Three jobs arrive in one turn, and each handler blocks the event loop. */
+async function runBlocking(blockMs: number) {
+  const events: string[] = []
+  let now = 0
+  let renewedAt = 0
+  let left = 3
+  const jobs = {
+    context: { departure: {}, timers: { now: () => now } },
+    blockingHandlers: 0,
+    take: () => new Promise(resolve => left-- > 0 && resolve({ claim: { ticket: { job: {} } } })),
+    isHeld: () => now < renewedAt + LEASE_MS,
+    end: (_: unknown, { outcome }: { outcome: string }) => events.push(outcome),
+    lease: {
+      async renew() {
+        const sentAt = now
+        await nextTurn()
+        renewedAt = Math.max(renewedAt, sentAt)
+      },
+    },
+  }
+  const handler = () => {
+    now += blockMs
+    events.push(jobs.isHeld() ? 'held' : 'lost')
+    return new Promise(() => {})
+  }
+  for (const queue of 'abc') new QueueWorker(jobs as never, queue, {} as never, handler, {})
+  while (events.length < 3) await nextTurn()
+  return events
+}
+
+it('a worker renews the lease between blocking handlers, and starts none for a lost job', async () => {
+  assert.deepEqual(await runBlocking(15_000), ['held', 'held', 'held'])
+  assert.deepEqual(await runBlocking(25_000), ['lost', 'unseen', 'unseen'])
 })
