@@ -7,8 +7,8 @@ import type { HostProcess } from '../testbed/testbed.js'
 import { CLIENT_HOST, ClientSite, lineOf, SERVERS } from './site.js'
 
 const MAX_LEASE_MS = 30_000
-/** This many workers are replaced at a time. */
-const SURGE = 10
+/** This many workers are replaced at a time. More would starve the servers, which share the machine. */
+const SURGE = 5
 
 const [rounds = 20, count = 30] = process.argv.slice(2).map(Number)
 if (![rounds, count].every(number => Number.isInteger(number) && number > 0)) {
