@@ -242,6 +242,14 @@ static void start_guard(void)
 		recover("its guard process cannot be started");
 }
 
+static void replace_lost_guard(void)
+{
+	if (child.guard_pid <= 0 || waitpid(child.guard_pid, NULL, WNOHANG) == 0)
+		return;
+	close_fd(&child.guard_fd);
+	start_guard();
+}
+
 static void stop_guard(void)
 {
 	if (child.guard_pid > 0 && kill(child.guard_pid, SIGKILL) == 0)
@@ -328,6 +336,7 @@ static int watch_child(void)
 		if (probe_is_silent())
 			recover("the daemon does not respond, so quorum is unknown");
 		keys_flush();
+		replace_lost_guard();
 		if (child.heartbeat_fd >= 0)
 			read_heartbeats();
 		if (child.request_fd >= 0)
