@@ -289,7 +289,7 @@ export interface WireGeneration {
   /**
    * Declares the processors and rings that the state machine still refers to. A generation that interns names may
    * release all other handles; one that never releases handles omits this method. `settled`: a ring of these processors
-   * is agreed, so their node ids no longer change. Of several processors with one node id, that id then means the first.
+   * is agreed, so their node ids no longer change. An id that several of them have means the first.
    */
   hold?(processors: readonly Processor[], rings: readonly RingId[], settled: boolean): void
 

@@ -369,9 +369,14 @@ export class Membership {
 
   /** Whether a member has left after it agreed to the new ring, but before it received the commit token. */
   #leftBeforeCommit(join: Join): boolean {
-    return (
-      join.leave && this.#state === 'commit' && this.#members.includes(join.systemFrom) && this.#sets.isNewest(join)
-    )
+    if (!join.leave || this.#state !== 'commit') return false
+    // This ring could not form anyway.
+    if (this.#environment.wire.nodeIdOf(join.systemFrom) === this.#duplicateId) return true
+    return this.#members.includes(join.systemFrom) && this.#sets.isNewest(join)
+  }
+
+  get #duplicateId(): number | undefined {
+    return this.#newMemberIds.find((nodeId, i, all) => all.indexOf(nodeId) < i)
   }
 
   /**
@@ -633,7 +638,7 @@ export class Membership {
     }
     this.#newMembers = [...token.members]
     this.#newMemberIds = this.nodeIds(token.members)
-    const duplicate = this.#newMemberIds.find((nodeId, i, all) => all.indexOf(nodeId) < i)
+    const duplicate = this.#duplicateId
     if (duplicate !== undefined) event({ kind: 'duplicateNodeId', nodeId: duplicate })
     this.#recovery.received = fillCommitEntry(
       token,
