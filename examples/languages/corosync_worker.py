@@ -12,7 +12,7 @@ import threading
 import traceback
 from contextlib import suppress
 from time import monotonic
-from typing import Callable
+from typing import Awaitable, Callable
 
 from corosync_client import STANDALONE, CallError, Client, default_socket, names_servers
 from corosync_job_sources import DirectJobSource, JobSource
@@ -61,6 +61,7 @@ class Job:
         self._source, self._client, self._handle = source, client, taken["handle"]
         self._ending = asyncio.Lock()
         self._is_ended = self._is_interrupted = False
+        self._refusal: Exception | None = None
         self._loss: object = "the job was lost"
 
     def call(self, call: str, **args: object) -> dict:
@@ -73,11 +74,20 @@ class Job:
 
     def fail(self, error: object, retry: bool = True, delay_ms: float | None = None) -> None:
         options = {"retry": retry} if delay_ms is None else {"retry": retry, "delayMs": delay_ms}
-        self._source.run("job.fail", math.inf, lambda: self._fail(error, **options))
+        self._hand_back("job.fail", lambda: self._fail(error, **options))
 
     def postpone(self, delay_ms: float = 0) -> None:
         """Returns the job to the queue. That costs no attempt."""
-        self._source.run("job.postpone", math.inf, lambda: self._end("job.postpone", delayMs=delay_ms))
+        self._hand_back("job.postpone", lambda: self._end("job.postpone", delayMs=delay_ms))
+
+    def _hand_back(self, call: str, work: Callable[[], Awaitable]) -> None:
+        """If that is refused, the job must not count as done, even if the handler catches the error."""
+        try:
+            self._source.run(call, math.inf, work)
+            self._refusal = None
+        except Exception as error:
+            self._refusal = error
+            raise
 
     async def _fail(self, error: object, **options: object) -> None:
         details = {"details": details_of(error)} if isinstance(error, BaseException) else {}
@@ -231,6 +241,7 @@ class Worker:
         try:
             if not job.lost.is_set():
                 error = await in_thread(lambda: self._handler(job))
+                error = job._refusal if error is None else error
             await (job._end("job.done") if error is None else job._fail(error))
         except Exception as failed:
             error = error or failed

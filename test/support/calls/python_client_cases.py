@@ -107,6 +107,16 @@ class Cases(unittest.TestCase):
             call("queue.put", queue=name, value=value, maxAttempts=1)
         return worker, background(worker.run), errors, lambda what: call(f"queue.{what}", queue=name)
 
+    def test_job_fails_if_its_postponement_was_refused(self):
+        def handler(job):
+            self.assertRaises(Exception, job.postpone, -5)
+
+        worker, run, errors, ask = self.work("refused", handler, ["x"])
+        self.assertIn("delayMs", str(errors.get(timeout=WAIT)))
+        self.assertEqual(ask("counts")["dead"], 1)
+        worker.stop()
+        run.result(WAIT)
+
     def test_job_handlers_complete_postpone_and_fail(self):
         async def handler(job):
             seen.append(job.value)
