@@ -4,7 +4,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, OwnershipLostError, ReplicaFilesError, WriteSkippedError } from '../../core/errors.js'
 import { checkWhole } from '../../core/validation/arguments.js'
 import { checkName } from '../../core/validation/values.js'
-import type { RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
+import { hasRule, V0_2_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { TicketChanges } from './call-protocol.js'
 import type { StoreRule } from './store-access.js'
 
@@ -66,10 +66,7 @@ export function checkLabel(name: string, value: unknown): void {
   checkWhole(`the length of ${name}`, (value as string).length, 0, LABEL_LENGTH_MAX)
 }
 
-/** Clients do not load the table of rules. The compiler checks this copy. */
-const JOB_HISTORY_LEVEL: (typeof RULE_LEVELS)['jobHistory'] = 6
-
-/** `reported` is the level in the last heartbeat; servers of 0.2.0 omit it. The other rules predate sessions. */
+/** `reported` is the level in the last heartbeat; servers of 0.2.0 omit it. */
 export function sessionSupports(reported: number | undefined, rule: StoreRule): boolean {
-  return rule !== 'jobHistory' || (reported ?? 0) >= JOB_HISTORY_LEVEL
+  return hasRule(reported ?? V0_2_LEVEL, rule)
 }

@@ -82,7 +82,7 @@ export class Job<Value> extends Holder {
     )
   }
 
-  /** A worker must not acknowledge the job afterwards, even if the call is refused and its handler does not await it. */
+  /** A worker must not acknowledge the job afterwards, even if the call is refused and was not awaited. */
   #handBack(call: () => Promise<void>): Promise<void> {
     const result = call()
     this.#jobs.handBacks.set(this.#claim, result)
