@@ -6,7 +6,8 @@ import type { Replica } from '../../../../../src/library/replication/replicate.j
 import { type ListedNodes, ListedNodesMap } from '../../../../support/library/listed-nodes.js'
 import { ReplicaSite } from '../../../../support/replication/replica-site.js'
 
-const FOLLOW = { followConfiguration: true } as const
+/** No test here expects a timeout, which runs in real time. */
+const FOLLOW = { followConfiguration: true, quorumTimeoutMs: 60_000 } as const
 
 /** Nodes whose files agree, except where a test gives a node its own. */
 class ConfiguredSite extends ReplicaSite {
@@ -105,6 +106,7 @@ describe('voters that follow the configuration', () => {
   it('stay while they are only down', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined })
     await site.run(1, 2, 3)
+    await site.rests(3)
     await site.stop(3)
     assert.deepEqual(await site.rests(1), [1, 2, 3])
     site.reload({ 1: undefined, 2: undefined })
