@@ -75,11 +75,9 @@ it('a new node with the id of a member exits, and the ring continues', async t =
   useYkdFile(cluster)
   for (const node of [1, 2]) cluster.start(node)
   await cluster.settled([1, 2])
-  const rings = () => cluster.host(1).log().split('A new membership').length
-  const before = rings()
   writeFileSync(clone.configFile, readFileSync(clone.configFile, 'utf8').replace('nodeid: 3', 'nodeid: 2'))
   cluster.start(3)
   await until('the exit', 60_000, () => /already has the node id 2.*status 8/s.test(clone.log()) || undefined)
-  await until('the next ring', 60_000, () => rings() > before || undefined)
-  assert.doesNotMatch(cluster.host(1).log(), /Members left/)
+  await until('the warning', 60_000, () => /Two nodes have the node id 2/.test(cluster.host(2).log()) || undefined)
+  assert.doesNotMatch(cluster.host(1).log(), /Two nodes|Members left/)
 })

@@ -68,7 +68,7 @@ export type TotemEvent =
   | { readonly kind: 'headerRejected'; readonly reject: HeaderReject; readonly from: string; readonly length: number }
   | { readonly kind: 'messageRejected'; readonly message: string; readonly from: string }
   | { readonly kind: 'unableToForm' }
-  /** Two members of a proposed ring have this id. Only 1.4 and 2.4, which identify nodes by address, allow that. */
+  /** Two nodes have this id. Only 1.4 and 2.4, which identify nodes by address, allow that. */
   | { readonly kind: 'duplicateNodeId'; readonly nodeId: number }
   /** This node has been alone since its start, and a member of a larger ring has its id. */
   | { readonly kind: 'nodeIdTaken'; readonly by: string }

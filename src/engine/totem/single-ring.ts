@@ -364,13 +364,14 @@ export class SingleRing {
         break
       case MessageType.mergeDetect:
         if (!wire.readMergeDetect(buf, off, len, this.#mergeDetect)) this.#reject('memb_merge_detect', from)
-        else if (this.#mergeDetect.probe === undefined)
+        else if (this.#mergeDetect.probe === undefined) {
+          this.#membership.duplicates.mergeDetectCame(this.#mergeDetect, from)
           this.#membership.otherRings.receiveMergeDetect(this.#mergeDetect)
-        else this.#detector.receiveProbe(this.#mergeDetect)
+        } else this.#detector.receiveProbe(this.#mergeDetect)
         break
       case MessageType.join:
         if (wire.readJoin(buf, off, len, this.#join)) {
-          if (this.#membership.showsIdTaken(this.#join)) this.#event({ kind: 'nodeIdTaken', by: from })
+          this.#membership.duplicates.joinCame(this.#join, from)
           this.#lower.joinReceived?.(this.#join.nodeId)
           this.#membership.receiveJoin(this.#join)
           this.#notices.joinCame(this.#join)

@@ -34,6 +34,7 @@ import { type ConfigurationChange, ringIdentity, type TotemState } from '../type
 import { Accusations } from './accusations.js'
 import { fillCommitEntry, isAgreedProposal, isComplete, proposeRing } from './commit-token.js'
 import { Connectivity, JOINS_BEFORE_NOTES } from './connectivity.js'
+import { DuplicateIds } from './duplicate-ids.js'
 import { GatherSets } from './gather-sets.js'
 import { JoinPace } from './join-pace.js'
 import { KeptOut } from './kept-out.js'
@@ -72,6 +73,7 @@ export class Membership {
   readonly pauses = new PauseDetector()
   readonly features: PeerFeatures
   readonly majority: Majority
+  readonly duplicates: DuplicateIds
   readonly readmission: Readmission
   readonly keptOut: KeptOut
   readonly #restarts: Restarts
@@ -124,7 +126,6 @@ export class Membership {
    * 13.5).
    */
   #lostRings = 0
-  #hadPeers = false
   /**
    * The time until which joins from C daemons that have already installed the ring are ignored; see `#awaitsLastToken`.
    * Undefined until such a join arrives in this RECOVERY.
@@ -156,6 +157,7 @@ export class Membership {
     this.otherRings = new OtherRings(environment, this, this.#sets, this.#outsiders)
     this.features = new PeerFeatures(environment)
     this.majority = new Majority(environment)
+    this.duplicates = new DuplicateIds(environment, this)
     this.readmission = new Readmission(environment, this)
     this.keptOut = new KeptOut(environment, this)
     this.#restarts = new Restarts(environment, this)
@@ -207,6 +209,7 @@ export class Membership {
   /** Whether to ignore a non-member, because it is on probation or keeps this node out. */
   ignores(processor: Processor, invitesThisRing = false): boolean {
     if (this.#sets.proc.has(processor)) return false
+    if (this.duplicates.refuses(processor)) return true
     return this.readmission.keepsOut(processor) || (!invitesThisRing && this.keptOut.isBy(processor))
   }
 
@@ -323,13 +326,6 @@ export class Membership {
     this.messages.sendJoin(this.#sets, this.#ringSeq.forJoins(this.ring.seq), this.features.completeNotes(notes))
   }
 
-  /** No ring can form with both, so the newcomer must yield. */
-  showsIdTaken({ nodeId, systemFrom, procList }: Join): boolean {
-    const { wire, nodeId: ownId } = this.#environment
-    const isTwin = nodeId === ownId && systemFrom !== this.#self && wire.nodeIdOf(systemFrom) === ownId
-    return isTwin && !this.#hadPeers && procList.some(processor => wire.nodeIdOf(processor) !== ownId)
-  }
-
   receiveJoin(join: Join): void {
     this.#environment.stats.memb_join_rx++
     if (this.#discardAfterPause()) return
@@ -369,14 +365,9 @@ export class Membership {
 
   /** Whether a member has left after it agreed to the new ring, but before it received the commit token. */
   #leftBeforeCommit(join: Join): boolean {
-    if (!join.leave || this.#state !== 'commit') return false
-    // This ring could not form anyway.
-    if (this.#environment.wire.nodeIdOf(join.systemFrom) === this.#duplicateId) return true
-    return this.#members.includes(join.systemFrom) && this.#sets.isNewest(join)
-  }
-
-  get #duplicateId(): number | undefined {
-    return this.#newMemberIds.find((nodeId, i, all) => all.indexOf(nodeId) < i)
+    return (
+      join.leave && this.#state === 'commit' && this.#members.includes(join.systemFrom) && this.#sets.isNewest(join)
+    )
   }
 
   /**
@@ -638,8 +629,7 @@ export class Membership {
     }
     this.#newMembers = [...token.members]
     this.#newMemberIds = this.nodeIds(token.members)
-    const duplicate = this.#duplicateId
-    if (duplicate !== undefined) event({ kind: 'duplicateNodeId', nodeId: duplicate })
+    this.duplicates.ringProposed(this.#newMemberIds)
     this.#recovery.received = fillCommitEntry(
       token,
       this.#oldRing,
@@ -779,7 +769,7 @@ export class Membership {
     // rule: install-all-members
     this.#members = [...this.#newMembers]
     this.#memberIds = this.#newMemberIds
-    this.#hadPeers ||= this.#members.length > 1
+    this.duplicates.ringInstalled()
     // rule: transitional-configuration
     this.#configured({
       kind: 'transitional',
