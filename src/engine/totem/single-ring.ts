@@ -117,6 +117,7 @@ export class SingleRing {
   readonly #mergeDetect = createMergeDetect()
   readonly #join = createJoin()
   readonly #commit = createCommitToken()
+  #watchedPosition = 0
   readonly #holdCancel = createTokenHoldCancel()
 
   constructor(options: SingleRingOptions) {
@@ -485,6 +486,15 @@ export class SingleRing {
     return safe.positionOf(log.highDelivered)
   }
 
+  /** Returns a test for whether every member has received all packets that this node has sent or seen by now. */
+  watchSafety(): () => boolean {
+    const { safe, log } = this.#ordering
+    const position = safe.positionOf(log.high)
+    this.#watchedPosition = position
+    this.#hastenSafe()
+    return () => safe.position >= position
+  }
+
   /** During a token visit, whether all messages so far are safe. A short message sent now goes out immediately. */
   get isAllSafe(): boolean {
     return this.state === 'operational' && this.#ordering.safe.seq === this.#token.seq
@@ -637,7 +647,8 @@ export class SingleRing {
    */
   #hastenSafe(): void {
     const { hold, log, safe } = this.#ordering
-    if (hold.isHeld && safe.seq !== log.highDelivered && this.#upper.awaitsSafe?.()) this.requestToken()
+    if (!hold.isHeld || safe.seq === log.highDelivered) return
+    if (safe.position < this.#watchedPosition || this.#upper.awaitsSafe?.()) this.requestToken()
   }
 
   /** Sends the token to the next member, or holds it, and starts the timers that watch for the next visit. */

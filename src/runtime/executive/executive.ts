@@ -81,6 +81,7 @@ export class Executive {
   #inUseFrom: number | undefined
   /** The address of another node with this node's id. */
   #idTakenBy: string | undefined
+  #areLastMessagesSafe: (() => boolean) | undefined
   #isTuned = false
   #hasSynchronised = false
 
@@ -435,6 +436,14 @@ export class Executive {
     this.#main.tell({ type: 'snapshot', snapshot })
   }
 
+  /** Only this node can repeat a client's multicast that the network has dropped. */
+  #peersHaveMessages(): boolean {
+    const { ring } = this.#node
+    if (this.#programs === undefined || ring.members.length <= 1) return true
+    if (ring.state === 'operational') this.#areLastMessagesSafe ??= ring.watchSafety()
+    return this.#areLastMessagesSafe?.() === true
+  }
+
   /** Checked before every loop turn. A graceful shutdown waits until the services' final messages are sent. */
   #shouldStop(): boolean {
     this.#members.worked()
@@ -449,7 +458,7 @@ export class Executive {
       this.#members.closeAll()
       this.#node.prepareToLeave(now)
     }
-    if (this.#node.drained) return true
+    if (this.#node.drained && this.#peersHaveMessages()) return true
     if (now < this.#drainUntil) return false
     this.#log.log(
       'warning',

@@ -306,6 +306,14 @@ describe('a network that loses all messages for a while, but no token', () => {
     }
   })
 
+  it('lets a sender wait until the other members have its messages', () => {
+    const { network, members } = lose(0, 3)
+    const areSafe = members[1]!.ring.watchSafety()
+    assert.deepEqual([messages(members[1]!).length, areSafe()], [3, false])
+    network.run(3 * FAST.holdMs)
+    assert.deepEqual([messages(members[2]!).length, areSafe()], [3, true])
+  })
+
   it('is repaired without a hold of the token between the retransmissions', () => {
     const { network, members } = lose(0, 100)
     network.run(3 * FAST.holdMs)
