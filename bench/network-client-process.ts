@@ -1,13 +1,11 @@
 // The client process of network-clients.ts. In: loads, each with its own connections. Out: their readings.
 
-import { createRequire } from 'node:module'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'corosync-ts/client'
 import { median } from './readings.js'
+import { type LoadClient, openClient } from './tls-clients.js'
 
 const KEYS = 100
-const VALUE = Buffer.alloc(100, 'a')
 
 export interface ClientLoad {
   readonly system: 'ours' | 'etcd'
@@ -28,44 +26,6 @@ export interface ClientReading {
   readonly perSecond: number
 }
 
-interface LoadClient {
-  write(key: string): PromiseLike<unknown>
-  lock(): Promise<unknown>
-  close(): unknown
-}
-
-async function ourClient({ ca, token }: ClientLoad, server: string): Promise<LoadClient> {
-  const client = await connect({ servers: [server], ca, token })
-  const map = client.map('bench', { bytes: true })
-  return {
-    write: key => map.set(key, VALUE),
-    lock: async () => (await client.lock('bench')).release(),
-    close: () => client.close(),
-  }
-}
-
-async function etcdClient({ ca, kind }: ClientLoad, server: string): Promise<LoadClient> {
-  const { Etcd3 } = createRequire(join(process.env.COROSYNC_BENCH_CLIENTS!, 'package.json'))('etcd3')
-  const client = new Etcd3({
-    hosts: [`https://${server}`],
-    credentials: { rootCertificate: Buffer.from(ca) },
-    // By default, the clients of one process would share a connection.
-    grpcOptions: { 'grpc.use_local_subchannel_pool': 1, 'grpc.ssl_target_name_override': 'localhost' },
-  })
-  const lease = kind === 'lock' ? await client.lease(600, { autoKeepAlive: false }).grant() : undefined
-  return {
-    write: key => client.put(key).value(VALUE),
-    // All locks share one lease, which halves the work compared with the library's own lock.
-    async lock() {
-      const put = client.put('lock').value('').lease(lease)
-      if (!(await client.if('lock', 'Create', '==', 0).then(put).commit()).succeeded)
-        throw new Error('the lock is held')
-      await client.delete().key('lock').exec()
-    },
-    close: () => client.close(),
-  }
-}
-
 async function hold({ servers, ca, token, clients, seconds }: ClientLoad): Promise<void> {
   const start = performance.now()
   const holdOne = async (index: number): Promise<void> => {
@@ -83,10 +43,9 @@ async function hold({ servers, ca, token, clients, seconds }: ClientLoad): Promi
 }
 
 async function measure(load: ClientLoad): Promise<ClientReading> {
-  const { system, servers, kind, seconds } = load
-  const open = system === 'ours' ? ourClient : etcdClient
+  const { servers, kind, seconds } = load
   const clients = await Promise.all(
-    Array.from({ length: load.clients }, (_, i) => open(load, servers[i % servers.length]!)),
+    Array.from({ length: load.clients }, (_, i) => openClient(load, servers[i % servers.length]!)),
   )
   const times: number[] = []
   const act = (client: LoadClient): PromiseLike<unknown> =>

@@ -59,3 +59,11 @@ export function watchWorkingShare(): () => number {
     return 1 - (after.idle - before.idle) / (after.all - before.all)
   }
 }
+
+/** How often the live threads of a process have slept and were woken. */
+export function wakeUps(pid: number): number {
+  const tasks = `/proc/${pid}/task`
+  const ofThread = (id: string): number =>
+    Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(readFileSync(`${tasks}/${id}/status`, 'utf8'))?.[1])
+  return readdirSync(tasks).reduce((sum, id) => sum + ofThread(id), 0)
+}

@@ -47,6 +47,14 @@ export const TABLES: readonly BenchTable[] = [
     peers: ['corosync'],
   },
   {
+    name: 'everyday',
+    what: 'isolated writes and reads over TLS, the start and the memory, beside etcd',
+    program: 'everyday',
+    quick: ['--rounds', '1', '--calls', '3', '--idle', '0'],
+    places: ['everyday'],
+    peers: ['etcd'],
+  },
+  {
     name: 'durable',
     what: 'writes and locks of embedded nodes on a disk, beside etcd',
     program: 'durable',

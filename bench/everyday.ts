@@ -1,0 +1,131 @@
+// Compares three standalone nodes with three etcd servers under an everyday load: one call now and then, on code that
+// V8 has not optimised. Both clusters run at once. See store.ts for the prerequisites.
+
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { connect } from 'node:net'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { makeSecrets } from '../test/support/access/secrets.js'
+import { refuse, wholeNumber } from './command-line.js'
+import { CALL_INTERVAL_MS, elapsedMs, isolatedCalls } from './isolated-calls.js'
+import { readOptions } from './options.js'
+import { markdownTable } from './page.js'
+import { machine } from './provenance.js'
+import { expectQuiet } from './quiet.js'
+import { median, processorSeconds, residentMegabytes, wakeUps } from './readings.js'
+import { recordTable } from './record.js'
+import { checkDirectory, DISK, end, etcdBlocker } from './store.js'
+import { type LoadClient, loadEtcdClient, openClient } from './tls-clients.js'
+import { startTlsServers, type TlsServers } from './tls-servers.js'
+
+const SYSTEMS = ['ours', 'etcd'] as const
+const KEYS = 100
+const DEFAULT_MAX_LEASE_S = 30
+const POLL_MS = 10
+
+/** The figures of each system, by the title of their row. */
+type Round = Record<string, readonly number[]>
+
+const options = readOptions({
+  rounds: { type: 'string', default: '3' },
+  calls: { type: 'string', default: '300' },
+  /** The seconds between the start and the load. */
+  idle: { type: 'string', default: '20' },
+  directory: { type: 'string', default: DISK },
+  write: { type: 'boolean', default: false },
+})
+const roundCount = wholeNumber('rounds', options.rounds, 1)
+const calls = wholeNumber('calls', options.calls, 1)
+const idleSeconds = wholeNumber('idle', options.idle, 0)
+const blocker = etcdBlocker()
+if (blocker !== undefined) refuse(blocker)
+checkDirectory(options.directory)
+await expectQuiet(options.write)
+loadEtcdClient()
+
+const folder = mkdtempSync(join(options.directory, 'corosync-everyday-'))
+const secrets = makeSecrets(join(folder, 'secrets'), ['localhost'])
+
+/** The clients' own retries back off, which would add to the time of the start. */
+async function untilListening({ processes }: TlsServers, address: string): Promise<void> {
+  const [host, port] = address.split(':')
+  while (processes.every(({ exitCode, signalCode }) => (exitCode ?? signalCode) === null)) {
+    const socket = connect(Number(port), host)
+    const isListening = await once(socket, 'connect').catch(() => false)
+    socket.destroy()
+    if (isListening) return
+    await sleep(POLL_MS)
+  }
+  throw new Error('a server has exited')
+}
+
+async function measureLoad(kind: 'write' | 'read', clusters: TlsServers[], clients: LoadClient[][]): Promise<Round> {
+  const total = (read: (pid: number) => number): number[] =>
+    clusters.map(({ processes }) => processes.reduce((sum, { pid }) => sum + read(pid!), 0))
+  const perCall = (read: (pid: number) => number): (() => number[]) => {
+    const before = total(read)
+    return () => total(read).map((after, i) => (after - before[i]!) / calls)
+  }
+  const [cpuMs, wakeUpCount] = [perCall(pid => 1000 * processorSeconds(pid)), perCall(wakeUps)]
+  const latencies = await isolatedCalls(
+    clients.map(each => number => elapsedMs(() => each[number % each.length]![kind](`k${number % KEYS}`))),
+    calls,
+  )
+  return {
+    [`isolated ${kind}, ms`]: latencies,
+    [`CPU of all nodes for each ${kind}, ms`]: cpuMs(),
+    [`thread wake-ups for each ${kind}`]: wakeUpCount(),
+  }
+}
+
+async function measureRound(): Promise<Round> {
+  const clusters: TlsServers[] = []
+  const clients: LoadClient[][] = SYSTEMS.map(() => [])
+  const startsMs: number[] = []
+  try {
+    const idle = sleep(idleSeconds * 1000)
+    for (const [i, system] of SYSTEMS.entries()) {
+      const startedAt = performance.now()
+      const servers = startTlsServers(system, folder, DEFAULT_MAX_LEASE_S)
+      clusters.push(servers)
+      for (const address of servers.addresses) {
+        await untilListening(servers, address)
+        const client = await openClient({ system, ca: secrets.ca, token: secrets.app.token }, address)
+        clients[i]!.push(client)
+        await client.write('first')
+        startsMs[i] ??= performance.now() - startedAt
+      }
+      // The rest of one cluster's start must not slow that of the other.
+      await sleep((idleSeconds * 1000) / 4)
+    }
+    await idle
+    return {
+      ...(await measureLoad('write', clusters, clients)),
+      ...(await measureLoad('read', clusters, clients)),
+      'from the start to the first write, ms': startsMs,
+      'resident memory of a node, MB': clusters.map(each =>
+        median(each.processes.map(({ pid }) => residentMegabytes(pid!))),
+      ),
+    }
+  } finally {
+    await Promise.all(clients.flat().map(client => client.close()))
+    await Promise.all(clusters.flatMap(({ processes }) => processes.map(child => end(child))))
+  }
+}
+
+try {
+  const rounds: Round[] = []
+  while (rounds.length < roundCount) rounds.push(await measureRound())
+  const rows = Object.keys(rounds[0]!).map(title => {
+    const [ours, etcd] = SYSTEMS.map((_, i) => median(rounds.map(round => round[title]![i]!))) as [number, number]
+    return [title, ...[ours, etcd, ours / etcd].map(figure => figure.toFixed(figure >= 20 ? 0 : 2))]
+  })
+  const load = `${calls} writes and ${calls} reads, one every ${CALL_INTERVAL_MS} ms, from ${idleSeconds} s after the start`
+  const method = `medians of ${roundCount} rounds of ${load}`
+  const table = markdownTable(['figure', 'corosync-ts', 'etcd', 'ratio'], rows)
+  console.log(`${method}; ${machine()}\n\n${table}`)
+  if (options.write) recordTable('everyday', method, table)
+} finally {
+  rmSync(folder, { recursive: true, force: true })
+}
