@@ -140,15 +140,30 @@ static int dispatch_events(void)
 
 static SaCkptIOVectorElementT element = { { 1, (SaUint8T *)"a" }, data, sizeof(data), 0, 0 };
 
-static void open_checkpoint(void)
+static void open_in_mode(SaNameT *name, SaCkptCheckpointCreationFlagsT mode)
 {
-	SaCkptCheckpointCreationAttributesT attributes = { SA_CKPT_WR_ALL_REPLICAS, 2000, 0, 2, sizeof(data), 8 };
+	SaCkptCheckpointCreationAttributesT attributes = { mode, 2000, 0, 2, sizeof(data), 8 };
 	SaCkptCheckpointOpenFlagsT flags = SA_CKPT_CHECKPOINT_CREATE | SA_CKPT_CHECKPOINT_WRITE;
 	SaCkptSectionCreationAttributesT section = { &element.sectionId, SA_TIME_END };
 
 	RETRY(saCkptInitialize(&service, NULL, VERSION));
-	RETRY(saCkptCheckpointOpen(service, NAME, &attributes, flags, SA_TIME_ONE_MINUTE, &object));
+	RETRY(saCkptCheckpointOpen(service, name, &attributes, flags, SA_TIME_ONE_MINUTE, &object));
 	RETRY(saCkptSectionCreate(object, &section, data, sizeof(data)));
+}
+
+static void open_checkpoint(void)
+{
+	open_in_mode(NAME, SA_CKPT_WR_ALL_REPLICAS);
+}
+
+static void open_asynchronous(void)
+{
+	open_in_mode(&(SaNameT){ 5, "async" }, SA_CKPT_WR_ACTIVE_REPLICA);
+}
+
+static int synchronize(void)
+{
+	return saCkptCheckpointSynchronize(object, SA_TIME_ONE_MINUTE);
 }
 
 static int write_checkpoint(void)
@@ -161,11 +176,14 @@ static const struct load {
 	void (*open)(void);
 	int (*send)(void);
 	int (*dispatch)(void);
+	/* Ends a round, so that only committed operations count. */
+	int (*flush)(void);
 } LOADS[] = {
-	{ "evs", open_evs, send_evs, dispatch_evs },
-	{ "cpg", open_cpg, send_cpg, dispatch_cpg },
-	{ "events", open_events, publish, dispatch_events },
-	{ "checkpoint", open_checkpoint, write_checkpoint, NULL },
+	{ "evs", open_evs, send_evs, dispatch_evs, NULL },
+	{ "cpg", open_cpg, send_cpg, dispatch_cpg, NULL },
+	{ "events", open_events, publish, dispatch_events, NULL },
+	{ "checkpoint", open_checkpoint, write_checkpoint, NULL, NULL },
+	{ "asynchronous", open_asynchronous, write_checkpoint, NULL, synchronize },
 	{ 0 },
 };
 
@@ -195,6 +213,8 @@ int main(int argc, char **argv)
 			receive(load, WINDOW);
 		}
 		receive(load, 0);
+		if (load->flush != NULL)
+			RETRY(load->flush());
 		printf("%.0f\n", sent * 1e3 / (now_ms() - start));
 		fflush(stdout);
 	}

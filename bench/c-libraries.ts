@@ -87,15 +87,22 @@ async function startComparisons(nodes: number): Promise<readonly Comparison[]> {
   const [events, theirEvents] = [ours('events'), openais?.('events')]
   // The key is read at the initialization.
   await until('the first publisher', RING_MS, () => events.stderr.includes('ready') || undefined)
-  const { code, stderr } = await memory.run(process.execPath, [CMAPCTL, '-s', 'event.pipelining', 'str', 'yes'])
-  if (code !== 0) throw new Error(`cannot set event.pipelining: ${stderr}`)
+  for (const key of ['event.pipelining', 'checkpoint.pipelining']) {
+    const { code, stderr } = await memory.run(process.execPath, [CMAPCTL, '-s', key, 'str', 'yes'])
+    if (code !== 0) throw new Error(`cannot set ${key}: ${stderr}`)
+  }
+  const [writes, pipelinedWrites, pipelinedEvents] = [ours('checkpoint'), ours('asynchronous'), ours('events')]
+  const pipelined = 'checkpoint writes, in memory, `checkpoint.pipelining`'
   return [
     ['CPG messages', memory.spawn(withOurCpg, ['cpg']), 'stock libcpg on our daemon', stockCpg],
     ['EVS messages', evs, 'openais 0.80', openais?.('evs')],
     ['EVS messages', evs, 'stock libcpg on our daemon', stockCpg],
     ['events, in memory', events, 'openais 0.80', theirEvents],
-    ['events, in memory, `event.pipelining`', ours('events'), 'openais 0.80', theirEvents],
-    ['checkpoint writes, in memory', ours('checkpoint'), 'openais 0.80', openais?.('checkpoint')],
+    ['events, in memory, `event.pipelining`', pipelinedEvents, 'openais 0.80', theirEvents],
+    ['checkpoint writes, in memory', writes, 'openais 0.80', openais?.('checkpoint')],
+    [pipelined, pipelinedWrites, 'openais 0.80', openais?.('asynchronous')],
+    [pipelined, pipelinedWrites, 'our synchronous writes', writes],
+    [pipelined, pipelinedWrites, 'our pipelined events', pipelinedEvents],
     ['checkpoint writes, on disk', ours('checkpoint', disk), 'map writes from Node.js', map],
   ]
 }

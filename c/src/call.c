@@ -130,6 +130,8 @@ bool call_run(struct call *call)
 		connection_choose(call);
 	if (call->rc == SA_AIS_OK && call->is_checkpoint_change && is_fenced() && !connection_is_closed(call->connection))
 		call->rc = SA_AIS_ERR_ACCESS;
+	if (call->is_checkpoint_change && has_disconnected_writes())
+		call_fail(call, SA_AIS_ERR_LIBRARY);
 	if (call->rc != SA_AIS_OK)
 		return false;
 	pthread_cleanup_push(call_cleanup, call);

@@ -534,6 +534,17 @@ bool has_disconnected_locks(void)
 	return is_found;
 }
 
+bool has_disconnected_writes(void)
+{
+	bool is_found = false;
+
+	lock_state();
+	for (struct session *session = sessions; session != NULL && !is_found; session = session->next)
+		is_found = session->pipelines_writes && !session->is_finalized && session->connection->is_lost;
+	unlock_state();
+	return is_found;
+}
+
 void session_release(struct session *session)
 {
 	struct session **link = &sessions;

@@ -26,6 +26,8 @@ struct session {
 	bool has_shortcuts;
 	/* The session uses section 10. */
 	bool is_pipelined;
+	/* The session uses section 11. */
+	bool pipelines_writes;
 	struct pushed pushed;
 	/* EVS may post messages until their count reaches the limit, or the time has passed. */
 	uint64_t posts, posts_max;
@@ -67,5 +69,7 @@ bool session_end(struct session *session);
 void session_release(struct session *session);
 /* True if a session that is not finalized had a lock when its connection was lost. */
 bool has_disconnected_locks(void);
+/* True if a session that is not finalized may have lost pipelined writes with its connection. */
+bool has_disconnected_writes(void);
 
 #endif

@@ -127,29 +127,38 @@ static void find_lock_libraries(void)
 	dlerror();
 }
 
+/* Does not wait for the reply, which is an error if the server is older. */
+static void announce(struct call *notice, struct call *initialization)
+{
+	notice->connection = connection_share(initialization->connection);
+	notice->is_posted = true;
+	call_fail(notice, initialization->rc);
+	call_run(notice);
+	if (call_end(notice) == SA_AIS_ERR_TIMEOUT)
+		call_fail(initialization, SA_AIS_ERR_TIMEOUT);
+}
+
 void fencing_prepare(struct call *call, const char *name)
 {
 	struct stat namespace = { 0 };
-	struct call identify;
+	struct call allow, identify;
 	char process[48];
 
 	if (call->rc != SA_AIS_OK)
 		return;
-	if (strcmp(name, "saCkptInitialize") == 0)
+	if (strcmp(name, "saCkptInitialize") == 0) {
 		find_lock_libraries();
-	else if (strcmp(name, "saLckInitialize") != 0)
+		call_begin(&allow, "sa.allowPipelinedWrites");
+		announce(&allow, call);
+	} else if (strcmp(name, "saLckInitialize") != 0) {
 		return;
+	}
 	/* A server in another container cannot see that the connections of both libraries belong to one process. */
 	stat("/proc/self/ns/pid", &namespace);
 	snprintf(process, sizeof(process), "%ju:%d", (uintmax_t)namespace.st_ino, getpid());
 	call_begin(&identify, "sa.identify");
 	put_word(&identify, "process", process);
-	identify.connection = connection_share(call->connection);
-	/* An older server replies with an error. */
-	identify.is_posted = true;
-	call_run(&identify);
-	if (call_end(&identify) == SA_AIS_ERR_TIMEOUT)
-		call_fail(call, SA_AIS_ERR_TIMEOUT);
+	announce(&identify, call);
 }
 
 bool is_checkpoint_change(const char *name)

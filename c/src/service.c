@@ -125,6 +125,7 @@ static SaAisErrorT open_session(struct session *session, const void *callbacks, 
 		session->handle = integer_of(call_result(&call, service->handle));
 		session->has_shortcuts = integer_of(call_result(&call, "hasShortcuts"));
 		session->is_pipelined = integer_of(call_result(&call, "isPipelined"));
+		session->pipelines_writes = integer_of(call_result(&call, "pipelinesWrites"));
 		session->connection = connection_share(call.connection);
 	}
 	if (version != NULL)
@@ -345,8 +346,8 @@ SaAisErrorT service_finalize(const struct service *service, uint64_t handle)
 
 	int cancellation = defer_cancellation();
 	SaAisErrorT rc = session_end(session) ? call_on(session, service->finalize) : SA_AIS_ERR_BAD_HANDLE;
-	/* The server has already closed the sessions of a lost connection, but pipelined events may be lost. */
-	if (rc == SA_AIS_ERR_LIBRARY && !session->is_pipelined)
+	/* The server has already closed the sessions of a lost connection, but pipelined calls may be lost. */
+	if (rc == SA_AIS_ERR_LIBRARY && !session->is_pipelined && !session->pipelines_writes)
 		rc = SA_AIS_OK;
 	if (service->finalized != NULL)
 		service->finalized(handle);

@@ -153,12 +153,15 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       const { code, stderr } = await cluster.host(1).run(join(folder, program), [name], WAIT_MS)
       assert.deepEqual({ code, stderr }, { code: 0, stderr: '' })
     }
+    const pipelineWrites = (value: string) =>
+      cluster.host(1).run(process.execPath, [CMAPCTL, '-s', 'checkpoint.pipelining', 'str', value], WAIT_MS)
     before(async () => {
       const [component] = await Promise.all([
         libraries.compile(`${SOURCES}/component.c`, '-lsaAmf'),
         libraries.compile(`${SOURCES}/services.c`, '-lais', '-levs'),
         libraries.compile(`${SOURCES}/bursts.c`, '-levs'),
         libraries.compile(`${SOURCES}/pipelining.c`, '-lSaEvt'),
+        libraries.compile(`${SOURCES}/pipelined-writes.c`, '-lSaCkpt', '-lSaLck'),
         libraries.compile(`${SOURCES}/versions.c`, '-lSaCkpt', '-lSaEvt'),
         libraries.compile(`${SOURCES}/processes.c`, '-lSaLck', '-lSaCkpt', '-lSaMsg'),
       ])
@@ -189,6 +192,13 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       await cluster.host(1).run(process.execPath, [CMAPCTL, '-s', 'event.pipelining', 'str', 'yes'], WAIT_MS)
       for (const name of ['calls', 'exits']) await passes('pipelining', name)
       await passes('services', 'deliveries')
+    })
+
+    it('commit pipelined checkpoint writes before a lock passes on', async () => {
+      await pipelineWrites('yes')
+      await passes('pipelined-writes', 'releases')
+      await passes('services', 'checkpoints')
+      await pipelineWrites('no')
     })
 
     it('run a component of the availability manager', async () => {
@@ -227,6 +237,9 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
     it('report the loss of the server, print a hint, and connect again', async () => {
       const program = cluster.host(1).spawn(join(folder, 'processes'), ['restart'])
       await printed(program, /connected/)
+      await pipelineWrites('yes')
+      const writer = cluster.host(1).spawn(join(folder, 'pipelined-writes'), ['restart'])
+      await printed(writer, /connected/)
       await server.stop('SIGKILL')
       program.child.stdin!.write('killed\n')
       await printed(program, /lost/)
@@ -234,6 +247,8 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       assert.match(program.stderr, /^corosync: cannot connect to the coordination server at \/run\/.*start it.*\n$/)
       await startServerOn(cluster.host(1))
       assert.equal(await program.exited, 0, program.stderr)
+      writer.child.stdin!.write('restarted\n')
+      assert.equal(await writer.exited, 0, writer.stderr)
     })
   })
 })

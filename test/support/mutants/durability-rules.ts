@@ -251,6 +251,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'sees a write that preceded the unlock': [['a release overtakes a write', skip('release-follows-changes')]],
   }),
+  ...caughtIn('integration/library/saforum/pipelined-writes', {
+    'stop at a failure': [['a pipelined write follows a failed one', skip('failed-write-drops-later-changes')]],
+  }),
   ...caughtIn('integration/library/saforum/durable-handles', {
     'by a rolling restart': [
       ['a state transfer restarts retention times', set('retention-travels-with-state', 'undefined')],

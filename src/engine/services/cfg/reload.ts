@@ -30,6 +30,7 @@ const OWNED_PREFIXES = [
   'nozzle.',
   'lock.orphan_on_close',
   'event.pipelining',
+  'checkpoint.pipelining',
 ]
 
 /** The maximum number of changed keys that one reload logs. */

@@ -148,6 +148,7 @@ export function saCkptCheckpointClose(checkpointHandle: SaCkptCheckpointHandleT)
   return resultOf(async () => {
     const { session, opening } = CHECKPOINTS.get(checkpointHandle)
     await session.close([opening])
+    session.checkWrites()
     return {}
   })
 }

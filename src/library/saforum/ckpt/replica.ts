@@ -88,7 +88,7 @@ export class CheckpointState {
     const owner = request.kind === 'activate' || request.kind === 'open' ? client : undefined
     return {
       losses,
-      readEpoch: () => this.#readEpoch(),
+      readEpoch: () => this.readEpoch(),
       send: async epoch => {
         const bytes = epoch === undefined ? command : encodeCheckpointCommand({ kind: 'guarded', epoch, command })
         const answer = await this.#commit(bytes, owner)
@@ -97,7 +97,7 @@ export class CheckpointState {
     }
   }
 
-  async #readEpoch(): Promise<number | undefined> {
+  async readEpoch(): Promise<number | undefined> {
     await this.#resumed()
     const table = await this.known()
     if (!hasRule(this.replica.level, 'checkpointFencing')) return undefined

@@ -152,8 +152,14 @@ export class CheckpointSections {
     return [...sizes].reduce((sum, [section, size]) => sum + size - section.size, 0)
   }
 
-  /** Writes all pieces in their order, or none. */
-  write(pieces: readonly SectionPiece[], time: number): PieceFault | undefined {
+  canWrite(pieces: readonly SectionPiece[]): boolean {
+    return !('refusal' in this.#plan(pieces))
+  }
+
+  /** Finds the section of each piece, and the new sizes. */
+  #plan(
+    pieces: readonly SectionPiece[],
+  ): PieceFault | { sections: StoredSection[]; sizes: Map<StoredSection, number> } {
     const sections: StoredSection[] = []
     const sizes = new Map<StoredSection, number>()
     let growth = 0
@@ -168,6 +174,14 @@ export class CheckpointSections {
       sizes.set(section, Math.max(size, end))
       sections.push(section)
     }
+    return { sections, sizes }
+  }
+
+  /** Writes all pieces in their order, or none. */
+  write(pieces: readonly SectionPiece[], time: number): PieceFault | undefined {
+    const plan = this.#plan(pieces)
+    if ('refusal' in plan) return plan
+    const { sections, sizes } = plan
     for (const [section, size] of sizes) this.#grow(this.#views.change(section), size)
     for (const [index, { offset, data }] of pieces.entries()) {
       const section = sections[index]!

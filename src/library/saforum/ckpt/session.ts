@@ -8,6 +8,7 @@ import {
   SA_AIS_ERR_BAD_OPERATION,
   SA_AIS_ERR_EXIST,
   SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_LIBRARY,
   SA_AIS_ERR_NO_RESOURCES,
   SA_AIS_ERR_NO_SPACE,
   SA_AIS_ERR_NOT_EXIST,
@@ -17,6 +18,7 @@ import {
 import { Handles, resultOf, type SaCallback, SaError, SaService, SaSession, within } from '../common/session.js'
 import type { SaProcess } from '../fencing/process.js'
 import type { SharedCheckpoint } from './content.js'
+import { pipelineWrite } from './pipeline.js'
 import type { CheckpointRequest, CheckpointState, OpenRequest } from './replica.js'
 import type { StoredSection } from './sections.js'
 import { type CheckpointAnswer, type CheckpointRefusal, type CheckpointTable, isUsable } from './state.js'
@@ -41,6 +43,7 @@ const CODES: Readonly<Record<CheckpointRefusal, SaAisErrorT>> = {
   limited: SA_AIS_ERR_NO_RESOURCES,
   unfit: SA_AIS_ERR_BAD_OPERATION,
 }
+const LOSS = 'Pipelined checkpoint writes may be lost, and checkpoint calls return LIBRARY until saCkptFinalize.'
 
 type RequestOf<Request> = Request extends { readonly checkpoint: number } ? Omit<Request, 'checkpoint'> : never
 /** A request that applies to an open checkpoint. */
@@ -167,6 +170,8 @@ function checked(answer: CheckpointAnswer): CheckpointAnswer {
 export class CheckpointSession extends SaSession {
   readonly state: CheckpointState
   readonly callbacks: SaCkptCallbacksT
+  /** Whether writes may return before their commit. */
+  isPipelined = false
   readonly #process: SaProcess
   /** The handles, keyed by opening number. Undefined while the open is in flight. */
   readonly #openings = new Map<number, SaCkptCheckpointHandleT | undefined>()
@@ -178,17 +183,43 @@ export class CheckpointSession extends SaSession {
     this.state = state
     this.callbacks = callbacks
     this.onFinalize(release)
+    this.onFinalize(() => {
+      if (process.guard.failedSessions.delete(this)) throw new SaError(SA_AIS_ERR_LIBRARY)
+    })
     this.onFinalize(() => this.close([...this.#openings.keys()]))
   }
 
   /** Rejects if the process has lost a lock; see `LockLedger.refusalOf`. */
   change(request: CheckpointRequest, losses = this.#process.ledger.losses): Promise<CheckpointAnswer> {
+    if (this.isPipelined && pipelineWrite(this.#process.guard, this, request, losses)) return Promise.resolve({})
     return this.#process.guard.change(this.state.guarded(request, losses, this.client))
   }
 
-  /** Starts a call after the earlier changes of the process. With `isLocal`, a partitioned node does not wait. */
+  loseWrites(reason: string): void {
+    const { failedSessions } = this.#process.guard
+    if (failedSessions.has(this)) return
+    failedSessions.add(this)
+    this.lose()
+    this.client?.cluster.context.alert('warning', `${LOSS} pid=${this.client.pid || 'unknown'} reason="${reason}"`)
+  }
+
+  /** Throws LIBRARY if a pipelined write of the process has failed. */
+  checkWrites(): void {
+    if (this.#process.guard.failedSessions.size > 0) throw new SaError(SA_AIS_ERR_LIBRARY)
+  }
+
+  /** Starts a call after the earlier changes of the process. Rejects instead if a pipelined one has failed. */
   afterChanges<Result>(isLocal: boolean, call: () => Promise<Result>): Promise<Result> {
-    return isLocal && this.state.isInterrupted ? call() : this.#process.guard.inOrder(call)
+    return this.#inOrder(isLocal, async () => {
+      this.checkWrites()
+      return call()
+    })
+  }
+
+  /** With `isLocal`, a partitioned node waits only if a change is already acknowledged. */
+  #inOrder<Result>(isLocal: boolean, call: () => Promise<Result>): Promise<Result> {
+    const { guard } = this.#process
+    return isLocal && this.state.isInterrupted && guard.deferredCount === 0 ? call() : guard.inOrder(call)
   }
 
   /** A creation is a change. A process that has lost a lock may only open an existing checkpoint. */
@@ -236,7 +267,7 @@ export class CheckpointSession extends SaSession {
       for (const iteration of iterations) SECTION_ITERATIONS.delete(iteration)
       CHECKPOINTS.delete(handle)
     }
-    return this.afterChanges(true, () => this.state.close(openings, this.client))
+    return this.#inOrder(true, () => this.state.close(openings, this.client))
   }
 }
 

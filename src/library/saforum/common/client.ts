@@ -72,6 +72,8 @@ export class SaClient {
   processName: string | undefined
   /** See `CallSession.received`. */
   received: (() => Promise<void>) | undefined
+  /** `ChangeGuard.flush` of its process, once it uses locks or checkpoints. */
+  flushWrites: (() => Promise<void> | undefined) | undefined
   readonly #exit = new AbortController()
   readonly #turn: () => Promise<void>
   #unpacedBytes = 0

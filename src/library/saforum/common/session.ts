@@ -288,7 +288,15 @@ export class SaSession {
     this.#isOver = true
     for (const callback of this.#callbacks) this.withdraw(callback)
     this.#wake()
-    for (const close of this.#closers.splice(0).reverse()) await close()
+    const errors: unknown[] = []
+    for (const close of this.#closers.splice(0).reverse()) {
+      try {
+        await close()
+      } catch (error) {
+        errors.push(error)
+      }
+    }
+    if (errors.length > 0) throw errors[0]
   }
 
   /** Runs the first callback, which must exist. */

@@ -2,7 +2,6 @@
 // (spec: ais 5.6), and pipelining.
 
 import type { ClusterHandle } from '../../core/handle.js'
-import { warn } from '../common/warnings.js'
 
 export interface UnreadEventLimits {
   readonly size: number
@@ -22,12 +21,4 @@ export async function unreadEventLimits({ cmap }: ClusterHandle): Promise<Unread
     }),
   )
   return { size, resume: Math.min(resume, size) }
-}
-
-/** False if the key cannot be read, because that is the stronger guarantee. */
-export async function readPipelining({ cmap }: ClusterHandle): Promise<boolean> {
-  const value = (await cmap.get(PIPELINING_KEY).catch(() => undefined))?.value ?? 'no'
-  // A C daemon does not validate the key.
-  if (value !== 'yes' && value !== 'no') warn(`${PIPELINING_KEY} must be yes or no, not '${value}'`)
-  return value === 'yes'
 }

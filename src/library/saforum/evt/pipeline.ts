@@ -2,7 +2,8 @@
 // Out: one batch at a time, in order, and the loss of the sessions whose events have failed.
 
 import type { ClusterHandle } from '../../core/handle.js'
-import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
+import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
+import { lossReasonOf } from '../common/pipelining.js'
 import { codeOf } from '../common/session.js'
 import type { EventContent } from './messages.js'
 import { evtStateOf } from './replica.js'
@@ -19,12 +20,6 @@ interface QueuedEvent {
   readonly channel: number
   readonly number: number
   readonly content: EventContent
-}
-
-export function lossReasonOf(error: unknown): string {
-  const rc = codeOf(error)
-  if (rc === SA_AIS_ERR_TIMEOUT) return 'no majority has confirmed them'
-  return rc === SA_AIS_ERR_TRY_AGAIN ? 'the service is unavailable' : (error as Error).message
 }
 
 export class EventPipeline {

@@ -3,7 +3,7 @@
 // has ended, it confirms them again and repeats the changes. In: changes and releases. Out: the same, in their order.
 
 import { Fifo } from '../../../base/fifo.js'
-import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
+import { SA_AIS_ERR_LIBRARY, SA_AIS_ERR_TRY_AGAIN, type SaAisErrorT } from '../common/ais.js'
 import { SaError } from '../common/session.js'
 import type { LockLedger } from './ledger.js'
 
@@ -19,11 +19,17 @@ export interface GuardedChange<Answer> {
   readonly losses: number
   /** Undefined below feature level 5. The locks are then confirmed before each change. */
   readEpoch(): Promise<number | undefined>
-  /** Resolves with undefined if the epoch has ended. */
+  /** Resolves with undefined if the change must be repeated, as when the epoch has ended. */
   send(epoch: number | undefined): Promise<Answer | undefined>
 }
 
+/** A change whose caller has already got OK. */
+export interface DeferredChange extends GuardedChange<unknown> {
+  failed(error: unknown): void
+}
+
 interface WaitingChange {
+  readonly isDeferred?: true
   readonly number: number
   readonly change: GuardedChange<unknown>
   readonly resolve: (answer: unknown) => void
@@ -38,6 +44,12 @@ export class ChangeGuard {
   readonly holders = new Set<GuardedLocks>()
   /** Counts the changes that have failed, and may still take effect. */
   failures = 0
+  /** The sessions whose deferred changes have failed, until their finalization reports that. */
+  readonly failedSessions = new Set<object>()
+  /** The deferred changes that have no result yet. */
+  deferredCount = 0
+  /** The last step, if it is a deferred change that is neither confirmed nor sent. More may be merged into it. */
+  extensible: DeferredChange | undefined
   readonly #ledger: LockLedger
   readonly #steps = new Fifo<WaitingChange | Barrier>()
   /** The changes whose epoch had ended, latest first. They precede `#steps`. */
@@ -48,6 +60,8 @@ export class ChangeGuard {
   #lastNumber = 0
   /** The changes up to this number were made before the last confirmation. */
   #confirmedUpTo = 0
+  /** The changes up to this number were waiting when a deferred one failed. */
+  #droppedUpTo = 0
 
   constructor(ledger: LockLedger) {
     this.#ledger = ledger
@@ -62,10 +76,20 @@ export class ChangeGuard {
     return this.isIdle ? call() : new Promise(resolve => this.barrier(async () => resolve(call())))
   }
 
+  /** The error for a new change; see `LockLedger.refusalOf`. */
+  refusalOf(losses: number): SaAisErrorT | undefined {
+    return this.failedSessions.size > 0 ? SA_AIS_ERR_LIBRARY : this.#ledger.refusalOf(losses)
+  }
+
+  #refusalFor({ number, change }: WaitingChange): SaAisErrorT | undefined {
+    return number <= this.#droppedUpTo ? SA_AIS_ERR_LIBRARY : this.#ledger.refusalOf(change.losses)
+  }
+
   change<Answer>(change: GuardedChange<Answer>): Promise<Answer> {
-    const refusal = this.#ledger.refusalOf(change.losses)
+    const refusal = this.refusalOf(change.losses)
     if (refusal !== undefined) return Promise.reject(new SaError(refusal))
     if (this.holders.size === 0 && this.isIdle) return change.send(undefined) as Promise<Answer>
+    this.extensible = undefined
     const answer = new Promise((resolve, reject) => {
       this.#steps.push({ number: ++this.#lastNumber, change, resolve, reject })
     })
@@ -73,8 +97,32 @@ export class ChangeGuard {
     return answer as Promise<Answer>
   }
 
+  /** Queues a change that `refusalOf` allows. No later step starts before it has a result. */
+  defer(change: DeferredChange): void {
+    const resolve = (): void => {
+      this.deferredCount--
+    }
+    const reject = (error: unknown): void => {
+      this.deferredCount--
+      // rule: failed-write-drops-later-changes
+      this.#droppedUpTo = this.#lastNumber
+      this.extensible = undefined
+      change.failed(error)
+    }
+    this.deferredCount++
+    this.extensible = change
+    this.#steps.push({ isDeferred: true, number: ++this.#lastNumber, change, resolve, reject })
+    this.#advance()
+  }
+
+  /** Resolves when the deferred changes so far have a result. Undefined if there are none. */
+  flush(): Promise<void> | undefined {
+    return this.deferredCount === 0 ? undefined : this.inOrder(() => Promise.resolve())
+  }
+
   /** Runs `step` when all earlier changes have a result. Later ones wait until it resolves. */
   barrier(step: Barrier): void {
+    this.extensible = undefined
     this.#steps.push(step)
     this.#advance()
   }
@@ -95,15 +143,19 @@ export class ChangeGuard {
         this.#dropNext()
         this.#runAlone(step)
       } else if (this.#isDecided(step)) {
+        // An earlier change may still have to be repeated.
+        if (step.isDeferred && this.#inFlight > 0) return
         this.#dropNext()
-        this.#send(step)
+        if (step.change === this.extensible) this.extensible = undefined
+        if (step.isDeferred) this.#runAlone(this.#send.bind(this, step))
+        else this.#send(step)
       } else if (this.#inFlight > 0) return
       else this.#runAlone(this.#confirm.bind(this, step.change))
     }
   }
 
-  #isDecided({ number, change }: WaitingChange): boolean {
-    if (number <= this.#confirmedUpTo || this.#ledger.refusalOf(change.losses) !== undefined) return true
+  #isDecided(step: WaitingChange): boolean {
+    if (step.number <= this.#confirmedUpTo || this.#refusalFor(step) !== undefined) return true
     for (const locks of this.holders) if (this.#epoch === undefined || !locks.isConfirmedIn(this.#epoch)) return false
     return true
   }
@@ -120,6 +172,7 @@ export class ChangeGuard {
     try {
       const epoch = await change.readEpoch()
       const upTo = this.#lastNumber
+      this.extensible = undefined
       // rule: confirm-locks-in-epoch
       await Promise.all([...this.holders].map(locks => locks.confirm(epoch)))
       this.#epoch = epoch
@@ -129,13 +182,13 @@ export class ChangeGuard {
       const rc = error instanceof SaError ? error.rc : SA_AIS_ERR_TRY_AGAIN
       for (let step = this.#next; typeof step === 'object'; step = this.#next) {
         this.#dropNext()
-        step.reject(new SaError(this.#ledger.refusalOf(step.change.losses) ?? rc))
+        step.reject(new SaError(this.#refusalFor(step) ?? rc))
       }
     }
   }
 
   async #send(step: WaitingChange): Promise<void> {
-    const refusal = this.#ledger.refusalOf(step.change.losses)
+    const refusal = this.#refusalFor(step)
     // rule: lost-lock-ends-changes
     if (refusal !== undefined) return step.reject(new SaError(refusal))
     this.#inFlight++

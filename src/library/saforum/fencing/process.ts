@@ -58,6 +58,7 @@ export function callingProcess(): SaProcess {
   if (process.clients.has(client)) return process
   processes.set(key, process)
   process.clients.add(client)
+  client.flushWrites = () => process.guard.flush()
   client.exited.addEventListener('abort', () => {
     process.clients.delete(client)
     if (process.clients.size === 0) processes.delete(key)

@@ -1,4 +1,4 @@
-// The server's end of the SA Forum calls that have no function (spec: sa-calls 6 to 10). Most combine the plain calls:
+// The server's end of the SA Forum calls that have no function (spec: sa-calls 6 to 11). Most combine the plain calls:
 // with a round trip for each callback, a subscriber would fall behind a publisher and lose events.
 
 import { type CallMessage, decodeCallMessage } from '../../call-protocol/messages.js'
@@ -142,6 +142,10 @@ export const SA_BULK_CALLS: CallTable = {
       return {}
     }),
   ),
+  'sa.allowPipelinedWrites': handlerOf({}, async connection => {
+    connection.allowsPipelinedWrites = true
+    return { rc: SA_AIS_OK }
+  }),
   'sa.confirm': receiptHandlerOf(true),
   'sa.requeue': receiptHandlerOf(false),
   'sa.reopen': handlerOf({ ckptHandle: HANDLE, checkpointId: SIZE, checkpointOpenFlags: U32 }, (connection, args) =>

@@ -4,7 +4,7 @@
 
 import { LEASE_MARGIN_MS } from '../../coordination/common/lease.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
-import { SA_AIS_ERR_NOT_EXIST, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
+import { SA_AIS_ERR_FAILED_OPERATION, SA_AIS_ERR_NOT_EXIST, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError, type SaSession } from '../common/session.js'
 import { warn } from '../common/warnings.js'
 import type { GuardedLocks } from '../fencing/guard.js'
@@ -116,7 +116,10 @@ export class HeldLocks implements GuardedLocks {
       const start = async (): Promise<void> => {
         // After a pause, the process may be releasing a lock that it has already lost.
         if (!state.lease.hasTimeLeft) await this.#catchUp(locks())
-        resolve(this.#releaseNow(locks(), submit))
+        const released = this.#releaseNow(locks(), submit)
+        // The next holder may miss acknowledged writes. LIBRARY would say that the lock handle is broken.
+        const report = (): Promise<void> => Promise.reject(new SaError(SA_AIS_ERR_FAILED_OPERATION))
+        resolve(guard.failedSessions.size > 0 ? released.then(report) : released)
         started()
       }
       if (state.client === undefined) guard.barrier(start)

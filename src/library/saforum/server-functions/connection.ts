@@ -45,6 +45,8 @@ const SEND_WINDOW = 256
 const SENDS = /^saMsgMessage(Send|Reply)Async$/
 /** How long the reply to an asynchronous call waits for the commit. */
 const COMMIT_MS = 250
+/** How long pipelined writes may keep the locks and the active replicas of a process that has exited. */
+const EXIT_FLUSH_MS = 1000
 /** The calls that create handles, timers, subscriptions, patterns or receipts. Each dispatched event has a handle. */
 const ALLOCATES =
   /Initialize$|Open|reopen$|AttributesSet$|MessageGet$|Allocate$|EventSubscribe$|TimerStart$|^saEvtDispatch$/
@@ -101,6 +103,8 @@ async function eventDataOf(eventHandle: bigint, size: number | undefined): Promi
 
 export class SaConnection {
   readonly client: SaClient
+  /** The client reports a loss of pipelined writes even if the server has exited. */
+  allowsPipelinedWrites = false
   readonly #session: CallSession
   /** The name of the finalizing function of each open session. */
   readonly #sessions = new Map<bigint, string>()
@@ -239,6 +243,13 @@ export class SaConnection {
   }
 
   close(): void {
+    const flushing = this.client.flushWrites?.()
+    const exit = (): void => this.#exit()
+    if (flushing === undefined) exit()
+    else within(EXIT_FLUSH_MS, flushing).then(exit, exit)
+  }
+
+  #exit(): void {
     // The exit comes first: finalizing would release orphan locks.
     this.client.exit()
     for (const [handle, name] of this.#sessions) this.finalize(name, handle)

@@ -3,9 +3,10 @@
 
 import { SA_AIS_ERR_BAD_HANDLE, SA_AIS_ERR_LIBRARY, SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
 import { isRefusedBesideOpenais } from '../common/openais.js'
+import { lossReasonOf } from '../common/pipelining.js'
 import { findSaSession, SaError } from '../common/session.js'
 import { EVT_RESERVED_IDS_MAX, type EventContent, LAST_RESERVED_ID } from '../evt/messages.js'
-import { EventPipeline, lossReasonOf } from '../evt/pipeline.js'
+import { EventPipeline } from '../evt/pipeline.js'
 import { EVT_CHANNELS, EVT_EVENTS, type EvtChannel, EvtSession } from '../evt/session.js'
 import { SA_EVT_EVENTID_LOST, SA_EVT_EVENTID_NONE } from '../evt/types.js'
 import type { SaConnection, SaReply } from './connection.js'

@@ -97,7 +97,7 @@ export class SaStreams implements PostReceiver {
   }
 
   async settled(): Promise<void> {
-    await Promise.all([this.#lastPost, this.events?.pipeline.flush()])
+    await Promise.all([this.#lastPost, this.events?.pipeline.flush(), this.#connection.client.flushWrites?.()])
   }
 
   pushAll(): void {

@@ -4,9 +4,12 @@
 import { COMPONENT_VARIABLE } from '../../availability/agent/guard/guard-messages.js'
 import { AGENT_VARIABLE } from '../../availability/agent/registration/component-frames.js'
 import type { CallHandler, CallTable, RunningCall } from '../../call-protocol/session.js'
+import { WRITE_PIPELINING_KEY } from '../ckpt/pipeline.js'
+import { CheckpointSession } from '../ckpt/session.js'
+import { readPipelining } from '../common/pipelining.js'
 import { findSaSession } from '../common/session.js'
 import { warn } from '../common/warnings.js'
-import { PIPELINING_KEY, readPipelining } from '../evt/limits.js'
+import { PIPELINING_KEY } from '../evt/limits.js'
 import { EvtSession } from '../evt/session.js'
 import { SaConnection, type SaReply } from './connection.js'
 import { SA_INTERFACES, type SaInterface, saLifecycleOf } from './functions.js'
@@ -33,9 +36,10 @@ function handlerOf(
   }
 }
 
-async function mayPipeline(connection: SaConnection): Promise<boolean> {
-  if (!(await readPipelining(connection.client.cluster))) return false
-  if (!connection.streams.acceptsPosts) warn(`${PIPELINING_KEY} has no effect, because the server has no native code`)
+/** A stopping server waits only for the connections that accept posts. */
+async function mayPipeline(connection: SaConnection, key: string): Promise<boolean> {
+  if (!(await readPipelining(connection.client.cluster, key))) return false
+  if (!connection.streams.acceptsPosts) warn(`${key} has no effect, because the server has no native code`)
   return connection.streams.acceptsPosts
 }
 
@@ -52,10 +56,14 @@ function initializerOf(prefix: string, { callbacks }: SaInterface): CallHandler 
     if (isAmf) await session.authorize('amf')
     if (isAmf) Object.assign(connection.client.environment, option)
     const reply = await connection.initialize(prefix, names as string[], version)
-    const created = findSaSession(reply.evtHandle as bigint)
+    const created = findSaSession((reply.evtHandle ?? reply.ckptHandle) as bigint)
+    if (created instanceof CheckpointSession && connection.allowsPipelinedWrites) {
+      created.isPipelined = await mayPipeline(connection, WRITE_PIPELINING_KEY)
+      reply.pipelinesWrites = created.isPipelined
+    }
     if (created instanceof EvtSession && option === true) {
       created.bursts.absorbsBursts = true
-      created.isPipelined = await mayPipeline(connection)
+      created.isPipelined = await mayPipeline(connection, PIPELINING_KEY)
       if (created.isPipelined) reply.isPipelined = true
     }
     // Node.js clients, which do not set `absorbBursts`, pass the whole result on to their caller.
