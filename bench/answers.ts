@@ -72,8 +72,16 @@ export const ANSWERS: readonly Answer[] = [
     peer: 'etcd',
     theirs: ['etcd', '100 B, one at a time, ms'],
   },
-  overTls('One durable write over TLS, after a warm-up', 'one write, ms', 'ms'),
-  overTls('The same from 64 clients', '64 clients, writes/s', 'a second'),
+  {
+    title: 'An isolated durable write over TLS',
+    place: 'everyday',
+    section: 'an-everyday-load',
+    unit: 'ms',
+    ours: ['isolated write', 'corosync-ts'],
+    peer: 'etcd',
+    theirs: ['isolated write', 'etcd'],
+  },
+  overTls('Durable writes over TLS from 64 clients, after a warm-up', '64 clients, writes/s', 'a second'),
 ]
 
 /** An answer whose cells the page lacks is left out. */
