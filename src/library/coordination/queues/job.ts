@@ -4,6 +4,7 @@
 
 import { abortableWait } from '../../core/abortable.js'
 import { type CallOptions, signalIn, trailingSignal } from '../../core/validation/call-options.js'
+import { reportIgnored } from '../../core/validation/ignored-input.js'
 import { Holder } from './holder.js'
 import { type FailOptions, failureOf, postponementOf } from './options.js'
 import { attemptsOf, type DeliveryEnd, deliveryEnd, PUT_BACK } from './records.js'
@@ -48,6 +49,13 @@ export class Job<Value> extends Holder {
   done(options?: CallOptions): Promise<void>
   done(): Promise<void>
   async done(options?: CallOptions): Promise<void> {
+    if (options instanceof Error)
+      reportIgnored(
+        'COROSYNC_UNKNOWN_OPTION',
+        'job.done',
+        this.#jobs.context,
+        () => 'job.done takes no error. Use fail.',
+      )
     const signal = signalIn(options, 'job.done', this.#jobs.context)
     await this.afterCalls(signal, () => this.#jobs.acknowledge(this.#claim, signal))
   }

@@ -13,6 +13,7 @@ import type { Claim, ClaimRequest } from '../lifecycle/claim.js'
 import { ExpiringClaims } from '../lifecycle/expiring-claims.js'
 import type { HolderName } from '../lifecycle/mark-writes.js'
 import type { MapService } from '../maps/service.js'
+import { HandlerStarts } from './handler-starts.js'
 import { checkedPutOptions, jobErrorText, type PutOptions, type TakeOptions } from './options.js'
 import { type DeliveryEnd, deliveryEnd, UNSEEN } from './records.js'
 import type { OwnJobTicket, QueueAccess, QueueCalls } from './store.js'
@@ -53,8 +54,7 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
   readonly #acknowledged = new WeakSet<JobClaim>()
   /** The application's last call of `fail`, `putBack` or `postpone` for each job. */
   readonly handBacks = new WeakMap<JobClaim, Promise<void>>()
-  /** Counts the handlers of all workers that have blocked the event loop. */
-  blockingHandlers = 0
+  readonly handlerStarts = new HandlerStarts()
   readonly #postponed = new WeakSet<JobClaim>()
   readonly #setAside: JobClaim[] = []
   #setAsideTimer: Timer | undefined

@@ -5,7 +5,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import { escapeControls } from '../../../base/printable.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
-import { afterLongDelay, LOOP_STALL_MS, type Timer } from '../../core/timers.js'
+import { afterLongDelay, type Timer } from '../../core/timers.js'
 import { checkAmount, checkBoolean, checkFunction, checkWhole, wrongArgument } from '../../core/validation/arguments.js'
 import { checkOptions } from '../../core/validation/options.js'
 import type { ValueFormat } from '../../core/validation/values.js'
@@ -172,25 +172,29 @@ export class QueueWorker {
     const { signal } = request
     const { ttlMs } = this.#options
     const options: TakeOptions = ttlMs ? { signal, ttlMs } : { signal }
-    let blocked = this.#jobs.blockingHandlers
     this.#requests.add(request)
     try {
       const { claim, value } = await this.#jobs.take(this.#queue, options, (claim, bytes) => ({
         claim,
         value: this.#format.decode(bytes),
       }))
-      // Jobs may arrive together, and the handler of an earlier one may have used up the lease.
-      while (blocked !== this.#jobs.blockingHandlers && this.#jobs.isHeld(claim)) {
-        blocked = this.#jobs.blockingHandlers
-        await unlessAborted(signal, Promise.all([this.#jobs.lease.renew(), ttlMs && this.#jobs.renew(claim)])).catch(
-          () => {},
-        )
+      const jobs = this.#jobs
+      const job = new Job(jobs, claim, value)
+      const renew = async (): Promise<unknown> =>
+        jobs.isHeld(claim) && unlessAborted(signal, Promise.all([jobs.lease.renew(), ttlMs && job.renew()]))
+      const start = (): void => {
+        if (this.#isStopping || !jobs.isHeld(claim)) jobs.end(claim, UNSEEN)
+        else this.#run(claim, job)
+        this.#requestEnded(request)
       }
-      if (this.#isStopping || !this.#jobs.isHeld(claim)) this.#jobs.end(claim, UNSEEN)
-      else this.#run(claim, new Job(this.#jobs, claim, value))
+      jobs.handlerStarts.add({ renew, start }, jobs.context.timers)
     } catch (error) {
       if (!this.#isStopping) this.#requestFailed(error)
+      this.#requestEnded(request)
     }
+  }
+
+  #requestEnded(request: AbortController): void {
     this.#requests.delete(request)
     this.#advance()
   }
@@ -210,9 +214,10 @@ export class QueueWorker {
   }
 
   async #run(claim: JobClaim, job: Job<unknown>): Promise<void> {
+    const handler = this.#handler
     this.#running.add(claim)
     try {
-      await this.#callHandler(job)
+      await handler(job)
       if (claim.state === 'held' && this.#jobs.handBacks.has(claim)) await this.#jobs.handBacks.get(claim)
       // The handler may have finished the attempt itself.
       if (claim.state === 'held') await job.done()
@@ -223,17 +228,6 @@ export class QueueWorker {
     }
     this.#running.delete(claim)
     this.#advance()
-  }
-
-  #callHandler(job: Job<unknown>): unknown {
-    const { timers } = this.#jobs.context
-    const handler = this.#handler
-    const start = timers.now()
-    try {
-      return handler(job)
-    } finally {
-      if (timers.now() - start > LOOP_STALL_MS) this.#jobs.blockingHandlers++
-    }
   }
 
   /** Feature level 1 has no `fail`, and so no backoff. */

@@ -19,7 +19,7 @@ export interface GuardedChange<Answer> {
   readonly losses: number
   /** Undefined below feature level 5. The locks are then confirmed before each change. */
   readEpoch(): Promise<number | undefined>
-  /** Resolves with undefined if the change must be repeated, as when the epoch has ended. */
+  /** Resolves with undefined if the change must be repeated, as after a change of epoch. */
   send(epoch: number | undefined): Promise<Answer | undefined>
 }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { HandlerStarts } from '../../../../../src/library/coordination/queues/handler-starts.js'
 import { QueueWorker } from '../../../../../src/library/coordination/queues/worker.js'
 
 const LEASE_MS = 20_000
@@ -13,7 +14,7 @@ async function runBlocking(blockMs: number) {
   let left = 3
   const jobs = {
     context: { departure: {}, timers: { now: () => now } },
-    blockingHandlers: 0,
+    handlerStarts: new HandlerStarts(),
     take: () => new Promise(resolve => left-- > 0 && resolve({ claim: { ticket: { job: {} } } })),
     isHeld: () => now < renewedAt + LEASE_MS,
     end: (_: unknown, { outcome }: { outcome: string }) => events.push(outcome),
@@ -38,4 +39,14 @@ async function runBlocking(blockMs: number) {
 it('a worker renews the lease between blocking handlers, and starts none for a lost job', async () => {
   assert.deepEqual(await runBlocking(15_000), ['held', 'held', 'held'])
   assert.deepEqual(await runBlocking(25_000), ['lost', 'unseen', 'unseen'])
+})
+
+it('no job overtakes one that waits behind a blocking handler', async () => {
+  const starts = new HandlerStarts()
+  const started: number[] = []
+  const timers = { now: () => 1000 * started.length } as never
+  for (const id of [1, 2, 3, 4])
+    starts.add({ renew: async () => id === 2 && nextTurn(), start: () => started.push(id) }, timers)
+  while (started.length < 4) await nextTurn()
+  assert.deepEqual(started, [1, 2, 3, 4])
 })
