@@ -187,6 +187,9 @@ class Worker:
         for job in self._running:
             self._interrupt_late(job)
         await asyncio.sleep(RELEASE)
+        if not all(release.done() for release in releases):
+            risk = "each uses an attempt unless a majority is reached before the close"
+            log.warning("A worker of the queue %r could not return its jobs yet: %s", self._args["queue"], risk)
         if not any(release.done() and release.exception() for release in releases):
             resolve(self._stopped)
 
@@ -283,7 +286,9 @@ def in_thread(work: Callable[[], object]) -> asyncio.Future:
     def run() -> None:
         try:
             if inspect.iscoroutine(result := work()):
-                asyncio.run(result)
+                result = asyncio.run(result)
+            if inspect.isgenerator(result) or inspect.isasyncgen(result):
+                raise TypeError("the function has returned a generator, which has not run")
         except BaseException as error:
             outcome.set_result(error)
         else:

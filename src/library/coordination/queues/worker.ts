@@ -51,6 +51,12 @@ export interface WorkerStopOptions {
   readonly postpone?: boolean
 }
 
+/** A generator runs nothing when it is called, so its job would count as done. */
+function checkNoGenerator(value: unknown): void {
+  if (Object.prototype.toString.call(value).includes('Generator'))
+    throw wrongArgument('handler', 'a function without yield', value)
+}
+
 export class QueueWorker {
   /** Resolves after `stop` or the `close` of the cluster. Rejects after an error from which it cannot recover. */
   readonly stopped: Promise<void>
@@ -81,9 +87,7 @@ export class QueueWorker {
   ) {
     const { context } = jobs
     checkFunction('handler', handler)
-    // Its call would return at once, and each job would count as done.
-    if (Object.prototype.toString.call(handler).includes('Generator'))
-      throw wrongArgument('handler', 'a function without yield', handler)
+    checkNoGenerator(handler)
     checkOptions(options, WORK_CHECKS, 'queue.work', context)
     if (context.departure.isClosed) throw new ClosedError('the cluster')
     this.#jobs = jobs
@@ -217,7 +221,7 @@ export class QueueWorker {
     const handler = this.#handler
     this.#running.add(claim)
     try {
-      await handler(job)
+      checkNoGenerator(await handler(job))
       if (claim.state === 'held' && this.#jobs.handBacks.has(claim)) await this.#jobs.handBacks.get(claim)
       // The handler may have finished the attempt itself.
       if (claim.state === 'held') await job.done()
