@@ -10,7 +10,6 @@ interface CurrentRing {
   readonly ring: RingId
   readonly members: readonly Processor[]
   readonly messages: ControlMessages
-  expects(processor: Processor): boolean
 }
 
 export class DuplicateIds {
@@ -34,16 +33,15 @@ export class DuplicateIds {
     if (nodeId !== undefined) this.#environment.event({ kind: 'duplicateNodeId', nodeId })
   }
 
-  /** A node that has crashed and moved is admitted once its old address has failed. */
+  /** A node that has crashed and moved is admitted once a ring has formed without its old address. */
   refuses(sender: Processor): boolean {
     const { wire, self, timers, event } = this.#environment
     const current = this.#current
     const nodeId = wire.nodeIdOf(sender)
     const owner = current.members.find(member => member !== sender && wire.nodeIdOf(member) === nodeId)
     if (owner === undefined || !this.#hadPeers) return false
-    if (owner !== self) return current.expects(owner)
     // Two nodes that have both had peers would otherwise reply to each other without a pause.
-    if (timers.now < this.#nextReplyAt) return true
+    if (owner !== self || timers.now < this.#nextReplyAt) return true
     this.#nextReplyAt = timers.now + timers.parameters.joinMs
     event({ kind: 'duplicateNodeId', nodeId })
     current.messages.sendMergeDetect(current.ring, nodeId)
