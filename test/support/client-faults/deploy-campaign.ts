@@ -2,6 +2,7 @@
 // while the servers restart in turn. Each job has one attempt, and must complete exactly once.
 
 import assert from 'node:assert/strict'
+import { hash } from 'node:crypto'
 import { WAIT_MS } from '../processes/eventually.js'
 import type { HostProcess } from '../testbed/testbed.js'
 import { CLIENT_HOST, ClientSite, lineOf, SERVERS } from './site.js'
@@ -60,15 +61,13 @@ await ClientSite.run(async site => {
     round = rounds
   })
   producer.signal('SIGTERM')
-  const { ids, dead } = JSON.parse(await lineOf(producer, 'result'))
+  const { count: jobs, digest, dead } = JSON.parse(await lineOf(producer, 'result'))
   await Promise.all([...current.values()].map(stop))
   const completed = idsOf('completed')
   const postponed = idsOf('started').length - completed.length
-  console.log(
-    `${ids.length} jobs: ${completed.length} completed, ${postponed} interruptions, ${dead.length} dead letters`,
-  )
+  console.log(`${jobs} jobs: ${completed.length} completed, ${postponed} interruptions, ${dead.length} dead letters`)
   process.stderr.write(all.map(({ stderr }) => stderr).join(''))
   assert.deepEqual(dead, [])
-  assert.deepEqual(completed.sort(), ids.sort())
+  assert.equal(hash('sha256', completed.sort().join()), digest, 'not every job was completed exactly once')
   assert.ok(postponed > 0, 'no deployment has interrupted a job')
 })

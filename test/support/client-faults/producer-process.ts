@@ -1,5 +1,6 @@
 // Keeps a queue supplied with jobs of one attempt. After SIGTERM, it waits until the queue is empty, and reports.
 
+import { hash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'corosync-ts/client'
 
@@ -22,5 +23,7 @@ for (;;) {
     ids.push(...(await Promise.all(DURATIONS_MS.map(ms => queue.put(ms, { maxAttempts: 1 })))))
   await sleep(PAUSE_MS)
 }
-console.log(`result ${JSON.stringify({ ids, dead: await queue.deadLetters() })}`)
+// The testbed keeps only the end of a long output.
+const digest = hash('sha256', ids.sort().join())
+console.log(`result ${JSON.stringify({ count: ids.length, digest, dead: await queue.deadLetters({ limit: 20 }) })}`)
 await client.close()
