@@ -48,6 +48,19 @@ export class DuplicateIds {
     return true
   }
 
+  /**
+   * True for a join of a ring that still waits for this node's old address. Adopting its list would make the next ring
+   * wait for that address again. A twin's own join is left to `joinCame`.
+   */
+  listsOldAddress({ systemFrom, procList }: Join): boolean {
+    return !this.#hadPeers && procList.some(processor => processor !== systemFrom && this.#isTwin(processor))
+  }
+
+  #isTwin(processor: Processor): boolean {
+    const { wire, self, nodeId } = this.#environment
+    return processor !== self && wire.nodeIdOf(processor) === nodeId
+  }
+
   /** The reply of `refuses` is addressed to its sender's own id. */
   mergeDetectCame({ systemFrom, targetNodeId }: MergeDetect, from: string): void {
     if (targetNodeId === this.#environment.nodeId) this.#yieldTo(systemFrom, from)
@@ -60,7 +73,6 @@ export class DuplicateIds {
   }
 
   #yieldTo(sender: Processor, by: string): void {
-    const { wire, self, nodeId, event } = this.#environment
-    if (!this.#hadPeers && sender !== self && wire.nodeIdOf(sender) === nodeId) event({ kind: 'nodeIdTaken', by })
+    if (!this.#hadPeers && this.#isTwin(sender)) this.#environment.event({ kind: 'nodeIdTaken', by })
   }
 }

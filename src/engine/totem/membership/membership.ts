@@ -331,6 +331,7 @@ export class Membership {
     if (this.#discardAfterPause()) return
     if (join.systemFrom === 0 || join.procList.length + join.failedList.length === 0) return
     this.#ringSeq.heard(join.ringSeq)
+    if (this.duplicates.listsOldAddress(join)) return
     this.readmission.joinCame(join)
     // A ring is readmitted as a whole: the member that is invited may wait for this node to respond (see absent.ts).
     // rule: readmit-whole-ring

@@ -1,0 +1,20 @@
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { createJoin } from '../../../../../src/base/wire/generation.js'
+import { DuplicateIds } from '../../../../../src/engine/totem/membership/duplicate-ids.js'
+
+/** The last digit of a processor is its node id, so 2 and 12 are the same node at two addresses. */
+function nodeIn(self: number, members: readonly number[]) {
+  const nodeIdOf = (processor: number) => processor % 10
+  const environment = { self, nodeId: nodeIdOf(self), wire: { nodeIdOf } }
+  const ids = new DuplicateIds(environment as never, { members } as never)
+  ids.ringInstalled()
+  return ids
+}
+
+it('a node that has moved stays out of the round that removes its old address', () => {
+  const lists = (...procList: number[]) =>
+    nodeIn(12, [12]).listsOldAddress({ ...createJoin(), systemFrom: 1, procList })
+  assert.deepEqual([nodeIn(1, [1, 2, 3]).refuses(12), lists(1, 2, 3)], [true, true])
+  assert.deepEqual([nodeIn(1, [1, 3]).refuses(12), lists(1, 3, 12)], [false, false])
+})
