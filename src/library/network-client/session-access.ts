@@ -4,7 +4,8 @@
 import { CsError } from '../../base/cs-errors.js'
 import type { CallClient } from '../call-protocol/client.js'
 import type { HeldLease, LeaseHolder } from '../coordination/common/lease.js'
-import { GRANTS_PAUSED, sessionSupports } from '../coordination/common/session-protocol.js'
+import { sessionSupports } from '../coordination/common/session-level.js'
+import { GRANTS_PAUSED } from '../coordination/common/session-protocol.js'
 import type {
   OwnershipPeriod,
   StateListener,

@@ -4,9 +4,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, OwnershipLostError, ReplicaFilesError, WriteSkippedError } from '../../core/errors.js'
 import { checkWhole } from '../../core/validation/arguments.js'
 import { checkName } from '../../core/validation/values.js'
-import { hasRule, V0_2_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { TicketChanges } from './call-protocol.js'
-import type { StoreRule } from './store-access.js'
 
 export const SESSION_LEASE_MIN_MS = 1000
 /** The longest time that a heartbeat with `mayWait` waits for its batch. */
@@ -64,9 +62,4 @@ export function heartbeatLeadMs(dueTimeOfDay: number): number {
 export function checkLabel(name: string, value: unknown): void {
   checkName(name, value)
   checkWhole(`the length of ${name}`, (value as string).length, 0, LABEL_LENGTH_MAX)
-}
-
-/** `reported` is the level in the last heartbeat; servers of 0.2.0 omit it. */
-export function sessionSupports(reported: number | undefined, rule: StoreRule): boolean {
-  return hasRule(reported ?? V0_2_LEVEL, rule)
 }
