@@ -285,8 +285,10 @@ describe('message queues of the SA Forum', () => {
     await a.open('of the dead')
     cpg.crash(cpg.nodes.get(1)!)
     cpg.reconfigure([[2, 3]])
-    await quiesce(cpg)
-    assert.equal(await b.reopen('of the dead'), OK)
+    // The eviction of the dead node runs on real timers, for which `quiesce` does not wait.
+    let rc = await b.reopen('of the dead')
+    while (rc === ais.SA_AIS_ERR_BUSY) rc = await run(pause(5)).then(() => b.reopen('of the dead'))
+    assert.equal(rc, OK)
     const { cluster } = fakeCluster(cpg, 1)
     cpg.reconfigure([[1, 2, 3]])
     const young = await on(cluster)
