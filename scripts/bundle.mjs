@@ -28,7 +28,7 @@ const SPLIT_BUNDLE = {
 }
 
 /** It has no file in bin/, which the archive of the client lacks. */
-const LEASE_THREAD = { in: 'src/library/network-client/lease-thread-program.js', out: 'lease-thread' }
+const LEASE_THREAD = { in: 'src/library/network-client/lease-thread-program.js', out: 'lease-thread-program' }
 
 /** Runs before any chunk. Node.js 21 to 22.2 lack a function that 20.19 has. */
 const VERSION_CHECK =

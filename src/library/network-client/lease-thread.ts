@@ -8,7 +8,7 @@ import { ClusterError } from '../core/errors.js'
 import type { RenewalOrder } from './shared-leases.js'
 
 /** scripts/bundle.mjs builds it from lease-thread-program.ts. */
-const PROGRAM = 'dist/exports/lease-thread.cjs'
+const PROGRAM = 'dist/exports/lease-thread-program.cjs'
 
 export interface LeaseThread {
   postMessage(order: RenewalOrder): void
