@@ -88,6 +88,8 @@ export class LibqbConnection extends Connection {
   protected closeSockets(): void {
     this.#leaveLoop()
     closeFd(this.#fd)
+    // libqb checks the level before the socket, so its client would get TRY_AGAIN for ever.
+    if (this.isStopping) this.#endpoint.setLevel(0)
   }
 
   protected watchRequests(wanted: boolean): void {
