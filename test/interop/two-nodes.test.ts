@@ -123,7 +123,9 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
       assert.equal(await site.read(winner), `${winner}`)
       site.cluster.heal()
       await site.cluster.settled()
-      assert.equal(await site.read(winner), 'written')
+      const text = await site.read(winner)
+      const logs = [1, 2].map(node => `node ${node}:\n${site.log(node)}${site.cluster.log(node).slice(-2000)}`)
+      assert.equal(text, 'written', [`node ${winner} has read '${text}'`, ...logs].join('\n'))
     })
   })
 
