@@ -30,7 +30,8 @@ describe('the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
   let shells: PageShell[]
   let first: PageShell
   let spare: PageShell
-  const [init, start, use, loop] = codeBySection('how-to/clients.md', 'sh').get('Three nodes')!
+  const [init, start, use] = codeBySection('how-to/clients.md', 'sh').get('Three nodes')!
+  const [loop] = codeBySection('how-to/deploy.md', 'sh').get('In a shell')!
 
   const onAll = (script: string) => Promise.all(shells.map(shell => shell.run(script)))
   const save = (text: string) => `cat > /etc/corosync/corosync.conf <<'END'\n${text}\nEND`
