@@ -2,6 +2,7 @@
 // (docs/reference/coordination.md). In: options. Out: a list as text or JSON; an exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
+import { withDiskPool } from '../base/sys/disk-pool.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import { ArgumentError } from '../library/core/validation/arguments.js'
 import { isMisspelling } from '../library/core/validation/nearest-option.js'
@@ -239,12 +240,14 @@ async function runServer(args: readonly string[], terminal: Terminal): Promise<v
   if (options === 'help') return terminal.out(USAGE)
   const { ServerLog } = await import('./services/server-log.js')
   const log = new ServerLog(line => terminal.err(line), process.env.COROSYNC_LOGGED_BY_DAEMON === undefined)
-  const cluster = await connect({ log: log.record, handOverMs: options.handOverMs ?? HAND_OVER_MS })
-  try {
-    await serve(cluster, options, terminal, log)
-  } finally {
-    await cluster.close()
-  }
+  await withDiskPool(async () => {
+    const cluster = await connect({ log: log.record, handOverMs: options.handOverMs ?? HAND_OVER_MS })
+    try {
+      await serve(cluster, options, terminal, log)
+    } finally {
+      await cluster.close()
+    }
+  })
 }
 
 async function forceRecovery(target: Target | undefined, terminal: Terminal): Promise<void> {

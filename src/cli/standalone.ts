@@ -3,6 +3,7 @@
 
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
+import { withDiskPool } from '../base/sys/disk-pool.js'
 import { deferSlowCompiler, optimiseSooner } from '../base/sys/jit.js'
 import { tuneForMemory } from '../base/sys/memory-tuning.js'
 import type { Cluster } from '../library/cluster/cluster.js'
@@ -39,17 +40,21 @@ export async function standaloneNode(args: readonly string[], terminal: Terminal
       terminal.out(NODE_USAGE)
       return 0
     }
-    const lock = await lockStateDirectory(options)
-    try {
-      if (options.backupFile === undefined) await runUntilStopped(options, terminal)
-      else terminal.out(await restoreStandalone(options.backupFile, options))
-    } finally {
-      await lock.release()
-    }
+    await withDiskPool(() => runLocked(options, terminal))
     return 0
   } catch (error) {
     terminal.err(`${NODE_PROGRAM}: ${failureText(error as Error)}`)
     return 1
+  }
+}
+
+async function runLocked(options: StandaloneOptions, terminal: Terminal): Promise<void> {
+  const lock = await lockStateDirectory(options)
+  try {
+    if (options.backupFile === undefined) await runUntilStopped(options, terminal)
+    else terminal.out(await restoreStandalone(options.backupFile, options))
+  } finally {
+    await lock.release()
   }
 }
 

@@ -7,6 +7,7 @@
 import { performance } from 'node:perf_hooks'
 import { clearInterval, setImmediate, setInterval } from 'node:timers'
 import { isMainThread, Worker } from 'node:worker_threads'
+import { DISK_THREADS_MAX, type DiskCall, type DiskRunner, mayTakeThread, type PendingCall } from './disk-calls.js'
 import { isNodeJs } from './runtime.js'
 import { openWakeUpPipe, type WakeUpPipe } from './wake-up-pipe.js'
 
@@ -14,11 +15,6 @@ import { openWakeUpPipe, type WakeUpPipe } from './wake-up-pipe.js'
 export const DISK_CALL_BYTES = 2 << 20
 /** A call that queues on a busy thread carries a copy of its bytes, up to this many. */
 const QUEUED_BYTES_MAX = 64 << 10
-/** A hung volume blocks at most this many threads, and leaves the rest to other volumes. */
-const THREADS_PER_VOLUME = 4
-/** In addition: one for a log, and one for its election. */
-const URGENT_THREADS_PER_VOLUME = 2
-const THREADS_MAX = 12
 /** A thread is added when this many samples in a row have found calls waiting for blocked threads. */
 const BLOCKED_SAMPLES = 5
 const SAMPLE_MS = 20
@@ -67,30 +63,6 @@ for (let reply = []; ; ) {
   Atomics.store(words, ${IS_IN_CALL}, 0)
 }`
 
-export interface DiskLane {
-  readonly volume: string
-  /** Leases depend on the call, so on a slow disk it does not wait for the other calls of its volume. */
-  readonly isUrgent?: boolean | undefined
-}
-
-export interface DiskCall extends DiskLane {
-  /** A function of node:fs without `Sync`, and its arguments. `read` and `write` take descriptor, length and offset. */
-  readonly request: readonly [string, ...unknown[]]
-  /** The source of a write, or the target of a read. */
-  readonly bytes?: Uint8Array | undefined
-  /** The call may take long on a healthy disk, so it leaves the first thread to the logs. */
-  readonly isBulk?: boolean
-  /** The descriptor on which the call acts. */
-  readonly fd?: number
-}
-
-interface PendingCall {
-  readonly call: DiskCall
-  readonly resolve: (result: unknown) => void
-  readonly reject: (error: Error) => void
-  isAbandoned: boolean
-}
-
 interface DiskThread {
   readonly worker: Worker
   readonly bytes: Uint8Array
@@ -107,15 +79,17 @@ interface DiskThread {
 /** The call was not made, because no thread can be started. */
 export class NoDiskThreadError extends Error {}
 
-class DiskThreads {
+class DiskThreads implements DiskRunner {
   /**
    * False where the caller must use the thread pool of Node.js. Other runtimes may not share descriptors between
    * threads, and a worker would bypass the permission model.
    */
   isEnabled = isNodeJs() && process.permission === undefined
+  /** Makes all calls in place of the workers. It is set before the first call. */
+  substitute: DiskRunner | undefined
   #threads: readonly DiskThread[] = []
   #waiting: PendingCall[] = []
-  #limit = THREADS_MAX
+  #limit = DISK_THREADS_MAX
   #sampler: NodeJS.Timeout | undefined
   #blockedSamples = 0
   /** The time of the first reply in this turn of the event loop. */
@@ -127,23 +101,23 @@ class DiskThreads {
   readonly #owners = isMainThread ? undefined : new Map<unknown, DiskThread>()
 
   run(call: DiskCall): Promise<unknown> {
+    if (this.substitute !== undefined) return this.substitute.run(call)
     return new Promise((resolve, reject) => {
       this.#waiting.push({ call, resolve, reject, isAbandoned: false })
       this.#dispatch()
     })
   }
 
-  /** The pending calls of this volume no longer keep the process alive. */
   abandon(volume: string): void {
+    this.substitute?.abandon(volume)
     for (const pending of [...this.#waiting, ...this.#threads.flatMap(({ calls }) => calls)]) {
       if (pending.call.volume === volume) pending.isAbandoned = true
     }
     this.#dispatch()
   }
 
-  /** True while a thread is inside an abandoned call. */
   get isStuck(): boolean {
-    return this.#threads.some(thread => thread.calls[0]?.isAbandoned && isBlocked(thread))
+    return this.substitute?.isStuck ?? this.#threads.some(thread => thread.calls[0]?.isAbandoned && isBlocked(thread))
   }
 
   #dispatch(): void {
@@ -193,11 +167,9 @@ class DiskThreads {
     return !isBulk || thread !== this.#threads[0] || this.#threads.length === 1
   }
 
-  #mayTakeThread({ volume, isBulk, isUrgent }: DiskCall): boolean {
-    const busy = this.#threads.filter(
-      ({ calls: [first] }) => first?.call.volume === volume && !first.call.isUrgent === !isUrgent,
-    )
-    return busy.length < (isUrgent ? URGENT_THREADS_PER_VOLUME : THREADS_PER_VOLUME) - (isBulk ? 1 : 0)
+  #mayTakeThread(call: DiskCall): boolean {
+    const running = this.#threads.map(({ calls }) => calls[0])
+    return mayTakeThread(call, running)
   }
 
   #sample(): void {
@@ -258,7 +230,7 @@ class DiskThreads {
     const isIdle = thread.isReady && !thread.wasUsed && thread.calls.length === 0
     thread.wasUsed = false
     // A shortage of descriptors or memory that prevented a start may be over.
-    this.#limit = THREADS_MAX
+    this.#limit = DISK_THREADS_MAX
     if (!isIdle || thread === this.#threads[0] || this.#owners !== undefined) return
     this.#threads = this.#threads.filter(other => other !== thread)
     thread.worker.terminate()

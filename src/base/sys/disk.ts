@@ -1,10 +1,11 @@
 // The file system for stored state and backups. Its calls and errors are those of node:fs/promises, but it runs on
-// threads of its own (disk-threads.ts). It uses the thread pool of Node.js only where no worker can be started.
+// threads of its own (disk-threads.ts, disk-pool.ts). It shares the thread pool of Node.js only if it has neither.
 
 import { constants, type MakeDirectoryOptions, promises, type RmOptions, type Stats, type StatsFs } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isMainThread } from 'node:worker_threads'
-import { DISK_CALL_BYTES, type DiskLane, diskThreads, NoDiskThreadError } from './disk-threads.js'
+import type { DiskLane } from './disk-calls.js'
+import { DISK_CALL_BYTES, diskThreads, NoDiskThreadError } from './disk-threads.js'
 import { native } from './native.js'
 
 /** A file counts as large once this much of it has been read, or written without O_DSYNC. */

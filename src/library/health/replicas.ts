@@ -42,7 +42,8 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
       ]
     },
   )
-  return readings.sort((a, b) => a.name.localeCompare(b.name))
+  // `localeCompare` would load the collation tables of ICU.
+  return readings.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
 function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size'] {

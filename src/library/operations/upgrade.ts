@@ -48,5 +48,5 @@ async function serverStatus({ context }: ClusterHandle): Promise<Partial<ServerS
 async function runningReplicas(cluster: ClusterHandle): Promise<readonly NamedReplica[]> {
   await servicesLoaded(cluster)
   const running = [...loadedReplicas(cluster)].filter(([, replica]) => replica.status !== undefined)
-  return running.sort(([a], [b]) => a.localeCompare(b))
+  return running.sort(([a], [b]) => (a < b ? -1 : 1))
 }

@@ -57,7 +57,6 @@ import {
 import { checkKnownOptions, type OptionChecks, unchecked } from '../core/validation/options.js'
 import { applicationRecord } from '../embedded/application-log.js'
 import { ConfigurationError } from '../embedded/configuration-error.js'
-import { createDgramConnection } from '../embedded/dgram-connection.js'
 import {
   checkEncryption,
   clearTextWarning,
@@ -309,7 +308,9 @@ async function startNative(start: Start): Promise<Cluster | NativeFailure> {
   }
 }
 
-function startDgram(start: Start, options: StartOptions): Promise<Cluster> {
+async function startDgram(start: Start, options: StartOptions): Promise<Cluster> {
+  // Otherwise only the ring's thread needs the engine.
+  const { createDgramConnection } = await import('../embedded/dgram-connection.js')
   for (const message of portableWarnings(start.setup)) alert(options, start.log, message)
   const recording = recordingOf(start)
   return onRing(start, recording, listener => createDgramConnection(start.setup, listener, start.log, recording))

@@ -73,7 +73,7 @@ export function unusedGroups(cluster: ClusterHandle): readonly string[] {
 /** The status of the services that this process runs. */
 export function runningStatus(cluster: ClusterHandle): readonly ServiceStatus[] {
   const services = [...loadedReplicas(cluster).values()].flatMap(replica => replica.status ?? [])
-  return services.sort((a, b) => a.service.localeCompare(b.service))
+  return services.sort((a, b) => (a.service < b.service ? -1 : 1))
 }
 
 export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implements Leaver, ServiceView {

@@ -37,9 +37,13 @@ const OUTPUT = 'preloaded true EBADF ENOENT\n'
 
 function run(module: string, code: string): [number | null, string] {
   const imports = `import fs from 'fs'; import crypto from 'crypto'; import { Disk, disk } from '${module}';`
-  const env = { NODE_OPTIONS: '--require ./preload.cjs', UV_THREADPOOL_SIZE: '1' }
+  return runText(imports + code, { UV_THREADPOOL_SIZE: '1' })
+}
+
+function runText(text: string, pool: object): [number | null, string] {
+  const env = { NODE_OPTIONS: '--require ./preload.cjs', ...pool }
   const options = { cwd, env, encoding: 'utf8', timeout: 120_000 } as const
-  const { status, stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', imports + code], options)
+  const { status, stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', text], options)
   return [status, stdout + stderr]
 }
 
@@ -97,5 +101,37 @@ describe('disk I/O', () => {
 
   it('uses the pool if no worker can start', () => {
     assert.deepEqual(run(BUNDLE, `delete globalThis.SharedArrayBuffer; ${ROUND_TRIP}`), [0, OUTPUT])
+  })
+})
+
+describe('disk I/O in a program that owns its thread pool', () => {
+  // The loader of ES modules would start the pool.
+  const runFirst = (code: string, pool: object): [number | null, string] => {
+    const contents = `
+      import fs from 'fs'; import crypto from 'crypto'; import { Disk, disk } from '${MODULE}'
+      import { withDiskPool } from '${MODULE.replace('disk.js', 'disk-pool.js')}'
+      process.once('worker', () => fs.writeSync(1, 'worker '))
+      await withDiskPool(async () => { ${code} })`
+    const define = { 'import.meta.url': JSON.stringify(import.meta.url) }
+    const options = { bundle: true, platform: 'node', format: 'esm', write: false, define } as const
+    return runText(buildSync({ stdin: { contents, resolveDir: cwd }, ...options }).outputFiles[0]!.text, pool)
+  }
+
+  it('needs no worker for other volumes, urgent calls and the exit while a volume and all name lookups hang', () => {
+    const code = `
+      for (let i = 0; i < 16; i++) fs.open('hung', () => {})
+      const sick = new Disk('sick')
+      for (let i = 0; i < 40; i++) sick.open('hung', 'r')
+      ${ROUND_TRIP}
+      await Promise.allSettled(Array.from({ length: 20 }, () => disk.stat('invalid\\0')))
+      await new Disk('sick', true).stat('.')
+      await fs.promises.stat('.')
+      sick.abandon()
+      process.exitCode = process.env.UV_THREADPOOL_SIZE ?? 7`
+    assert.deepEqual(runFirst(code, {}), [7, OUTPUT])
+  })
+
+  it('uses workers if the user has chosen a small pool', () => {
+    assert.deepEqual(runFirst("await disk.stat('.')", { UV_THREADPOOL_SIZE: '4' }), [0, 'preloaded worker '])
   })
 })
