@@ -3,11 +3,12 @@
 // names and line breaks, because stack traces point into them.
 import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, join, posix } from 'node:path'
+import { basename, join, posix, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import start from '../bin/start.cjs'
 import { toCommonJs } from './commonjs.mjs'
+import { INTERNAL_MODULES, withPlainMembers } from './private-members.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
@@ -106,6 +107,17 @@ async function forBundlers(entryPoints) {
 }
 
 /**
+ * Drops the source map, so that positions refer to the compiled module.
+ * @param {string} path
+ * @returns {string}
+ */
+function moduleText(path) {
+  const text = readFileSync(path, 'utf8').replace(/^\/\/# sourceMappingURL=.*/m, '')
+  const name = relative(join(dist, 'src'), path).replaceAll(sep, '/')
+  return INTERNAL_MODULES.some(pattern => pattern.test(name)) ? withPlainMembers(text) : text
+}
+
+/**
  * Replaces `folder` with the chunks of some modules, which are named by their paths below src/.
  * @param {string} folder
  * @param {string[]} entryPoints modules that applications import. Each gets NAME.cjs, and the ES module NAME.js
@@ -132,11 +144,8 @@ export async function bundle(folder, entryPoints, programs) {
     sourcesContent: false,
     plugins: [
       {
-        name: 'positions of the compiled modules',
-        setup: ({ onLoad }) =>
-          onLoad({ filter: /\.js$/ }, ({ path }) => ({
-            contents: readFileSync(path, 'utf8').replace(/^\/\/# sourceMappingURL=.*/m, ''),
-          })),
+        name: 'compiled modules',
+        setup: ({ onLoad }) => onLoad({ filter: /\.js$/ }, ({ path }) => ({ contents: moduleText(path) })),
       },
     ],
   })
