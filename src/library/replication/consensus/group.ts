@@ -31,6 +31,17 @@ interface StoredLengthMemo {
   readonly length: number
 }
 
+/** The highest length that at least `count` of the lengths reach, or 0. */
+function reachedBy(count: number, lengths: readonly number[]): number {
+  let highest = 0
+  for (const candidate of lengths) {
+    let reaching = 0
+    for (const length of lengths) if (length >= candidate) reaching++
+    if (reaching >= count && candidate > highest) highest = candidate
+  }
+  return highest
+}
+
 export class ReplicaGroup {
   readonly sickDisks = new SickDisks()
   #members: readonly ReplicaAddress[] = []
@@ -243,11 +254,9 @@ export class ReplicaGroup {
     if (last?.stored === this.#stored && last.voters === voters && last.directoryIds === directoryIds)
       return last.length
     const needed = Math.max(majorityOf(voters), Math.min(this.#quorum, voters.length))
-    const lengths = voters.map(voter => this.#lengthOf(voter, directoryIds))
-    let length = 0
-    for (const candidate of lengths) {
-      if (candidate > length && lengths.filter(other => other >= candidate).length >= needed) length = candidate
-    }
+    const lengths: number[] = []
+    for (const voter of voters) lengths.push(this.#lengthOf(voter, directoryIds))
+    const length = reachedBy(needed, lengths)
     this.#lastStoredLength = { stored: this.#stored, voters, directoryIds, length }
     return length
   }
@@ -258,10 +267,12 @@ export class ReplicaGroup {
   }
 
   #lengthOf(voter: number, directoryIds: readonly ReplicaId[]): number {
-    const directoryId = directoryIds.find(({ nodeId }) => nodeId === voter)
-    return directoryId === undefined
-      ? 0
-      : (this.#stored.find(stored => sameReplica(stored.directoryId, directoryId))?.length ?? 0)
+    for (const directoryId of directoryIds) {
+      if (directoryId.nodeId !== voter) continue
+      for (const stored of this.#stored) if (sameReplica(stored.directoryId, directoryId)) return stored.length
+      break
+    }
+    return 0
   }
 
   /** Returns the given nodes that have no holder of the log. */

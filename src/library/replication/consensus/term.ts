@@ -52,8 +52,8 @@ function mix(hash: number, word: number, factor: number): number {
   return (h ^ (h >>> 15)) >>> 0
 }
 
-export function addToFingerprint([a, b]: Fingerprint, words: readonly number[]): Fingerprint {
-  let [first, second] = [a, b]
+export function addToFingerprint(fingerprint: Fingerprint, words: readonly number[]): Fingerprint {
+  let [first, second] = fingerprint
   for (const word of words) {
     first = mix(first, word, 0x9e3779b1)
     second = mix(second, word ^ (first >>> 7), 0x85ebca77)

@@ -792,18 +792,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#quorumFollower?.review(this.#group.isExcluded)
     const { output } = this.#options
     if (this.#halted !== undefined && !this.#isClosed) output.failed(this.#halted)
-    if (!this.awaitsReplies) this.#diskTimeouts = 0
+    const { awaitsReplies, members } = this
+    if (!awaitsReplies) this.#diskTimeouts = 0
     const state = this.#currentState()
     if (state === 'active' || this.#isGettingState) this.#isWithoutQuorum = false
     if (state === 'joining') return
-    if (
-      state !== this.#state ||
-      this.members !== this.#notifiedMembers ||
-      this.awaitsReplies !== this.#notifiedAwaitsReplies
-    ) {
+    if (state !== this.#state || members !== this.#notifiedMembers || awaitsReplies !== this.#notifiedAwaitsReplies) {
       this.#state = state
-      this.#notifiedMembers = this.members
-      this.#notifiedAwaitsReplies = this.awaitsReplies
+      this.#notifiedMembers = members
+      this.#notifiedAwaitsReplies = awaitsReplies
       output.changed()
     }
     output.wake()

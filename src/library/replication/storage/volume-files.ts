@@ -158,6 +158,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   #setSize(name: string, bytes: number | undefined): void {
     if (fileNumber(name) === undefined) return
     this.fileBytes += (bytes ?? 0) - this.#sizeOf(name)
+    this.#volume.recount()
     if (bytes === undefined || (bytes === 0 && name !== spareFile(name))) this.#sizes.delete(name)
     else this.#sizes.set(name, bytes)
   }

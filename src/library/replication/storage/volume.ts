@@ -61,6 +61,8 @@ export class Volume {
   /** The highest capacity at which a write has failed while `isFull`. Another program has taken the rest. */
   #highestCapacityBytes = 0
   #shares: readonly VolumeShare[] = []
+  /** The sum over the shares, which each batch of a log needs several times. */
+  #fileBytes = 0
   #totalBytes = 0
   #isStuck = false
   /** The sizes of all changes of files that have started, and of those that have completed. */
@@ -76,7 +78,7 @@ export class Volume {
 
   /** Includes the reserve. */
   get freeBytes(): number {
-    return Math.max(0, this.capacityBytes - this.#sum(share => share.fileBytes))
+    return Math.max(0, this.capacityBytes - this.#fileBytes)
   }
 
   /** The free space that no image in progress needs. */
@@ -121,8 +123,14 @@ export class Volume {
     return this.#shares.reduce((sum, share) => sum + bytesOf(share), 0)
   }
 
+  /** Call this when `fileBytes` of a share has changed. */
+  recount(): void {
+    this.#fileBytes = this.#sum(share => share.fileBytes)
+  }
+
   async add(share: VolumeShare): Promise<void> {
     this.#shares = [...this.#shares, share]
+    this.recount()
     this.capacityBytes += share.fileBytes
     await this.measure()
   }
@@ -130,6 +138,7 @@ export class Volume {
   delete(share: VolumeShare): void {
     if (!this.#shares.includes(share)) return
     this.#shares = this.#shares.filter(other => other !== share)
+    this.recount()
     this.capacityBytes -= share.fileBytes + (share.reserve?.bytes ?? 0)
     if (this.#shares.length === 0) this.#timer?.cancel()
   }

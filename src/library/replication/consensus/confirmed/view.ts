@@ -27,6 +27,7 @@ export class View {
   #length = 0
   /** The number of messages that all other members have confirmed. */
   #stable = 0
+  #isOwn = false
   #isAsked = false
   /** The view's length at the last timeout. */
   #mark = 0
@@ -43,7 +44,7 @@ export class View {
 
   /** True if this replica is a member of the view. */
   get isOwn(): boolean {
-    return this.includes(this.#self)
+    return this.#isOwn
   }
 
   get length(): number {
@@ -147,6 +148,7 @@ export class View {
 
   #setMembers(members: readonly ViewMember[]): void {
     this.#members = members
+    this.#isOwn = this.includes(this.#self)
     this.#isAsked = members.some(member => this.#isSelf(member) && this.#isToConfirm(member))
     this.#count()
   }
