@@ -8,24 +8,27 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { makeSecrets } from '../test/support/access/secrets.js'
 import { refuse, wholeNumber } from './command-line.js'
-import { CALL_INTERVAL_MS, elapsedMs, isolatedCalls } from './isolated-calls.js'
+import {
+  CALL_INTERVAL_MS,
+  type CalledSystem,
+  elapsedMs,
+  isolatedCalls,
+  keyOf,
+  type Round,
+  tableOfRounds,
+} from './isolated-calls.js'
 import { readOptions } from './options.js'
-import { markdownTable } from './page.js'
 import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
-import { median, processorSeconds, residentMegabytes, wakeUps } from './readings.js'
+import { median, residentMegabytes } from './readings.js'
 import { recordTable } from './record.js'
 import { checkDirectory, DISK, end, etcdBlocker } from './store.js'
 import { type LoadClient, loadEtcdClient, openClient } from './tls-clients.js'
 import { startTlsServers, type TlsServers } from './tls-servers.js'
 
 const SYSTEMS = ['ours', 'etcd'] as const
-const KEYS = 100
 const DEFAULT_MAX_LEASE_S = 30
 const POLL_MS = 10
-
-/** The figures of each system, by the title of their row. */
-type Round = Record<string, readonly number[]>
 
 const options = readOptions({
   rounds: { type: 'string', default: '3' },
@@ -60,23 +63,14 @@ async function untilListening({ processes }: TlsServers, address: string): Promi
   throw new Error('a server has exited')
 }
 
-async function measureLoad(kind: 'write' | 'read', clusters: TlsServers[], clients: LoadClient[][]): Promise<Round> {
-  const total = (read: (pid: number) => number): number[] =>
-    clusters.map(({ processes }) => processes.reduce((sum, { pid }) => sum + read(pid!), 0))
-  const perCall = (read: (pid: number) => number): (() => number[]) => {
-    const before = total(read)
-    return () => total(read).map((after, i) => (after - before[i]!) / calls)
-  }
-  const [cpuMs, wakeUpCount] = [perCall(pid => 1000 * processorSeconds(pid)), perCall(wakeUps)]
-  const latencies = await isolatedCalls(
-    clients.map(each => number => elapsedMs(() => each[number % each.length]![kind](`k${number % KEYS}`))),
-    calls,
+function measureLoad(kind: 'write' | 'read', clusters: TlsServers[], clients: LoadClient[][]): Promise<Round> {
+  const systems = clients.map(
+    (each, i): CalledSystem => ({
+      pids: clusters[i]!.processes.map(({ pid }) => pid!),
+      call: number => elapsedMs(() => each[number % each.length]![kind](keyOf(number))),
+    }),
   )
-  return {
-    [`isolated ${kind}, ms`]: latencies,
-    [`CPU of all nodes for each ${kind}, ms`]: cpuMs(),
-    [`thread wake-ups for each ${kind}`]: wakeUpCount(),
-  }
+  return isolatedCalls(kind, systems, calls)
 }
 
 async function measureRound(): Promise<Round> {
@@ -117,13 +111,9 @@ async function measureRound(): Promise<Round> {
 try {
   const rounds: Round[] = []
   while (rounds.length < roundCount) rounds.push(await measureRound())
-  const rows = Object.keys(rounds[0]!).map(title => {
-    const [ours, etcd] = SYSTEMS.map((_, i) => median(rounds.map(round => round[title]![i]!))) as [number, number]
-    return [title, ...[ours, etcd, ours / etcd].map(figure => figure.toFixed(figure >= 20 ? 0 : 2))]
-  })
   const load = `${calls} writes and ${calls} reads, one every ${CALL_INTERVAL_MS} ms, from ${idleSeconds} s after the start`
   const method = `medians of ${roundCount} rounds of ${load}`
-  const table = markdownTable(['figure', 'corosync-ts', 'etcd', 'ratio'], rows)
+  const table = tableOfRounds(['corosync-ts', 'etcd'], rounds)
   console.log(`${method}; ${machine()}\n\n${table}`)
   if (options.write) recordTable('everyday', method, table)
 } finally {

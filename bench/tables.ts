@@ -55,6 +55,14 @@ export const TABLES: readonly BenchTable[] = [
     peers: ['etcd'],
   },
   {
+    name: 'daemon-writes',
+    what: 'isolated durable writes through the daemon and the coordination server, beside embedded nodes',
+    program: 'daemon-writes',
+    quick: ['--nodes', '1', '--calls', '3', '--idle', '0'],
+    places: ['daemon-writes'],
+    peers: [],
+  },
+  {
     name: 'durable',
     what: 'writes and locks of embedded nodes on a disk, beside etcd',
     program: 'durable',
