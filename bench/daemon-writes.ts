@@ -64,7 +64,7 @@ async function startSystems(hosts: readonly Host[], folder: string): Promise<Cal
   const nodes = hosts.map((host, i) => ({ nodeId: i + 1, address: host.address() }))
   const embed = (host: Host, i: number): Promise<HostProcess> => {
     const config = { nodeId: i + 1, port: EMBEDDED_PORT, nodes }
-    return startWriter(host, JSON.stringify({ config, stateDir: join(folder, `node${i}`) }))
+    return startWriter(host, JSON.stringify({ config, encryption: false, stateDir: mkdtempSync(join(folder, 'node')) }))
   }
   const embedded = await Promise.all(hosts.map(embed))
   return [systemOf(clients, [...servers, ...hosts.map(({ daemon }) => daemon!)]), systemOf(embedded)]
