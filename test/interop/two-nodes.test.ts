@@ -103,26 +103,29 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
     it('continue on both sides of a partition, and the discarded writes are reported', async t => {
       const site = new CheckpointSite(await ServiceCluster.create(['ours', 'ours'], { quorum: 'two_node: 1' }))
       t.after(() => site.cluster.down())
+      // The replicas merge after the daemons. Until then, a side does not wait for a slow server of the other.
+      const merge = async () => {
+        site.cluster.heal()
+        await site.cluster.settled()
+        await Promise.all([site.ready(1), site.ready(2)])
+      }
       await site.boot(1, 2)
       await site.write(1, 'both')
       await Promise.all([site.ready(1), site.ready(2)])
       assert.match(site.cluster.log(1), /With two_node, both sides of a partition can continue/)
       site.cluster.partition([1], [2])
       for (const node of [1, 2]) await site.write(node, `${node}`)
-      site.cluster.heal()
-      await site.cluster.settled()
+      await merge()
       const winner = Number(await site.read(1))
       assert.equal(await site.read(2), `${winner}`)
       await site.logs(3 - winner, DISCARDED)
       assert.doesNotMatch(site.log(winner), DISCARDED)
 
       // The side that has just won only opens and reads the checkpoint.
-      await site.ready(3 - winner)
       site.cluster.partition([1], [2])
       await site.write(3 - winner, 'written')
       assert.equal(await site.read(winner), `${winner}`)
-      site.cluster.heal()
-      await site.cluster.settled()
+      await merge()
       const text = await site.read(winner)
       const logs = [1, 2].map(node => `node ${node}:\n${site.log(node)}${site.cluster.log(node).slice(-2000)}`)
       assert.equal(text, 'written', [`node ${winner} has read '${text}'`, ...logs].join('\n'))

@@ -279,6 +279,11 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     force('late-side-restarts-election', false),
   ],
   [
+    'the later write loses because its report is late',
+    'the side that has written is busy at the merge',
+    force('late-writer-keeps-its-log', false),
+  ],
+  [
     'terms decide a merge',
     'one side writes, and the other only opens handles',
     rewrite('later-write-wins', 'return false'),

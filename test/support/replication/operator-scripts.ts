@@ -19,7 +19,7 @@ import { writeMissingIn } from '../../../src/sim/replicas/operator/state-tree.js
 import * as founding from './founding-scripts.js'
 import * as levels from './level-scripts.js'
 import * as ringEnd from './ring-end-scripts.js'
-import { forgottenTakeover, lateSickReplica, restartBesideOldTerm } from './takeover-scripts.js'
+import { busyWriterAtMerge, forgottenTakeover, lateSickReplica, restartBesideOldTerm } from './takeover-scripts.js'
 import * as twoClusters from './two-cluster-scripts.js'
 
 type Nodes = readonly [OperatedNode, OperatedNode, OperatedNode]
@@ -540,6 +540,8 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       yield* operator.awaitReady([two])
     },
   },
+
+  'the side that has written is busy at the merge': { plan: { ...BOTH_SIDES, ...DAEMONS }, play: busyWriterAtMerge },
 
   'a side restarts after its last write, and loses the merge': {
     plan: BOTH_SIDES,

@@ -1,5 +1,6 @@
 // Operator scripts in which a takeover misses a member, or reaches only the disk of a non-voter.
 
+import { decodeViewMessage, ViewMessage } from '../../../src/library/replication/consensus/confirmed/messages.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import { setDiskFault } from '../../../src/sim/replicas/operator/disk-faults.js'
@@ -75,4 +76,21 @@ export function* restartBesideOldTerm(operator: Operator, [one, two, three]: Nod
   yield* operator.tryWrites([one], TURNS_PER_SECOND / 2)
   three.process!.stalledUntil = 0
   yield* operator.expectWrites([one, three])
+}
+
+/** Both sides take over, and only node 1 writes. At the merge, it is busy for longer than the election waits. */
+export function* busyWriterAtMerge(operator: Operator, [one, two]: Nodes): Turns {
+  const { cluster } = operator
+  cluster.partition([two])
+  cluster.followNetwork()
+  yield* operator.expectWrites([one])
+  yield* operator.wait(TURNS_PER_SECOND)
+  cluster.partition()
+  cluster.followNetwork()
+  const { messages } = one.host.ring!
+  yield* operator.expect('node 1 has sent the view', () =>
+    messages.some(each => each.kind === 'message' && decodeViewMessage(each.bytes)?.type === ViewMessage.VIEW),
+  )
+  one.process!.stalledUntil = cluster.turns + TURNS_PER_SECOND / 2
+  yield* operator.expect('both vote', () => cluster.processes.every(({ replica }) => replica.voters.length === 2))
 }

@@ -40,6 +40,8 @@ export const RULE_LEVELS = {
   sickDiskTakeover: V0_2_LEVEL,
   /** With `vsftype: ykd`, the voters follow the primary component, whose tie-breaker may have two votes. */
   primaryComponent: V0_3_LEVEL,
+  /** The side with the later write wins a merge even if it has missed the election. */
+  lateWriters: V0_3_LEVEL,
 
   // All coordination services
 

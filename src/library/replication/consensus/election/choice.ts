@@ -17,7 +17,7 @@ import {
 import { compareLogs, compareTerms, sameFingerprint, sameLog, type Term } from '../term.js'
 import { blockingOf, majorityOf } from '../voters.js'
 import { unreadStorage, withoutReadDirectory } from './founding.js'
-import { isBackup, isVoter, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
+import { isBackup, isDispensable, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
 import { mayHaveWrites } from './unrelated.js'
 
 export interface ReplicaStatus {
@@ -168,16 +168,11 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
   const blockingReason = verdict === 'may have lost' ? undefined : verdict
   // Allow time for disk writes before reporting them as the reason for blocking.
   if (blockingReason?.kind === 'disk' && !isOverdue) return none('answers', blockingReason.nodes)
-  // An unused state, a non-voter's copy or an interrupted recovery can be dropped without a forced recovery.
-  const isDispensable = knowing.every(
-    status =>
-      status.report.isUnused || !isVoter(status) || /* rule: repeat-interrupted-recovery */ status.report.isRecovering,
-  )
   if (
     blockingReason?.kind === 'memory' &&
     input.isService &&
     !isDurable &&
-    /* rule: restart-unused-state */ isDispensable
+    /* rule: restart-unused-state */ knowing.every(({ replica, report }) => isDispensable(report, replica.nodeId))
   ) {
     return chooseWithoutMemory(input, answers, silent)
   }

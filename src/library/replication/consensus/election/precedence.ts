@@ -29,6 +29,14 @@ export function isVoter({ replica, report }: ReplicaStatus): boolean {
   return report.voters.includes(replica.nodeId)
 }
 
+/** An unused state, a non-voter's copy or an interrupted recovery can be dropped without a forced recovery. */
+export function isDispensable(
+  log: Pick<StatusReport, 'isUnused' | 'voters' | 'isRecovering'>,
+  nodeId: number,
+): boolean {
+  return log.isUnused || !log.voters.includes(nodeId) || /* rule: repeat-interrupted-recovery */ log.isRecovering
+}
+
 /**
  * True if `a` is a durable state that wins over the memory-only state `b`. Clients without a directory may create such
  * a state before the servers are up. It wins only if it comes from a forced recovery, which starts a later era.

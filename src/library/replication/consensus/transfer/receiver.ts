@@ -4,10 +4,10 @@
 
 import { Fifo } from '../../../../base/fifo.js'
 import type { HaltReason, ReplicaContext } from '../context.js'
-import { isOfLaterEra, outlasts, restoredAtOf, winsMerge } from '../election/precedence.js'
+import { isDispensable, isOfLaterEra, isOnePrimary, outlasts, restoredAtOf, winsMerge } from '../election/precedence.js'
 import { hasDurableWrites, reportedLog } from '../election/status.js'
 import { areUnrelated } from '../election/unrelated.js'
-import { BASE_LEVEL, supportsLevel } from '../feature-rules.js'
+import { BASE_LEVEL, hasRule, supportsLevel } from '../feature-rules.js'
 import type { CommittedEntry, ReplicaLog } from '../log.js'
 import { GroupMessage, type TransferChunk } from '../messages.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
@@ -241,14 +241,24 @@ export class TransferReceiver {
     return common < own.committed || own.differsFrom(log) ? reason : undefined
   }
 
-  /** True if the given log was founded independently, and has won only because its election has missed this one. */
+  /** True if the given log has won a merge only because its election has missed this one. */
   #winsMerge(log: ReplicaLog): boolean {
     const { memory } = this.#context
     const [own, given] = [reportedLog(memory.log), reportedLog(log)]
     // These rules come first in an election, which would choose the given log again.
     const isOutranked = outlasts(given, own) || restoredAtOf(given) > restoredAtOf(own)
     const hasWrites = hasDurableWrites(memory) || (memory.remembers && !own.isUnused)
-    return this.#mayMerge && hasWrites && !isOutranked && areUnrelated(own, given) && winsMerge(own, given)
+    const isRival = areUnrelated(own, given) || /* rule: late-writer-keeps-its-log */ this.#isOfOtherSide(log)
+    return this.#mayMerge && hasWrites && !isOutranked && isRival && winsMerge(own, given)
+  }
+
+  /** True if the given log is another branch of this state, and an election would decide by their last writes. */
+  #isOfOtherSide(log: ReplicaLog): boolean {
+    const { memory, options } = this.#context
+    const own = memory.log
+    if (!hasRule(own.features.level, 'lateWriters') || sameFingerprint(own.stateId, log.stateId)) return false
+    if (options.service?.primary !== undefined && isOnePrimary(reportedLog(own), reportedLog(log))) return false
+    return own.isDurable || !isDispensable(own, options.self.nodeId)
   }
 
   /** True if nodes may found states independently, so that two of them are no mistake. */
