@@ -35,14 +35,10 @@ export function versionLine(): string {
   return `${basename(process.argv[1] ?? '')} (corosync-ts) ${PACKAGE_VERSION}`
 }
 
-/**
- * `--version` is not an option of getopt, where it would make `--ver` for `--verbose` ambiguous. In a tool that has
- * `--versions`, it also remains the abbreviation of that, but alone it succeeds without a cluster.
- */
-async function runOrShowVersion(tool: Tool, args: readonly string[], hasVersions: boolean): Promise<number> {
-  if (args[0] !== '--version' || (hasVersions && args.length > 1)) return tool(args, TERMINAL)
+/** `--version` is not an option of getopt, where it would make `--ver` for `--verbose` ambiguous. */
+async function runOrShowVersion(tool: Tool, args: readonly string[]): Promise<number> {
+  if (args[0] !== '--version') return tool(args, TERMINAL)
   TERMINAL.out(versionLine())
-  if (hasVersions) await tool(args, { ...TERMINAL, err: () => {} })
   return 0
 }
 
@@ -50,7 +46,7 @@ async function runOrShowVersion(tool: Tool, args: readonly string[], hasVersions
  * Runs a tool as a process. If the reader closes the pipe (`| head`), the tool exits quietly at its next write, so an
  * action that it has already announced still completes. A full disk stops it in the same way, with an error message.
  */
-export async function runTool(tool: Tool, args: readonly string[], { hasVersions = false } = {}): Promise<void> {
+export async function runTool(tool: Tool, args: readonly string[]): Promise<void> {
   nameProcess()
   // Without a handler, Node.js would open its debugger, through which any local user can run code in this process.
   process.on('SIGUSR1', () => {})
@@ -63,7 +59,7 @@ export async function runTool(tool: Tool, args: readonly string[], { hasVersions
   })
   // A failure of standard error cannot be reported.
   process.stderr.on('error', () => {})
-  const status = await runOrShowVersion(tool, args, hasVersions)
+  const status = await runOrShowVersion(tool, args)
   process.exitCode = unwritable === 1 ? 1 : status
 }
 

@@ -28,12 +28,21 @@ function usageOptions(program: string): Set<string> {
 }
 
 describe('--version', () => {
-  it('works in every program, without a cluster', () => {
-    for (const program of programs) {
-      const { status, stdout, stderr } = spawnSync(join(ROOT, 'bin', program), ['--version'], {
-        encoding: 'utf8',
-        env: NO_DAEMON,
-      })
+  function run(program: string, option: string) {
+    const { status, stdout, stderr } = spawnSync(join(ROOT, 'bin', program), [option], {
+      encoding: 'utf8',
+      env: NO_DAEMON,
+    })
+    return { status, stdout, stderr }
+  }
+
+  it('abbreviates --versions in corosync-services', () => {
+    assert.deepEqual(run('corosync-services', '--version'), run('corosync-services', '--versions'))
+  })
+
+  it('works in every other program, without a cluster', () => {
+    for (const program of programs.filter(name => name !== 'corosync-services')) {
+      const { status, stdout, stderr } = run(program, '--version')
       assert.deepEqual([status, stderr], [0, ''], program)
       assert.match(stdout, /corosync-ts\)? \d+\.\d+\.\d+/)
     }
