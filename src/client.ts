@@ -19,7 +19,12 @@ export type {
   ReadOptions,
   TransactionWrite,
 } from './library/coordination/maps/options.js'
-export { type EntryChange, type MapTracking, RevisionUnavailableError } from './library/coordination/maps/watchers.js'
+export {
+  type DisposableMapTracking,
+  type EntryChange,
+  type MapTracking,
+  RevisionUnavailableError,
+} from './library/coordination/maps/watchers.js'
 export type { DeadLetter, JobQueue } from './library/coordination/queues/api.js'
 export type { HolderQueue } from './library/coordination/queues/holder.js'
 export type { Job } from './library/coordination/queues/job.js'
@@ -44,7 +49,7 @@ export {
   ResultUnknownError,
   WaitTimeoutError,
 } from './library/core/errors.js'
-export type { Tracking } from './library/core/event-stream.js'
+export type { DisposableTracking, Tracking } from './library/core/event-stream.js'
 export type { CallOptions } from './library/core/validation/call-options.js'
 export type { ByteOptions, JsonOptions } from './library/core/validation/values.js'
 export type { WaitOptions } from './library/core/validation/wait-options.js'

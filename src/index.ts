@@ -44,7 +44,12 @@ export type {
   ReadOptions,
   TransactionWrite,
 } from './library/coordination/maps/options.js'
-export { type EntryChange, type MapTracking, RevisionUnavailableError } from './library/coordination/maps/watchers.js'
+export {
+  type DisposableMapTracking,
+  type EntryChange,
+  type MapTracking,
+  RevisionUnavailableError,
+} from './library/coordination/maps/watchers.js'
 export type { DeadLetter, JobQueue } from './library/coordination/queues/api.js'
 export type { HolderQueue } from './library/coordination/queues/holder.js'
 export type { Job } from './library/coordination/queues/job.js'
@@ -83,7 +88,7 @@ export {
   SlowConsumerError,
   WaitTimeoutError,
 } from './library/core/errors.js'
-export type { Tracking } from './library/core/event-stream.js'
+export type { DisposableTracking, Tracking } from './library/core/event-stream.js'
 export type {
   GroupEvent,
   GroupMember,

@@ -22,7 +22,7 @@ import { openQueue } from '../coordination/queues/replica.js'
 import type { ServiceStatus } from '../coordination/replica/service-status.js'
 import { listenerSourceOf } from '../coordination/server/listener-reading.js'
 import type { UpgradeStatus } from '../coordination/server-connection/server-requests.js'
-import type { Tracking } from '../core/event-stream.js'
+import type { DisposableTracking } from '../core/event-stream.js'
 import { ClusterHandle } from '../core/handle.js'
 import type { CallOptions } from '../core/validation/call-options.js'
 import type { ByteOptions, JsonOptions, ValueOptions } from '../core/validation/values.js'
@@ -146,9 +146,9 @@ export class Cluster extends ClusterHandle {
   }
 
   /** Watches an election: yields the current leader, and then every change of the leader or its value. */
-  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<Tracking<LeaderEvent<Value>>>
-  followLeader<Value = unknown>(name: string): Promise<Tracking<LeaderEvent<Value>>>
-  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<Tracking<LeaderEvent<Value>>> {
+  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<DisposableTracking<LeaderEvent<Value>>>
+  followLeader<Value = unknown>(name: string): Promise<DisposableTracking<LeaderEvent<Value>>>
+  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<DisposableTracking<LeaderEvent<Value>>> {
     return locksOf(this).service.followLeader(name, options)
   }
 

@@ -21,7 +21,7 @@ import {
 import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
 import { formatIp } from '../../engine/config/ip.js'
 import { type ClusterError, callError } from './errors.js'
-import { EventStream, type Tracking } from './event-stream.js'
+import { type DisposableTracking, EventStream } from './event-stream.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { checkBoolean, checkText, checkWhole, checkWord, U32_MAX } from './validation/arguments.js'
 
@@ -127,7 +127,7 @@ export class ClusterConfiguration {
    * Subscribes to shutdown requests: the daemon asks this client before it shuts down, unless this client made the
    * request. Only one subscription can be active at a time.
    */
-  async trackShutdown(): Promise<Tracking<ShutdownQuestion>> {
+  async trackShutdown(): Promise<DisposableTracking<ShutdownQuestion>> {
     if (this.#questions !== undefined) throw callError(CsError.EXIST, 'following shutdowns')
     let unsubscribe = async (): Promise<void> => {}
     const stream = new EventStream<ShutdownQuestion>('following shutdowns', async () => {

@@ -35,7 +35,7 @@ import {
 import { CMAP_HANDLES_MAX, PROGRAM_KEYS_MAX } from '../../engine/services/cmap/limits.js'
 import { readValue, typeNumber, valueLength, writeValue } from '../../engine/services/cmap/value-bytes.js'
 import { ClusterError, callError } from './errors.js'
-import { EventStream, type Tracking } from './event-stream.js'
+import { type DisposableTracking, EventStream } from './event-stream.js'
 import { callOn, type ServiceAccess, ServiceClient } from './service-client.js'
 import {
   argumentBytes,
@@ -199,7 +199,7 @@ export class ConfigurationMap {
    * not exist. The stats map reports changed values for single keys only. For a prefix it reports only added and
    * deleted keys: ask for the events add and delete there.
    */
-  track(key: string, options: TrackOptions = {}): Promise<Tracking<MapChange>> {
+  track(key: string, options: TrackOptions = {}): Promise<DisposableTracking<MapChange>> {
     return this.#track(key, options, false)
   }
 
@@ -207,11 +207,11 @@ export class ConfigurationMap {
    * Like `track`, for the library's own use.
    * @internal
    */
-  trackInternally(key: string, options: TrackOptions = {}): Promise<Tracking<MapChange>> {
+  trackInternally(key: string, options: TrackOptions = {}): Promise<DisposableTracking<MapChange>> {
     return this.#track(key, options, true)
   }
 
-  async #track(key: string, options: TrackOptions, isInternal: boolean): Promise<Tracking<MapChange>> {
+  async #track(key: string, options: TrackOptions, isInternal: boolean): Promise<DisposableTracking<MapChange>> {
     if (key !== '') checkKey(key)
     checkOptions(options, { prefix: unchecked, events: checkEvents }, 'cmap.track', this.#strictness)
     const { prefix = false, events = EVENTS } = options

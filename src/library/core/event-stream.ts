@@ -20,11 +20,15 @@ interface Unread {
 export interface Tracking<Event> extends AsyncIterable<Event> {
   /** Stops the tracking; earlier events can still be read. */
   stop(): Promise<void>
+}
+
+/** The tracking that this library returns. Applications implement `Tracking`, so it gains no required members. */
+export interface DisposableTracking<Event> extends Tracking<Event> {
   /** Stops the tracking at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>
 }
 
-export class EventStream<Event> implements Tracking<Event> {
+export class EventStream<Event> implements DisposableTracking<Event> {
   readonly #what: string
   readonly #onStop: () => Promise<void>
   /** Untyped, so that an EventStream<string> is assignable to EventStream<unknown>. */
@@ -121,7 +125,7 @@ const UNREACHABLE = new FinalizationRegistry<Tracking<unknown>>(stream => stream
 /** A loop refers only to its iterator, which must keep the handle reachable. */
 const HANDLES = new WeakMap<object, Tracking<unknown>>()
 
-class TrackingHandle<Event> implements Tracking<Event> {
+class TrackingHandle<Event> implements DisposableTracking<Event> {
   readonly #stream: Tracking<Event>
 
   constructor(stream: Tracking<Event>) {
@@ -145,6 +149,6 @@ class TrackingHandle<Event> implements Tracking<Event> {
 }
 
 /** Returns a handle for the application. The stream is stopped when the handle and its iterators are garbage. */
-export function stoppedIfUnreachable<Event>(stream: Tracking<Event>): Tracking<Event> {
+export function stoppedIfUnreachable<Event>(stream: Tracking<Event>): DisposableTracking<Event> {
   return new TrackingHandle(stream)
 }

@@ -17,7 +17,7 @@ import {
   TrackFlag,
 } from '../../base/wire/quorum-ipc.js'
 import { type ClusterError, callError } from './errors.js'
-import type { Tracking } from './event-stream.js'
+import type { DisposableTracking } from './event-stream.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
 import { checkWord } from './validation/arguments.js'
@@ -90,7 +90,7 @@ export class Quorum {
   }
 
   /** Follows quorum decisions and memberships. */
-  async track(options: QuorumTrackOptions = {}): Promise<Tracking<QuorumTrackEvent>> {
+  async track(options: QuorumTrackOptions = {}): Promise<DisposableTracking<QuorumTrackEvent>> {
     checkOptions(options, TRACK_CHECKS, 'quorum.track', this.#strictness)
     const { model = 1, current = true } = options
     return this.#trackings.start('tracking quorum', async (call, isResuming) => {

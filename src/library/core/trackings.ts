@@ -3,7 +3,7 @@
 // are stopped or the cluster is closed.
 
 import type { ClusterError } from './errors.js'
-import { EventStream, type Tracking } from './event-stream.js'
+import { type DisposableTracking, EventStream } from './event-stream.js'
 import { type ServiceAccess, ServiceClient, type Subscription } from './service-client.js'
 
 /** Decodes an event. Returns undefined for an unknown or malformed one. */
@@ -25,7 +25,7 @@ export class Trackings<Event> {
   }
 
   /** Starts a tracking. `what` names it in errors, and `begin` sends the requests that subscribe to the events. */
-  async start(what: string, begin: Subscription['start']): Promise<Tracking<Event>> {
+  async start(what: string, begin: Subscription['start']): Promise<DisposableTracking<Event>> {
     const client = new ServiceClient(this.#service, this.#access, {
       event: (buf, off, len) => {
         const event = this.#read(buf, off, len)

@@ -18,7 +18,7 @@ import {
   writeVotequorumRequest,
 } from '../../base/wire/votequorum-ipc.js'
 import { type ClusterError, callError } from './errors.js'
-import type { Tracking } from './event-stream.js'
+import type { DisposableTracking } from './event-stream.js'
 import type { RingId } from './quorum.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
@@ -157,7 +157,7 @@ export class VoteQuorum {
    * Follows quorum decisions, memberships and changes of the expected votes. By default it starts with the current
    * state.
    */
-  async track(options: { readonly current?: boolean } = {}): Promise<Tracking<VoteTrackEvent>> {
+  async track(options: { readonly current?: boolean } = {}): Promise<DisposableTracking<VoteTrackEvent>> {
     checkOptions(options, { current: unchecked }, 'votequorum.track', this.#strictness)
     const { current = true } = options
     return this.#trackings.start('tracking votes', async (call, isResuming) => {

@@ -14,7 +14,7 @@ import { ServerStreamReader } from '../coordination/server-connection/stream-rea
 import { abortedWriteError } from '../core/abortable.js'
 import { invokeCallback } from '../core/callbacks.js'
 import { ClosedError, type ClusterError, NoQuorumError, ResultUnknownError, withFate } from '../core/errors.js'
-import { EventStream, stoppedIfUnreachable, type Tracking } from '../core/event-stream.js'
+import { type DisposableTracking, EventStream, stoppedIfUnreachable } from '../core/event-stream.js'
 import { checkFunction } from '../core/validation/arguments.js'
 import { type CallOptions, signalIn } from '../core/validation/call-options.js'
 import { checkOptions } from '../core/validation/options.js'
@@ -87,7 +87,7 @@ export class ClientChannel<Value> {
   }
 
   /** Subscribes to the channel. The subscription continues on the next server, without the retained events. */
-  async subscribe(options: ClientSubscribeOptions<Value> = {}): Promise<Tracking<ClientEvent<Value>>> {
+  async subscribe(options: ClientSubscribeOptions<Value> = {}): Promise<DisposableTracking<ClientEvent<Value>>> {
     const { cluster, timers } = this.#shared.access
     checkOptions(options, { ...SUBSCRIBE_CHECKS, onGap: checkFunction }, 'channel.subscribe', cluster.context)
     let reader: ServerStreamReader<ServedEvent> | undefined

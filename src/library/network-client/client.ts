@@ -26,7 +26,7 @@ import { type DataServices, Jobs } from '../coordination/queues/service.js'
 import type { QueueStore } from '../coordination/queues/store.js'
 import type { QUEUE_WRITES } from '../coordination/queues/writes.js'
 import { abortableOpen } from '../core/abortable.js'
-import type { Tracking } from '../core/event-stream.js'
+import type { DisposableTracking } from '../core/event-stream.js'
 import { CALL_CHECKS, type CallOptions } from '../core/validation/call-options.js'
 import { type ByteOptions, type JsonOptions, type ValueOptions, valueFormatOf } from '../core/validation/values.js'
 import { type ChannelAccess, ClientChannel } from './channel.js'
@@ -102,9 +102,9 @@ export class ClusterClient extends EventEmitter<ClientEvents> {
   }
 
   /** Watches an election: yields the current leader, and then every change of the leader or its value. */
-  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<Tracking<LeaderEvent<Value>>>
-  followLeader<Value = unknown>(name: string): Promise<Tracking<LeaderEvent<Value>>>
-  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<Tracking<LeaderEvent<Value>>> {
+  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<DisposableTracking<LeaderEvent<Value>>>
+  followLeader<Value = unknown>(name: string): Promise<DisposableTracking<LeaderEvent<Value>>>
+  followLeader<Value = unknown>(name: string, options?: CallOptions): Promise<DisposableTracking<LeaderEvent<Value>>> {
     return this.lockService.followLeader(name, options)
   }
 

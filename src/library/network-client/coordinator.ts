@@ -1,7 +1,7 @@
 // The part of the client's API that every `Cluster` has too. Types only.
 
 import type { ReceivedEvent, SubscribeOptions } from '../coordination/channels/options.js'
-import type { Tracking } from '../core/event-stream.js'
+import type { DisposableTracking } from '../core/event-stream.js'
 import type { CallOptions } from '../core/validation/call-options.js'
 import type { ByteOptions, JsonOptions } from '../core/validation/values.js'
 import type { ClientChannel } from './channel.js'
@@ -17,6 +17,6 @@ export interface Coordinator
 }
 
 export interface CoordinatorChannel<Value> extends Pick<ClientChannel<Value>, 'name' | 'publish' | 'clear' | 'close'> {
-  subscribe(options?: SubscribeOptions<Value>): Promise<Tracking<ReceivedEvent<Value>>>
+  subscribe(options?: SubscribeOptions<Value>): Promise<DisposableTracking<ReceivedEvent<Value>>>
   [Symbol.asyncDispose](): Promise<void>
 }

@@ -8,7 +8,7 @@ import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups
 import { abortableWrite } from '../../core/abortable.js'
 import type { ClusterContext } from '../../core/context.js'
 import { ClosedError, ConnectionError, withFate } from '../../core/errors.js'
-import { abortableStream, EventStream, stoppedIfUnreachable, type Tracking } from '../../core/event-stream.js'
+import { abortableStream, type DisposableTracking, EventStream, stoppedIfUnreachable } from '../../core/event-stream.js'
 import type { Member, MessageEvent } from '../../core/events.js'
 import type { Group, JoinOptions } from '../../core/group.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -201,7 +201,7 @@ export class EventChannel<Value> {
   }
 
   /** Subscribes to the channel. All subscribers see events in the same order, including those they publish. */
-  async subscribe(options: SubscribeOptions<Value> = {}): Promise<Tracking<ReceivedEvent<Value>>> {
+  async subscribe(options: SubscribeOptions<Value> = {}): Promise<DisposableTracking<ReceivedEvent<Value>>> {
     checkSurplusArguments('channel.subscribe', arguments, ['options'], this.#channels.context)
     checkOptions(options, SUBSCRIBE_CHECKS, 'channel.subscribe', this.#channels.context)
     const stream = await abortableStream(options.signal ?? undefined, () =>

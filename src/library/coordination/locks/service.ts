@@ -3,7 +3,7 @@
 
 import { escapeControls } from '../../../base/printable.js'
 import { OwnershipLostError, WaitTimeoutError } from '../../core/errors.js'
-import type { Tracking } from '../../core/event-stream.js'
+import type { DisposableTracking } from '../../core/event-stream.js'
 import { abortableStream, EventStream, stoppedIfUnreachable } from '../../core/event-stream.js'
 import { type CallOptions, signalIn } from '../../core/validation/call-options.js'
 import { checkName } from '../../core/validation/values.js'
@@ -90,7 +90,7 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
     return this.access.read(store => store.leader(name), signal)
   }
 
-  async followLeader<Value>(name: string, options?: CallOptions): Promise<Tracking<LeaderEvent<Value>>> {
+  async followLeader<Value>(name: string, options?: CallOptions): Promise<DisposableTracking<LeaderEvent<Value>>> {
     return stoppedIfUnreachable(
       await abortableStream(signalIn(options, 'followLeader', this.data.context), () =>
         this.follow(name, (what, onStop) => new EventStream<LeaderEvent<Value>>(what, onStop), decodeLeader),

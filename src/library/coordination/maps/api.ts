@@ -31,7 +31,7 @@ import {
 } from './options.js'
 import type { MapService } from './service.js'
 import type { FoundEntry, MapCalls } from './store.js'
-import type { KeyedValue, MapTracking } from './watchers.js'
+import type { DisposableMapTracking, KeyedValue } from './watchers.js'
 
 export type { ReadOptions }
 
@@ -256,7 +256,7 @@ export class SharedMap<Value> {
    * Watches a key prefix: returns the current entries, then every change in order. If changes are missing, a watch with
    * `afterRevision` fails with a RevisionUnavailableError; one without it marks the following changes as a resync.
    */
-  async watch(prefix = '', options: MapWatchOptions = {}): Promise<MapTracking<Value>> {
+  async watch(prefix = '', options: MapWatchOptions = {}): Promise<DisposableMapTracking<Value>> {
     checkSurplusArguments('map.watch', arguments, ['prefix', 'options'], this.#maps.strictness)
     checkName('prefix', prefix)
     this.#check('map.watch', options, WATCH_CHECKS)

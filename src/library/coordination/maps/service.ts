@@ -11,7 +11,7 @@ import type { VersionedValue } from './history.js'
 import { KeyTurns } from './key-turns.js'
 import type { EntryOptions } from './options.js'
 import type { EntryReader, MapAccess, MapCalls, MapStore } from './store.js'
-import type { MapTracking, WatchRequest } from './watchers.js'
+import type { DisposableMapTracking, WatchRequest } from './watchers.js'
 import { MapWatchers } from './watchers.js'
 
 /** The delay before suspended watches try again to catch up. */
@@ -60,7 +60,10 @@ export class MapService {
     return this.access.cluster.context
   }
 
-  async watch<Value>(request: WatchRequest<Value>, calls: MapCalls = this.access): Promise<MapTracking<Value>> {
+  async watch<Value>(
+    request: WatchRequest<Value>,
+    calls: MapCalls = this.access,
+  ): Promise<DisposableMapTracking<Value>> {
     const watch = await calls.read(store => store.watch(request))
     if (request.requireQuorum === true) this.monitorQuorum()
     const { entries, revision, unreadable } = watch

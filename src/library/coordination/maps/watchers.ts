@@ -3,7 +3,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, keepErrorNames, NoQuorumError } from '../../core/errors.js'
-import { EventStream, type Tracking } from '../../core/event-stream.js'
+import { type DisposableTracking, EventStream, type Tracking } from '../../core/event-stream.js'
 import type { CreateSink, EventSink } from '../common/event-sink.js'
 import { entryWork } from '../state/entry-work.js'
 import type { ChangeListener, ChangeReport, EntryDifference, Resync } from './catch-up.js'
@@ -36,6 +36,8 @@ export interface MapTracking<Value> extends Tracking<EntryChange<Value>> {
   /** The keys whose latest value is not JSON, kept up to date. `entries` and the changes omit such values. */
   readonly unreadable: ReadonlyMap<string, Error>
 }
+
+export interface DisposableMapTracking<Value> extends MapTracking<Value>, DisposableTracking<EntryChange<Value>> {}
 
 /** A revision is older than the history, or belongs to a state that was replaced. */
 export class RevisionUnavailableError extends ClusterError {
