@@ -4,10 +4,12 @@ import { createJoin } from '../../../../../src/base/wire/generation.js'
 import { DuplicateIds } from '../../../../../src/engine/totem/membership/duplicate-ids.js'
 
 /** The last digit of a processor is its node id, so 2 and 12 are the same node at two addresses. */
-function nodeIn(self: number, members: readonly number[]) {
+function nodeIn(self: number, members: readonly number[], events: string[] = []) {
   const nodeIdOf = (processor: number) => processor % 10
-  const environment = { self, nodeId: nodeIdOf(self), wire: { nodeIdOf } }
-  const ids = new DuplicateIds(environment as never, { members } as never)
+  const event = ({ kind }: { kind: string }) => events.push(kind)
+  const timers = { now: 0, parameters: { joinMs: 50 } }
+  const environment = { self, nodeId: nodeIdOf(self), wire: { nodeIdOf }, event, timers }
+  const ids = new DuplicateIds(environment as never, { members, messages: { sendMergeDetect() {} } } as never)
   ids.ringInstalled()
   return ids
 }
@@ -17,4 +19,11 @@ it('a node that has moved stays out of the round that removes its old address', 
     nodeIn(12, [12]).listsOldAddress({ ...createJoin(), systemFrom: 1, procList })
   assert.deepEqual([nodeIn(1, [1, 2, 3]).refuses(12), lists(1, 2, 3)], [true, true])
   assert.deepEqual([nodeIn(1, [1, 3]).refuses(12), lists(1, 3, 12)], [false, false])
+})
+
+it('a node that has had peers reports its twin and keeps running, because it may have the only current state', () => {
+  const events: string[] = []
+  const ids = nodeIn(2, [1, 2], events)
+  ids.mergeDetectCame({ systemFrom: 12, targetNodeId: 2 } as never, 'twin')
+  assert.deepEqual([ids.refuses(12), events], [true, ['duplicateNodeId']])
 })
