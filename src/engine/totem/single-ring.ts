@@ -486,13 +486,17 @@ export class SingleRing {
     return safe.positionOf(log.highDelivered)
   }
 
-  /** Returns a test for whether every member has received all packets that this node has sent or seen by now. */
+  /**
+   * Returns a test for whether every member has received all packets that this node has sent or seen by now. It fails
+   * once another ring is installed, whose safe line says nothing about the members of this one.
+   */
   watchSafety(): () => boolean {
     const { safe, log } = this.#ordering
     const position = safe.positionOf(log.high)
     this.#watchedPosition = position
     this.#hastenSafe()
-    return () => safe.position >= position
+    const { seq } = this.ring
+    return () => /* rule: safety-watch-ends-with-ring */ this.ring.seq === seq && safe.position >= position
   }
 
   /** During a token visit, whether all messages so far are safe. A short message sent now goes out immediately. */

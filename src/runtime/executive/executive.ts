@@ -22,6 +22,7 @@ import { createDeathNotice } from './death-notice.js'
 import { ExpectedVotesFile } from './expected-votes-file.js'
 import { Explanations } from './explanations.js'
 import { HOST_READINGS } from './host-readings.js'
+import { LastMessages } from './last-messages.js'
 import { ringsParts } from './legacy-setup.js'
 import { type LibraryServer, servePortably, servePrograms } from './library-server.js'
 import { Lingering } from './lingering.js'
@@ -81,7 +82,7 @@ export class Executive {
   #inUseFrom: number | undefined
   /** The address of another node with this node's id. */
   #idTakenBy: string | undefined
-  #areLastMessagesSafe: (() => boolean) | undefined
+  #lastMessages: LastMessages | undefined
   #isTuned = false
   #hasSynchronised = false
 
@@ -294,6 +295,7 @@ export class Executive {
       totemEvent: (now, event) => {
         this.#explanations.take(now, event)
         this.#mtu.take(now, event)
+        this.#lastMessages?.take(event)
         if (event.kind === 'membershipFormed') this.#absences.joined(event.joined)
         if (event.kind === 'nodeIdTaken') this.#idTakenBy ??= event.by
         transport.totemEvent?.(now, event)
@@ -436,14 +438,6 @@ export class Executive {
     this.#main.tell({ type: 'snapshot', snapshot })
   }
 
-  /** Only this node can repeat a client's multicast that the network has dropped. */
-  #peersHaveMessages(): boolean {
-    const { ring } = this.#node
-    if (this.#programs === undefined || ring.members.length <= 1) return true
-    if (ring.state === 'operational') this.#areLastMessagesSafe ??= ring.watchSafety()
-    return this.#areLastMessagesSafe?.() === true
-  }
-
   /** Checked before every loop turn. A graceful shutdown waits until the services' final messages are sent. */
   #shouldStop(): boolean {
     this.#members.worked()
@@ -452,19 +446,19 @@ export class Executive {
     if (stopWish === StopWish.NONE) return false
     const now = this.#loop.clock()
     if (this.#drainUntil === undefined) {
+      if (this.#programs !== undefined) this.#lastMessages ??= new LastMessages(this.#node.ring)
       this.#programs?.refuse()
       if (this.#programs?.isDraining) return false
       this.#drainUntil = now + DRAIN_MS
       this.#members.closeAll()
       this.#node.prepareToLeave(now)
     }
-    if (this.#node.drained && this.#peersHaveMessages()) return true
-    if (now < this.#drainUntil) return false
-    this.#log.log(
-      'warning',
-      'MAIN',
-      `The ring did not deliver this node's last messages in ${DRAIN_MS} ms. They may be lost.`,
-    )
+    const isDelivered = this.#node.drained && (this.#lastMessages?.haveReachedMembers() ?? true)
+    if (!isDelivered && now < this.#drainUntil) return false
+    const warn = (text: string): void => this.#log.log('warning', 'MAIN', text)
+    if (!isDelivered) warn(`The ring did not deliver this node's last messages in ${DRAIN_MS} ms. They may be lost.`)
+    for (const nodeId of this.#lastMessages?.lostMembers ?? [])
+      warn(`Node ${nodeId} became unreachable during the shutdown. It may lack this node's last messages.`)
     return true
   }
 }
