@@ -2,14 +2,16 @@
 // sets the clock relative to the time of the write, so that the result does not depend on today's date.
 
 import assert from 'node:assert/strict'
-import { cpSync, mkdtempSync, readFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { it, type TestContext } from 'node:test'
+import { after, before, it, type TestContext } from 'node:test'
 import type { Cluster } from '../../../src/index.js'
+import { newStateFolder } from '../library/loopback.js'
 import { eventually } from '../processes/eventually.js'
 import { checkAvailability, checkContent, checkDeadlines, checkOwnersDropped, openLedger } from './content.js'
 import { assertNothingSetAside, Nodes } from './nodes.js'
-import type { Release } from './release.js'
+import { type Release, type ReleasedVersion, THIS_BUILD } from './release.js'
 import { checkSaContent, trySaLock } from './sa-content.js'
 import { checkSessionContent, checkSessionsExpired } from './session-content.js'
 import type { Written } from './write-state.js'
@@ -19,6 +21,14 @@ const DOWNTIMES = { 'a minute': MINUTE_MS, 'ten years': 3652 * 1440 * MINUTE_MS 
 
 function writtenIn(folder: string): Written {
   return JSON.parse(readFileSync(join(folder, 'written.json'), 'utf8'))
+}
+
+/** Returns a folder that has the committed files of a release (test/data/releases/README.md) while the suite runs. */
+export function filesOf(version: ReleasedVersion): string {
+  const folder = newStateFolder('corosync-stored-')
+  before(() => execFileSync('tar', ['-xzf', join(THIS_BUILD, `test/data/releases/${version}.tar.gz`), '-C', folder]))
+  after(() => rmSync(folder, { recursive: true }))
+  return folder
 }
 
 /** Without `part`, the state directory is empty. */
@@ -41,28 +51,33 @@ export async function nodesOnCopy(
   return nodes
 }
 
+async function checkData(
+  folder: string,
+  { release, stateDir }: Nodes,
+  cluster: Cluster,
+  downMs = MINUTE_MS,
+): Promise<void> {
+  for (const receipt of writtenIn(folder).receipts) {
+    await checkContent(cluster, receipt)
+    await checkSaContent(release, cluster, receipt.name)
+    if (downMs === MINUTE_MS) await checkDeadlines(cluster, receipt.name)
+  }
+  for (const receipt of writtenIn(folder).sessions ?? []) await checkSessionContent(cluster, receipt)
+  await checkAvailability(cluster, writtenIn(folder).isInMaintenance ?? false)
+  assertNothingSetAside(stateDir)
+}
+
+async function checkLocks(folder: string, { release }: Nodes, cluster: Cluster, saStatus: number): Promise<void> {
+  for (const receipt of writtenIn(folder).receipts) {
+    await checkOwnersDropped(cluster, receipt)
+    const isAsExpected = async () => (await trySaLock(release, cluster, receipt.name)) === saStatus
+    await eventually(`the SA lock status ${saStatus}`, isAsExpected)
+  }
+  for (const receipt of writtenIn(folder).sessions ?? []) await checkSessionsExpired(cluster, receipt)
+}
+
 /** `reader` is called when a test starts. By then, `folder` must have the files. */
 export function testStoredState(folder: string, reader: () => Promise<Release>): void {
-  async function checkData({ release, stateDir }: Nodes, cluster: Cluster, downMs = MINUTE_MS): Promise<void> {
-    for (const receipt of writtenIn(folder).receipts) {
-      await checkContent(cluster, receipt)
-      await checkSaContent(release, cluster, receipt.name)
-      if (downMs === MINUTE_MS) await checkDeadlines(cluster, receipt.name)
-    }
-    for (const receipt of writtenIn(folder).sessions ?? []) await checkSessionContent(cluster, receipt)
-    await checkAvailability(cluster, writtenIn(folder).isInMaintenance ?? false)
-    assertNothingSetAside(stateDir)
-  }
-
-  async function checkLocks({ release }: Nodes, cluster: Cluster, saStatus: number): Promise<void> {
-    for (const receipt of writtenIn(folder).receipts) {
-      await checkOwnersDropped(cluster, receipt)
-      const isAsExpected = async () => (await trySaLock(release, cluster, receipt.name)) === saStatus
-      await eventually(`the SA lock status ${saStatus}`, isAsExpected)
-    }
-    for (const receipt of writtenIn(folder).sessions ?? []) await checkSessionsExpired(cluster, receipt)
-  }
-
   for (const [downtime, downMs] of Object.entries(DOWNTIMES)) {
     const part = downMs === MINUTE_MS ? 'killed' : 'closed'
     it(`has all services, the node list and a replica, ${downtime} after the nodes were ${part}`, async t => {
@@ -76,20 +91,10 @@ export function testStoredState(folder: string, reader: () => Promise<Release>):
       await nodes.ready()
       const clusters = await nodes.restart()
       const three = clusters[2]!
-      await checkData(nodes, three, downMs)
-      await checkLocks(nodes, three, nodes.release.sa.SA_LCK_LOCK_ORPHANED)
+      await checkData(folder, nodes, three, downMs)
+      await checkLocks(folder, nodes, three, nodes.release.sa.SA_LCK_LOCK_ORPHANED)
       const ledgers = await Promise.all(clusters.map(each => openLedger(nodes.release, each, nodes.stateDir)))
       assert.equal(await ledgers[0]!.submit(Buffer.from('4')), '1234')
-      assert.deepEqual(nodes.errors, [])
-    })
-
-    it(`restores the backup after ${downtime}`, async t => {
-      const nodes = await nodesOnCopy(t, await reader(), folder, { downMs })
-      await nodes.release.library.restoreBackup(join(folder, 'shop.backup'), nodes.options(9, [9]))
-      const cluster = await nodes.start(9, [9])
-      await nodes.ready()
-      await checkData(nodes, cluster, downMs)
-      await checkLocks(nodes, cluster, nodes.release.sa.SA_LCK_LOCK_GRANTED)
       assert.deepEqual(nodes.errors, [])
     })
   }
@@ -106,7 +111,21 @@ export function testStoredState(folder: string, reader: () => Promise<Release>):
         await cluster.forceRecovery()
         return (await cluster.serviceStatus()).every(({ isReady }) => isReady)
       })
-      await checkData(nodes, cluster)
+      await checkData(folder, nodes, cluster)
+    })
+  }
+}
+
+export function testStoredBackup(folder: string, reader: () => Promise<Release>): void {
+  for (const [downtime, downMs] of Object.entries(DOWNTIMES)) {
+    it(`restores the backup after ${downtime}`, async t => {
+      const nodes = await nodesOnCopy(t, await reader(), folder, { downMs })
+      await nodes.release.library.restoreBackup(join(folder, 'shop.backup'), nodes.options(9, [9]))
+      const cluster = await nodes.start(9, [9])
+      await nodes.ready()
+      await checkData(folder, nodes, cluster, downMs)
+      await checkLocks(folder, nodes, cluster, nodes.release.sa.SA_LCK_LOCK_GRANTED)
+      assert.deepEqual(nodes.errors, [])
     })
   }
 }

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { Nodes, storedFiles } from './nodes.js'
-import { nodesOnCopy, testStoredState } from './read-state.js'
+import { nodesOnCopy, testStoredBackup, testStoredState } from './read-state.js'
 import { loadRelease, previousBuild, RELEASES, type ReleasedVersion, THIS_BUILD } from './release.js'
 import { UpgradeSite } from './site.js'
 import { writeState } from './write-state.js'
@@ -51,6 +51,10 @@ export function testUpgradeFrom(version: ReleasedVersion): void {
       })
     }
   })
+}
+
+export function testRollbackFiles(version: ReleasedVersion): void {
+  const released = RELEASES[version]
 
   describe(`${version}, on files that were written with the hold`, { timeout: 300_000 }, () => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-stored-'))
@@ -63,6 +67,7 @@ export function testUpgradeFrom(version: ReleasedVersion): void {
     after(() => rmSync(folder, { recursive: true }))
 
     testStoredState(folder, reader)
+    testStoredBackup(folder, reader)
 
     it('refuses them on all nodes after the switch, and leaves them unchanged', async t => {
       const upgraded = await nodesOnCopy(t, await loadRelease(THIS_BUILD), folder, { part: 'closed' })
