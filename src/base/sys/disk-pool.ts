@@ -15,7 +15,7 @@ type Callback = (error: Error | null, result?: unknown) => void
 
 class DiskPool implements DiskRunner {
   readonly #running: PendingCall[] = []
-  #waiting: PendingCall[] = []
+  readonly #waiting: PendingCall[] = []
 
   run(call: DiskCall): Promise<unknown> {
     return new Promise((resolve, reject) => {
@@ -54,7 +54,8 @@ class DiskPool implements DiskRunner {
     this.#running.splice(this.#running.indexOf(pending), 1)
     if (error) pending.reject(error)
     else pending.resolve(result)
-    if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter(next => !this.#begin(next))
+    const begun = this.#waiting.findIndex(next => this.#begin(next))
+    if (begun >= 0) this.#waiting.splice(begun, 1)
   }
 }
 

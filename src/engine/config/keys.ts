@@ -104,6 +104,7 @@ function nearest(name: string, known: readonly string[]): string | undefined {
 /** Whether the edit distance between two words is at most `letters`. Swapping adjacent letters is one edit. */
 function isNear(a: string, b: string, letters: number): boolean {
   if (a === b || letters === 0) return a === b
+  if (Math.abs(a.length - b.length) > letters) return false
   let i = 0
   while (a[i] === b[i]) i++
   const [restA, restB] = [a.slice(i + 1), b.slice(i + 1)]

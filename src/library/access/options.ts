@@ -41,7 +41,8 @@ const TEXT_OPTIONS = ['socket', 'address', ...FILE_OPTIONS] as const
 
 /** Undefined unless the text is `host`, `host:port`, an IPv6 address, or `[address]:port`. */
 export function parseEndpoint(text: string): TcpEndpoint | undefined {
-  if (isIP(text) === 6) return { host: text, port: CALLS_PORT }
+  // The pattern of Node.js for IPv6 takes milliseconds to compile.
+  if (/:.*:/.test(text) && isIP(text) === 6) return { host: text, port: CALLS_PORT }
   const [, bracketed, name, port = CALLS_PORT] = /^(?:\[(.+)\]|(\w[\w.-]*))(?::(\d+))?\/?$/.exec(text.trim()) ?? []
   const host = bracketed ?? name
   if (host === undefined || Number(port) > 0xffff) return undefined
