@@ -55,6 +55,7 @@ this node:
   --status-cert-file FILE, --status-key-file FILE
                            serve that port over HTTPS
   --engine ENGINE          native, dgram (portable), or auto
+  --no-token-pacing        never delay the token or watches to speed up a series of writes
   -v, --verbose            also log routine events
   --version                print the version, and exit
 
@@ -77,7 +78,7 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   'status-key-file': ['status'],
 }
 const STATUS_FILES = ['status-token-file', 'status-cert-file', 'status-key-file']
-const SWITCHES = ['verbose', 'status-names']
+const SWITCHES = ['verbose', 'status-names', 'no-token-pacing']
 const VALUE_OPTIONS = [
   ...['nodes', 'node-id', 'join', 'address', 'ring-port', 'next-key-file', ...Object.values(LISTEN_FLAGS)],
   ...['state-dir', 'restore', 'quota', 'total-memory', 'status', ...STATUS_FILES, 'engine'],
@@ -100,6 +101,7 @@ export interface StandaloneOptions {
     readonly listen: { readonly socket: string }
   }
   readonly backupFile: string | undefined
+  readonly pacesToken: boolean
 }
 
 export function parseStandaloneOptions(
@@ -120,7 +122,7 @@ export function parseStandaloneOptions(
 }
 
 function commandLineOptions(args: readonly string[]): OptionValues | 'help' {
-  const long = { help: 'h', verbose: 'v', 'status-names': 'status-names' }
+  const long = { help: 'h', verbose: 'v', 'status-names': 'status-names', 'no-token-pacing': 'no-token-pacing' }
   const commandLine = getopt(NODE_PROGRAM, args, { short: 'hv', long, longWithArgument: VALUE_OPTIONS })
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
@@ -142,7 +144,12 @@ function checkedOptions(options: OptionValues): StandaloneOptions {
     if (options.has(name) && !others.some(other => options.has(other)))
       throw new Failure(`--${name} needs --${others.join(' or --')}`)
   }
-  return { ring: ringOf(options), node: nodeOf(options), backupFile: options.get('restore') }
+  return {
+    ring: ringOf(options),
+    node: nodeOf(options),
+    backupFile: options.get('restore'),
+    pacesToken: !options.has('no-token-pacing'),
+  }
 }
 
 function ringOf(options: OptionValues): StandaloneRing {

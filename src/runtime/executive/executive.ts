@@ -52,6 +52,7 @@ import { TokenPacer } from './token-pacer.js'
 const DRAIN_MS = 1000
 /** Used instead of a membership record number when probing the hosts of nodes that have not joined. */
 const NO_RECORD = 0
+const PACING_KEY = 'totem.token_pacing'
 /** A ring is in use once it has delivered this many packets. On Node.js 20, optimising an idle one wastes CPU. */
 const IN_USE_PACKETS = 50
 
@@ -129,7 +130,7 @@ export class Executive {
       now: () => this.#loop.now,
       awaitRequests: timeoutMs => this.#awaitRequests(timeoutMs),
     })
-    if (setup.ipc === undefined) this.#node.cpg.observer = this.#pacer
+    if (setup.ipc === undefined) this.#startPacer()
     this.#members = new LocalMembers({
       pacer: this.#pacer,
       cpg: this.#node.cpg,
@@ -305,9 +306,7 @@ export class Executive {
         if (!this.#isTuned) this.#tuneOnceInUse()
         // Events that this token has made safe need not wait until it is forwarded.
         if (this.#node.ring.isAllSafe) this.#programs?.announce()
-        // On a lossy ring, the other nodes would take a wait for a loss.
-        if (this.#node.ring.isLossy) this.#pacer.interrupt()
-        this.#pacer.tokenCame(now)
+        this.#pacer.tokenCame(now, this.#node.ring.isLossy)
         if (!this.#pacer.isPacing) this.#lingering.tokenCame()
       },
       deliveredEarly: () => {
@@ -340,6 +339,16 @@ export class Executive {
   }
 
   // ---- clients ---------------------------------------------------------------------------------------------------
+
+  #startPacer(): void {
+    const { cpg, map } = this.#node
+    const readSwitch = (): void => {
+      this.#pacer.isEnabled = map.getString(PACING_KEY) !== 'no'
+    }
+    readSwitch()
+    map.track(PACING_KEY, readSwitch)
+    cpg.observer = this.#pacer
+  }
 
   #awaitRequests(timeoutMs: number): boolean {
     this.#members.notify()
@@ -435,7 +444,8 @@ export class Executive {
       explanations: this.#explanations,
       time: Date.now(),
     })
-    this.#main.tell({ type: 'snapshot', snapshot })
+    const pacing = this.#programs === undefined ? this.#pacer.counts : undefined
+    this.#main.tell({ type: 'snapshot', snapshot: { ...snapshot, pacing } })
   }
 
   /** Checked before every loop turn. A graceful shutdown waits until the services' final messages are sent. */

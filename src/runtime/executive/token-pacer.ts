@@ -8,6 +8,7 @@
 // or a slow replica, so a wrong guess costs only time.
 
 import { earlyKindOf, receiptLength } from '../../base/wire/cpg-safety-ipc.js'
+import type { PacingCounts } from '../observe/snapshot.js'
 
 /** The longest wait of a visit. With a slower disk, the rotations are a small part of a write. */
 export const PACE_MS_MAX = 5
@@ -24,6 +25,8 @@ const CREDIT_MIN = 2
 const CREDIT_PER_WRITE = 1 / 16
 /** A message is safe on a node at the second visit of the token. */
 const VISITS_UNTIL_SAFE = 2
+/** A paced write takes two rotations, so writes that take fewer than this have nothing to gain. */
+const UNPACED_VISITS_MIN = 2.5
 
 export interface PacerHost {
   /** The latest reading of the clock. */
@@ -33,6 +36,9 @@ export interface PacerHost {
 }
 
 export class TokenPacer {
+  /** While this is false, the node still follows the cycles, so that it can join the others at any time. */
+  isEnabled = true
+  readonly counts: PacingCounts = { writes: 0, misses: 0, waitedMs: 0 }
   readonly #nodeId: number
   readonly #host: PacerHost
   /** In the order of the token. */
@@ -50,6 +56,7 @@ export class TokenPacer {
   /** Once misses stop the pacing, a single one stops it in the next cycles, until the credit is full again. */
   #trialCreditMax = TRIAL_WRITES
   #meanCommitMs = 0
+  #cycleVisits = 0
   readonly #receiptSenders = new Set<number>()
 
   // The current write.
@@ -72,7 +79,7 @@ export class TokenPacer {
   }
 
   get isPacing(): boolean {
-    return this.#phase >= TRIAL_WRITES && this.#credit >= CREDIT_MIN
+    return this.#phase >= TRIAL_WRITES && this.#credit >= CREDIT_MIN && this.isEnabled
   }
 
   get #majority(): number {
@@ -91,13 +98,18 @@ export class TokenPacer {
   }
 
   /** Returns when the visit should continue. */
-  tokenCame(arrivedAt: number): void {
+  tokenCame(arrivedAt: number, isLossy = false): void {
+    // The other nodes would take a wait for a loss.
+    if (isLossy) this.interrupt()
     this.#visits++
     if (!this.isPacing) return
     if (!this.#isNeeded) this.#reviewBatch()
     while (this.#isNeeded && this.#expectsMessage) {
-      const leftMs = arrivedAt + Math.min(this.#meanCommitMs, PACE_MS_MAX) - this.#host.now()
+      const now = this.#host.now()
+      // rule: paced-wait-is-bounded
+      const leftMs = arrivedAt + Math.min(this.#meanCommitMs, PACE_MS_MAX) - now
       if (leftMs <= 0 || !this.#host.awaitRequests(leftMs)) this.#giveUp()
+      this.counts.waitedMs += this.#host.now() - now
     }
   }
 
@@ -116,6 +128,8 @@ export class TokenPacer {
 
   #giveUp(): void {
     this.#isWaitOver = true
+    this.counts.misses++
+    // rule: misses-end-pacing
     this.#credit--
     if (!this.isPacing) this.#trialCreditMax = CREDIT_MIN
   }
@@ -128,6 +142,7 @@ export class TokenPacer {
     if (this.isPacing && mayDefer && !this.#isWaitOver) {
       const now = this.#host.now()
       this.#wakeUpAt = Math.min(this.#wakeUpAt, now + BATCH_MS_MAX)
+      // rule: late-wake-up-is-bounded
       if (now < this.#wakeUpAt) return true
     }
     this.#wakeUpAt = Number.POSITIVE_INFINITY
@@ -173,12 +188,19 @@ export class TokenPacer {
   }
 
   #nextPhase(): void {
-    if (this.isPacing) this.#credit = Math.min(this.#credit + CREDIT_PER_WRITE, TRIAL_WRITES)
+    if (this.isPacing) {
+      this.counts.writes++
+      this.#credit = Math.min(this.#credit + CREDIT_PER_WRITE, TRIAL_WRITES)
+    }
     if (this.#credit === TRIAL_WRITES) this.#trialCreditMax = TRIAL_WRITES
     this.#phase = (this.#phase + 1) % CYCLE_WRITES
     // With nodes that store nothing, fewer receipts than a majority of the ring may commit a write.
     if (this.#phase === TRIAL_WRITES && this.#receiptSenders.size < this.#members.length) this.#credit = 0
+    this.#cycleVisits += this.#visits
+    // rule: pacing-must-save-rotations
+    if (this.#phase === TRIAL_WRITES && this.#cycleVisits < TRIAL_WRITES * UNPACED_VISITS_MIN) this.#credit = 0
     if (this.#phase !== 0) return
+    this.#cycleVisits = 0
     const members = this.#members
     const distance = members.indexOf(this.#writer) - members.indexOf(this.#nodeId)
     this.#isNeeded = (distance + members.length) % members.length < this.#majority

@@ -301,7 +301,15 @@ function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
   )
   out.counter('corosync_executive_stalls', 'Stalls of the thread that runs the ring.', main.stalls)
   out.gauge('corosync_start_time_seconds', 'Start time of the process, since the epoch.', main.startedAt / 1000)
+  pacingMetrics(out, node)
   exporterMetrics(out, node)
+}
+
+function pacingMetrics(out: Writer, { pacing }: NodeSnapshot): void {
+  if (pacing === undefined) return
+  out.counter('corosync_pacing_writes', 'Durable writes during which this node paced the token.', pacing.writes)
+  out.counter('corosync_pacing_misses', 'Times that a message of a paced write was late.', pacing.misses)
+  out.counter('corosync_pacing_wait_seconds', 'Time for which pacing has held the token here.', pacing.waitedMs / 1000)
 }
 
 /** Every peer has a series from the start, because Prometheus does not see the first increase of a new series. */

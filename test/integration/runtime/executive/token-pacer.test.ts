@@ -15,6 +15,7 @@ import {
   TokenPacer,
   TRIAL_WRITES,
 } from '../../../../src/runtime/executive/token-pacer.js'
+import { checkPacing, FAULTS } from '../../../support/pacing/history.js'
 
 const HOP_MS = 0.05
 const FIRST_PACED = QUIET_WRITES + TRIAL_WRITES + 1
@@ -106,16 +107,17 @@ function run(
   return writes.slice(0, -1)
 }
 
-/** One of three nodes at its first paced record, after writes that took one rotation each. */
+/** One of three nodes at its first paced record, which follows the previous one after one rotation. */
 function afterTrial(nodeId: number) {
   const host = { time: 0, now: () => host.time, awaitRequests: mock.fn(() => false) }
   const pacer = new TokenPacer(nodeId, host)
   pacer.ringChanged([1, 2, 3])
   for (let write = 1; ; write++) {
     pacer.ordered(1, RECORD, 0, RECORD.length)
+    const visits = write === FIRST_PACED - 1 ? 1 : 4
     if (write === FIRST_PACED) return { pacer, host }
     const bytes = receipt(write)
-    pacer.tokenCame(++host.time)
+    for (let visit = 0; visit < visits; visit++) pacer.tokenCame(++host.time)
     pacer.submitted(bytes, 0, bytes.length)
     for (const sender of [2, 3, 1]) pacer.ordered(sender, bytes, 0, bytes.length)
   }
@@ -125,6 +127,13 @@ type Writes = ReturnType<typeof run>
 const waitsAt = (node: number, writes: Writes) => writes.map(({ waits }) => waits[node - 1]!).filter(ms => ms > 0)
 const hasWaited = (writes: Writes) => writes.some(({ waits }) => waits.some(ms => ms > 0))
 const commitMs = (writes: Writes) => writes.reduce((sum, write) => sum + write.commitMs, 0)
+
+describe('paced rings with durable replicas', () => {
+  for (const [i, fault] of FAULTS.entries()) {
+    it(`keep their guarantees with the fault '${fault}'`, () =>
+      assert.ok(checkPacing(2 * FAULTS.length + i) + checkPacing(FAULTS.length + i) > 0))
+  }
+})
 
 describe('the token during writes of one node', () => {
   for (const nodes of [2, 3, 5]) {
@@ -144,6 +153,7 @@ describe('the token during writes of one node', () => {
 
   const unpaced: Record<string, Load> = {
     'on one node': { nodes: 1 },
+    'if a write takes two rotations anyway': { diskMs: () => 0.07, thinkMs: 0.1 },
     'if all disks are slower than the limit': { diskMs: () => PACE_MS_MAX + 0.1 },
     'beside frequent other messages': { otherEvery: QUIET_WRITES + TRIAL_WRITES },
     'if some nodes store nothing': { nodes: 5, voters: 3, diskMs: node => (node === 1 ? 2.5 : 0.3), thinkMs: 3 },
