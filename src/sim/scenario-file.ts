@@ -74,6 +74,7 @@ const TOTEM_READERS = {
   tokenWarningMs: time,
   tokenRetransmitMs: number(1, LONGEST_MS),
   repeatsEarly: flag,
+  parksToken: flag,
   holdMs: number(1, LONGEST_MS),
   joinMs: number(1, LONGEST_MS),
   consensusMs: number(1, LONGEST_MS),

@@ -230,6 +230,7 @@ function generate(seed: number, options: ScenarioOptions, usualTimers: TotemPara
     ...(prng.chance(options.sick ? SICK_DEFAULT_TIMER_RUNS : 0.12) ? defaultTimers(nodes) : usualTimers),
     windowOffer: chooseWindowOffer(seed),
     repeatsEarly: wire === undefined && new Prng(seed, 'repeats').chance(0.8),
+    parksToken: new Prng(seed, 'parking').chance(0.6),
     ...removes,
   }
   const totem = knet === undefined ? timers : { ...timers, netMtu: chooseNetMtu(links, timers) }

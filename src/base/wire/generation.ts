@@ -153,7 +153,7 @@ export interface BrokenWay {
 }
 
 /** The bits of `JoinNotes.features`: the probation of failed nodes, and `remove_slow_nodes`. */
-export const Feature = { probation: 1, slowNodes: 2 } as const
+export const Feature = { probation: 1, slowNodes: 2, tokenParking: 4 } as const
 
 /** Extra data that this engine appends to joins on the 3.x wire. It refers to processors in the join's proc list. */
 export interface JoinNotes {

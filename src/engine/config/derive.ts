@@ -20,6 +20,7 @@ export interface TotemTimers {
   readonly downcheckMs: number
   readonly failRecvConst: number
   readonly seqnoUnchangedConst: number
+  readonly parksToken: boolean
   readonly heartbeatFailuresAllowed: number
   readonly maxNetworkDelayMs: number
   readonly windowSize: number
@@ -58,6 +59,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     return word === 'yes' || (word !== 'no' && settings.default(`totem.${name}`) === 'yes')
   }
   const coefficient = settings.number('totem.token_coefficient')
+  const parking = settings.text('totem.token_parking')
   const base = number('token')
   const tokenTimeoutMs = bounded(nodes > 2 ? base + (nodes - 2) * coefficient : base)
   const retransmits = number('token_retransmits_before_loss_const')
@@ -76,6 +78,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     downcheckMs: number('downcheck'),
     failRecvConst: number('fail_recv_const'),
     seqnoUnchangedConst: number('seqno_unchanged_const'),
+    parksToken: parking === 'yes' || (parking === 'auto' && given('seqno_unchanged_const') === undefined),
     heartbeatFailuresAllowed: number('heartbeat_failures_allowed'),
     maxNetworkDelayMs: number('max_network_delay'),
     windowSize: number('window_size'),
@@ -216,6 +219,7 @@ export function totemParameters(timers: TotemTimers, netMtu: number, transport: 
     heartbeatMs: heartbeatTimeout(timers),
     failRecvConst: timers.failRecvConst,
     seqnoUnchangedConst: timers.seqnoUnchangedConst,
+    parksToken: timers.parksToken,
     windowSize: timers.windowSize,
     maxMessages: timers.maxMessages,
     windowOffer: timers.isWindowGiven ? 0 : windowOffer(timers.windowSize, netMtu),
@@ -291,6 +295,7 @@ export function publishTimers(settings: Settings, timers: TotemTimers, nodes: nu
     'totem.remove_dead_daemons',
     timers.removesDeadDaemons ? 'yes' : timers.usesDeathNotices ? 'auto' : 'no',
   )
+  settings.note('totem.token_parking', settings.text('totem.token_parking'))
   settings.note('totem.ring_forwarding', timers.ringForwarding)
   settings.note('totem.remove_silent_hosts', timers.removesSilentHosts ? 'yes' : 'no')
   settings.note('totem.remove_slow_nodes', timers.removesSlowNodes ? 'yes' : 'no')

@@ -60,6 +60,7 @@ function transportRules(settings: Settings, { wire, transport, usesKey }: Choice
     [/^totem\.interface\.\d+\.(mcastaddr|broadcast|ttl)$/, !isMulticast, 'needs transport udp'],
     [/^totem\.(secauth|crypto_|key|threads)/, transport === 'iba', 'transport iba has no security'],
     [/^(totem\.ip_dscp|system\.udp_offload)$/, transport === 'iba', 'transport iba uses no sockets'],
+    [/^totem\.token_parking$/, wire !== '3', 'needs totem.wire 3'],
     [
       /^totem\.(name_lookup|ring_forwarding)$/,
       transport === 'udp' || wire !== '3',

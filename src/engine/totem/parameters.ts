@@ -10,7 +10,7 @@ export interface TotemParameters {
   readonly tokenRetransmitMs: number
   /** If true, lost packets are repeated after a measured timeout, on the 3.x wire (see ordering/early-repeats.ts). */
   readonly repeatsEarly: boolean
-  /** How long the representative keeps the token of an idle ring. */
+  /** How long a member keeps the token of an idle ring. */
   readonly holdMs: number
   readonly joinMs: number
   readonly consensusMs: number
@@ -24,6 +24,8 @@ export interface TotemParameters {
   readonly failRecvConst: number
   /** Token visits without a new message before the token is held. */
   readonly seqnoUnchangedConst: number
+  /** If true on all members, the token stops at the last sender, and sooner (see ordering/token-hold.ts). */
+  readonly parksToken: boolean
   /** The maximum number of messages that the whole ring sends in one token rotation. */
   readonly windowSize: number
   /** Messages one processor may send per token visit. */
@@ -72,6 +74,7 @@ export const DEFAULT_TOTEM_PARAMETERS: TotemParameters = {
   heartbeatMs: 0,
   failRecvConst: 2500,
   seqnoUnchangedConst: 30,
+  parksToken: false,
   windowSize: 50,
   maxMessages: 17,
   windowOffer: 0,

@@ -419,7 +419,7 @@ export class SingleRing {
   }
 
   /**
-   * Signals that a message is waiting. If the ring is idle, asks the representative to release the token (spec: totem
+   * Signals that a message is waiting. If the ring is idle, asks the holder to release the token (spec: totem
    * 4.8).
    */
   requestToken(): void {
@@ -427,7 +427,8 @@ export class SingleRing {
     const isLate = repeats.tokenWanted() && this.state === 'operational'
     if (!(hold.isHeld || isLate) || !this.#running) return
     hold.isHeld = false
-    this.#membership.messages.sendHoldCancel(this.#membership.ring)
+    const onlyTo = this.#hasParkedToken ? this.#wire.processorOfNode(this.#nodeId) : undefined
+    this.#membership.messages.sendHoldCancel(this.#membership.ring, onlyTo)
   }
 
   /** Resumes sending ordinary messages after the services have synchronised (spec: totem 10.4). */
@@ -508,12 +509,12 @@ export class SingleRing {
 
   /** Processes one token visit (spec: totem 4.7). */
   #receiveToken(token: OrfToken): void {
-    const { log, history, safe, repeats } = this.#ordering
+    const { log, history, safe, repeats, hold, outbox } = this.#ordering
     const membership = this.#membership
     this.stats.orf_token_rx++
     if (!this.#isOfThisRing(token)) return
     // rule: duplicates-are-not-idle-visits
-    if (repeats.isEnabled && history.isOld(token)) this.#ordering.hold.noteDuplicate()
+    if (repeats.isEnabled && history.isOld(token)) hold.noteDuplicate()
     else this.#noteQuiet(token)
     // rule: drop-old-token
     if (history.isOld(token)) return
@@ -529,7 +530,7 @@ export class SingleRing {
     this.#rollCall.tokenCame()
     this.#detector.tokenCame(this.#timers.now)
     this.#observer?.tokenAccepted?.(this.#wire.nodeIdOf(this.#wire.processorOf(token.ring.rep)), token)
-    this.#ordering.hold.decide(membership.isRepresentative, this.#timers.parameters.seqnoUnchangedConst)
+    hold.decide(token, this.#timers.parameters, state === 'operational' && !outbox.isTransitional)
     let moreSafe = false
     if (state === 'operational') {
       membership.confirmInstallation()
@@ -542,6 +543,15 @@ export class SingleRing {
         moreSafe = false
       }
     }
+    this.#useToken(token, moreSafe, false)
+  }
+
+  /** The part of a visit that sends. It runs again for a parked token, which is no evidence about other members. */
+  #useToken(token: OrfToken, hasMoreSafe: boolean, wasParked: boolean): void {
+    const { log, history, safe } = this.#ordering
+    const membership = this.#membership
+    const { state } = membership
+    let moreSafe = hasMoreSafe
     this.#upper.tokenReceived()
     this.#invariant(membership.state === state, 'the layer above does not end the ring during a visit')
 
@@ -562,7 +572,7 @@ export class SingleRing {
       log.deliverContiguous(log.high, null)
       this.#upper.deliveredEarly?.()
     }
-    this.#passToken(token)
+    this.#passToken(token, wasParked)
     // rule: report-only-safe
     if (moreSafe) this.#tellSafe()
     // Deliver after forwarding the token, so that a slow local client does not slow down the ring.
@@ -656,21 +666,21 @@ export class SingleRing {
   }
 
   /** Sends the token to the next member, or holds it, and starts the timers that watch for the next visit. */
-  #passToken(token: OrfToken): void {
+  #passToken(token: OrfToken, wasParked: boolean): void {
     const timers = this.#timers
     const { copy, hold, outbox } = this.#ordering
     copy.write(token)
-    this.stats.token_last_received = timers.now
-    this.#samples.add(timers.now, outbox.waiting, hold.isHeld)
-    if (hold.forwards) {
-      copy.send()
-      this.stats.orf_token_tx++
+    if (hold.forwards) copy.send()
+    if (!wasParked) {
+      if (hold.forwards) this.stats.orf_token_tx++
+      this.stats.token_last_received = timers.now
+      this.#samples.add(timers.now, outbox.waiting, hold.isHeld)
+      timers.startToken()
     }
-    timers.startToken()
     timers.startTokenRetransmit()
     this.#ordering.repeats.tokenPassed()
     this.#detector.stalls.tokenPassed(hold.isHeld)
-    if (hold.isHeld && this.#membership.isRepresentative) {
+    if (!hold.forwards) {
       this.#event(TOKEN_HELD)
       timers.startIn('hold', timers.parameters.holdMs)
     }
@@ -678,16 +688,31 @@ export class SingleRing {
     else timers.cancel('heartbeat')
   }
 
-  /** Handles a hold cancel from a member that wants to send: the representative forwards the token that it holds. */
+  /** True while no other member has seen the token in `copy`, and this node has not been paused beyond its hold. */
+  get #hasParkedToken(): boolean {
+    const timers = this.#timers
+    // rule: use-only-unsent-token
+    const isUnsent = timers.isRunning('hold')
+    return isUnsent && this.#ordering.hold.isParked && timers.remaining('hold', timers.now) > 0
+  }
+
+  /** Handles a hold cancel from a member that wants to send: the holder forwards the token, or uses it itself. */
   #receiveHoldCancel(): void {
     const { copy, hold, repeats } = this.#ordering
     this.stats.token_hold_cancel_rx++
     if (!sameRingId(this.#holdCancel.ring, this.#membership.ring)) return
+    const usesToken = this.#holdCancel.nodeId === this.#nodeId && this.#hasParkedToken
     hold.cancel()
+    if (usesToken) {
+      hold.end()
+      copy.read(this.#token)
+      this.#useToken(this.#token, false, true)
+      return
+    }
     this.#detector.stalls.tokenRequested()
     if (this.state === 'gather' || copy.isEmpty) return
     repeats.holdCancelled(this.#holdCancel.nodeId)
-    if (!this.#membership.isRepresentative) return
+    if (!(this.state === 'commit' ? this.#membership.isRepresentative : hold.isHolder)) return
     hold.isHeld = false
     // The token has left already, and is being repeated with backoff.
     if (this.#timers.isRunning('repeat') && !this.#timers.isRunning('hold')) return
@@ -696,16 +721,24 @@ export class SingleRing {
     this.#timers.startTokenRetransmit()
   }
 
+  /** A member that uses its parked token sends no hold cancel. Its message shows that the token is moving. */
+  #expectToken(): void {
+    this.#ordering.hold.end()
+    this.#ordering.repeats.holdCancelled(this.#nodeId)
+    this.#detector.stalls.tokenRequested()
+  }
+
   // ---- multicasts ---------------------------------------------------------------------------------------------------
 
   #receiveMcast(buf: Uint8Array, off: number, len: number): void {
     const mcast = this.#mcast
     const membership = this.#membership
-    const { log } = this.#ordering
+    const { log, hold } = this.#ordering
     this.stats.mcast_rx++
     if (!sameRingId(mcast.ring, membership.ring)) {
       membership.otherRings.receiveMcast(mcast)
     } else if (this.#isExpected(mcast.encapsulated === WRAPPER) && membership.isOrigin(mcast)) {
+      if (hold.isHeld && hold.isParked && !hold.isHolder && seqLess(hold.passedSeq, mcast.seq)) this.#expectToken()
       if (mcast.targetNodeId === 0) log.add(mcast, this.#wire.header.foreign, buf, off, len)
       else this.#ordering.forwarding.receive(mcast, buf, off, len, membership.state === 'operational')
       if (membership.state === 'operational') log.deliverContiguous(log.high, null)

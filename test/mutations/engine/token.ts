@@ -6,6 +6,13 @@ import type { Mutation } from './mutation.js'
 export const TOKEN: readonly Mutation[] = [
   {
     property: 'T1',
+    words: 'a member uses a parked token that it has already passed on',
+    on: 'parked',
+    within: 2,
+    change: force('use-only-unsent-token', true),
+  },
+  {
+    property: 'T1',
     words: 'a token that arrives again is accepted again',
     on: 'torn',
     within: 3,

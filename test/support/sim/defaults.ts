@@ -51,6 +51,7 @@ function causeOf(day: Day, off: readonly Seen[]): string {
     readmission: { totem: { ...setting.totem, delaysReadmission: false } },
     'death notices': { totem: { ...setting.totem, usesDeathNotices: false } },
     'quick pings': { libknet: hosts(setting.nodes) },
+    'token parking': { totem: { ...setting.totem, parksToken: false } },
     'early repeats': { totem: { ...setting.totem, repeatsEarly: false } },
   }
   const isCause = (name: string): boolean =>

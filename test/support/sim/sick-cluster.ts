@@ -10,7 +10,13 @@ export const LONG = 1e6
 /** Watches a cluster with votequorum and the daemon's defaults, and checks all its guarantees. */
 export function watch(setting: Setting, faults: readonly (Fault | ScheduledFault)[], watchMs: number): Seen {
   // The token is held soon, because idle rotations only cost time.
-  const totem = { repeatsEarly: true, delaysReadmission: true, seqnoUnchangedConst: 4, ...setting.totem }
+  const totem = {
+    repeatsEarly: true,
+    parksToken: true,
+    delaysReadmission: true,
+    seqnoUnchangedConst: 4,
+    ...setting.totem,
+  }
   const seen = watchCluster({ quorum: {}, ...setting, totem }, faults, watchMs)
   assert.deepEqual(seen.result.violations, [], formatFailure(seen.result))
   return seen

@@ -107,7 +107,7 @@ export class SlowNodes {
     this.#stoppedAt = undefined
     timers.cancel('stall')
     const without = features.without(members, Feature.slowNodes)
-    this.isActive = members.every(member => features.has(member, Feature.slowNodes))
+    this.isActive = features.allHave(members, Feature.slowNodes)
     if (without.length > 0 && !without.includes(self))
       event({ kind: 'slowNodesUnsupported', nodeIds: membership.nodeIds(without) })
   }
@@ -184,7 +184,7 @@ export class SlowNodes {
     if (this.#stall === undefined) {
       const expectedSince = new Map(membership.members.map(member => [member, this.#dueAt]))
       this.#stall = { expectedSince, cut: '', cutReports: 0, isLogged: false, majorityAt: this.#dueAt }
-      // The request for the token may have come from a member that is cut from the representative.
+      // The request for the token may have come from a member that is cut from its holder.
       if (membership.state === 'operational') messages.sendHoldCancel(ring)
     }
     doubt.checkSocket(timers.now)

@@ -16,6 +16,7 @@ import {
   createOrfToken,
   createRingId,
   type Evidence,
+  Feature,
   type Join,
   type JoinNotes,
   type McastHeader,
@@ -47,7 +48,14 @@ import { Readmission } from './readmission.js'
 import { Restarts } from './restarts.js'
 import { RingSequence } from './ring-sequence.js'
 import { Verdicts } from './verdicts.js'
-import { agreedWindow, isForwardingAgreed, offerForwarding, offerWindow, ownOffer } from './window-offer.js'
+import {
+  agreedWindow,
+  isForwardingAgreed,
+  offerForwarding,
+  offerWindow,
+  ownOffer,
+  PARKING_FLAG,
+} from './window-offer.js'
 
 /** -1 as a u32. Added to a ring's first sequence number, it gives the first token's aru, which no node can be below. */
 const MINUS_ONE = 0xffffffff
@@ -641,6 +649,8 @@ export class Membership {
     offerWindow(token, ownOffer(timers.parameters, lower))
     if (this.#ordering.forwarding.isOffered) offerForwarding(token)
     if (this.#ordering.repeats.isEnabled) token.partReaders++
+    if (token.memberIndex === 0 && this.features.allHave(token.members, Feature.tokenParking))
+      token.retransFlag |= PARKING_FLAG
     token.memberIndex++
     copyRingId(token.ring, this.ring)
     this.#ringSeq.adopted(this.ring.seq)
@@ -696,6 +706,11 @@ export class Membership {
     )
     const window = agreedWindow(token)
     this.#ordering.begin(this.#oldRing, window, token.members.length)
+    this.#ordering.hold.begin(
+      this.#environment.firstSeq,
+      this.isRepresentative,
+      (token.retransFlag & PARKING_FLAG) !== 0,
+    )
     this.#ordering.resender.begin(token)
     this.#ordering.forwarding.begin(isForwardingAgreed(token) ? this.#newMemberIds : [])
     timers.startToken()

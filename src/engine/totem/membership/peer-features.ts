@@ -41,6 +41,10 @@ export class PeerFeatures {
     return features === undefined ? undefined : (features & feature) !== 0
   }
 
+  allHave(processors: readonly Processor[], feature: number): boolean {
+    return processors.every(processor => this.has(processor, feature))
+  }
+
   /** Returns the nodes whose joins lack an extension. */
   without(processors: readonly Processor[], feature: number): Processor[] {
     return processors.filter(processor => this.has(processor, feature) === false)
@@ -49,7 +53,10 @@ export class PeerFeatures {
   get #own(): number {
     const { wire, timers } = this.#environment
     if (!wire.behaviour.hasNotes) return 0
-    if (timers.parameters.removesSlowNodes) return Feature.probation | Feature.slowNodes
-    return timers.parameters.delaysReadmission ? Feature.probation : 0
+    const { removesSlowNodes, delaysReadmission, parksToken, repeatsEarly } = timers.parameters
+    // Parking needs more hold cancels, so a lost one must be repeated.
+    const parking = parksToken && repeatsEarly ? Feature.tokenParking : 0
+    if (removesSlowNodes) return parking | Feature.probation | Feature.slowNodes
+    return parking | (delaysReadmission ? Feature.probation : 0)
   }
 }

@@ -1,7 +1,7 @@
 // Negotiates a larger flow control window than C nodes use. Each member updates the commit token with the number of
 // members that have made an offer, and the smallest offer. Both are stored in `retrans_flg`, which the C engine sets to
 // 0 and never reads (spec: totem 2.7). A ring that includes a C node therefore keeps the configured window. The same
-// field counts the members that offer forwarding (../ordering/forwarding.ts).
+// field counts the members that offer forwarding (../ordering/forwarding.ts), and announces token parking.
 
 import type { CommitToken } from '../../../base/wire/generation.js'
 import type { TotemParameters } from '../parameters.js'
@@ -14,6 +14,8 @@ const MEMBERS_MASK = (1 << MEMBER_BITS) - 1
 const WINDOW_MASK = 0xfff
 /** The position of the count of forwarding offers. Older releases leave it unchanged, or clear it. */
 const FORWARDING_SHIFT = 21
+/** Set by the representative, which has the joins of all members. Another member may have missed some. */
+export const PARKING_FLAG = 1 << 30
 /** The receive buffer space used per frame byte, including the kernel's overhead. */
 const BUFFERED_PER_BYTE = 1.5
 
@@ -33,8 +35,8 @@ export function offerWindow(token: CommitToken, offer: number): void {
   const members = token.retransFlag & MEMBERS_MASK
   const smallest = (token.retransFlag >>> MEMBER_BITS) & WINDOW_MASK
   const window = members === 0 ? Math.min(offer, WINDOW_OFFER_MAX) : Math.min(smallest, offer)
-  const forwarding = token.retransFlag & (MEMBERS_MASK << FORWARDING_SHIFT)
-  token.retransFlag = forwarding | (window << MEMBER_BITS) | ((members + 1) & MEMBERS_MASK)
+  const others = token.retransFlag & (PARKING_FLAG | (MEMBERS_MASK << FORWARDING_SHIFT))
+  token.retransFlag = others | (window << MEMBER_BITS) | ((members + 1) & MEMBERS_MASK)
 }
 
 /** Returns the flow control window agreed in a completed commit token, or 0 if the members have not agreed on one. */

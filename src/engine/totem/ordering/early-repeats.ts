@@ -116,6 +116,7 @@ export class EarlyRepeats {
 
   #reportLoss(position: number, rotationMs: number): void {
     const ids = this.#memberIds
+    this.#hold.noteLoss()
     this.#tokenLostAt = this.#environment.timers.now
     // In a very large ring, two members share a position.
     if (position + REPEATED_BY_MAX <= ids.length) return
@@ -191,7 +192,7 @@ export class EarlyRepeats {
     if (this.#wantsToken && this.#mayBeHeld && !this.#heardCancel) {
       // rule: repeat-hold-cancel
       messages.sendHoldCancel(ring)
-    } else if (this.#memberIds.at(-1) === nodeId && !copy.isCommitToken) {
+    } else if (this.#memberIds.at(-1) === nodeId && !copy.isCommitToken && !this.#hold.isParkingAgreed) {
       // A C daemon counts a duplicate as an idle rotation. As the representative, it would hold the token before the
       // other members know that they must ask for it. A hold cancel resets its count.
       // rule: cancel-after-duplicate

@@ -63,7 +63,6 @@ export class Ordering {
     const { firstSeq, timers } = this.#environment
     this.log.beginRecovery(oldRing)
     this.history.begin(firstSeq)
-    this.hold.begin(firstSeq)
     this.#flow.begin(timers.parameters, agreedWindow, members)
     this.#served.clear()
     // A member that fails while it forwards leaves the later ones without a whole visit, so skip the largest size.
@@ -117,8 +116,10 @@ export class Ordering {
     const frames = forwarding.visit(token, allowed, outbox.waiting)
     const sent = outbox.send(token, ring, this.#flow.limitToWindow(frames, log.lastReleased, token))
     stats.mcast_tx += sent
-    if (sent > 0 && hold.isHeld) hold.end()
-    if (!hold.forwards) forwarding.tokenHeld()
+    if (sent > 0) hold.sent(token.seq)
+    // The layer above may have asked for the token during this visit.
+    else if (!hold.isHeld) hold.end()
+    if (!hold.forwards || (hold.isHeld && hold.isParkingAgreed)) forwarding.tokenHeld()
 
     // The window counts direct sends. A visit of forwarded frames is charged in proportion.
     // rule: forwarded-frames-share-window

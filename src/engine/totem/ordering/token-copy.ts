@@ -1,5 +1,5 @@
 // An exact copy of the last token that this node sent. It is retransmitted if there is no evidence that the next node
-// received it. The representative of an idle ring also holds the token here.
+// received it. The token of an idle ring is also held here.
 
 import {
   type CommitToken,
@@ -40,6 +40,11 @@ export class TokenCopy {
     this.#length = this.#wire.writeToken(token, this.#bytes, 0)
   }
 
+  read(into: OrfToken): void {
+    this.#wire.open(this.#bytes, 0, this.#length)
+    this.#wire.readToken(this.#bytes, 0, this.#length, into)
+  }
+
   writeCommitToken(token: CommitToken): void {
     this.isCommitToken = true
     this.#length = this.#wire.writeCommitToken(token, this.#bytes, 0)
@@ -55,8 +60,7 @@ export class TokenCopy {
   repeat(position: number): void {
     const wire = this.#wire
     if (!this.isCommitToken) {
-      wire.open(this.#bytes, 0, this.#length)
-      wire.readToken(this.#bytes, 0, this.#length, this.#decoded)
+      this.read(this.#decoded)
       this.#decoded.repeatedBy = position
       this.write(this.#decoded)
     }

@@ -20,11 +20,21 @@ function message(totem: string): string {
 }
 
 describe('timers', () => {
+  it('parks the token unless the idle rotations are configured, or the key says otherwise', () => {
+    const rotations = 'seqno_unchanged_const: 30'
+    const texts = ['', rotations, `${rotations}\ntoken_parking: yes`, 'token_parking: no']
+    assert.deepEqual(
+      texts.map(text => parameters(text, 2).parksToken),
+      [true, false, true, false],
+    )
+  })
+
   it('are the defaults of 3.x for a file that says nothing', () => {
     assert.deepEqual(parameters('netmtu: 1500', 2), {
       ...DEFAULT_TOTEM_PARAMETERS,
       windowOffer: 300,
       repeatsEarly: true,
+      parksToken: true,
       delaysReadmission: true,
       usesDeathNotices: true,
       removesDeadDaemons: false,

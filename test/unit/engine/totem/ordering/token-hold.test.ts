@@ -1,0 +1,133 @@
+// Token parking on rings with the default timers, in virtual time.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { MessageType } from '../../../../../src/base/wire/generation.js'
+import { VISITS_AFTER_LOSS } from '../../../../../src/engine/totem/ordering/token-hold.js'
+import { DEFAULT_TOTEM_PARAMETERS } from '../../../../../src/engine/totem/parameters.js'
+import { Prng } from '../../../../../src/sim/prng.js'
+import { RingNetwork } from '../../../../support/engine/ring-network.js'
+import { Traffic } from '../../../../support/engine/ring-traffic.js'
+
+const parameters = { ...DEFAULT_TOTEM_PARAMETERS, repeatsEarly: true, parksToken: true, windowOffer: 300 }
+const IDS = [1, 2, 3]
+
+/** An idle ring whose last sender is node 2. One hop takes 0.1 ms. */
+function idleRing(withoutParking = 0) {
+  const network = new RingNetwork({ parameters })
+  const node = (id: number) => network.members.get(id)!
+  network.transitMs = (from, to) => (from === to ? 0 : 0.1)
+  for (const id of IDS) network.start(id).ring.setParameters(0, { ...parameters, parksToken: id !== withoutParking })
+  network.run(1000)
+  const losses: number[] = []
+  const traffic = new Traffic(network, (from, to, bytes) => {
+    if (from === to || bytes[3] !== losses[0]) return true
+    losses.shift()
+    return false
+  })
+  /** Returns the number of rotations that follow, once the message is safe on all nodes. */
+  const write = (id: number) => {
+    const { position } = node(id).ring
+    traffic.clear()
+    node(id).send('x')
+    network.run(60)
+    for (const each of IDS) assert.equal(node(each).safe, node(each).ring.position)
+    assert.equal(node(id).ring.position, position + 1)
+    return traffic.tokens.filter(({ from }) => from === id).length
+  }
+  write(2)
+  return { network, node, traffic, losses, write }
+}
+
+describe('token parking', () => {
+  it('stops the token at the sender after three rotations', () => {
+    const { traffic, write } = idleRing()
+    for (const id of [1, 3, 2, 2, 3, 1]) {
+      assert.equal(write(id), 3)
+      assert.equal(traffic.tokens.at(-1)!.to, id)
+    }
+  })
+
+  it('lets the last sender send at once, but its message is safe only after a rotation', () => {
+    const { network, node, traffic } = idleRing()
+    network.run(5000)
+    const { safe } = node(2)
+    traffic.clear()
+    node(2).send('x')
+    network.run(0.25)
+    assert.equal(node(1).ring.position, node(1).safe + 1)
+    assert.equal(node(2).safe, safe)
+    assert.ok(traffic.holdCancels.every(({ to }) => to === 2))
+  })
+
+  it('holds the token once in each idle rotation', () => {
+    const { network, traffic } = idleRing()
+    traffic.clear()
+    network.run(10 * parameters.holdMs)
+    assert.equal(traffic.tokens.length, 10 * IDS.length)
+  })
+
+  it('delays no message by more than a rotation and a hop, whenever it is sent', () => {
+    const { network, node } = idleRing()
+    const prng = new Prng(1, 'parking')
+    for (let i = 0; i < 500; i++) {
+      const sender = node(prng.pick(IDS))
+      if (prng.chance(0.3)) node(prng.pick(IDS)).ring.requestToken()
+      network.run(prng.between(0, 1.2))
+      const sent = sender.ring.stats.mcast_tx
+      sender.send('x')
+      network.run(0.41)
+      assert.equal(sender.ring.stats.mcast_tx, sent + 1, `message ${i}`)
+    }
+  })
+
+  it('passes the token on if a message is submitted during the visit that would hold it', () => {
+    const { network, node } = idleRing()
+    const { safe } = node(2)
+    let visits = 0
+    node(2).onToken = () => ++visits === 4 && node(2).send('y')
+    node(2).send('x')
+    network.run(2)
+    assert.equal(node(2).safe, safe + 2)
+  })
+
+  it('is not used if any member lacks it', () => {
+    for (const id of IDS) {
+      const { traffic, write } = idleRing(id)
+      assert.ok(write(2) > parameters.seqnoUnchangedConst)
+      assert.equal(traffic.tokens.at(-1)!.to, 1)
+    }
+  })
+
+  it('gives way to a number of rotations that is configured later', () => {
+    const { network, node, write } = idleRing()
+    for (const id of IDS) node(id).ring.setParameters(network.now, { ...parameters, parksToken: false })
+    assert.ok(write(3) > parameters.seqnoUnchangedConst)
+  })
+
+  it('repairs a lost hold cancel or message long before the hold ends', () => {
+    for (const type of [MessageType.tokenHoldCancel, MessageType.mcast]) {
+      const { losses, write } = idleRing()
+      losses.push(type, type)
+      write(3)
+      assert.deepEqual(losses, [])
+    }
+  })
+
+  it('pauses after a lost token', () => {
+    const { losses, write } = idleRing()
+    losses.push(MessageType.orfToken)
+    let visits = 0
+    for (let rotations = write(2); rotations > 3; rotations = write(2)) visits += rotations
+    assert.ok(Math.abs(visits - VISITS_AFTER_LOSS) < 10, `${visits}`)
+  })
+
+  it('does not postpone the token timeout when the parked token is used', () => {
+    const { network, node } = idleRing()
+    network.pass = (from, to) => from === to
+    network.run(400)
+    node(2).send('x')
+    network.run(parameters.tokenTimeoutMs - 400)
+    assert.equal(node(2).ring.state, 'gather')
+  })
+})
