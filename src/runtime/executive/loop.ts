@@ -21,10 +21,12 @@ import { type RingsParts, RingsTransport } from './transport/rings.js'
 import type { FdHandler, RingTransport, TransportEnvironment } from './transport/transport.js'
 
 /**
- * The loop yields to Node.js after the first turn that ends this long after the last yield, so that promises and weak
- * references are processed.
+ * The loop yields to Node.js after this much work or sleep, so that promises and weak references are processed. A yield
+ * costs more than a token visit, and one that a sleep has made due delays the message that ends the sleep.
  */
-const YIELD_INTERVAL_MS = 100
+const YIELD_AFTER_WORK_MS = 100
+const YIELD_AFTER_SLEEP_MS = 1000
+const PAUSE_MARK_MS = 100
 export const SLEEP_MAX_MS = 250
 /** Maximum timer expirations per turn. A single-node ring runs on timers alone, and must not starve the sockets. */
 const EXPIRATIONS_PER_TURN = 16
@@ -72,6 +74,8 @@ export class RingLoop implements TransportEnvironment {
   #nextTag = 1
   #node: DrivenNode | undefined
   #closed = false
+  /** The time spent in waits since the last yield. */
+  #sleptMs = 0
 
   constructor(options: RingLoopOptions, poll: PollSet = new EventPoll()) {
     this.#poll = poll
@@ -164,6 +168,7 @@ export class RingLoop implements TransportEnvironment {
     if (waitMs > 0 && this.#linger()) waitMs = 0
     const ready = this.#poll.wait(waitMs)
     const now = this.clock()
+    if (waitMs > 0) this.#sleptMs += now - began
     for (let i = 0; i < ready; i++) {
       const handler = this.#handlers.get(this.#poll.tagAt(i))
       // An earlier handler of this turn may have taken this descriptor away.
@@ -183,12 +188,16 @@ export class RingLoop implements TransportEnvironment {
     return new Promise((resolve, reject) => {
       const slice = () => {
         try {
-          pauses?.mark()
-          const until = this.clock() + YIELD_INTERVAL_MS
-          for (;;) {
+          const began = this.clock()
+          let markAt = began
+          this.#sleptMs = 0
+          while (this.#sleptMs < YIELD_AFTER_SLEEP_MS && this.now - began - this.#sleptMs < YIELD_AFTER_WORK_MS) {
+            if (this.now >= markAt) {
+              pauses?.mark()
+              markAt = this.now + PAUSE_MARK_MS
+            }
             if (shouldStop() || this.#closed) return resolve()
-            const worked = this.turn(sleepMaxMs)
-            if (!worked || this.now >= until) break
+            this.turn(sleepMaxMs)
           }
           setImmediate(slice)
         } catch (error) {
