@@ -50,7 +50,8 @@ async function startOurs(nodes: number, ...serverOptions: readonly string[]): Pr
 
 /** Like our daemon, it runs without encryption or realtime priority. */
 function startAisexec(host: Host): HostProcess {
-  const ring = 'interface {\nringnumber: 0\nbindnetaddr: 10.77.0.0\nmcastaddr: 239.192.1.1\nmcastport: 5405\n}'
+  // It finds a network only by the broadcast address, which these interfaces lack.
+  const ring = `interface {\nringnumber: 0\nbindnetaddr: ${host.address()}\nmcastaddr: 239.192.1.1\nmcastport: 5405\n}`
   const logging = 'logging {\nto_stderr: yes\nto_syslog: no\n}'
   writeFileSync(host.configFile, `totem {\nversion: 2\ntoken: 3000\nsecauth: off\n${ring}\n}\n${logging}\n`)
   startOpenais(host, '0.80')
