@@ -251,8 +251,22 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'sees a write that preceded the unlock': [['a release overtakes a write', skip('release-follows-changes')]],
   }),
-  ...caughtIn('integration/library/saforum/pipelined-writes', {
-    'stop at a failure': [['a pipelined write follows a failed one', skip('failed-write-drops-later-changes')]],
+  ...caughtIn('integration/library/saforum/pipelined-histories', {
+    'keep their guarantees': [
+      ['a queued write follows a failed one', skip('failed-write-drops-later-changes')],
+      ['a new write follows a failed one', skip('failed-write-refuses-new-changes')],
+      ['a batch continues after a refusal', skip('refusal-ends-batch')],
+      ['two batches are in flight', rewrite('batch-runs-alone', 'this.#send(step)')],
+      ['a write joins a batch that was sent', skip('sent-batch-is-closed')],
+      ['a write joins a batch before another change', skip('change-ends-batch')],
+      ['a batch with an unknown result is repeated', skip('unknown-write-is-not-repeated')],
+      ['the backlog of writes has no limit', skip('write-backlog-is-bounded')],
+      ['a read overtakes a pipelined write', force('read-follows-writes', true)],
+      ['a read hides a failed write', skip('read-reports-failed-write')],
+      ['a release hides a failed write', force('release-reports-failed-write', true)],
+      ['a finalization hides a failed write', skip('finalization-reports-failed-write')],
+      ['the batch of a former holder is applied', skip('ended-epoch-refuses-changes')],
+    ],
   }),
   ...caughtIn('integration/library/saforum/durable-handles', {
     'by a rolling restart': [

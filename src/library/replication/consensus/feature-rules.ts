@@ -109,6 +109,8 @@ export const RULE_LEVELS = {
   orphansOnClose: V0_2_LEVEL,
   /** Events are published in batches, under reserved ids. */
   pipelinedEvents: V0_2_LEVEL,
+  /** Writes to any checkpoints may share a command, which stops at the first refusal. */
+  pipelinedWrites: V0_3_LEVEL,
 
   // Availability manager
 

@@ -50,10 +50,12 @@ const COMMAND = variantOf({
   guarded: [12, recordOf({ epoch: U53, command: VIEW })],
   /** From feature level 5 on: starts a new epoch. */
   revoke: [13, recordOf({ clock: U53 })],
+  /** From feature level 6 on: writes and overwrites, which are applied in order up to the first refusal. */
+  batch: [14, recordOf({ commands: listOf(VIEW) })],
 })
 const isGuarded = COMMAND.hasKind('guarded')
 const isBookkeeping = COMMAND.hasKind('open', 'close', 'keep', 'activate', 'expire', 'revoke')
-const isWrite = COMMAND.hasKind('create', 'write', 'overwrite')
+const isWrite = COMMAND.hasKind('create', 'write', 'overwrite', 'batch')
 
 export function withoutGuard(bytes: Uint8Array): Uint8Array {
   const outer = isGuarded(bytes) ? decodeCheckpointCommand(bytes) : undefined
@@ -94,9 +96,21 @@ export type CheckpointAttributes = Decoded<typeof ATTRIBUTES>
 export type SectionPiece = Decoded<typeof PIECE>
 export type SavedDeadline = Decoded<typeof SAVED_DEADLINE>
 export type CheckpointCommand = Decoded<typeof COMMAND>
+export type WriteCommand = Extract<CheckpointCommand, { readonly kind: 'write' | 'overwrite' }>
 
 export function encodeCheckpointCommand(command: CheckpointCommand): Uint8Array {
   return encodeWith(COMMAND, command)
+}
+
+export function decodeBatchedWrite(bytes: Uint8Array): WriteCommand {
+  const command = decodeCheckpointCommand(bytes)
+  if (command.kind === 'write' || command.kind === 'overwrite') return command
+  throw new RangeError(`a batch cannot contain the command '${command.kind}'`)
+}
+
+/** The ranges that a command writes. An overwrite also truncates its section. */
+export function piecesOf(write: WriteCommand): readonly SectionPiece[] {
+  return write.kind === 'write' ? write.pieces : [{ section: write.section, offset: 0, data: write.data }]
 }
 
 export function decodeCheckpointCommand(bytes: Uint8Array): CheckpointCommand {

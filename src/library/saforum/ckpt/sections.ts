@@ -142,14 +142,18 @@ export class CheckpointSections {
     }
   }
 
-  /** How many bytes these pieces would add to the sections that exist. */
-  growthOf(pieces: readonly SectionPiece[]): number {
-    const sizes = new Map<StoredSection, number>()
+  /** How many bytes these pieces would add to the sections that exist. `sizes` carries over from earlier pieces. */
+  growthOf(pieces: readonly SectionPiece[], sizes = new Map<StoredSection, number>()): number {
+    let growth = 0
     for (const { section: id, offset, data } of pieces) {
       const section = this.find(id)
-      if (section !== undefined) sizes.set(section, Math.max(sizes.get(section) ?? section.size, offset + data.length))
+      if (section === undefined) continue
+      const added = offset + data.length - (sizes.get(section) ?? section.size)
+      if (added <= 0) continue
+      sizes.set(section, offset + data.length)
+      growth += added
     }
-    return [...sizes].reduce((sum, [section, size]) => sum + size - section.size, 0)
+    return growth
   }
 
   canWrite(pieces: readonly SectionPiece[]): boolean {

@@ -124,6 +124,7 @@ export class OpenCheckpoint {
    * have learned of a newer write in between.
    */
   recent(): Promise<SharedCheckpoint> {
+    if (this.session.hasUncommittedWrites) return this.read(true)
     this.#recent ??= this.#readOnce()
     return this.#recent
   }
@@ -184,6 +185,7 @@ export class CheckpointSession extends SaSession {
     this.callbacks = callbacks
     this.onFinalize(release)
     this.onFinalize(() => {
+      // rule: finalization-reports-failed-write
       if (process.guard.failedSessions.delete(this)) throw new SaError(SA_AIS_ERR_LIBRARY)
     })
     this.onFinalize(() => this.close([...this.#openings.keys()]))
@@ -193,6 +195,10 @@ export class CheckpointSession extends SaSession {
   change(request: CheckpointRequest, losses = this.#process.ledger.losses): Promise<CheckpointAnswer> {
     if (this.isPipelined && pipelineWrite(this.#process.guard, this, request, losses)) return Promise.resolve({})
     return this.#process.guard.change(this.state.guarded(request, losses, this.client))
+  }
+
+  get hasUncommittedWrites(): boolean {
+    return this.#process.guard.deferredCount > 0
   }
 
   loseWrites(reason: string): void {
@@ -205,6 +211,7 @@ export class CheckpointSession extends SaSession {
 
   /** Throws LIBRARY if a pipelined write of the process has failed. */
   checkWrites(): void {
+    // rule: read-reports-failed-write
     if (this.#process.guard.failedSessions.size > 0) throw new SaError(SA_AIS_ERR_LIBRARY)
   }
 
@@ -218,8 +225,9 @@ export class CheckpointSession extends SaSession {
 
   /** With `isLocal`, a partitioned node waits only if a change is already acknowledged. */
   #inOrder<Result>(isLocal: boolean, call: () => Promise<Result>): Promise<Result> {
-    const { guard } = this.#process
-    return isLocal && this.state.isInterrupted && guard.deferredCount === 0 ? call() : guard.inOrder(call)
+    // rule: read-follows-writes
+    if (isLocal && this.state.isInterrupted && !this.hasUncommittedWrites) return call()
+    return this.#process.guard.inOrder(call)
   }
 
   /** A creation is a change. A process that has lost a lock may only open an existing checkpoint. */

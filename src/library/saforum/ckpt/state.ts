@@ -23,10 +23,12 @@ import {
 } from './content.js'
 import {
   type CheckpointCommand,
+  decodeBatchedWrite,
   decodeCheckpointCommand,
   encodeCheckpointCommand,
   isCheckpointBookkeeping,
   isCheckpointWrite,
+  piecesOf,
   type SavedDeadline,
   withoutGuard,
 } from './layout.js'
@@ -49,7 +51,7 @@ export interface CheckpointDeadlineOutput {
 export type CheckpointRefusal = SectionFault | 'gone' | 'exists' | 'unfit' | 'limited'
 
 export interface CheckpointAnswer {
-  /** Undefined on success. After a refusal, nothing has changed. */
+  /** Undefined on success. After a refusal, nothing has changed, except by the earlier writes of a batch. */
   readonly refusal?: CheckpointRefusal
   /** True if a guarded change was not applied, because its epoch has ended. */
   readonly isRevoked?: true
@@ -86,7 +88,9 @@ export class CheckpointTable {
     level: RULE_LEVELS.checkpointFencing,
     snapshot: () => bytesOf(this.#content.openSnapshot(0)),
     effect: () => this.#legacyEffect,
+    isUnknownAt: level => this.#wasBatch && !hasRule(level, 'pipelinedWrites'),
   }
+  #wasBatch = false
   #legacyEffect: ReturnType<LegacyView['effect']> = 'same'
   #level = BASE_LEVEL
   readonly #output: CheckpointDeadlineOutput
@@ -125,6 +129,7 @@ export class CheckpointTable {
   /** Applies a command. Throws on an invalid one; every replica does, so the state stays the same everywhere. */
   apply(bytes: Uint8Array, owner: Owner): CheckpointAnswer {
     this.#legacyEffect = 'same'
+    this.#wasBatch = false
     const command = decodeCheckpointCommand(bytes)
     if (!hasRule(this.#level, 'checkpointFencing') || (command.kind !== 'guarded' && command.kind !== 'revoke'))
       return this.#apply(command, owner)
@@ -152,6 +157,8 @@ export class CheckpointTable {
         throw new RangeError(
           `the command '${command.kind}' needs feature level ${RULE_LEVELS.checkpointFencing}, and cannot be nested`,
         )
+      case 'batch':
+        return this.#applyBatch(command, owner)
       case 'open':
         return this.#open(command, owner)
       case 'close':
@@ -172,9 +179,26 @@ export class CheckpointTable {
     }
   }
 
+  #applyBatch({ commands }: CommandOf<'batch'>, owner: Owner): CheckpointAnswer {
+    if (!hasRule(this.#level, 'pipelinedWrites'))
+      throw new RangeError(`the command 'batch' needs feature level ${RULE_LEVELS.pipelinedWrites}`)
+    const writes = commands.map(decodeBatchedWrite)
+    const applied: { owner: Owner; command: Uint8Array }[] = []
+    this.#legacyEffect = applied
+    this.#wasBatch = true
+    for (const write of writes) {
+      const answer = this.#apply(write, owner)
+      // rule: refusal-ends-batch
+      if (answer.refusal !== undefined) return answer
+      applied.push({ owner, command: commands[applied.length]! })
+    }
+    return DONE
+  }
+
   /** Closes all checkpoints that these departed owners had open. */
   left(owners: readonly Owner[]): void {
     this.#legacyEffect = 'same'
+    this.#wasBatch = false
     this.#close(this.#content.openings.of(owners), 0)
     for (const { checkpoint, owner: active } of this.#content.active.of(owners)) {
       // The active replica belongs to the node, and stays active while another client there has the checkpoint open.
@@ -209,6 +233,7 @@ export class CheckpointTable {
 
   #growthOf(bytes: Uint8Array): number {
     const command = decodeCheckpointCommand(withoutGuard(bytes))
+    if (command.kind === 'batch') return this.#growthOfBatch(command)
     if (command.kind === 'open') {
       // Allow for the default section of a new checkpoint.
       return command.attributes === undefined || this.#content.named.has(command.name)
@@ -221,6 +246,15 @@ export class CheckpointTable {
     if (command.kind === 'overwrite') return command.data.length - (sections.find(command.section)?.size ?? 0)
     if (command.kind !== 'create') return 0
     return ITEM_BYTES + (command.section.length || GENERATED_ID_BYTES) + command.data.length
+  }
+
+  /** Counts each section at its largest, because the batch may stop at any write. */
+  #growthOfBatch({ commands }: CommandOf<'batch'>): number {
+    const sizes = new Map<StoredSection, number>()
+    let growth = 0
+    for (const write of commands.map(decodeBatchedWrite))
+      growth += this.find(write.checkpoint)?.sections.growthOf(piecesOf(write), sizes) ?? 0
+    return growth
   }
 
   #change(

@@ -3,9 +3,13 @@
 // has ended, it confirms them again and repeats the changes. In: changes and releases. Out: the same, in their order.
 
 import { Fifo } from '../../../base/fifo.js'
+import type { Timer, Timers } from '../../core/timers.js'
 import { SA_AIS_ERR_LIBRARY, SA_AIS_ERR_TRY_AGAIN, type SaAisErrorT } from '../common/ais.js'
 import { SaError } from '../common/session.js'
 import type { LockLedger } from './ledger.js'
+
+/** Group commit: an extensible change starts this long after the previous deferred one, or when a step follows it. */
+const COMMIT_INTERVAL_MS = 10
 
 /** The locks of the process on one cluster handle or connection. */
 export interface GuardedLocks {
@@ -25,11 +29,15 @@ export interface GuardedChange<Answer> {
 
 /** A change whose caller has already got OK. */
 export interface DeferredChange extends GuardedChange<unknown> {
+  readonly timers: Timers
+  /** Resolves with false if the change must fail instead. */
+  waitForRetry(rc: SaAisErrorT): Promise<boolean>
   failed(error: unknown): void
 }
 
 interface WaitingChange {
-  readonly isDeferred?: true
+  /** The same as `change`, if that is deferred. */
+  readonly deferred?: DeferredChange
   readonly number: number
   readonly change: GuardedChange<unknown>
   readonly resolve: (answer: unknown) => void
@@ -56,6 +64,7 @@ export class ChangeGuard {
   readonly #refused: WaitingChange[] = []
   #inFlight = 0
   #isBusy = false
+  #interval: Timer | undefined
   #epoch: number | undefined
   #lastNumber = 0
   /** The changes up to this number were made before the last confirmation. */
@@ -78,7 +87,9 @@ export class ChangeGuard {
 
   /** The error for a new change; see `LockLedger.refusalOf`. */
   refusalOf(losses: number): SaAisErrorT | undefined {
-    return this.failedSessions.size > 0 ? SA_AIS_ERR_LIBRARY : this.#ledger.refusalOf(losses)
+    // rule: failed-write-refuses-new-changes
+    if (this.failedSessions.size > 0) return SA_AIS_ERR_LIBRARY
+    return this.#ledger.refusalOf(losses)
   }
 
   #refusalFor({ number, change }: WaitingChange): SaAisErrorT | undefined {
@@ -89,6 +100,7 @@ export class ChangeGuard {
     const refusal = this.refusalOf(change.losses)
     if (refusal !== undefined) return Promise.reject(new SaError(refusal))
     if (this.holders.size === 0 && this.isIdle) return change.send(undefined) as Promise<Answer>
+    // rule: change-ends-batch
     this.extensible = undefined
     const answer = new Promise((resolve, reject) => {
       this.#steps.push({ number: ++this.#lastNumber, change, resolve, reject })
@@ -111,7 +123,7 @@ export class ChangeGuard {
     }
     this.deferredCount++
     this.extensible = change
-    this.#steps.push({ isDeferred: true, number: ++this.#lastNumber, change, resolve, reject })
+    this.#steps.push({ deferred: change, number: ++this.#lastNumber, change, resolve, reject })
     this.#advance()
   }
 
@@ -144,14 +156,26 @@ export class ChangeGuard {
         this.#runAlone(step)
       } else if (this.#isDecided(step)) {
         // An earlier change may still have to be repeated.
-        if (step.isDeferred && this.#inFlight > 0) return
+        if (step.deferred && this.#inFlight > 0) return
+        if (step.change === this.extensible && this.#interval !== undefined) return
         this.#dropNext()
-        if (step.change === this.extensible) this.extensible = undefined
-        if (step.isDeferred) this.#runAlone(this.#send.bind(this, step))
+        if (step.deferred) this.#sendDeferred(step, step.deferred)
         else this.#send(step)
       } else if (this.#inFlight > 0) return
-      else this.#runAlone(this.#confirm.bind(this, step.change))
+      else this.#runAlone(this.#confirm.bind(this, step))
     }
+  }
+
+  #sendDeferred(step: WaitingChange, change: DeferredChange): void {
+    // rule: sent-batch-is-closed
+    if (change === this.extensible) this.extensible = undefined
+    this.#interval?.cancel()
+    this.#interval = change.timers.after(COMMIT_INTERVAL_MS, () => {
+      this.#interval = undefined
+      this.#advance()
+    })
+    // rule: batch-runs-alone
+    this.#runAlone(() => this.#send(step))
   }
 
   #isDecided(step: WaitingChange): boolean {
@@ -167,7 +191,7 @@ export class ChangeGuard {
     this.#advance()
   }
 
-  async #confirm(change: GuardedChange<unknown>): Promise<void> {
+  async #confirm({ change, deferred }: WaitingChange): Promise<void> {
     this.#refused.sort((a, b) => b.number - a.number)
     try {
       const epoch = await change.readEpoch()
@@ -178,9 +202,11 @@ export class ChangeGuard {
       this.#epoch = epoch
       this.#confirmedUpTo = upTo
     } catch (error) {
-      // None of the waiting changes was applied. Each would otherwise wait for a timeout of its own.
       const rc = error instanceof SaError ? error.rc : SA_AIS_ERR_TRY_AGAIN
+      if (deferred && (await deferred.waitForRetry(rc))) return
+      // None of the waiting changes was applied. Each would otherwise wait for a timeout of its own.
       for (let step = this.#next; typeof step === 'object'; step = this.#next) {
+        if (step.deferred && !deferred) return
         this.#dropNext()
         step.reject(new SaError(this.#refusalFor(step) ?? rc))
       }

@@ -110,22 +110,31 @@ export class HeldLocks implements GuardedLocks {
     const state = this.#state
     if (state.client?.exited.aborted) for (const lock of locks()) this.lose(lock)
     const mayWrite = sessions.checkpoints > 0 || !guard.isIdle
-    if (!mayWrite || !locks().some(lock => this.#held.has(lock))) return this.#releaseNow(locks(), submit)
+    if (!mayWrite) return this.#releaseNow(locks(), submit)
+    if (!locks().some(lock => this.#held.has(lock))) {
+      const released = this.#releaseNow(locks(), submit)
+      // The caller may not know yet that it has lost its lock, and with it some writes.
+      return Promise.all([released, guard.flush()]).then(() => this.#reportingWrites(released))
+    }
     const started = state.beginRelease()
     const releasing = new Promise<void>(resolve => {
       const start = async (): Promise<void> => {
         // After a pause, the process may be releasing a lock that it has already lost.
         if (!state.lease.hasTimeLeft) await this.#catchUp(locks())
-        const released = this.#releaseNow(locks(), submit)
-        // The next holder may miss acknowledged writes. LIBRARY would say that the lock handle is broken.
-        const report = (): Promise<void> => Promise.reject(new SaError(SA_AIS_ERR_FAILED_OPERATION))
-        resolve(guard.failedSessions.size > 0 ? released.then(report) : released)
+        resolve(this.#reportingWrites(this.#releaseNow(locks(), submit)))
         started()
       }
       if (state.client === undefined) guard.barrier(start)
       else this.#process.received(state.client).then(() => guard.barrier(start))
     })
     return this.#session.background(releasing)
+  }
+
+  /** The next holder may miss acknowledged writes. LIBRARY would say that the lock handle is broken. */
+  #reportingWrites(released: Promise<void>): Promise<void> {
+    // rule: release-reports-failed-write
+    if (this.#process.guard.failedSessions.size === 0) return released
+    return released.then(() => Promise.reject(new SaError(SA_AIS_ERR_FAILED_OPERATION)))
   }
 
   async #catchUp(locks: readonly WantedLck[]): Promise<void> {

@@ -2,18 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { CallSession } from '../../../../src/library/call-protocol/session.js'
-import { FIRST_CONNECTION } from '../../../../src/library/coordination/state/envelope.js'
 import { NoQuorumError, ResultUnknownError } from '../../../../src/library/core/errors.js'
 import { WRITE_BATCH_BYTES, WRITE_BATCHES_MAX } from '../../../../src/library/saforum/ckpt/pipeline.js'
 import { ckptStateOf } from '../../../../src/library/saforum/ckpt/replica.js'
-import { SA_BULK_CALLS } from '../../../../src/library/saforum/forwarding/bulk-calls.js'
 import { wantedLck } from '../../../../src/library/saforum/lck/replica.js'
-import type { SaReply } from '../../../../src/library/saforum/server-functions/connection.js'
-import { SA_CALLS } from '../../../../src/library/saforum/server-functions/table.js'
 import * as sa from '../../../../src/sa.js'
 import { fakeCluster, quiesce, settled } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
+import { connectCalls } from '../../../support/saforum/server-calls.js'
 
 const { SA_AIS_OK: OK, SA_AIS_ERR_LIBRARY: LIBRARY } = sa
 const version = { releaseCode: 'B', majorVersion: 1, minorVersion: 1 }
@@ -33,23 +29,10 @@ async function start(
   )
   const alert = t.mock.method(clusters[0]!.context, 'alert', () => {}).mock
   const run = <T>(promise: Promise<T>) => settled(cpg, promise)
-  let connection = FIRST_CONNECTION
   const connect = (node: number) => {
-    const session = new CallSession({
-      cluster: clusters[node - 1]!,
-      peer: { pid: 7, uid: 1, gid: 1 },
-      connection: ++connection,
-      authorize: async () => {},
-      acceptPosts: () => true,
-      notify: () => {},
-    })
-    t.after(() => session.close())
-    const send = async (name: string, args = {}) =>
-      (await (SA_CALLS[name] ?? SA_BULK_CALLS[name])!(args, {
-        session,
-        signal: new AbortController().signal,
-      })) as SaReply
-    return Object.assign(send, { session })
+    const send = connectCalls(clusters[node - 1]!, 7)
+    t.after(() => send.session.close())
+    return send
   }
   const open = async (node: number) => {
     const [ckpt, lck] = [connect(node), connect(node)]
@@ -111,12 +94,12 @@ async function start(
 }
 
 describe('pipelined checkpoint writes', () => {
-  it('are merged in order, and precede a read', async t => {
+  it('share a commit, keep their order, and precede a read', async t => {
     const { run, writer, submit } = await start(t, { mode: sa.SA_CKPT_WR_ACTIVE_REPLICA_WEAK })
     for (const text of ['first', 'second', 'abc']) assert.equal(await writer.overwrite(text), OK)
     for (const at of [1, 2, 3]) assert.equal(await writer.write(at, `${at}.`), OK)
     assert.equal(await run(writer.read()), 'a123.')
-    assert.equal(submit.callCount(), 3)
+    assert.equal(submit.callCount(), 2)
   })
 
   for (const options of [{ mode: sa.SA_CKPT_WR_ALL_REPLICAS }, { value: 'no' }, { isOld: true }]) {
@@ -149,6 +132,20 @@ describe('pipelined checkpoint writes', () => {
     for (const text of ['aa', 'b']) await writer.write(0, text)
     await fail(new NoQuorumError(1, 2))
     assert.equal(await run(writer.read()), 'ba')
+  })
+
+  it('survive a failed confirmation of their lock', async t => {
+    const { run, writer } = await start(t)
+    const { owner } = (await run(writer.lock())).state
+    t.mock.method(owner, 'submit').mock.mockImplementationOnce(() => Promise.reject(new ResultUnknownError('unknown')))
+    assert.equal(await writer.write(0, 'a'), OK)
+    assert.equal(await run(writer.read()), 'a')
+  })
+
+  it('are committed without a further call', async t => {
+    const { run, writer, other } = await start(t)
+    for (const at of [0, 1]) await writer.write(at, 'a')
+    while ((await run(other.read())) !== 'aa') t.signal.throwIfAborted()
   })
 
   it('stop at a failure, and report it until the finalization', async t => {
@@ -206,6 +203,7 @@ describe('pipelined checkpoint writes', () => {
     assert.equal(await writer.write(0, 'a'), OK)
     lock.opened.user.held.lose(lock)
     assert.equal(await writer.write(0, 'b'), sa.SA_AIS_ERR_BAD_HANDLE)
+    assert.equal((await run(writer.release.close())).rc, sa.SA_AIS_ERR_FAILED_OPERATION)
     assert.equal(await run(writer.finalize()), LIBRARY)
     assert.equal(await run(other.read()), '')
   })

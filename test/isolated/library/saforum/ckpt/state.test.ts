@@ -64,6 +64,46 @@ class Checkpoints {
   }
 }
 
+describe('a batch of writes', () => {
+  const start = (level: number) => {
+    const all = new Checkpoints()
+    all.table.featureLevelChanged(level)
+    const checkpoint = all.open(1)
+    all.create(checkpoint, 'a')
+    const commands = ['a123', 'a4', 'b5', 'a6'].map(text =>
+      encodeCheckpointCommand({
+        kind: 'overwrite',
+        checkpoint,
+        section: bytesOf(text[0]!),
+        data: bytesOf(text),
+        clock: 0,
+      }),
+    )
+    return { all, commands, content: () => all.content(checkpoint) }
+  }
+
+  it('stops at the first refusal, and reaches older clients in a form that they know', () => {
+    const { all, commands, content } = start(6)
+    assert.equal(all.table.stored.growthOf(encodeCheckpointCommand({ kind: 'batch', commands })), 4)
+    assert.deepEqual(all.do({ kind: 'batch', commands }), { refusal: 'missing' })
+    assert.equal(content(), 'a=a4')
+    assert.equal(all.table.legacy.effect().length, 2)
+    assert.deepEqual([5, 6].map(all.table.legacy.isUnknownAt!), [true, false])
+  })
+
+  it('changes nothing below feature level 6, or if it contains another command', () => {
+    for (const [level, error] of [
+      [5, /needs feature level 6/],
+      [6, /cannot contain the command 'unlink'/],
+    ] as const) {
+      const { all, commands, content } = start(level)
+      commands.push(encodeCheckpointCommand({ kind: 'unlink', name: 'c' }))
+      assert.throws(() => all.do({ kind: 'batch', commands }), error)
+      assert.equal(content(), 'a=')
+    }
+  })
+})
+
 describe('the sections of a checkpoint', () => {
   it('are written in pieces, all or none, with zeros between them', () => {
     const all = new Checkpoints()

@@ -1,0 +1,25 @@
+// A connection to the SA Forum calls of the coordination server, without a socket.
+
+import { CallSession } from '../../../src/library/call-protocol/session.js'
+import type { Cluster } from '../../../src/library/cluster/cluster.js'
+import { FIRST_CONNECTION } from '../../../src/library/coordination/state/envelope.js'
+import { SA_BULK_CALLS } from '../../../src/library/saforum/forwarding/bulk-calls.js'
+import type { SaReply } from '../../../src/library/saforum/server-functions/connection.js'
+import { SA_CALLS } from '../../../src/library/saforum/server-functions/table.js'
+
+let connection = FIRST_CONNECTION
+
+export function connectCalls(cluster: Cluster, pid: number) {
+  const session = new CallSession({
+    cluster,
+    peer: { pid, uid: 1, gid: 1 },
+    connection: ++connection,
+    authorize: async () => {},
+    acceptPosts: () => true,
+    notify: () => {},
+  })
+  const { signal } = new AbortController()
+  const send = async (name: string, args = {}) =>
+    (await (SA_CALLS[name] ?? SA_BULK_CALLS[name])!(args, { session, signal })) as SaReply
+  return Object.assign(send, { session })
+}
