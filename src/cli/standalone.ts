@@ -3,11 +3,13 @@
 
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
+import { disk } from '../base/sys/disk.js'
 import { withDiskPool } from '../base/sys/disk-pool.js'
 import { deferSlowCompiler, optimiseSooner } from '../base/sys/jit.js'
 import { tuneForMemory } from '../base/sys/memory-tuning.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { memoryOf } from '../library/core/node-memory.js'
+import { settledWithin } from '../library/core/validation/wait-options.js'
 import { NotAMemberError } from '../library/membership/errors.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { launchStandalone, lockStateDirectory, restoreStandalone } from './standalone/launch.js'
@@ -26,6 +28,8 @@ const POLL_MS = 50
 const REPORT_MS = { first: 2000, later: 30_000 }
 /** How long a start may continue after a signal. It may be waiting for a hung disk. */
 const LATE_START_MS = 4000
+/** On a hung disk, the exit releases the lock instead. */
+const UNLOCK_MS = 2000
 
 /** Notices that other lines repeat, or that say nothing about a node without peers. */
 const ROUTINE = /^(Service engine|Initializing transport|Sync |Completed service|A new membership)|ring of its own/
@@ -54,7 +58,8 @@ async function runLocked(options: StandaloneOptions, terminal: Terminal): Promis
     if (options.backupFile === undefined) await runUntilStopped(options, terminal)
     else terminal.out(await restoreStandalone(options.backupFile, options))
   } finally {
-    await lock.release()
+    await settledWithin(UNLOCK_MS, lock.release())
+    disk.abandon()
   }
 }
 
