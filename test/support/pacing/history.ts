@@ -12,7 +12,7 @@ export const FAULTS = [
   ...['none', 'slow disk', 'uneven disk', 'hung disk', 'busy application'],
   ...['second writer', 'reader', 'switch', 'loss', 'crash'],
 ] as const
-const TOTEM = { ...DEFAULT_TOTEM_PARAMETERS, repeatsEarly: true }
+const TOTEM = { ...DEFAULT_TOTEM_PARAMETERS, repeatsEarly: true, parksToken: true }
 /** The fault lasts as long as this many writes take on the disk and the network. */
 const FAULT_WRITES = 200
 const SETTLE_MS = 30_000

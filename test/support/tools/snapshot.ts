@@ -48,6 +48,7 @@ export const SNAPSHOT: NodeSnapshot = {
   groups: [{ name: 'or"ders', members: 4 }],
   programs: 5,
   heapBytes: 12_000_000,
+  pacing: { writes: 92, misses: 2, waitedMs: 40 },
 }
 
 /** The membership record of node 3's failure. */

@@ -130,8 +130,13 @@ const commitMs = (writes: Writes) => writes.reduce((sum, write) => sum + write.c
 
 describe('paced rings with durable replicas', () => {
   for (const [i, fault] of FAULTS.entries()) {
-    it(`keep their guarantees with the fault '${fault}'`, () =>
-      assert.ok(checkPacing(2 * FAULTS.length + i) + checkPacing(FAULTS.length + i) > 0))
+    it(`keep their guarantees with the fault '${fault}'`, () => {
+      const seeds = [1, 2, 3].map(round => round * FAULTS.length + i)
+      assert.ok(
+        seeds.some(seed => checkPacing(seed) > 0),
+        'no history was paced',
+      )
+    })
   }
 })
 

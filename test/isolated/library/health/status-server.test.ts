@@ -56,6 +56,9 @@ describe('the status server', () => {
       'corosync_token_interval_seconds_bucket{le="+Inf"} 16',
       'corosync_membership_changes_total{reason="ended"} 1',
       'corosync_executive_stalls_total 3',
+      'corosync_pacing_writes_total 92',
+      'corosync_pacing_misses_total 2',
+      'corosync_pacing_wait_seconds_total 0.04',
       'corosync_executive_delay_seconds_bucket{le="0.001"} 9',
       'ha_cluster_corosync_quorum_votes{type="quorum"} 2',
     ]) {
