@@ -62,6 +62,10 @@ describe('replicas under an operator', () => {
     for (const seed of [701, 6893, 7762]) assert.equal(runOperatorHistory(seed).fault, undefined)
   })
 
+  it('report a lost write when both sides have opened equal terms', () => {
+    assert.equal(runOperatorHistory(5773, { plan: { setup: 'both sides' } }).fault, undefined)
+  })
+
   it('notify the state machine again when a power cut undoes a recovery', async () => {
     const { fault, sights } = await runOnStorage(75_326)
     assert.equal(fault, undefined)

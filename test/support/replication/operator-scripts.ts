@@ -529,7 +529,11 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'the side that has written joins a term of the other': {
     plan: { ...BOTH_SIDES, ...DAEMONS },
+    startsNodes: true,
     *play(operator, [one, two]) {
+      // From level 6 on, node 2 would also start an election by itself.
+      for (const node of [one, two]) node.release = { level: V0_1_LEVEL }
+      yield* operator.recover()
       split(operator, one)
       yield* operator.expectWrites([two])
       yield* operator.wait(TURNS_PER_SECOND / 2)

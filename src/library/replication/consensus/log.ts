@@ -194,7 +194,7 @@ export class ReplicaLog {
     const inTail = this.#tail.findLastIndex(({ kind }) => kind === EntryKind.COMMAND)
     // The other log has every entry committed in the terms that it contains, unless its replicas have reported a loss.
     // A write is committed in its own term or a later one.
-    const lacksTerm = [this.#written, this.#point.term].some(term => !other.terms.includes(term))
+    const lacksTerm = [this.#written, this.#point.term].some(term => !this.terms.shares(term, other.terms))
     const mayBeCommitted = isFromDisk && inTail >= 0 && lacksTerm
     const lastWrite = mayBeCommitted ? this.#committed + inTail + 1 : this.#writtenAt
     return Math.max(0, lastWrite - common)

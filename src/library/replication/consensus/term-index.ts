@@ -24,8 +24,10 @@ export class TermIndex {
     if (this.#starts.length > TERMS_MAX) this.#starts.shift()
   }
 
-  includes(term: Term): boolean {
-    return this.#starts.some(start => compareTerms(start.term, term) === 0)
+  /** True if the other log has this term too. A rival state may have opened an equal term, but after other entries. */
+  shares(term: Term, other: TermIndex): boolean {
+    const [own, theirs] = [this, other].map(index => index.#starts.find(start => compareTerms(start.term, term) === 0))
+    return theirs !== undefined && (own === undefined || sameFingerprint(own.before, theirs.before))
   }
 
   /** The term of the entry at `index`; undefined if it is older than the known terms. */
