@@ -13,7 +13,7 @@ const EXIT_CHECK_MS = 50
 
 type Callback = (error: Error | null, result?: unknown) => void
 
-class DiskPool implements DiskRunner {
+export class DiskPool implements DiskRunner {
   readonly #running: PendingCall[] = []
   readonly #waiting: PendingCall[] = []
 

@@ -8,6 +8,7 @@
 import { constants, promises, writeSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { setPriority } from 'node:os'
+import { DiskPool } from '../../../src/base/sys/disk-pool.js'
 import { diskThreads } from '../../../src/base/sys/disk-threads.js'
 
 const NODE_IDS = [1, 2, 3]
@@ -40,6 +41,8 @@ async function disableSyncs(): Promise<void> {
 
 const boot = Number(process.env.boot)
 if (process.env.fsync === 'no') await disableSyncs()
+// Every second boot writes as corosync-node and the coordination server do.
+else if (boot % 2 === 1) diskThreads.substitute = new DiskPool()
 const { startNode } = await import('../../../src/index.js')
 const { SERVICE_NAMES } = await import('../../../src/library/operations/services.js')
 // The replicas of the unused services would take most of the time of a boot.
