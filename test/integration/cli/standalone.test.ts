@@ -7,7 +7,7 @@ import { chooseTarget, splitTargetOptions } from '../../../src/cli/services/targ
 import { parseStandaloneOptions } from '../../../src/cli/standalone/options.js'
 import { connectClient } from '../../../src/library/network-client/client.js'
 import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
-import { eventually } from '../../support/processes/eventually.js'
+import { eventually, WAIT_MS } from '../../support/processes/eventually.js'
 import { StandaloneSite } from '../../support/tools/standalone-site.js'
 
 const SECRETS = '--secrets-dir s --listen 127.0.0.1:0'
@@ -74,6 +74,20 @@ describe('corosync-node', () => {
       })
     })
   }
+
+  it('exits after a signal although the release of its directory hangs', { timeout: WAIT_MS }, async t => {
+    const site = new StandaloneSite()
+    t.after(() => site.end())
+    const hang = `const fs = require('fs'), { rmdir } = fs
+      const hang = () => setInterval(() => console.log('hangs'), 10)
+      fs.rmdir = (path, ...rest) => (path.endsWith('/state/lock-holder') ? hang() : rmdir(path, ...rest))`
+    writeFileSync(`${site.home}/hang.cjs`, hang)
+    site.env.NODE_OPTIONS = `--require ${site.home}/hang.cjs`
+    const node = await site.startNode('--state-dir state')
+    node.kill('SIGTERM')
+    assert.equal((await node.ended).code, 0)
+    assert.match(node.stdout, /hangs/)
+  })
 
   it('is private and durable on both engines, and keeps other nodes out of its directory', async t => {
     const site = new StandaloneSite()
