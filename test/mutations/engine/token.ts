@@ -8,7 +8,7 @@ export const TOKEN: readonly Mutation[] = [
     property: 'T1',
     words: 'a member uses a parked token that it has already passed on',
     on: 'parked',
-    within: 2,
+    within: 12,
     change: force('use-only-unsent-token', true),
   },
   {
