@@ -41,6 +41,15 @@ export function preferQuickCompiler(): void {
   if (MAGLEV_VERSIONS.test(process.versions.node)) setV8Flags(MAGLEV_FLAGS)
 }
 
+/**
+ * Goes part of the way to `preferQuickCompiler`, which would slow the start. Functions that run during the start keep
+ * their first threshold until they have reached it.
+ */
+export function prepareQuickCompiler(): void {
+  if (MAGLEV_VERSIONS.test(process.versions.node))
+    setV8Flags(['--invocation-count-for-maglev=150', '--minimum-invocations-after-ic-update=100'])
+}
+
 /** The part of `preferQuickCompiler` that also helps the coordination services, with the same restrictions. */
 export function deferSlowCompiler(): void {
   if (MAGLEV_VERSIONS.test(process.versions.node)) setV8Flags(['--invocation-count-for-turbofan=10000'])

@@ -2,6 +2,7 @@
 // native loop, the node:dgram driver, the embedded library and the simulator all use this class. In: datagrams, expired
 // deadlines and client requests. Out: NodeOutput. It uses no sockets, files, threads or clocks.
 
+import { earlier } from '../../base/deadlines.js'
 import { GenerationLog } from '../../base/generation-log.js'
 import type { LogSink } from '../../base/log-types.js'
 import { CPG_SAFETY_KEY, EXITED_NODES_KEY } from '../../base/wire/cpg-safety-ipc.js'
@@ -239,8 +240,8 @@ export class ClusterNode {
   /** Returns when `expire` is next due, in ms: a past time if work is pending, or Infinity if no timer is set. */
   nextDeadline(): number {
     if (this.#loopback.pending || this.#gatherWanted) return Number.NEGATIVE_INFINITY
-    const deadline = Math.min(this.ring.nextDeadline(), this.layer.table.nextDeadline())
-    return this.#scheduleMisses === undefined ? deadline : Math.min(deadline, this.#scheduleMisses.nextDeadline())
+    const deadline = earlier(this.ring.nextDeadline(), this.layer.table.nextDeadline())
+    return this.#scheduleMisses === undefined ? deadline : earlier(deadline, this.#scheduleMisses.nextDeadline())
   }
 
   /** Replaces the ring's timers and limits at run time. */

@@ -30,7 +30,7 @@ import { TokenSamples } from './ordering/token-samples.js'
 import type { TotemParameters } from './parameters.js'
 import { SelfDoubt } from './self-doubt.js'
 import { seqLess, seqNext } from './sequence.js'
-import { RingTimers } from './timers.js'
+import { RingTimers, Timer } from './timers.js'
 import {
   type QuorumRules,
   type RingIdentity,
@@ -274,66 +274,66 @@ export class SingleRing {
     for (let timer = timers.takeDue(now); timer !== null; timer = timers.takeDue(now)) {
       const { state } = membership
       switch (timer) {
-        case 'token':
-        case 'heartbeat':
-          membership.tokenTimeout(timer)
+        case Timer.token:
+        case Timer.heartbeat:
+          membership.tokenTimeout(timer === Timer.token ? 'token' : 'heartbeat')
           break
-        case 'tokenWarning':
+        case Timer.tokenWarning:
           this.#event({ kind: 'tokenLate', lateMs: now - this.stats.token_last_received })
           timers.startTokenWarning()
           break
-        case 'tokenRetransmit':
+        case Timer.tokenRetransmit:
           if (state === 'gather') break
           this.#event(TOKEN_RESENT)
           this.#ordering.repeats.retransmit()
           timers.startTokenRetransmit()
           break
-        case 'rollCall':
+        case Timer.rollCall:
           this.#rollCall.probe()
           break
-        case 'repeat':
+        case Timer.repeat:
           this.#rollCall.tokenRepeated()
           this.#ordering.repeats.expire(membership.ring, membership.messages)
           break
-        case 'hold':
+        case Timer.hold:
           this.#ordering.forwarding.tokenReleased()
           if (state === 'operational' || state === 'recovery') this.#ordering.copy.send()
           break
-        case 'join':
+        case Timer.join:
           if (state !== 'gather') break
           this.#doubt.checkSocket(now)
           membership.announceJoin()
-          timers.startIn('join', timers.parameters.joinMs)
+          timers.startIn(Timer.join, timers.parameters.joinMs)
           break
-        case 'sendJoin':
+        case Timer.sendJoin:
           if (state === 'gather') membership.sendJoin()
           break
-        case 'consensus':
+        case Timer.consensus:
           if (state !== 'gather' || this.#notices.extendsRound() || this.#detector.stalls.extendsRound()) break
           membership.consensusTimeout()
           break
-        case 'merge':
+        case Timer.merge:
           if (state === 'operational') membership.messages.sendMergeDetect(membership.ring, 0)
           break
-        case 'call':
+        case Timer.call:
           if (state === 'operational') membership.otherRings.callAbsent()
           break
-        case 'pause':
+        case Timer.pause:
           this.#beat()
           break
-        case 'probe':
+        case Timer.probe:
           this.#detector.probe()
           break
-        case 'probeMissed':
+        case Timer.probeMissed:
           this.#detector.examineNeighbours()
           break
-        case 'stall':
+        case Timer.stall:
           this.#detector.stalls.examine()
           break
-        case 'probation':
+        case Timer.probation:
           membership.readmission.probe()
           break
-        case 'examine':
+        case Timer.examine:
           this.#detector.examine()
           break
       }
@@ -599,10 +599,10 @@ export class SingleRing {
   #noteQuiet(token: OrfToken): void {
     const timers = this.#timers
     if (this.#ordering.hold.noteSeq(token.seq)) {
-      timers.cancel('merge')
-      timers.cancel('hold')
-    } else if (this.#membership.isRepresentative && !timers.isRunning('merge')) {
-      timers.startIn('merge', timers.parameters.mergeMs)
+      timers.cancel(Timer.merge)
+      timers.cancel(Timer.hold)
+    } else if (this.#membership.isRepresentative && !timers.isRunning(Timer.merge)) {
+      timers.startIn(Timer.merge, timers.parameters.mergeMs)
     }
   }
 
@@ -682,18 +682,19 @@ export class SingleRing {
     this.#detector.stalls.tokenPassed(hold.isHeld)
     if (!hold.forwards) {
       this.#event(TOKEN_HELD)
-      timers.startIn('hold', timers.parameters.holdMs)
+      timers.startIn(Timer.hold, timers.parameters.holdMs)
     }
-    if (hold.forwards && timers.parameters.heartbeatMs > 0) timers.startIn('heartbeat', timers.parameters.heartbeatMs)
-    else timers.cancel('heartbeat')
+    if (hold.forwards && timers.parameters.heartbeatMs > 0)
+      timers.startIn(Timer.heartbeat, timers.parameters.heartbeatMs)
+    else timers.cancel(Timer.heartbeat)
   }
 
   /** True while no other member has seen the token in `copy`, and this node has not been paused beyond its hold. */
   get #hasParkedToken(): boolean {
     const timers = this.#timers
     // rule: use-only-unsent-token
-    const isUnsent = timers.isRunning('hold')
-    return isUnsent && this.#ordering.hold.isParked && timers.remaining('hold', timers.now) > 0
+    const isUnsent = timers.isRunning(Timer.hold)
+    return isUnsent && this.#ordering.hold.isParked && timers.remaining(Timer.hold, timers.now) > 0
   }
 
   /** Handles a hold cancel from a member that wants to send: the holder forwards the token, or uses it itself. */
@@ -715,7 +716,7 @@ export class SingleRing {
     if (!(this.state === 'commit' ? this.#membership.isRepresentative : hold.isHolder)) return
     hold.isHeld = false
     // The token has left already, and is being repeated with backoff.
-    if (this.#timers.isRunning('repeat') && !this.#timers.isRunning('hold')) return
+    if (this.#timers.isRunning(Timer.repeat) && !this.#timers.isRunning(Timer.hold)) return
     this.#ordering.forwarding.tokenReleased()
     copy.send()
     this.#timers.startTokenRetransmit()

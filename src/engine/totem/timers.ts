@@ -8,54 +8,53 @@ const CALLS_PER_ROUND = 4
 /** The same if an absent node waits for a call. It then notices a repaired path as soon as a C daemon does. */
 const AWAITED_CALLS_PER_ROUND = 16
 
-export const TIMER_NAMES = [
-  'token',
-  'tokenWarning',
-  'tokenRetransmit',
-  'repeat',
-  'hold',
-  'join',
-  'sendJoin',
-  'consensus',
-  'merge',
-  'call',
-  'pause',
-  'heartbeat',
-  'probe',
-  'examine',
-  'probeMissed',
-  'stall',
-  'probation',
-  'rollCall',
-] as const
-export type TimerName = (typeof TIMER_NAMES)[number]
+/** Indexes into the table of deadlines. A token visit sets eight timers, and names would need a lookup for each. */
+export const Timer = {
+  token: 0,
+  tokenWarning: 1,
+  tokenRetransmit: 2,
+  repeat: 3,
+  hold: 4,
+  join: 5,
+  sendJoin: 6,
+  consensus: 7,
+  merge: 8,
+  call: 9,
+  pause: 10,
+  heartbeat: 11,
+  probe: 12,
+  examine: 13,
+  probeMissed: 14,
+  stall: 15,
+  probation: 16,
+  rollCall: 17,
+} as const
+export type Timer = (typeof Timer)[keyof typeof Timer]
 
-const INDEX: ReadonlyMap<TimerName, number> = new Map(TIMER_NAMES.map((name, index) => [name, index]))
 const NEVER = Number.POSITIVE_INFINITY
 
 export class TimerTable {
-  /** In the order of TIMER_NAMES. Computed keys would cost a hash lookup and a boxed number per access. */
-  readonly #deadlines = new Float64Array(TIMER_NAMES.length).fill(NEVER)
+  readonly #deadlines = new Float64Array(Object.keys(Timer).length).fill(NEVER)
   /** The index of the timer that is due first, or -1 if a deadline has changed since the last search. */
   #first = 0
 
   /** (Re)starts a timer: it is due at `deadline` (ms). */
-  start(name: TimerName, deadline: number): void {
-    this.#deadlines[INDEX.get(name)!] = deadline
+  start(timer: Timer, deadline: number): void {
+    this.#deadlines[timer] = deadline
     this.#first = -1
   }
 
-  cancel(name: TimerName): void {
-    this.start(name, NEVER)
+  cancel(timer: Timer): void {
+    this.start(timer, NEVER)
   }
 
-  isRunning(name: TimerName): boolean {
-    return this.#deadlines[INDEX.get(name)!] !== NEVER
+  isRunning(timer: Timer): boolean {
+    return this.#deadlines[timer] !== NEVER
   }
 
   /** Time until the timer is due, ms; Infinity if it does not run. */
-  remaining(name: TimerName, now: number): number {
-    return this.#deadlines[INDEX.get(name)!]! - now
+  remaining(timer: Timer, now: number): number {
+    return this.#deadlines[timer]! - now
   }
 
   cancelAll(): void {
@@ -80,10 +79,10 @@ export class TimerTable {
   }
 
   /** Takes the timer that is due first, or null when none is due at `now`. A timer taken is no longer running. */
-  takeDue(now: number): TimerName | null {
+  takeDue(now: number): Timer | null {
     const deadline = this.next()
     if (deadline > now || deadline === NEVER) return null
-    const due = TIMER_NAMES[this.#first]!
+    const due = this.#first as Timer
     this.cancel(due)
     return due
   }
@@ -103,32 +102,32 @@ export class RingTimers extends TimerTable {
     this.parameters = parameters
   }
 
-  startIn(name: TimerName, ms: number): void {
-    this.start(name, this.now + ms)
+  startIn(timer: Timer, ms: number): void {
+    this.start(timer, this.now + ms)
   }
 
   /** Starts the token timeout, after which the ring is abandoned unless a token has arrived. */
   startToken(): void {
-    this.startIn('token', this.parameters.tokenTimeoutMs)
+    this.startIn(Timer.token, this.parameters.tokenTimeoutMs)
     this.startTokenWarning()
   }
 
   startTokenWarning(): void {
     const { tokenWarningMs } = this.parameters
-    if (tokenWarningMs > 0) this.startIn('tokenWarning', tokenWarningMs)
-    else this.cancel('tokenWarning')
+    if (tokenWarningMs > 0) this.startIn(Timer.tokenWarning, tokenWarningMs)
+    else this.cancel(Timer.tokenWarning)
   }
 
   startTokenRetransmit(): void {
-    this.startIn('tokenRetransmit', this.parameters.tokenRetransmitMs)
+    this.startIn(Timer.tokenRetransmit, this.parameters.tokenRetransmitMs)
   }
 
   startPause(): void {
-    this.startIn('pause', this.parameters.tokenTimeoutMs / 5)
+    this.startIn(Timer.pause, this.parameters.tokenTimeoutMs / 5)
   }
 
   startCall(isAwaited: boolean): void {
-    this.startIn('call', this.roundMs / (isAwaited ? AWAITED_CALLS_PER_ROUND : CALLS_PER_ROUND))
+    this.startIn(Timer.call, this.roundMs / (isAwaited ? AWAITED_CALLS_PER_ROUND : CALLS_PER_ROUND))
   }
 
   /** The duration of one membership round: the token timeout plus the consensus timeout. */

@@ -3,8 +3,9 @@
 // blocks only on the loop's descriptors, and briefly to pace the token. The ways it can exit are in
 // docs/internals/runtime.md.
 
+import { earlier } from '../../base/deadlines.js'
 import { isPortableEngine } from '../../base/sys/engine-choice.js'
-import { optimiseSooner, preferQuickCompiler } from '../../base/sys/jit.js'
+import { optimiseSooner, preferQuickCompiler, prepareQuickCompiler } from '../../base/sys/jit.js'
 import { Epoll } from '../../base/sys/layout.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { STATE_DIR_KEY } from '../../base/wire/host-report.js'
@@ -166,6 +167,7 @@ export class Executive {
       this.#loop.addFd(main.wakerFd!, Epoll.IN, () => this.#rung())
     }
     this.#loop.attach(this.#node)
+    if (this.#programs !== undefined) prepareQuickCompiler()
     // A daemon without live names has fixed addresses and no side datagrams, as the C daemon has.
     if (setup.ipc === undefined || setup.hasLiveNames) this.#peers.start()
   }
@@ -217,12 +219,9 @@ export class Executive {
   #housekeeping(): LoopWorker {
     return {
       nextDeadline: () =>
-        Math.min(
-          this.#reconfiguration.nextDeadline(),
-          this.#peers.nextDeadline(),
-          this.#absences.nextDeadline(),
-          this.#mtu.nextDeadline(),
-          this.#pacer.nextDeadline(),
+        earlier(
+          earlier(this.#reconfiguration.nextDeadline(), this.#peers.nextDeadline()),
+          earlier(earlier(this.#absences.nextDeadline(), this.#mtu.nextDeadline()), this.#pacer.nextDeadline()),
         ),
       work: now => {
         let worked = this.#reconfiguration.work(now)

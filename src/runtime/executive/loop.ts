@@ -3,6 +3,7 @@
 // threads, IPC) are added as descriptors with handlers. It does not interpret messages.
 
 import { performance } from 'node:perf_hooks'
+import { earlier } from '../../base/deadlines.js'
 import type { LogSink } from '../../base/log-types.js'
 import { EPOLL_WAIT_MAX_MS, EventPoll } from '../../base/sys/epoll.js'
 import type { SysError } from '../../base/sys/errno.js'
@@ -56,6 +57,17 @@ export interface LoopWorker {
   readonly isWanted?: boolean
 }
 
+/** Returns an equivalent of `performance.now`, which spends more time on checking its receiver than on the clock. */
+function monotonicClock(): () => number {
+  const { hrtime } = process
+  const [firstSecond, nanoseconds] = hrtime()
+  const offsetMs = performance.now() - nanoseconds / 1e6
+  return () => {
+    const time = hrtime()
+    return (time[0] - firstSecond) * 1e3 + time[1] / 1e6 + offsetMs
+  }
+}
+
 export class RingLoop implements TransportEnvironment {
   readonly output: NodeOutput
   readonly transport: RingTransport
@@ -82,7 +94,7 @@ export class RingLoop implements TransportEnvironment {
     const { transport, log } = options
     this.#options = options
     this.log = log
-    const read = options.clock ?? performance.now.bind(performance)
+    const read = options.clock ?? monotonicClock()
     this.clock = () => {
       const now = read()
       this.now = now
@@ -164,7 +176,7 @@ export class RingLoop implements TransportEnvironment {
       transportDue = this.transport.nextDeadline()
     }
     const nodeDue = node.nextDeadline()
-    let waitMs = this.#waitMs(Math.min(nodeDue, transportDue), began, maxWaitMs)
+    let waitMs = this.#waitMs(earlier(nodeDue, transportDue), began, maxWaitMs)
     if (waitMs > 0 && this.#linger()) waitMs = 0
     const ready = this.#poll.wait(waitMs)
     const now = this.clock()
@@ -248,9 +260,9 @@ export class RingLoop implements TransportEnvironment {
   #waitMs(deadline: number, now: number, maxWaitMs: number): number {
     let until = deadline
     const workers = this.#workers
-    for (let i = 0; i < workers.length; i++) until = Math.min(until, workers[i]!.nextDeadline())
+    for (let i = 0; i < workers.length; i++) until = earlier(until, workers[i]!.nextDeadline())
     // Whole milliseconds, rounded up: waking early would only mean to wait again.
-    return Math.min(Math.ceil(until - now), maxWaitMs, EPOLL_WAIT_MAX_MS)
+    return earlier(Math.ceil(until - now), earlier(maxWaitMs, EPOLL_WAIT_MAX_MS))
   }
 
   #linger(): boolean {

@@ -3,6 +3,7 @@
 // and the transport, and messages to the main thread. It runs on the ring's thread, in every engine, and never blocks.
 
 import { CsError } from '../../base/cs-errors.js'
+import { earlier } from '../../base/deadlines.js'
 import type { LogSink } from '../../base/log-types.js'
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import type { MapValue } from '../../engine/config/map.js'
@@ -172,7 +173,7 @@ export class Peers implements PeerListener {
 
   nextDeadline(): number {
     if (this.#areVotesStale) return Number.NEGATIVE_INFINITY
-    return Math.min(this.#names.nextDeadline(), this.#leavingUntil)
+    return earlier(this.#names.nextDeadline(), this.#leavingUntil)
   }
 
   work(now: number): boolean {

@@ -2,6 +2,7 @@
 // and 5.1). In: listening descriptors. Out: for each client, that message, or it is closed. The listeners interpret it,
 // and decide which clients may connect.
 
+import { earlier } from '../../base/deadlines.js'
 import { Errno } from '../../base/sys/errno.js'
 import { Epoll } from '../../base/sys/layout.js'
 import { sysError } from '../../base/sys/native.js'
@@ -74,7 +75,7 @@ export class Acceptor implements IpcListener {
   }
 
   nextDeadline(): number {
-    return Math.min(this.#pending.nextDeadline(), this.#acceptAt)
+    return earlier(this.#pending.nextDeadline(), this.#acceptAt)
   }
 
   /** Whether too few descriptors are left. They are numbered densely, so the newest one shows how many are in use. */

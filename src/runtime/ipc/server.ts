@@ -2,6 +2,7 @@
 // common limits. In: connections from listeners, loop turns with the time. Out: calls to the owner, from `work` and
 // from descriptor handlers. It never blocks, makes no native call, and does not interpret requests.
 
+import { earlier } from '../../base/deadlines.js'
 import type { LogLevel } from '../../base/log-types.js'
 import { availableMemory } from '../../base/sys/available-memory.js'
 import type { Connection } from './connection.js'
@@ -169,7 +170,7 @@ export class IpcServer implements ListenerHost {
     if (this.#ready.length > 0 || this.#owing.length > 0 || this.#ended.length > 0) return Number.NEGATIVE_INFINITY
     let deadline = Number.POSITIVE_INFINITY
     const listeners = this.#listeners
-    for (let i = 0; i < listeners.length; i++) deadline = Math.min(deadline, listeners[i]!.nextDeadline?.() ?? deadline)
+    for (let i = 0; i < listeners.length; i++) deadline = earlier(deadline, listeners[i]!.nextDeadline?.() ?? deadline)
     if (this.#waiting.size === 0) return deadline
     for (const connection of this.#waiting) if (connection.retryAt < deadline) deadline = connection.retryAt
     return deadline

@@ -3,6 +3,7 @@
 // map and the members' versions. Out: this node's version, runtime.members.*, and at most one shutdown request. Client
 // requests are handled in library.ts. The same message carries each node's host report, which this service only relays.
 
+import { earlier } from '../../../base/deadlines.js'
 import type { LogSink } from '../../../base/log-types.js'
 import { CMAP_MCAST_LENGTH_MAX, CmapReason, readCmapMcast, writeCmapMcast } from '../../../base/wire/cmap.js'
 import { HOST_REPORTS_KEY } from '../../../base/wire/host-report.js'
@@ -115,7 +116,7 @@ export class CmapService implements Service {
 
   nextDeadline(): number {
     const counters = this.#map.computedTracked ? this.#countersAt : Number.POSITIVE_INFINITY
-    return Math.min(this.stats.nextDeadline(), counters)
+    return earlier(this.stats.nextDeadline(), counters)
   }
 
   expire(now: number): void {

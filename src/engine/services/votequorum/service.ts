@@ -4,6 +4,7 @@
 // in milliseconds and come from the caller.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
+import { earlier } from '../../../base/deadlines.js'
 import type { LogLevel, LogSink } from '../../../base/log-types.js'
 import type { QuorumView } from '../../../base/wire/quorum-ipc.js'
 import { SERVICE_DISPLAY_NAMES, ServiceId } from '../../../base/wire/service.js'
@@ -172,7 +173,7 @@ export class VotequorumService implements Service {
 
   /** Returns when `expire` is next due, in ms. */
   nextDeadline(): number {
-    return Math.min(this.#windowDeadline, this.device.deadline)
+    return earlier(this.#windowDeadline, this.device.deadline)
   }
 
   expire(now: number): void {

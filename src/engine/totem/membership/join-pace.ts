@@ -3,6 +3,7 @@
 // a request to send a join. Out: permission to send now, or the 'sendJoin' timer.
 
 import type { RingEnvironment } from '../environment.js'
+import { Timer } from '../timers.js'
 
 /** Clusters of up to this many nodes send joins without delay. */
 const SMALL_CLUSTER = 8
@@ -23,7 +24,7 @@ export class JoinPace {
     const earlyMs = nodes > SMALL_CLUSTER ? this.#sentAt + nodes * GAP_MS_PER_NODE - timers.now : 0
     if (sendJoinMs === 0 && earlyMs <= 0) return true
     // A delayed join carries the sets as of its send time. Restarting the timer could postpone it forever.
-    if (!timers.isRunning('sendJoin')) timers.startIn('sendJoin', Math.max(earlyMs, random() * sendJoinMs))
+    if (!timers.isRunning(Timer.sendJoin)) timers.startIn(Timer.sendJoin, Math.max(earlyMs, random() * sendJoinMs))
     return false
   }
 

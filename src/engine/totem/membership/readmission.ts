@@ -17,6 +17,7 @@ import {
 import type { RingEnvironment } from '../environment.js'
 import type { FailureCause } from '../events.js'
 import { reportIntervalMs } from '../parameters.js'
+import { Timer } from '../timers.js'
 import type { Membership } from './membership.js'
 import { Probation } from './probation.js'
 
@@ -86,7 +87,7 @@ export class Readmission {
       if (isReported)
         event({ kind: 'readmitted', nodeId: wire.nodeIdOf(processor), absentMs: Math.round(now - beganAt) })
     }
-    if (this.#probations.size > 0) timers.startIn('probation', 0)
+    if (this.#probations.size > 0) timers.startIn(Timer.probation, 0)
   }
 
   #recordFailures(processor: Processor, { failures }: Probation): void {
@@ -114,7 +115,7 @@ export class Readmission {
     const probation = this.#probations.get(processor)
     if (probation === undefined || probation.isOver || this.#isNeeded) return false
     probation.heardAt = timers.now
-    if (!timers.isRunning('probation')) timers.startIn('probation', 0)
+    if (!timers.isRunning(Timer.probation)) timers.startIn(Timer.probation, 0)
     return true
   }
 
@@ -144,7 +145,7 @@ export class Readmission {
       const intervalMs = isSlow
         ? reportIntervalMs(members.length)
         : timers.parameters.tokenTimeoutMs / PROBES_PER_TOKEN_TIMEOUT
-      timers.startIn('probation', Math.min(PROBE_MS, intervalMs, timers.remaining('probation', timers.now)))
+      timers.startIn(Timer.probation, Math.min(PROBE_MS, intervalMs, timers.remaining(Timer.probation, timers.now)))
     }
   }
 

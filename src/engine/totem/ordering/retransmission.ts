@@ -39,7 +39,7 @@ export class Served {
   }
 
   visitEnds(): void {
-    this.#seqs.set(this.#now)
+    if (this.#nowCount > 0) this.#seqs.set(this.#now)
     this.#count = this.#nowCount
     this.#nowCount = 0
   }

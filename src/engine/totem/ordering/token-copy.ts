@@ -11,6 +11,7 @@ import {
 } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
 import type { RingTimers } from '../timers.js'
+import { Timer } from '../timers.js'
 import type { TotemLower } from '../types.js'
 
 export class TokenCopy {
@@ -52,7 +53,7 @@ export class TokenCopy {
 
   /** Sends the token to the next processor, ending any hold. */
   send(): void {
-    this.#timers.cancel('hold')
+    this.#timers.cancel(Timer.hold)
     this.#lower.unicast(this.#wire.nodeIdOf(this.target), this.#bytes, 0, this.#length)
   }
 

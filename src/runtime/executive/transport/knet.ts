@@ -2,6 +2,7 @@
 // about them (spec: knet 5, 6 and 10). In: the node's packets, readable sockets, changes of members and settings. Out:
 // datagrams, packets for the node.
 
+import { earlier } from '../../../base/deadlines.js'
 import { NativeMemory } from '../../../base/sys/native.js'
 import { SOCKADDR_SIZE } from '../../../base/sys/sockaddr.js'
 import type { CryptoConfiguration, KnetConfiguration } from '../../../engine/config/types.js'
@@ -220,7 +221,8 @@ export class KnetTransport implements RingTransport {
 
   nextDeadline(): number {
     if (!this.#started || this.#discarding || this.#errors.hasNews) return Number.NEGATIVE_INFINITY
-    return Math.min(this.endpoint.nextDeadline(), this.#sockets.nextTry(), this.#heldUntil, this.#transmitter.retryAt)
+    const retryAt = earlier(this.#sockets.nextTry(), this.#transmitter.retryAt)
+    return earlier(earlier(this.endpoint.nextDeadline(), this.#heldUntil), retryAt)
   }
 
   setMembers(members: readonly TransportMember[]): void {

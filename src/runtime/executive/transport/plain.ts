@@ -2,6 +2,7 @@
 // totem 7). In: the node's packets, readable sockets, interface changes. Out: datagrams, packets for the node, and the
 // call that starts it.
 
+import { earlier } from '../../../base/deadlines.js'
 import { GenerationLog } from '../../../base/generation-log.js'
 import { isPortableEngine } from '../../../base/sys/engine-choice.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
@@ -135,7 +136,7 @@ export class PlainTransport implements RingTransport {
 
   nextDeadline(): number {
     if (this.#link.errors.hasNews) return Number.NEGATIVE_INFINITY
-    return Math.min(this.#nextCheck(), this.#link.transmitter.retryAt)
+    return earlier(this.#nextCheck(), this.#link.transmitter.retryAt)
   }
 
   #nextCheck(): number {
