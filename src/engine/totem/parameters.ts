@@ -10,7 +10,7 @@ export interface TotemParameters {
   readonly tokenRetransmitMs: number
   /** If true, lost packets are repeated after a measured timeout, on the 3.x wire (see ordering/early-repeats.ts). */
   readonly repeatsEarly: boolean
-  /** How long a member keeps the token of an idle ring. */
+  /** How long the representative keeps the token of an idle ring. */
   readonly holdMs: number
   readonly joinMs: number
   readonly consensusMs: number
@@ -24,7 +24,7 @@ export interface TotemParameters {
   readonly failRecvConst: number
   /** Token visits without a new message before the token is held. */
   readonly seqnoUnchangedConst: number
-  /** If true on all members, the token stops at the last sender, and sooner (see ordering/token-hold.ts). */
+  /** If true on all members, the token of a healthy ring is held sooner (see ordering/token-hold.ts). */
   readonly parksToken: boolean
   /** The maximum number of messages that the whole ring sends in one token rotation. */
   readonly windowSize: number

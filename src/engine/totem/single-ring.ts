@@ -30,7 +30,7 @@ import { TokenSamples } from './ordering/token-samples.js'
 import type { TotemParameters } from './parameters.js'
 import { SelfDoubt } from './self-doubt.js'
 import { seqLess, seqNext } from './sequence.js'
-import { RingTimers, Timer } from './timers.js'
+import { RingTimer, RingTimers } from './timers.js'
 import {
   type QuorumRules,
   type RingIdentity,
@@ -274,66 +274,66 @@ export class SingleRing {
     for (let timer = timers.takeDue(now); timer !== null; timer = timers.takeDue(now)) {
       const { state } = membership
       switch (timer) {
-        case Timer.token:
-        case Timer.heartbeat:
-          membership.tokenTimeout(timer === Timer.token ? 'token' : 'heartbeat')
+        case RingTimer.token:
+        case RingTimer.heartbeat:
+          membership.tokenTimeout(timer === RingTimer.token ? 'token' : 'heartbeat')
           break
-        case Timer.tokenWarning:
+        case RingTimer.tokenWarning:
           this.#event({ kind: 'tokenLate', lateMs: now - this.stats.token_last_received })
           timers.startTokenWarning()
           break
-        case Timer.tokenRetransmit:
+        case RingTimer.tokenRetransmit:
           if (state === 'gather') break
           this.#event(TOKEN_RESENT)
           this.#ordering.repeats.retransmit()
           timers.startTokenRetransmit()
           break
-        case Timer.rollCall:
+        case RingTimer.rollCall:
           this.#rollCall.probe()
           break
-        case Timer.repeat:
+        case RingTimer.repeat:
           this.#rollCall.tokenRepeated()
           this.#ordering.repeats.expire(membership.ring, membership.messages)
           break
-        case Timer.hold:
+        case RingTimer.hold:
           this.#ordering.forwarding.tokenReleased()
           if (state === 'operational' || state === 'recovery') this.#ordering.copy.send()
           break
-        case Timer.join:
+        case RingTimer.join:
           if (state !== 'gather') break
           this.#doubt.checkSocket(now)
           membership.announceJoin()
-          timers.startIn(Timer.join, timers.parameters.joinMs)
+          timers.startIn(RingTimer.join, timers.parameters.joinMs)
           break
-        case Timer.sendJoin:
+        case RingTimer.sendJoin:
           if (state === 'gather') membership.sendJoin()
           break
-        case Timer.consensus:
+        case RingTimer.consensus:
           if (state !== 'gather' || this.#notices.extendsRound() || this.#detector.stalls.extendsRound()) break
           membership.consensusTimeout()
           break
-        case Timer.merge:
+        case RingTimer.merge:
           if (state === 'operational') membership.messages.sendMergeDetect(membership.ring, 0)
           break
-        case Timer.call:
+        case RingTimer.call:
           if (state === 'operational') membership.otherRings.callAbsent()
           break
-        case Timer.pause:
+        case RingTimer.pause:
           this.#beat()
           break
-        case Timer.probe:
+        case RingTimer.probe:
           this.#detector.probe()
           break
-        case Timer.probeMissed:
+        case RingTimer.probeMissed:
           this.#detector.examineNeighbours()
           break
-        case Timer.stall:
+        case RingTimer.stall:
           this.#detector.stalls.examine()
           break
-        case Timer.probation:
+        case RingTimer.probation:
           membership.readmission.probe()
           break
-        case Timer.examine:
+        case RingTimer.examine:
           this.#detector.examine()
           break
       }
@@ -419,7 +419,7 @@ export class SingleRing {
   }
 
   /**
-   * Signals that a message is waiting. If the ring is idle, asks the holder to release the token (spec: totem
+   * Signals that a message is waiting. If the ring is idle, asks the representative to release the token (spec: totem
    * 4.8).
    */
   requestToken(): void {
@@ -427,8 +427,7 @@ export class SingleRing {
     const isLate = repeats.tokenWanted() && this.state === 'operational'
     if (!(hold.isHeld || isLate) || !this.#running) return
     hold.isHeld = false
-    const onlyTo = this.#hasParkedToken ? this.#wire.processorOfNode(this.#nodeId) : undefined
-    this.#membership.messages.sendHoldCancel(this.#membership.ring, onlyTo)
+    this.#membership.messages.sendHoldCancel(this.#membership.ring)
   }
 
   /** Resumes sending ordinary messages after the services have synchronised (spec: totem 10.4). */
@@ -530,7 +529,10 @@ export class SingleRing {
     this.#rollCall.tokenCame()
     this.#detector.tokenCame(this.#timers.now)
     this.#observer?.tokenAccepted?.(this.#wire.nodeIdOf(this.#wire.processorOf(token.ring.rep)), token)
-    hold.decide(token, this.#timers.parameters, state === 'operational' && !outbox.isTransitional)
+    const { parksToken, seqnoUnchangedConst } = this.#timers.parameters
+    // Recovery and synchronisation count on further visits.
+    hold.countSettled(token, parksToken && state === 'operational' && !outbox.isTransitional)
+    hold.decide(membership.isRepresentative, seqnoUnchangedConst)
     let moreSafe = false
     if (state === 'operational') {
       membership.confirmInstallation()
@@ -543,15 +545,6 @@ export class SingleRing {
         moreSafe = false
       }
     }
-    this.#useToken(token, moreSafe, false)
-  }
-
-  /** The part of a visit that sends. It runs again for a parked token, which is no evidence about other members. */
-  #useToken(token: OrfToken, hasMoreSafe: boolean, wasParked: boolean): void {
-    const { log, history, safe } = this.#ordering
-    const membership = this.#membership
-    const { state } = membership
-    let moreSafe = hasMoreSafe
     this.#upper.tokenReceived()
     this.#invariant(membership.state === state, 'the layer above does not end the ring during a visit')
 
@@ -572,7 +565,7 @@ export class SingleRing {
       log.deliverContiguous(log.high, null)
       this.#upper.deliveredEarly?.()
     }
-    this.#passToken(token, wasParked)
+    this.#passToken(token)
     // rule: report-only-safe
     if (moreSafe) this.#tellSafe()
     // Deliver after forwarding the token, so that a slow local client does not slow down the ring.
@@ -599,10 +592,10 @@ export class SingleRing {
   #noteQuiet(token: OrfToken): void {
     const timers = this.#timers
     if (this.#ordering.hold.noteSeq(token.seq)) {
-      timers.cancel(Timer.merge)
-      timers.cancel(Timer.hold)
-    } else if (this.#membership.isRepresentative && !timers.isRunning(Timer.merge)) {
-      timers.startIn(Timer.merge, timers.parameters.mergeMs)
+      timers.cancel(RingTimer.merge)
+      timers.cancel(RingTimer.hold)
+    } else if (this.#membership.isRepresentative && !timers.isRunning(RingTimer.merge)) {
+      timers.startIn(RingTimer.merge, timers.parameters.mergeMs)
     }
   }
 
@@ -666,67 +659,45 @@ export class SingleRing {
   }
 
   /** Sends the token to the next member, or holds it, and starts the timers that watch for the next visit. */
-  #passToken(token: OrfToken, wasParked: boolean): void {
+  #passToken(token: OrfToken): void {
     const timers = this.#timers
     const { copy, hold, outbox } = this.#ordering
     copy.write(token)
-    if (hold.forwards) copy.send()
-    if (!wasParked) {
-      if (hold.forwards) this.stats.orf_token_tx++
-      this.stats.token_last_received = timers.now
-      this.#samples.add(timers.now, outbox.waiting, hold.isHeld)
-      timers.startToken()
+    this.stats.token_last_received = timers.now
+    this.#samples.add(timers.now, outbox.waiting, hold.isHeld)
+    if (hold.forwards) {
+      copy.send()
+      this.stats.orf_token_tx++
     }
+    timers.startToken()
     timers.startTokenRetransmit()
     this.#ordering.repeats.tokenPassed()
     this.#detector.stalls.tokenPassed(hold.isHeld)
-    if (!hold.forwards) {
+    if (hold.isHeld && this.#membership.isRepresentative) {
       this.#event(TOKEN_HELD)
-      timers.startIn(Timer.hold, timers.parameters.holdMs)
+      timers.startIn(RingTimer.hold, timers.parameters.holdMs)
     }
     if (hold.forwards && timers.parameters.heartbeatMs > 0)
-      timers.startIn(Timer.heartbeat, timers.parameters.heartbeatMs)
-    else timers.cancel(Timer.heartbeat)
+      timers.startIn(RingTimer.heartbeat, timers.parameters.heartbeatMs)
+    else timers.cancel(RingTimer.heartbeat)
   }
 
-  /** True while no other member has seen the token in `copy`, and this node has not been paused beyond its hold. */
-  get #hasParkedToken(): boolean {
-    const timers = this.#timers
-    // rule: use-only-unsent-token
-    const isUnsent = timers.isRunning(Timer.hold)
-    return isUnsent && this.#ordering.hold.isParked && timers.remaining(Timer.hold, timers.now) > 0
-  }
-
-  /** Handles a hold cancel from a member that wants to send: the holder forwards the token, or uses it itself. */
+  /** Handles a hold cancel from a member that wants to send: the representative forwards the token that it holds. */
   #receiveHoldCancel(): void {
     const { copy, hold, repeats } = this.#ordering
     this.stats.token_hold_cancel_rx++
     if (!sameRingId(this.#holdCancel.ring, this.#membership.ring)) return
-    const usesToken = this.#holdCancel.nodeId === this.#nodeId && this.#hasParkedToken
     hold.cancel()
-    if (usesToken) {
-      hold.end()
-      copy.read(this.#token)
-      this.#useToken(this.#token, false, true)
-      return
-    }
     this.#detector.stalls.tokenRequested()
     if (this.state === 'gather' || copy.isEmpty) return
     repeats.holdCancelled(this.#holdCancel.nodeId)
-    if (!(this.state === 'commit' ? this.#membership.isRepresentative : hold.isHolder)) return
+    if (!this.#membership.isRepresentative) return
     hold.isHeld = false
     // The token has left already, and is being repeated with backoff.
-    if (this.#timers.isRunning(Timer.repeat) && !this.#timers.isRunning(Timer.hold)) return
+    if (this.#timers.isRunning(RingTimer.repeat) && !this.#timers.isRunning(RingTimer.hold)) return
     this.#ordering.forwarding.tokenReleased()
     copy.send()
     this.#timers.startTokenRetransmit()
-  }
-
-  /** A member that uses its parked token sends no hold cancel. Its message shows that the token is moving. */
-  #expectToken(): void {
-    this.#ordering.hold.end()
-    this.#ordering.repeats.holdCancelled(this.#nodeId)
-    this.#detector.stalls.tokenRequested()
   }
 
   // ---- multicasts ---------------------------------------------------------------------------------------------------
@@ -734,12 +705,11 @@ export class SingleRing {
   #receiveMcast(buf: Uint8Array, off: number, len: number): void {
     const mcast = this.#mcast
     const membership = this.#membership
-    const { log, hold } = this.#ordering
+    const { log } = this.#ordering
     this.stats.mcast_rx++
     if (!sameRingId(mcast.ring, membership.ring)) {
       membership.otherRings.receiveMcast(mcast)
     } else if (this.#isExpected(mcast.encapsulated === WRAPPER) && membership.isOrigin(mcast)) {
-      if (hold.isHeld && hold.isParked && !hold.isHolder && seqLess(hold.passedSeq, mcast.seq)) this.#expectToken()
       if (mcast.targetNodeId === 0) log.add(mcast, this.#wire.header.foreign, buf, off, len)
       else this.#ordering.forwarding.receive(mcast, buf, off, len, membership.state === 'operational')
       if (membership.state === 'operational') log.deliverContiguous(log.high, null)

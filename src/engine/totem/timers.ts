@@ -9,7 +9,7 @@ const CALLS_PER_ROUND = 4
 const AWAITED_CALLS_PER_ROUND = 16
 
 /** Indexes into the table of deadlines. A token visit sets eight timers, and names would need a lookup for each. */
-export const Timer = {
+export const RingTimer = {
   token: 0,
   tokenWarning: 1,
   tokenRetransmit: 2,
@@ -29,31 +29,31 @@ export const Timer = {
   probation: 16,
   rollCall: 17,
 } as const
-export type Timer = (typeof Timer)[keyof typeof Timer]
+export type RingTimer = (typeof RingTimer)[keyof typeof RingTimer]
 
 const NEVER = Number.POSITIVE_INFINITY
 
 export class TimerTable {
-  readonly #deadlines = new Float64Array(Object.keys(Timer).length).fill(NEVER)
+  readonly #deadlines = new Float64Array(Object.keys(RingTimer).length).fill(NEVER)
   /** The index of the timer that is due first, or -1 if a deadline has changed since the last search. */
   #first = 0
 
   /** (Re)starts a timer: it is due at `deadline` (ms). */
-  start(timer: Timer, deadline: number): void {
+  start(timer: RingTimer, deadline: number): void {
     this.#deadlines[timer] = deadline
     this.#first = -1
   }
 
-  cancel(timer: Timer): void {
+  cancel(timer: RingTimer): void {
     this.start(timer, NEVER)
   }
 
-  isRunning(timer: Timer): boolean {
+  isRunning(timer: RingTimer): boolean {
     return this.#deadlines[timer] !== NEVER
   }
 
   /** Time until the timer is due, ms; Infinity if it does not run. */
-  remaining(timer: Timer, now: number): number {
+  remaining(timer: RingTimer, now: number): number {
     return this.#deadlines[timer]! - now
   }
 
@@ -79,10 +79,10 @@ export class TimerTable {
   }
 
   /** Takes the timer that is due first, or null when none is due at `now`. A timer taken is no longer running. */
-  takeDue(now: number): Timer | null {
+  takeDue(now: number): RingTimer | null {
     const deadline = this.next()
     if (deadline > now || deadline === NEVER) return null
-    const due = this.#first as Timer
+    const due = this.#first as RingTimer
     this.cancel(due)
     return due
   }
@@ -102,32 +102,32 @@ export class RingTimers extends TimerTable {
     this.parameters = parameters
   }
 
-  startIn(timer: Timer, ms: number): void {
+  startIn(timer: RingTimer, ms: number): void {
     this.start(timer, this.now + ms)
   }
 
   /** Starts the token timeout, after which the ring is abandoned unless a token has arrived. */
   startToken(): void {
-    this.startIn(Timer.token, this.parameters.tokenTimeoutMs)
+    this.startIn(RingTimer.token, this.parameters.tokenTimeoutMs)
     this.startTokenWarning()
   }
 
   startTokenWarning(): void {
     const { tokenWarningMs } = this.parameters
-    if (tokenWarningMs > 0) this.startIn(Timer.tokenWarning, tokenWarningMs)
-    else this.cancel(Timer.tokenWarning)
+    if (tokenWarningMs > 0) this.startIn(RingTimer.tokenWarning, tokenWarningMs)
+    else this.cancel(RingTimer.tokenWarning)
   }
 
   startTokenRetransmit(): void {
-    this.startIn(Timer.tokenRetransmit, this.parameters.tokenRetransmitMs)
+    this.startIn(RingTimer.tokenRetransmit, this.parameters.tokenRetransmitMs)
   }
 
   startPause(): void {
-    this.startIn(Timer.pause, this.parameters.tokenTimeoutMs / 5)
+    this.startIn(RingTimer.pause, this.parameters.tokenTimeoutMs / 5)
   }
 
   startCall(isAwaited: boolean): void {
-    this.startIn(Timer.call, this.roundMs / (isAwaited ? AWAITED_CALLS_PER_ROUND : CALLS_PER_ROUND))
+    this.startIn(RingTimer.call, this.roundMs / (isAwaited ? AWAITED_CALLS_PER_ROUND : CALLS_PER_ROUND))
   }
 
   /** The duration of one membership round: the token timeout plus the consensus timeout. */

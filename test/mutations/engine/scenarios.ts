@@ -177,18 +177,6 @@ function alone(seed: number): Scenario {
   return scenario(seed, 1, { engine: 'ring', faults, faultEndMs: endOf(faults) })
 }
 
-/** Three single rings that park their token between messages, and rotate it often while they are idle. */
-function parked(seed: number): Scenario {
-  const totem = { ...TIMERS, holdMs: 1, repeatsEarly: true, parksToken: true }
-  return scenario(seed, 3, {
-    engine: 'ring',
-    totem,
-    passive: [],
-    faultEndMs: 1000,
-    workload: { ...SILENCE, gapMs: 10 },
-  })
-}
-
 /** Three single rings, no traffic, no faults. */
 function idle(seed: number): Scenario {
   return scenario(seed, 3, { engine: 'ring' })
@@ -265,7 +253,6 @@ export const SCENARIOS = {
   parted,
   alone,
   idle,
-  parked,
   waiting,
   deaf,
   deafPair: (seed: number) => deaf(seed, 2),

@@ -6,13 +6,6 @@ import type { Mutation } from './mutation.js'
 export const TOKEN: readonly Mutation[] = [
   {
     property: 'T1',
-    words: 'a member uses a parked token that it has already passed on',
-    on: 'parked',
-    within: 12,
-    change: force('use-only-unsent-token', true),
-  },
-  {
-    property: 'T1',
     words: 'a token that arrives again is accepted again',
     on: 'torn',
     within: 3,

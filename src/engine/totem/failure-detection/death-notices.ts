@@ -8,7 +8,7 @@
 import { type Join, type JoinNotes, PROCESSOR_COUNT_MAX, type Processor } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
 import type { Membership } from '../membership/membership.js'
-import { Timer } from '../timers.js'
+import { RingTimer } from '../timers.js'
 
 interface Announcement {
   /** The announced hash. Undefined if it might belong to an earlier run of the daemon. */
@@ -113,7 +113,7 @@ export class DeathNotices {
     const { timers, stats } = this.#environment
     const end = stats.token_last_received + timers.roundMs
     if (!this.#isNotified || timers.now >= end) return false
-    timers.start(Timer.consensus, end)
+    timers.start(RingTimer.consensus, end)
     return true
   }
 

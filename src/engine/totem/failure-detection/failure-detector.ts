@@ -11,7 +11,7 @@ import type { RingEnvironment } from '../environment.js'
 import type { Membership } from '../membership/membership.js'
 import type { Ordering } from '../ordering/ordering.js'
 import type { TokenSamples } from '../ordering/token-samples.js'
-import { Timer } from '../timers.js'
+import { RingTimer } from '../timers.js'
 import type { LifeSigns } from '../types.js'
 import { MessageGaps } from './message-gaps.js'
 import { neighboursOf } from './neighbours.js'
@@ -111,8 +111,8 @@ export class FailureDetector {
   /** Restarts the probe timer, because there may be nodes to monitor again. */
   resume(): void {
     const { timers } = this.#environment
-    if ((this.#signs !== undefined || this.stalls.isActive) && !timers.isRunning(Timer.probe))
-      timers.startIn(Timer.probe, PROBE_MS)
+    if ((this.#signs !== undefined || this.stalls.isActive) && !timers.isRunning(RingTimer.probe))
+      timers.startIn(RingTimer.probe, PROBE_MS)
   }
 
   ringInstalled(): void {
@@ -120,7 +120,7 @@ export class FailureDetector {
     this.stalls.ringInstalled()
     this.stalls.measured(this.#samples.currentRotationMs)
     this.#relays.ringInstalled(this.#membership.members)
-    this.#environment.timers.cancel(Timer.probe)
+    this.#environment.timers.cancel(RingTimer.probe)
     this.resume()
   }
 
@@ -153,7 +153,7 @@ export class FailureDetector {
         this.#peer(sender).probedAt = timers.now
         this.#relays.probed(sender)
         this.examineNeighbours()
-        if (!timers.isRunning(Timer.probe)) timers.startIn(Timer.probe, 0)
+        if (!timers.isRunning(RingTimer.probe)) timers.startIn(RingTimer.probe, 0)
         break
       case Probe.stallReport:
         if (sameRingId(ring, membership.ring)) this.stalls.confirm()
@@ -194,7 +194,7 @@ export class FailureDetector {
     }
     if (now - peer.firstRefusedAt > timers.parameters.tokenTimeoutMs) peer.firstRefusedAt = now
     peer.refusedAt = now
-    if (!timers.isRunning(Timer.examine)) timers.startIn(Timer.examine, 0)
+    if (!timers.isRunning(RingTimer.examine)) timers.startIn(RingTimer.examine, 0)
   }
 
   /** Handles the 'probe' timer: sends the routine probes. */
@@ -213,8 +213,8 @@ export class FailureDetector {
       if (this.stalls.isActive && timers.now - this.#lastVisit < PROBE_MISSED_MS)
         this.stalls.measured(Math.max(this.#samples.rotationMs, this.#samples.currentRotationMs))
     }
-    timers.startIn(Timer.probe, PROBE_MS)
-    if (!timers.isRunning(Timer.examine)) this.examine()
+    timers.startIn(RingTimer.probe, PROBE_MS)
+    if (!timers.isRunning(RingTimer.examine)) this.examine()
     if (this.stalls.isActive) this.#gaps.examine(timers.now)
   }
 
@@ -227,7 +227,7 @@ export class FailureDetector {
     const silentMs = timers.parameters.removesSilentHosts ? this.#examineSilence(signs) : 0
     const { state, ring, messages } = this.#membership
     if (state === 'operational' && (refusing || silentMs >= SEND_TOKEN_MS)) messages.sendHoldCancel(ring)
-    if (refusing || silentMs >= ASK_HOST_MS) timers.startIn(Timer.examine, EXAMINE_MS)
+    if (refusing || silentMs >= ASK_HOST_MS) timers.startIn(RingTimer.examine, EXAMINE_MS)
   }
 
   // ---- dead daemons -------------------------------------------------------------------------------------------------
@@ -355,7 +355,7 @@ export class FailureDetector {
     if (!this.stalls.isActive || state !== 'operational') return
     const probedAt = Math.min(...this.#watched().map(neighbour => this.#peer(neighbour).probedAt))
     const missedAt = Math.max(probedAt, this.#lastVisit) + PROBE_MISSED_MS
-    if (timers.now < missedAt) timers.start(Timer.probeMissed, missedAt)
+    if (timers.now < missedAt) timers.start(RingTimer.probeMissed, missedAt)
     else messages.sendHoldCancel(ring)
   }
 

@@ -5,7 +5,7 @@
 import { Feature, Probe, type Processor } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
 import type { Membership } from '../membership/membership.js'
-import { Timer } from '../timers.js'
+import { RingTimer } from '../timers.js'
 
 /** Lost packets and ordinary scheduling delays are over before the first probe. */
 const FIRST_PROBE_MS = 50
@@ -39,7 +39,7 @@ export class RollCall {
     const { timers } = this.#environment
     if (this.#stall !== undefined || this.#membership.state !== 'operational') return
     this.#stall = { since: timers.now, silentMs: new Map(), dueAt: timers.now + FIRST_PROBE_MS, pausedMs: 0 }
-    timers.start(Timer.rollCall, this.#stall.dueAt)
+    timers.start(RingTimer.rollCall, this.#stall.dueAt)
   }
 
   /** Handles the 'rollCall' timer. */
@@ -65,7 +65,7 @@ export class RollCall {
       stall.silentMs.set(member, lateMs)
       if (answersProbes) messages.sendProbe(ring, member, Probe.question)
       else signs.ping?.(nodeId)
-      timers.start(Timer.rollCall, stall.dueAt)
+      timers.start(RingTimer.rollCall, stall.dueAt)
     }
   }
 
@@ -78,7 +78,7 @@ export class RollCall {
   /** Called when the ring ends. Its membership change is explained instead. */
   cancel(): void {
     this.#stall = undefined
-    this.#environment.timers.cancel(Timer.rollCall)
+    this.#environment.timers.cancel(RingTimer.rollCall)
   }
 
   #report({ since, silentMs, pausedMs }: Stall): void {

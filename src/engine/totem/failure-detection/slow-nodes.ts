@@ -7,7 +7,7 @@ import { Feature, Probe, type Processor } from '../../../base/wire/generation.js
 import type { RingEnvironment } from '../environment.js'
 import type { Membership } from '../membership/membership.js'
 import { reportIntervalMs } from '../parameters.js'
-import { Timer } from '../timers.js'
+import { RingTimer } from '../timers.js'
 import type { GapVerdict } from './message-gaps.js'
 import {
   accuses,
@@ -106,7 +106,7 @@ export class SlowNodes {
     this.#removedForGap = []
     for (const processor of this.#peers.keys()) if (!members.includes(processor)) this.#peers.delete(processor)
     this.#stoppedAt = undefined
-    timers.cancel(Timer.stall)
+    timers.cancel(RingTimer.stall)
     const without = features.without(members, Feature.slowNodes)
     this.isActive = features.allHave(members, Feature.slowNodes)
     if (without.length > 0 && !without.includes(self))
@@ -143,7 +143,7 @@ export class SlowNodes {
     if (!this.isActive || timers.now >= end) return false
     const responsive = membership.responsiveCandidates()
     if (membership.members.every(member => !membership.expects(member) || responsive.includes(member))) return false
-    timers.start(Timer.consensus, end)
+    timers.start(RingTimer.consensus, end)
     return true
   }
 
@@ -180,12 +180,12 @@ export class SlowNodes {
     const membership = this.#membership
     const { messages, ring } = membership
     const nodes = membership.candidates()
-    timers.startIn(Timer.stall, reportIntervalMs(nodes.length))
+    timers.startIn(RingTimer.stall, reportIntervalMs(nodes.length))
     if (!nodes.includes(self) || membership.features.without(nodes, Feature.slowNodes).length > 0) return
     if (this.#stall === undefined) {
       const expectedSince = new Map(membership.members.map(member => [member, this.#dueAt]))
       this.#stall = { expectedSince, cut: '', cutReports: 0, isLogged: false, majorityAt: this.#dueAt }
-      // The request for the token may have come from a member that is cut from its holder.
+      // The request for the token may have come from a member that is cut from the representative.
       if (membership.state === 'operational') messages.sendHoldCancel(ring)
     }
     doubt.checkSocket(timers.now)
@@ -212,7 +212,7 @@ export class SlowNodes {
 
   #expectToken(dueAt: number): void {
     this.#dueAt = dueAt
-    this.#environment.timers.start(Timer.stall, dueAt + this.#lateMs)
+    this.#environment.timers.start(RingTimer.stall, dueAt + this.#lateMs)
   }
 
   get #lateMs(): number {

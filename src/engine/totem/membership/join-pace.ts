@@ -3,7 +3,7 @@
 // a request to send a join. Out: permission to send now, or the 'sendJoin' timer.
 
 import type { RingEnvironment } from '../environment.js'
-import { Timer } from '../timers.js'
+import { RingTimer } from '../timers.js'
 
 /** Clusters of up to this many nodes send joins without delay. */
 const SMALL_CLUSTER = 8
@@ -24,7 +24,8 @@ export class JoinPace {
     const earlyMs = nodes > SMALL_CLUSTER ? this.#sentAt + nodes * GAP_MS_PER_NODE - timers.now : 0
     if (sendJoinMs === 0 && earlyMs <= 0) return true
     // A delayed join carries the sets as of its send time. Restarting the timer could postpone it forever.
-    if (!timers.isRunning(Timer.sendJoin)) timers.startIn(Timer.sendJoin, Math.max(earlyMs, random() * sendJoinMs))
+    if (!timers.isRunning(RingTimer.sendJoin))
+      timers.startIn(RingTimer.sendJoin, Math.max(earlyMs, random() * sendJoinMs))
     return false
   }
 

@@ -31,7 +31,7 @@ import { CONTINUOUS_GATHER_MAX, type FailureCause, type GatherReason } from '../
 import type { Ordering } from '../ordering/ordering.js'
 import { Recovery } from '../ordering/recovery.js'
 import { seqNext } from '../sequence.js'
-import { Timer } from '../timers.js'
+import { RingTimer } from '../timers.js'
 import { type ConfigurationChange, ringIdentity, type TotemState } from '../types.js'
 import { Accusations } from './accusations.js'
 import { fillCommitEntry, isAgreedProposal, isComplete, proposeRing } from './commit-token.js'
@@ -225,7 +225,7 @@ export class Membership {
   /** In GATHER, whether more than half of the consensus timeout has passed. */
   get isRoundHalfOver(): boolean {
     const { timers } = this.#environment
-    return timers.remaining(Timer.consensus, timers.now) < this.#consensusMs / 2
+    return timers.remaining(RingTimer.consensus, timers.now) < this.#consensusMs / 2
   }
 
   /** Whether another processor is in the ring, or in the one that is being formed. */
@@ -293,18 +293,18 @@ export class Membership {
     for (const processor of this.readmission.needed()) this.#sets.admit(processor)
     this.#holdNames(false)
     if (announced) this.announceJoin()
-    timers.startIn(Timer.join, timers.parameters.joinMs)
+    timers.startIn(RingTimer.join, timers.parameters.joinMs)
     this.#consensusMs = timers.parameters.consensusMs
     this.#verdicts.roundBegan(this.#consensusMs)
-    timers.startIn(Timer.consensus, this.#consensusMs)
-    timers.cancel(Timer.token)
-    timers.cancel(Timer.tokenWarning)
-    timers.cancel(Timer.tokenRetransmit)
-    timers.cancel(Timer.repeat)
-    timers.cancel(Timer.merge)
-    timers.cancel(Timer.call)
-    timers.cancel(Timer.hold)
-    timers.cancel(Timer.heartbeat)
+    timers.startIn(RingTimer.consensus, this.#consensusMs)
+    timers.cancel(RingTimer.token)
+    timers.cancel(RingTimer.tokenWarning)
+    timers.cancel(RingTimer.tokenRetransmit)
+    timers.cancel(RingTimer.repeat)
+    timers.cancel(RingTimer.merge)
+    timers.cancel(RingTimer.call)
+    timers.cancel(RingTimer.hold)
+    timers.cancel(RingTimer.heartbeat)
     this.#sets.resetConsensus()
     this.#state = 'gather'
     this.#watcher.gatherEntered()
@@ -657,9 +657,9 @@ export class Membership {
     this.#ringSeq.adopted(this.ring.seq)
     this.#holdNames(true)
     lower.persistRingSequence(this.ring.seq)
-    timers.cancel(Timer.join)
-    timers.cancel(Timer.sendJoin)
-    timers.cancel(Timer.consensus)
+    timers.cancel(RingTimer.join)
+    timers.cancel(RingTimer.sendJoin)
+    timers.cancel(RingTimer.consensus)
     this.#state = 'commit'
     stats.commit_entered++
     stats.continuous_gather = 0
@@ -707,11 +707,7 @@ export class Membership {
     )
     const window = agreedWindow(token)
     this.#ordering.begin(this.#oldRing, window, token.members.length)
-    this.#ordering.hold.begin(
-      this.#environment.firstSeq,
-      this.isRepresentative,
-      (token.retransFlag & PARKING_FLAG) !== 0,
-    )
+    this.#ordering.hold.begin(this.#environment.firstSeq, (token.retransFlag & PARKING_FLAG) !== 0)
     this.#ordering.resender.begin(token)
     this.#ordering.forwarding.begin(isForwardingAgreed(token) ? this.#newMemberIds : [])
     timers.startToken()

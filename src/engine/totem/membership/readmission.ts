@@ -17,7 +17,7 @@ import {
 import type { RingEnvironment } from '../environment.js'
 import type { FailureCause } from '../events.js'
 import { reportIntervalMs } from '../parameters.js'
-import { Timer } from '../timers.js'
+import { RingTimer } from '../timers.js'
 import type { Membership } from './membership.js'
 import { Probation } from './probation.js'
 
@@ -87,7 +87,7 @@ export class Readmission {
       if (isReported)
         event({ kind: 'readmitted', nodeId: wire.nodeIdOf(processor), absentMs: Math.round(now - beganAt) })
     }
-    if (this.#probations.size > 0) timers.startIn(Timer.probation, 0)
+    if (this.#probations.size > 0) timers.startIn(RingTimer.probation, 0)
   }
 
   #recordFailures(processor: Processor, { failures }: Probation): void {
@@ -115,7 +115,7 @@ export class Readmission {
     const probation = this.#probations.get(processor)
     if (probation === undefined || probation.isOver || this.#isNeeded) return false
     probation.heardAt = timers.now
-    if (!timers.isRunning(Timer.probation)) timers.startIn(Timer.probation, 0)
+    if (!timers.isRunning(RingTimer.probation)) timers.startIn(RingTimer.probation, 0)
     return true
   }
 
@@ -145,7 +145,10 @@ export class Readmission {
       const intervalMs = isSlow
         ? reportIntervalMs(members.length)
         : timers.parameters.tokenTimeoutMs / PROBES_PER_TOKEN_TIMEOUT
-      timers.startIn(Timer.probation, Math.min(PROBE_MS, intervalMs, timers.remaining(Timer.probation, timers.now)))
+      timers.startIn(
+        RingTimer.probation,
+        Math.min(PROBE_MS, intervalMs, timers.remaining(RingTimer.probation, timers.now)),
+      )
     }
   }
 

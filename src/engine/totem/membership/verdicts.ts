@@ -4,7 +4,7 @@
 
 import { EVIDENCE_KINDS, type Evidence, type Join, type Processor } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
-import { Timer } from '../timers.js'
+import { RingTimer } from '../timers.js'
 import type { Accusations } from './accusations.js'
 import { type Connectivity, JOINS_BEFORE_NOTES } from './connectivity.js'
 import type { GatherSets, JoinEffect } from './gather-sets.js'
@@ -62,7 +62,7 @@ export class Verdicts {
     const waitMs = Math.ceil(Math.min(attentiveMs - doubt.attentiveMs(now), this.#spareMs))
     if (waitMs <= 0 || sets.agreed()) return false
     this.#spareMs -= waitMs
-    timers.startIn(Timer.consensus, waitMs)
+    timers.startIn(RingTimer.consensus, waitMs)
     event({ kind: 'doubtsItself', cause: doubt.cause, waitMs })
     return true
   }
@@ -121,7 +121,7 @@ export class Verdicts {
   roundRestarts(): void {
     const { timers } = this.#environment
     // rule: yield-before-round-restarts
-    if (timers.remaining(Timer.consensus, timers.now) < timers.parameters.joinMs) this.#yieldsRing()
+    if (timers.remaining(RingTimer.consensus, timers.now) < timers.parameters.joinMs) this.#yieldsRing()
   }
 
   /** Marks processors as failed on direct evidence. Members of the last ring accept this, including C daemons. */

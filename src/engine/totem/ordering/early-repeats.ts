@@ -10,7 +10,7 @@ import { type OrfToken, REPEATED_BY_MAX, type RingId } from '../../../base/wire/
 import type { ControlMessages } from '../control-messages.js'
 import type { RingEnvironment } from '../environment.js'
 import { seqLess } from '../sequence.js'
-import { Timer } from '../timers.js'
+import { RingTimer } from '../timers.js'
 import { CAUTIOUS, LOSSY_MS, type RepeatPace, RepeatTimeout } from './repeat-timeout.js'
 import type { TokenCopy } from './token-copy.js'
 import type { TokenHistory } from './token-history.js'
@@ -151,7 +151,7 @@ export class EarlyRepeats {
     this.#series = 'none'
     // rule: no-repeats-while-idle
     if (!isHeld && this.#isActive) this.#startSeries(this.#pace)
-    else timers.cancel(Timer.repeat)
+    else timers.cancel(RingTimer.repeat)
   }
 
   /** Notes that this node needs the token. Returns true if it is late and may be held, so a hold cancel is due. */
@@ -174,7 +174,7 @@ export class EarlyRepeats {
   /** Sends the token when `token_retransmit` has passed. */
   retransmit(): void {
     const { timers } = this.#environment
-    if (!this.isEnabled || timers.isRunning(Timer.hold)) {
+    if (!this.isEnabled || timers.isRunning(RingTimer.hold)) {
       this.#copy.send()
       return
     }
@@ -223,7 +223,7 @@ export class EarlyRepeats {
     const { timers } = this.#environment
     const isEarly = this.#intervalMs < timers.parameters.tokenRetransmitMs
     this.#heardCancel = false
-    if (isEarly && this.#memberIds.length > 1) timers.startIn(Timer.repeat, this.#intervalMs)
-    else timers.cancel(Timer.repeat)
+    if (isEarly && this.#memberIds.length > 1) timers.startIn(RingTimer.repeat, this.#intervalMs)
+    else timers.cancel(RingTimer.repeat)
   }
 }

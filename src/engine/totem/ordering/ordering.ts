@@ -116,10 +116,9 @@ export class Ordering {
     const frames = forwarding.visit(token, allowed, outbox.waiting)
     const sent = outbox.send(token, ring, this.#flow.limitToWindow(frames, log.lastReleased, token))
     stats.mcast_tx += sent
-    if (sent > 0) hold.sent(token.seq)
-    // The layer above may have asked for the token during this visit.
-    else if (!hold.isHeld) hold.end()
-    if (!hold.forwards || (hold.isHeld && hold.isParkingAgreed)) forwarding.tokenHeld()
+    // A request for the token during this visit has cleared `isHeld`.
+    if (sent > 0 || !hold.isHeld) hold.end()
+    if (!hold.forwards) forwarding.tokenHeld()
 
     // The window counts direct sends. A visit of forwarded frames is charged in proportion.
     // rule: forwarded-frames-share-window

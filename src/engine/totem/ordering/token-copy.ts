@@ -1,5 +1,5 @@
 // An exact copy of the last token that this node sent. It is retransmitted if there is no evidence that the next node
-// received it. The token of an idle ring is also held here.
+// received it. The representative of an idle ring also holds the token here.
 
 import {
   type CommitToken,
@@ -11,7 +11,7 @@ import {
 } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
 import type { RingTimers } from '../timers.js'
-import { Timer } from '../timers.js'
+import { RingTimer } from '../timers.js'
 import type { TotemLower } from '../types.js'
 
 export class TokenCopy {
@@ -41,11 +41,6 @@ export class TokenCopy {
     this.#length = this.#wire.writeToken(token, this.#bytes, 0)
   }
 
-  read(into: OrfToken): void {
-    this.#wire.open(this.#bytes, 0, this.#length)
-    this.#wire.readToken(this.#bytes, 0, this.#length, into)
-  }
-
   writeCommitToken(token: CommitToken): void {
     this.isCommitToken = true
     this.#length = this.#wire.writeCommitToken(token, this.#bytes, 0)
@@ -53,7 +48,7 @@ export class TokenCopy {
 
   /** Sends the token to the next processor, ending any hold. */
   send(): void {
-    this.#timers.cancel(Timer.hold)
+    this.#timers.cancel(RingTimer.hold)
     this.#lower.unicast(this.#wire.nodeIdOf(this.target), this.#bytes, 0, this.#length)
   }
 
@@ -61,7 +56,8 @@ export class TokenCopy {
   repeat(position: number): void {
     const wire = this.#wire
     if (!this.isCommitToken) {
-      this.read(this.#decoded)
+      wire.open(this.#bytes, 0, this.#length)
+      wire.readToken(this.#bytes, 0, this.#length, this.#decoded)
       this.#decoded.repeatedBy = position
       this.write(this.#decoded)
     }

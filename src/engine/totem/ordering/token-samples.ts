@@ -7,7 +7,7 @@ const SAMPLES = 100
 export class TokenSamples {
   readonly #times = new Float64Array(SAMPLES)
   readonly #backlogs = new Float64Array(SAMPLES)
-  /** 1 for each sample taken while the ring was idle, when a member held the token before its next visit. */
+  /** 1 for each sample taken while the ring was idle, when the representative held the token before its next visit. */
   readonly #held = new Uint8Array(SAMPLES)
   readonly #sorted = new Float64Array(SAMPLES)
   #next = 0

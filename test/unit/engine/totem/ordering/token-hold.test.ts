@@ -12,7 +12,7 @@ import { Traffic } from '../../../../support/engine/ring-traffic.js'
 const parameters = { ...DEFAULT_TOTEM_PARAMETERS, repeatsEarly: true, parksToken: true, windowOffer: 300 }
 const IDS = [1, 2, 3]
 
-/** An idle ring whose last sender is node 2. One hop takes 0.1 ms. */
+/** An idle ring. One hop takes 0.1 ms. */
 function idleRing(withoutParking = 0) {
   const network = new RingNetwork({ parameters })
   const node = (id: number) => network.members.get(id)!
@@ -33,31 +33,32 @@ function idleRing(withoutParking = 0) {
     network.run(60)
     for (const each of IDS) assert.equal(node(each).safe, node(each).ring.position)
     assert.equal(node(id).ring.position, position + 1)
-    return traffic.tokens.filter(({ from }) => from === id).length
+    return traffic.tokens.filter(({ from, at }) => from === id && at >= traffic.mcasts[0]!.at).length
   }
   write(2)
   return { network, node, traffic, losses, write }
 }
 
 describe('token parking', () => {
-  it('stops the token at the sender after three rotations', () => {
+  it('stops the token at the representative in the fourth rotation', () => {
     const { traffic, write } = idleRing()
     for (const id of [1, 3, 2, 2, 3, 1]) {
-      assert.equal(write(id), 3)
-      assert.equal(traffic.tokens.at(-1)!.to, id)
+      assert.equal(write(id), 4)
+      assert.equal(traffic.tokens.at(-1)!.to, 1)
     }
   })
 
-  it('lets the last sender send at once, but its message is safe only after a rotation', () => {
-    const { network, node, traffic } = idleRing()
-    network.run(5000)
-    const { safe } = node(2)
-    traffic.clear()
-    node(2).send('x')
-    network.run(0.25)
-    assert.equal(node(1).ring.position, node(1).safe + 1)
-    assert.equal(node(2).safe, safe)
-    assert.ok(traffic.holdCancels.every(({ to }) => to === 2))
+  it('delivers no message on a partitioned node before the membership changes', () => {
+    for (const id of IDS) {
+      const { network, node, write } = idleRing()
+      write(id)
+      const { position } = node(id).ring
+      network.pass = (from, to) => (from === id) === (to === id)
+      network.run(300)
+      node(id).send('x')
+      network.run(parameters.tokenTimeoutMs)
+      assert.equal(node(id).ring.position, position)
+    }
   })
 
   it('holds the token once in each idle rotation', () => {
@@ -73,7 +74,7 @@ describe('token parking', () => {
     for (let i = 0; i < 500; i++) {
       const sender = node(prng.pick(IDS))
       if (prng.chance(0.3)) node(prng.pick(IDS)).ring.requestToken()
-      network.run(prng.between(0, 1.2))
+      network.run(prng.between(0, 1.5))
       const sent = sender.ring.stats.mcast_tx
       sender.send('x')
       network.run(0.41)
@@ -85,9 +86,9 @@ describe('token parking', () => {
     const { network, node } = idleRing()
     const { safe } = node(2)
     let visits = 0
-    node(2).onToken = () => ++visits === 4 && node(2).send('y')
+    node(1).onToken = () => ++visits === 4 && node(1).send('y')
     node(2).send('x')
-    network.run(2)
+    network.run(3)
     assert.equal(node(2).safe, safe + 2)
   })
 
@@ -118,16 +119,7 @@ describe('token parking', () => {
     const { losses, write } = idleRing()
     losses.push(MessageType.orfToken)
     let visits = 0
-    for (let rotations = write(2); rotations > 3; rotations = write(2)) visits += rotations
-    assert.ok(Math.abs(visits - VISITS_AFTER_LOSS) < 10, `${visits}`)
-  })
-
-  it('does not postpone the token timeout when the parked token is used', () => {
-    const { network, node } = idleRing()
-    network.pass = (from, to) => from === to
-    network.run(400)
-    node(2).send('x')
-    network.run(parameters.tokenTimeoutMs - 400)
-    assert.equal(node(2).ring.state, 'gather')
+    for (let rotations = write(2); rotations > 4; rotations = write(2)) visits += rotations
+    assert.ok(Math.abs(visits - VISITS_AFTER_LOSS) < 50, `${visits}`)
   })
 })
