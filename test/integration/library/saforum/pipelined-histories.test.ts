@@ -119,6 +119,7 @@ class Process {
   readonly #lck: ReturnType<typeof connectCalls>
   readonly #handles: unknown[] = []
   #grant: number | undefined
+  #hasExited = false
 
   constructor(history: History, cluster: Cluster) {
     this.#history = history
@@ -144,6 +145,7 @@ class Process {
       await this.#write(0)
     }
     for (const { session } of random.shuffled([this.#ckpt, this.#lck])) session.close()
+    this.#hasExited = true
   }
 
   async #open(): Promise<unknown> {
@@ -218,6 +220,7 @@ class Process {
     const { rc } = await (history.random.chance(0.5)
       ? this.#ckpt('saCkptSectionOverwrite', { checkpointHandle, sectionId, dataBuffer })
       : this.#ckpt('saCkptCheckpointWrite', { checkpointHandle, ioVector: [{ sectionId, dataBuffer }] }))
+    if (this.#hasExited) return
     const sectionCreationAttributes = { sectionId, expirationTime: NEVER }
     if (rc === sa.SA_AIS_ERR_NOT_EXIST)
       await this.#ckpt('saCkptSectionCreate', { checkpointHandle, sectionCreationAttributes, initialData: LASTING })
