@@ -75,18 +75,19 @@ describe('corosync-node', () => {
     })
   }
 
-  it('exits after a signal although the release of its directory hangs', { timeout: WAIT_MS }, async t => {
+  it('exits after a signal although it cannot remove its socket and its lock', { timeout: WAIT_MS }, async t => {
     const site = new StandaloneSite()
     t.after(() => site.end())
-    const hang = `const fs = require('fs'), { rmdir } = fs
-      const hang = () => setInterval(() => console.log('hangs'), 10)
-      fs.rmdir = (path, ...rest) => (path.endsWith('/state/lock-holder') ? hang() : rmdir(path, ...rest))`
+    const hang = `const fs = require('fs'), { rmdir, unlink } = fs
+      const hang = what => setInterval(() => console.log(what), 10)
+      fs.unlink = (path, ...rest) => (path.endsWith('.sock') ? hang('socket') : unlink(path, ...rest))
+      fs.rmdir = (path, ...rest) => (path.endsWith('/state/lock-holder') ? hang('lock') : rmdir(path, ...rest))`
     writeFileSync(`${site.home}/hang.cjs`, hang)
     site.env.NODE_OPTIONS = `--require ${site.home}/hang.cjs`
     const node = await site.startNode('--state-dir state')
     node.kill('SIGTERM')
     assert.equal((await node.ended).code, 0)
-    assert.match(node.stdout, /hangs/)
+    assert.match(node.stdout, /^socket$.*^lock$/ms)
   })
 
   it('is private and durable on both engines, and keeps other nodes out of its directory', async t => {

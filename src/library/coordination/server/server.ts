@@ -41,7 +41,7 @@ import { RequestReader } from './request-reader.js'
 import { credentialsOfSocket } from './server-access.js'
 import { serveSnapshots } from './server-backup.js'
 import type { SocketAdmission } from './socket-admission.js'
-import { listenOnSocket, type SocketPermissions } from './socket-file.js'
+import { listenOnSocket, type SocketPermissions, type SocketRemoval } from './socket-file.js'
 
 /** The first connection number is chosen from the lower half of the range, so that the counter has room to grow. */
 const CONNECTION_STARTS = 2 ** 30
@@ -116,7 +116,7 @@ export class CoordinationServer {
   readonly #posting = new Set<Promise<unknown>>()
   readonly #limits: SharedLimits
   readonly #connectionsByPid = new Map<number, number>()
-  #removeSocket: (() => void) | undefined
+  #removeSocket: SocketRemoval | undefined
   /** Starts at a random number, so that the clients of two servers on one host get different owner ids. */
   #lastConnection = randomInt(FIRST_CONNECTION, FIRST_CONNECTION + CONNECTION_STARTS)
 
@@ -163,8 +163,10 @@ export class CoordinationServer {
   /** Clients that may have sessions are notified, and get `leaveMs` to move to another server. */
   async close(leaveMs = 0): Promise<void> {
     this.#limits.memory.listeners.delete(this.#announceLimits)
-    this.#removeSocket?.()
+    const removal = this.#removeSocket?.()
     this.#removeSocket = undefined
+    // While this server listens, no other one replaces the socket.
+    if (removal !== undefined) await removal
     this.#options.admission?.close()
     const closed = new Promise(resolve => this.#server.close(resolve))
     const leaving = [...this.#clients].flatMap(client => client.askToLeave() ?? [])

@@ -15,11 +15,16 @@ import {
 } from 'node:fs'
 import type { Server } from 'node:net'
 import { basename, dirname, join, sep } from 'node:path'
+import { Disk } from '../../../base/sys/disk.js'
 import { bindSocket, isServed, SOCKET_NAME, SocketDirectory } from '../../../base/sys/socket-directory.js'
+import { settledWithin } from '../../core/validation/wait-options.js'
 
 /** The kernel's limit. Node.js 20 truncates a longer path. */
 const PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103
 const IN_USE = 'another server listens there, or the file is not a socket'
+const REMOVAL_MS = 2000
+
+export type SocketRemoval = () => Promise<void> | undefined
 
 export interface SocketPermissions {
   /**
@@ -36,7 +41,7 @@ export async function listenOnSocket(
   server: Server,
   path: string,
   { mode, gid }: SocketPermissions,
-): Promise<() => void> {
+): Promise<SocketRemoval> {
   // For a missing directory, `listen` would report a misleading EACCES.
   if (!existsSync(dirname(path))) throw new Error(`there is no folder ${dirname(path)}`)
   // A server that was killed leaves its socket behind.
@@ -64,7 +69,7 @@ function isOwnLink(path: string): boolean {
   )
 }
 
-async function listenInDirectory(server: Server, path: string, gid: number | undefined): Promise<() => void> {
+async function listenInDirectory(server: Server, path: string, gid: number | undefined): Promise<SocketRemoval> {
   if (existsSync(path)) throw new Error(IN_USE)
   const directory = new SocketDirectory(join(dirname(path), linkTarget(path)))
   await directory.listen(server, gid)
@@ -75,7 +80,7 @@ async function listenInDirectory(server: Server, path: string, gid: number | und
 }
 
 /** The umask belongs to the application, so the socket is created in a folder that no other user can enter. */
-async function listenPrivately(server: Server, path: string): Promise<() => void> {
+async function listenPrivately(server: Server, path: string): Promise<SocketRemoval> {
   if (existsSync(path)) throw new Error(IN_USE)
   const folder = mkdtempSync(`${dirname(path)}${sep}.`)
   try {
@@ -89,11 +94,20 @@ async function listenPrivately(server: Server, path: string): Promise<() => void
     rmSync(folder, { recursive: true })
   }
   const { ino } = statSync(path)
-  return () => {
-    try {
-      if (statSync(path).ino === ino) rmSync(path)
-    } catch {
-      // The next start removes it.
-    }
-  }
+  return () => removeOwnSocket(path, ino)
+}
+
+/** The socket may be on the disk of the state, which may hang. The next start removes one that is left. */
+async function removeOwnSocket(path: string, ino: number): Promise<void> {
+  const disk = new Disk(path)
+  let isPending = true
+  const removal = disk
+    .stat(path)
+    .then(file => (file.ino === ino && isPending ? disk.unlink(path) : undefined))
+    .finally(() => {
+      isPending = false
+    })
+  await settledWithin(REMOVAL_MS, removal)
+  if (isPending) disk.abandon()
+  isPending = false
 }
