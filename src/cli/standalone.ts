@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { disk } from '../base/sys/disk.js'
 import { withDiskPool } from '../base/sys/disk-pool.js'
-import { deferSlowCompiler, optimiseSooner } from '../base/sys/jit.js'
+import { optimiseSooner, preferQuickCompiler, prepareQuickCompiler } from '../base/sys/jit.js'
 import { tuneForMemory } from '../base/sys/memory-tuning.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { memoryOf } from '../library/core/node-memory.js'
@@ -95,7 +95,7 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
     throw error
   })
   if (cluster === undefined) return
-  deferSlowCompiler()
+  prepareQuickCompiler()
   tuneForMemory(memoryOf(cluster).bytes, cluster.engine !== 'dgram')
   let failure: Error | undefined
   cluster.once('end', error => {
@@ -110,6 +110,7 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
       warn(`Cannot report to systemd: ${error.message}`),
     )
     if (await becomesReady(cluster, stop.signal, log)) terminal.out(readyLine(cluster, options))
+    preferQuickCompiler('services')
     await stopped
   } finally {
     await cluster.close()

@@ -7,13 +7,14 @@ const FLAG = '--jitless'
 /** The bytes of bytecode that a function runs between two checks for optimisation. V8's default is 67 584. */
 const INTERRUPT_BUDGET = 8000
 const MAGLEV_VERSIONS = /^2[4-6]\./
-/** Maglev compiles quickly, and TurboFan slowly. V8's defaults are 8, 400, 500 and 3000. */
+/** Maglev compiles quickly, and TurboFan slowly. V8's defaults are 8, 400 and 500. */
 const MAGLEV_FLAGS = [
   '--invocation-count-for-feedback-allocation=1',
   '--invocation-count-for-maglev=20',
   '--minimum-invocations-after-ic-update=20',
-  '--invocation-count-for-turbofan=30000',
 ]
+/** V8's default is 3000. The coordination services are slower in a flood with the daemon's number. */
+const TURBOFAN_CALLS = { daemon: 30_000, services: 10_000 }
 
 export function isJitless(): boolean {
   return [...process.execArgv, ...(process.env.NODE_OPTIONS ?? '').split(/\s+/)].includes(FLAG)
@@ -34,11 +35,12 @@ export function optimiseSooner(): void {
 }
 
 /**
- * Makes Node.js 24 to 26 optimise rarely used code, and spend less time compiling when a burst begins. That helps the
- * ring, but slows the coordination services. It has the restrictions of `optimiseSooner`.
+ * Makes Node.js 24 to 26 optimise rarely used code, and spend less time compiling when a burst begins. It has
+ * the restrictions of `optimiseSooner`.
  */
-export function preferQuickCompiler(): void {
-  if (MAGLEV_VERSIONS.test(process.versions.node)) setV8Flags(MAGLEV_FLAGS)
+export function preferQuickCompiler(program: keyof typeof TURBOFAN_CALLS): void {
+  if (MAGLEV_VERSIONS.test(process.versions.node))
+    setV8Flags([...MAGLEV_FLAGS, `--invocation-count-for-turbofan=${TURBOFAN_CALLS[program]}`])
 }
 
 /**
@@ -48,11 +50,6 @@ export function preferQuickCompiler(): void {
 export function prepareQuickCompiler(): void {
   if (MAGLEV_VERSIONS.test(process.versions.node))
     setV8Flags(['--invocation-count-for-maglev=150', '--minimum-invocations-after-ic-update=100'])
-}
-
-/** The part of `preferQuickCompiler` that also helps the coordination services, with the same restrictions. */
-export function deferSlowCompiler(): void {
-  if (MAGLEV_VERSIONS.test(process.versions.node)) setV8Flags(['--invocation-count-for-turbofan=10000'])
 }
 
 export function setV8Flags(flags: readonly string[]): void {

@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { escapeControls } from '../../base/printable.js'
 import { availableMemory } from '../../base/sys/available-memory.js'
-import { optimiseSooner } from '../../base/sys/jit.js'
+import { optimiseSooner, preferQuickCompiler } from '../../base/sys/jit.js'
 import { tuneForMemory } from '../../base/sys/memory-tuning.js'
 import { hasNativeBinding } from '../../base/sys/native.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
@@ -127,6 +127,7 @@ export async function serve(
   try {
     await unlessAborted(late.signal, holdServices(cluster))
     terminal.out(`serves programs at ${path}`)
+    preferQuickCompiler('services')
     // A server that cannot use its default folder also runs in memory, and does not mark the host.
     notifySystemd(folder === undefined || !storageOf(cluster).marksHost, log)
     while (!stopped.signal.aborted) {

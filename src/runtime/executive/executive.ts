@@ -370,7 +370,7 @@ export class Executive {
     this.#pacer.ringChanged(members)
     this.#inUseFrom = synchronised ? this.#node.ring.position + IN_USE_PACKETS : undefined
     if (synchronised) {
-      if (!this.#hasSynchronised && this.#programs !== undefined) preferQuickCompiler()
+      if (!this.#hasSynchronised && this.#programs !== undefined) preferQuickCompiler('daemon')
       this.#hasSynchronised = true
       this.#programs?.synchronised()
       this.#local.synchronised()
