@@ -20,7 +20,7 @@ import type { StandaloneOptions, StandaloneRing } from './options.js'
 /** With a name, the path of the state does not depend on the port. Clusters differ in their keys. */
 const CLUSTER_NAME = 'corosync-ts'
 /** Nodes of 0.2.0 lack token parking, and all members of a ring need the same number of idle rotations. */
-const TOTEM = { seqno_unchanged_const: 4, token_parking: 'yes' }
+const TOTEM = { seqno_unchanged_const: 4 }
 const LOOPBACK = '127.0.0.1'
 const PRIVATE_FOLDER = { recursive: true, mode: 0o700 } as const
 

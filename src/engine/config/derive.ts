@@ -6,6 +6,9 @@ import { schemaOf } from './keys.js'
 import { PARSE_ERROR, type Settings } from './settings.js'
 import type { AddressFamily, Transport, ValueOrigin } from './types.js'
 
+/** Parking holds the token after at most this many rotations. A higher `seqno_unchanged_const` asks for more. */
+const PARKING_ROTATIONS = 4
+
 /** The effective values that the daemon publishes under `runtime.config.totem.`, all u32. */
 export interface TotemTimers {
   readonly tokenTimeoutMs: number
@@ -78,7 +81,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     downcheckMs: number('downcheck'),
     failRecvConst: number('fail_recv_const'),
     seqnoUnchangedConst: number('seqno_unchanged_const'),
-    parksToken: parking === 'yes' || (parking === 'auto' && given('seqno_unchanged_const') === undefined),
+    parksToken: parking === 'yes' || (parking === 'auto' && (given('seqno_unchanged_const') ?? 0) <= PARKING_ROTATIONS),
     heartbeatFailuresAllowed: number('heartbeat_failures_allowed'),
     maxNetworkDelayMs: number('max_network_delay'),
     windowSize: number('window_size'),

@@ -20,12 +20,12 @@ function message(totem: string): string {
 }
 
 describe('timers', () => {
-  it('parks the token unless the idle rotations are configured, or the key says otherwise', () => {
-    const rotations = 'seqno_unchanged_const: 30'
-    const texts = ['', rotations, `${rotations}\ntoken_parking: yes`, 'token_parking: no']
+  it('parks the token unless more idle rotations are configured, or the key says otherwise', () => {
+    const rotations = 'seqno_unchanged_const: 5'
+    const texts = ['', 'seqno_unchanged_const: 4', rotations, `${rotations}\ntoken_parking: yes`, 'token_parking: no']
     assert.deepEqual(
       texts.map(text => parameters(text, 2).parksToken),
-      [true, false, true, false],
+      [true, true, false, true, false],
     )
   })
 
