@@ -13,7 +13,7 @@ const MAGLEV_FLAGS = [
   '--invocation-count-for-maglev=20',
   '--minimum-invocations-after-ic-update=20',
 ]
-/** V8's default is 3000. The coordination services are slower in a flood with the daemon's number. */
+/** The calls of a function before TurboFan compiles it. V8's default is 3000. */
 const TURBOFAN_CALLS = { daemon: 30_000, services: 10_000 }
 
 export function isJitless(): boolean {
