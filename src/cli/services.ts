@@ -1,5 +1,5 @@
 // corosync-services: lists and uses locks, maps and queues, waits for readiness, and runs the coordination server
-// (docs/reference/coordination.md). In: options. Out: a list as text or JSON; an exit status.
+// (docs/reference/voters.md). In: options. Out: a list as text or JSON; an exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
 import { withDiskPool } from '../base/sys/disk-pool.js'
