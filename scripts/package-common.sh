@@ -148,8 +148,11 @@ stage_documents() {
   mkdir -p "$documents/examples"
   cp -r conf/corosync.conf.example.* examples/* "$documents/examples/"
   rm -rf "$documents/examples/languages/__pycache__"
-  cp -r docs/* README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE "$documents/"
+  cp -r docs/* "$documents/"
+  mv "$documents/README.md" "$documents/index.md"
+  cp README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE "$documents/"
   # The package has the contents of docs/ beside the top-level pages, and conf/ merged into examples/.
+  sed -i 's#](docs/README\.md#](index.md#g' "$documents"/*.md
   sed -Ei 's#\]\(docs/#](#g; s#\]\((\.\./)?(conf|examples)/#](examples/#g; s#\]\(\.\./([A-Z]+\.md)#](\1#g' "$documents"/*.md
   sed -Ei 's#\]\(\.\./\.\./conf/(COROSYNC-MIB)#](../../../snmp/mibs/\1#g; s#\]\(\.\./\.\./(conf|examples)/#](../examples/#g
     s#\]\(\.\./\.\./([A-Z]+\.md)#](../\1#g' "$documents"/{how-to,reference,internals,spec}/*.md

@@ -150,6 +150,8 @@ describe('the package, installed from a git URL', () => {
     const outputOf = await standaloneNode(t)
     write('first.mjs', exampleOf('docs/how-to/clients.md', 'first'))
     assert.equal(await outputOf('first.mjs'), '1\n')
+    write('readme.mjs', exampleOf('README.md', 'client'))
+    assert.equal(await outputOf('readme.mjs'), 'hello\n')
   })
 
   it('serves the client archive, which is small, typed and without dependencies', async t => {
