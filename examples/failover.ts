@@ -21,7 +21,7 @@ async function visit(): Promise<Answer> {
     const response = await fetch(`http://127.0.0.1:${port}`).catch(() => pause(5))
     const answer = (await response?.json().catch(() => undefined)) as Answer | undefined
     if (answer === undefined) continue
-    if (answer.visitors < ++answered) throw new Error(`visitor ${answered} is called number ${answer.visitors}`)
+    if (answer.visitors < ++answered) throw new Error(`visitor ${answered} was counted as number ${answer.visitors}`)
     return answer
   }
   throw new Error(`no node serves port ${port}`)
@@ -47,5 +47,5 @@ for (const victim of ['web server', 'node'] as const) {
   tell(`Node ${node} welcomes visitor ${visitors}, ${seconds(since)} later.`)
 }
 const { visitors } = await visit()
-tell(`${answered} visitors had an answer, and ${visitors} are counted. Nobody is forgotten.`)
+tell(`${answered} visitors got a response, and ${visitors} were counted. No visit was lost.`)
 process.exit()

@@ -7,7 +7,7 @@ import { cluster } from './node.js'
 
 async function print(text: string): Promise<void> {
   await using printer = await cluster.lock('printer', { waitMs: 3000, ttlMs: 10_000 })
-  console.log(`prints ${text} with fence ${printer.fence}`)
+  console.log(`prints ${text} with fencing token ${printer.fence}`)
   await pause(2000)
 }
 

@@ -41,8 +41,8 @@ export class GenerationLog {
     const sender = wire === '2.4' ? '2.3 or 2.4' : isSealed ? '1.x with secauth' : '1.x'
     line.write(
       now,
-      `Packets from ${from} are those of corosync ${sender}, which this node ignores. To join that ring, set ` +
-        `"wire: ${wire}" in the totem section, with the transport and encryption of that node, and restart.`,
+      `Ignoring packets from ${from}, which uses the protocol of corosync ${sender}. To join that ring, set ` +
+      `"wire: ${wire}" in the totem section, with the transport and encryption of that node, and restart.`,
     )
   }
 

@@ -86,7 +86,7 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
 
 /** Waits until the cluster's model includes this node, then starts the agent. */
 async function open(cluster: Cluster, say: Say): Promise<Availability> {
-  const leftovers = new ComponentCleanups(words => say('warning', `The agent says: ${words}.`))
+  const leftovers = new ComponentCleanups(words => say('warning', `Availability agent: ${words}.`))
   const cleaning = cleanUpLeftovers(cluster, leftovers)
   const service = amfServiceOf(cluster)
   let stopping: Promise<unknown> = cleaning
@@ -142,7 +142,7 @@ async function openInModel(
     if (isFirst) say('notice', words)
     await cleaning
     await cleanUpUnknownHolds(cluster, leftovers, async () => AmfManager.contextOf(await service.sync())).catch(
-      ({ message }: Error) => leftovers.warn(`it cannot check what maintenance mode has left here: ${message}`),
+      ({ message }: Error) => leftovers.warn(`cannot check for components left running by maintenance mode: ${message}`),
     )
     // A model loaded later may include this node.
     await wait()

@@ -77,7 +77,7 @@ async function checkRunning(cluster: Cluster): Promise<void> {
   const mode = await cluster.cmap.get('amf.mode').catch(() => undefined)
   if (mode?.value === 'enabled')
     throw new NotReady(
-      `${PROGRAM}: no node manages applications yet. The log of corosync says why its agent does not run`,
+      `${PROGRAM}: no availability agent is running on any node yet. See the corosync log for the cause`,
     )
   throw new Failure(
     `${PROGRAM}: this cluster manages no applications. Write 'amf { mode: enabled }' into corosync.conf, as in corosync.conf(5)`,

@@ -69,7 +69,7 @@ export async function blackbox(args: readonly string[], terminal: Terminal): Pro
 export function leftBehind({ records }: FlightData): string {
   const last = records.at(-1)
   const until = last === undefined ? '' : `, until ${new Date(last.timeMs).toLocaleString('sv-SE')}`
-  return `the daemon does not answer; these are the last records that it wrote${until}`
+  return `the daemon is not responding; these are the last records that it wrote${until}`
 }
 
 interface Answer {

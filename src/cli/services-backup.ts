@@ -46,7 +46,7 @@ export async function backupCommand(
   if (command === 'restore') return terminal.out(await restore(path, values, wrong))
   const stateDir = values.get('stopped-node')
   if (stateDir !== undefined && given !== undefined)
-    throw wrong('--stopped-node contradicts --server and --credential-file')
+    throw wrong('--stopped-node cannot be combined with --server or --credential-file')
   const { bytes, services } = await (stateDir === undefined
     ? backup(path, chooseTarget(given), terminal)
     : backupStopped(path, stateDir, terminal))

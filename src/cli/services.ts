@@ -54,7 +54,7 @@ const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and 
        ${PROGRAM} job retry QUEUE ID          return a dead letter to its queue
        ${PROGRAM} job remove QUEUE ID         delete a job or dead letter
        ${PROGRAM} session list [NAME]         list the sessions: all, or the holders of NAME
-       ${PROGRAM} session end ID              end one; its locks and jobs pass on after its lease
+       ${PROGRAM} session end ID              end one; its locks and jobs are released after its lease
        ${PROGRAM} key list MAP [PREFIX]       list the keys of a map
        ${PROGRAM} node list                   list the standalone or embedded nodes
        ${PROGRAM} node add ID HOST            add a node, before its first start

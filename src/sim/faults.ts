@@ -300,7 +300,7 @@ export function carryOut(target: FaultTarget, now: number, fault: Fault): void {
       host.pause()
       later(fault.forMs, at => {
         if (host.incarnation !== incarnation) return
-        target.tell(at, `node ${host.nodeId} goes on`)
+        target.tell(at, `node ${host.nodeId} resumes`)
         host.resume(at, fault.inputFirst)
       })
       break
@@ -462,7 +462,7 @@ export function describeFault(hosts: readonly { readonly nodeId: number }[], fau
     case 'partition':
       return `partition ${fault.sides.map(side => `{${side.map(id).join(' ')}}`).join(' | ')} for ${ms(fault.forMs)}`
     case 'cut':
-      return `${id(fault.to)} no longer hears ${id(fault.from)} for ${ms(fault.forMs)}`
+      return `${id(fault.to)} receives nothing from ${id(fault.from)} for ${ms(fault.forMs)}`
     case 'freeze':
       return `the path from ${id(fault.from)} to ${id(fault.to)} is frozen for ${ms(fault.forMs)}`
     case 'clog':

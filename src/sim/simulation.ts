@@ -535,7 +535,7 @@ export class Simulation implements FaultTarget, HostEvents {
   }
 
   shutdownRequested(host: SimHost, reason: string): void {
-    this.#fail('API', host.nodeId, `the node wants to stop: ${reason}`)
+    this.#fail('API', host.nodeId, `the node requested a shutdown: ${reason}`)
   }
 
   observer(host: SimHost): TotemObserver {

@@ -305,7 +305,7 @@ export function declarationText(event: TotemEvent): string | undefined {
       const why = {
         exited: 'the daemon has exited',
         refused: 'the host refuses packets',
-        silent: 'the host answers nothing',
+        silent: 'the host does not respond',
         slow: 'the node stalls the ring',
       }[event.evidence]
       return `declares ${event.nodeIds.join(' ')} failed at once: ${event.by} has seen that ${why}`
@@ -315,7 +315,7 @@ export function declarationText(event: TotemEvent): string | undefined {
     case 'deathNoticeRejected':
       return `ignores a death notice in the name of ${event.nodeId}`
     case 'yields':
-      return `leaves the ring to the others: it does not hear ${event.nodeIds.join(' ')}`
+      return `leaves the ring: it receives no packets from ${event.nodeIds.join(' ')}`
     case 'doubtsItself':
       return `waits ${event.waitMs} ms longer for consensus: ${event.cause === 'paused' ? 'it was paused' : 'its socket overflowed'}`
     case 'waysBroken':

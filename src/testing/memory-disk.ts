@@ -21,7 +21,7 @@ class MemoryFile implements StorageFile {
   }
 
   async read(at: number, length: number): Promise<Uint8Array> {
-    if (at + length > this.#length) throw new Error('the file has become shorter')
+    if (at + length > this.#length) throw new Error('the file was truncated')
     return this.#buffer.slice(at, at + length)
   }
 

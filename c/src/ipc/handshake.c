@@ -46,7 +46,7 @@ static bool fail_with_errno(struct attempt *attempt, int error)
 	case ENOENT:
 	case ECONNREFUSED:
 		attempt->may_be_elsewhere = true;
-		return fail(attempt, CS_ERR_LIBRARY, "no daemon listens; start corosync-ts, or restart it after an upgrade");
+		return fail(attempt, CS_ERR_LIBRARY, "no daemon is listening; start corosync-ts, or restart it after an upgrade");
 	case EACCES:
 		return fail(attempt, CS_ERR_ACCESS, "permission denied; run as the daemon's user, or in its system.ipc_group");
 	case EMFILE:

@@ -122,7 +122,7 @@ static void read_quorum(void)
 		return;
 	quorum_finalize(supervisor.quorum);
 	supervisor.quorum_fd = -1;
-	recover("the daemon has gone, so quorum is unknown");
+	recover("the connection to the daemon was lost, so quorum is unknown");
 }
 
 static cs_error_t start(void)

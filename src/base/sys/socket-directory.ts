@@ -34,10 +34,10 @@ export function checkSocketPath(path: string): void {
 /** Why another user could have put a socket into this directory; undefined if none could. `status` is from `lstat`. */
 export function reasonToDistrust(directory: string, status: Stats): string | undefined {
   if (!status.isDirectory()) return `${directory} is not a directory`
-  if ((status.mode & (constants.S_IWGRP | constants.S_IWOTH)) !== 0) return `other users may write ${directory}`
+  if ((status.mode & (constants.S_IWGRP | constants.S_IWOTH)) !== 0) return `${directory} is writable by other users`
   const { mode } = statSync(dirname(directory))
   if ((mode & constants.S_IWOTH) === 0) return undefined
-  if ((mode & STICKY) === 0) return `other users may replace ${directory}`
+  if ((mode & STICKY) === 0) return `${directory} can be replaced by other users`
   return status.uid === 0 || status.uid === process.geteuid?.()
     ? undefined
     : `${directory} belongs to user ${status.uid}`
@@ -66,7 +66,7 @@ export class SocketDirectory {
   prepare(isInUse: boolean, mode: number, gid?: number): void {
     const old = lstatSync(this.#path, { throwIfNoEntry: false })
     if (old?.isSocket() === false) throw new Error(`${this.#path} is not a socket`)
-    if (old !== undefined && isInUse) throw new Error(`another process listens at ${this.#path}`)
+    if (old !== undefined && isInUse) throw new Error(`another process is listening at ${this.#path}`)
     if (old !== undefined) rmSync(this.#path)
     if (gid !== undefined) chownSync(this.#directory, -1, gid)
     chmodSync(this.#directory, mode)

@@ -27,7 +27,7 @@ export class UnixDatagramSender {
   /** Throws SysError when the process has no descriptor left, RangeError for a path that no socket can have. */
   constructor(path: string) {
     const name = Buffer.from(path)
-    if (name.length === 0 || name.length >= PATH_BYTES_MAX) throw new RangeError(`not the path of a socket: ${path}`)
+    if (name.length === 0 || name.length >= PATH_BYTES_MAX) throw new RangeError(`not a valid socket path: ${path}`)
     this.#address.view.setUint16(0, AF_UNIX, true)
     this.#address.bytes.set(name, PATH_OFFSET)
     const abstract = path.startsWith('@')

@@ -187,10 +187,10 @@ function readRecord(bytes: Uint8Array | undefined): FlightRecord | string {
   const sourceBytes = view.getUint32(9, true)
   const time = 13 + sourceBytes
   const message = time + 20
-  if (message > bytes.length) return 'a name is longer than its record'
+  if (message > bytes.length) return 'a name extends beyond the end of its record'
   const messageBytes = view.getUint32(message - 4, true)
-  if (messageBytes > bytes.length - message) return 'a text is longer than its record'
-  if (messageBytes > MESSAGE_BYTES_MAX) return 'a text is too long'
+  if (messageBytes > bytes.length - message) return 'a string extends beyond the end of its record'
+  if (messageBytes > MESSAGE_BYTES_MAX) return 'a string is too long'
   return {
     line: view.getUint32(0, true),
     tag: view.getUint32(4, true),

@@ -74,7 +74,7 @@ export class DbusSignals implements WayOut {
 
   #connect(): SystemBus {
     const began = performance.now()
-    if (began < this.#notBefore) throw new Error('the bus does not answer')
+    if (began < this.#notBefore) throw new Error('the bus is not responding')
     try {
       return new SystemBus()
     } finally {

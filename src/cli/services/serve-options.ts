@@ -82,7 +82,7 @@ export function parseServeOptions(args: readonly string[], usage: string): Serve
   const stateDir = options.get('state-dir')
   if (stateDir === '') throw servicesFailure('--state-dir must not be empty')
   if (stateDir !== undefined && options.has('memory-only'))
-    throw servicesFailure(`--state-dir contradicts --memory-only\n${usage}`)
+    throw servicesFailure(`--state-dir cannot be combined with --memory-only\n${usage}`)
   if (options.has('max-lease') && !options.has('listen') && !options.has('sessions'))
     throw servicesFailure('--max-lease needs --listen or --sessions')
   return {

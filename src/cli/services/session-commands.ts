@@ -19,7 +19,8 @@ It needs the role read. A credential with a prefix sees only its own sessions.`,
   },
   'session end': {
     operands: ['ID'],
-    help: `Ends a session of 'session list'. It can no longer be renewed, and what it holds passes on after its lease.
+    help: `Ends a session of 'session list'. It can no longer be renewed.
+Its locks and jobs are released when its lease expires.
 The client keeps its sessions of other services, and may open a new one.
 The exit status is 2 if there is no such session.
 It needs the role admin without a prefix, or the Unix socket of a node as its user or root. The server logs it.`,
@@ -63,6 +64,7 @@ async function endSession({ operands: [id], settings }: AdminRequest): Promise<A
   )
   const seconds = Math.ceil((session.leaseMs + LEASE_MARGIN_MS) / 1000)
   return adminOutput('session-end', session, [
-    `ended the session ${id} of '${session.label}'; what it holds passes on after its lease, in about ${seconds} s`,
+    `ended the session ${id} of '${session.label}'; its locks and jobs are released when its lease expires, in ` +
+    `about ${seconds} s`,
   ])
 }

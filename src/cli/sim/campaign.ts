@@ -222,7 +222,7 @@ function workThrough(
     worker.on('error', reject)
     worker.on('exit', (code, signal) => {
       if (current === undefined) resolve()
-      else reject(new Error(`the worker on seeds ${current.first}..${current.last} ended (${signal ?? code})`))
+      else reject(new Error(`the worker for seeds ${current.first}..${current.last} exited (${signal ?? code})`))
     })
     worker.send(first)
   })

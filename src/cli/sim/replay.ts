@@ -69,7 +69,7 @@ export function describeScenario(scenario: Scenario): string[] {
     ...(scenario.rings === undefined ? [] : [`two redundant rings, ${scenario.rings.mode}`]),
     ...(scenario.clockRates === undefined ? [] : [`clocks run at ${scenario.clockRates.map(describeRate).join(', ')}`]),
     ...(scenario.misconfigured ?? []).map(
-      different => `${describeMisconfiguration(scenario.nodeIds, different)}; liveness is not demanded`,
+      different => `${describeMisconfiguration(scenario.nodeIds, different)}; liveness is not required`,
     ),
     ...describeWorkload(workload),
     ...scenario.faults.map(({ atMs, after, fault }) => {
@@ -97,7 +97,7 @@ function describeWorkload({ replicas, slow, flood }: WorkloadPlan): string[] {
   }
   if (replicas !== undefined) {
     const { machine, majority, committed, diskMs, agreed = 0, gapMs } = replicas
-    const quorum = committed ? 'answers when committed' : majority ? 'majority' : 'no quorum'
+    const quorum = committed ? 'acknowledges on commit' : majority ? 'majority' : 'no quorum'
     const daemons = agreed === 0 ? '' : `, ${agreed} of them as if beside C daemons`
     lines.push(
       `replicas${diskMs === undefined ? '' : ' on disk'}: ${machine === 'queue' ? 'a queue' : 'a key-value store'}, ${quorum}, ` +
@@ -107,7 +107,7 @@ function describeWorkload({ replicas, slow, flood }: WorkloadPlan): string[] {
   if (slow !== undefined) {
     const { takeEvents, takeMs, ringBytes, maxQueuedBytes } = slow
     lines.push(
-      `slow programs: ${takeEvents} events every ${takeMs.toFixed(0)} ms, cut off beyond ${ringBytes} + ${maxQueuedBytes} bytes`,
+      `slow clients: ${takeEvents} events every ${takeMs.toFixed(0)} ms, disconnected beyond ${ringBytes} + ${maxQueuedBytes} bytes`,
     )
   }
   return lines

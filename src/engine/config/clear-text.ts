@@ -9,7 +9,7 @@ const OFF = /^(off|no|none|false|disabled?|0|)$/i
 const USELESS_ALONE = ['keyfile', 'key', 'crypto_model']
 
 export const IBA_CLEAR_TEXT =
-  'Packets travel in the clear, and any host on the fabric can join: transport iba ignores totem.secauth and crypto_*. To encrypt, use transport udp or udpu on every node.'
+  'Packets are sent unencrypted, and any host on the fabric can join: transport iba ignores totem.secauth and crypto_*. To encrypt, use transport udp or udpu on every node.'
 
 export function asksForEncryption(secauth: string): boolean {
   return !OFF.test(secauth)
@@ -25,13 +25,13 @@ export function whyClearText(given: (name: string) => string | undefined): strin
   const cipher = given('crypto_cipher') ?? (secauth === 'on' ? 'aes256' : 'none')
   const hash = given('crypto_hash') ?? (secauth === 'on' ? 'sha256' : 'none')
   if (cipher !== 'none') return undefined
-  const state = hash === 'none' ? 'Packets travel in the clear' : 'Packets are authenticated, but not encrypted'
+  const state = hash === 'none' ? 'Packets are sent unencrypted' : 'Packets are authenticated, but not encrypted'
   const knet = (given('transport') ?? 'knet') === 'knet'
   const correction = knet ? 'To encrypt, set "secauth: on" on every node' : 'Only transport knet encrypts'
   const otherwise = 'Otherwise set "secauth: off".'
   if (secauth !== undefined && secauth !== 'on' && asksForEncryption(secauth)) {
     const stray = strayText(secauth)
-    const why = `totem.secauth is "${secauth}", and only the word on switches encryption on`
+    const why = `totem.secauth is "${secauth}", but only the value "on" enables encryption`
     return `${state}: ${why}${stray === undefined ? '' : ` (${stray})`}. ${correction}. ${otherwise}`
   }
   if (hash !== 'none') return undefined

@@ -215,7 +215,7 @@ export function ignoredWord(schema: KeySchema | undefined, path: string, text: s
   const rule = schema?.words
   if (rule?.check !== 'warned' || rule.words.includes(text)) return undefined
   const stray = strayText(text)
-  const why = `only ${rule.words.slice(0, -1).join(', ')} and ${rule.words.at(-1)} count${stray === undefined ? '' : ` (${stray})`}`
+  const why = `only ${rule.words.slice(0, -1).join(', ')} and ${rule.words.at(-1)} are recognised${stray === undefined ? '' : ` (${stray})`}`
   return `${path}: "${text}" is ignored, because ${why}.`
 }
 

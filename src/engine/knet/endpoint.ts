@@ -444,7 +444,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     }
     const header = this.#header
     if (!readData(buf, off, len, header)) {
-      this.#dropLog.odd(now, 'Received a data packet that no corosync node sends', from)
+      this.#dropLog.odd(now, 'Received a data packet that is not valid for corosync', from)
       return
     }
     link.heardAt = now

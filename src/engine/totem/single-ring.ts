@@ -523,7 +523,7 @@ export class SingleRing {
     }
 
     const { state } = membership
-    this.#invariant(log.isRecovering === (state === 'recovery'), 'the marks count for the ring whose token goes round')
+    this.#invariant(log.isRecovering === (state === 'recovery'), 'the message log is in recovery mode exactly while the ring is recovering')
     history.beginVisit(token)
     repeats.tokenAccepted(token)
     this.#rollCall.tokenCame()
@@ -546,7 +546,7 @@ export class SingleRing {
       }
     }
     this.#upper.tokenReceived()
-    this.#invariant(membership.state === state, 'the layer above does not end the ring during a visit')
+    this.#invariant(membership.state === state, 'the upper layer does not change the membership state during a token visit')
 
     const multicasts = this.#ordering.exchange(token, membership.ring)
     this.#updateAru(token)
@@ -557,7 +557,7 @@ export class SingleRing {
     token.nodeId = this.#nodeId
     if (membership.state === 'recovery') membership.recover(token)
     this.#observer?.tokenSent?.(token, log.aru, log.high, multicasts)
-    this.#invariant(!seqLess(log.aru, token.aru), 'a token leaves with an aru that this node has reached')
+    this.#invariant(!seqLess(log.aru, token.aru), 'the aru of a sent token does not exceed the aru of this node')
     safe.tokenLeaves(token.aru)
     if (multicasts > 0 && multicasts <= EARLY_DELIVERIES_MAX && this.#mayDeliverEarly) {
       if (moreSafe) this.#tellSafe()
@@ -571,7 +571,7 @@ export class SingleRing {
     // Deliver after forwarding the token, so that a slow local client does not slow down the ring.
     if (membership.state === 'operational') {
       log.deliverContiguous(log.high, null)
-      this.#invariant(!seqLess(log.aru, log.highDelivered), 'nothing behind a gap is delivered')
+      this.#invariant(!seqLess(log.aru, log.highDelivered), 'no message after a gap is delivered')
       // rule: no-hold-while-awaiting-safe
       this.#hastenSafe()
     }

@@ -44,7 +44,7 @@ export const CREDENTIAL_CALLS: CallTable = {
           throw refusal(CsError.EXIST, `there is already a credential '${name}'`)
         }
         if (stored.credentials.length >= ADDED_CREDENTIALS_MAX) {
-          throw refusal(CsError.NO_RESOURCES, `a cluster has at most ${ADDED_CREDENTIALS_MAX} added credentials`)
+          throw refusal(CsError.NO_RESOURCES, `a cluster may have at most ${ADDED_CREDENTIALS_MAX} added credentials`)
         }
         const addedBy = { ...stored.addedBy, [credential.id]: author }
         return { ...stored, credentials: [...stored.credentials, credential], addedBy }
@@ -81,7 +81,7 @@ export const CREDENTIAL_CALLS: CallTable = {
       }
       const revoking = store.change(stored => {
         const named = store.validWith(stored).filter(each => each.name === name && manages(session, each))
-        if (named.length === 0) throw refusal(CsError.NOT_EXIST, `this node knows no credential '${name}'`)
+        if (named.length === 0) throw refusal(CsError.NOT_EXIST, `there is no credential '${name}' on this node`)
         const inFile = named.filter(each => !stored.credentials.includes(each))
         return {
           credentials: stored.credentials.filter(each => !named.includes(each)),

@@ -379,7 +379,7 @@ export function findName(catalog: Catalog, typed: string, operation: NameUse): s
   const isPart = (each: string): boolean => catalog.components.has(each) && each.endsWith(`,${service[1]}`)
   if (whole !== undefined && found.every(each => service.includes(each) || isPart(each))) return whole
   if (name !== undefined) {
-    throw new ClusterError(CsError.INVALID_PARAM, `'${typed}' may be ${listed(found)}: specify which one`)
+    throw new ClusterError(CsError.INVALID_PARAM, `'${typed}' is ambiguous: specify ${listed(found)}`)
   }
   const others = possible.length === 0 ? 'nothing' : listed([...new Set(possible.map(nameInDn))])
   throw new ClusterError(

@@ -149,7 +149,7 @@ export class CallClient {
         throw callError(
           CsError.TOO_BIG,
           call,
-          `the names and keys of a call have at most ${REQUEST_TEXT_BYTES_MAX} bytes`,
+          `the names and keys of a call may have at most ${REQUEST_TEXT_BYTES_MAX} bytes`,
         )
       }
       this.socket.write(frame)

@@ -267,7 +267,7 @@ export class CallDispatcher {
     const isBuiltIn = Object.hasOwn(this.#builtIn, name)
     // `cancel` and `close` must work at the limit.
     if (this.#running.size > (isBuiltIn ? 2 : 1) * RUNNING_CALLS_MAX) {
-      const message = `a connection runs at most ${RUNNING_CALLS_MAX} calls at once`
+      const message = `a connection may run at most ${RUNNING_CALLS_MAX} calls at once`
       throw Object.assign(new ClusterError(CsError.TRY_AGAIN, message), { applied: 'no' })
     }
     if (isBuiltIn) return this.#builtIn[name]!

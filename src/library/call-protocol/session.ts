@@ -127,7 +127,7 @@ export class CallSession implements CallSessionOptions {
     if (this.#isClosed || this.#handles.size >= SESSION_HANDLES_MAX) {
       closeQuietly(resource)
       if (this.#isClosed) throw new ClosedError('the connection')
-      throw new ClusterError(CsError.NO_RESOURCES, `a connection has at most ${SESSION_HANDLES_MAX} handles`)
+      throw new ClusterError(CsError.NO_RESOURCES, `a connection may have at most ${SESSION_HANDLES_MAX} handles`)
     }
     const memory = resource.watchBytes && memoryOf(this.cluster)
     if (memory && memory.watchBytes + resource.watchBytes > memory.own.watchBytes) {

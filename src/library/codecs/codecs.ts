@@ -214,7 +214,7 @@ export function prefixed<Value>(
 
 /** A snapshot that starts with its format version. `subject` names it in the error message, e.g. 'the locks'. */
 export function versioned<Value>(version: number, subject: string, codec: FieldCodec<Value>): FieldCodec<Value> {
-  return prefixed(version, codec, found => `${subject} are of version ${found}, not ${version}`)
+  return prefixed(version, codec, found => `${subject} have format version ${found}, not ${version}`)
 }
 
 /** Encodes a value. The result may be a view of a pooled block: copy it to retain it. */

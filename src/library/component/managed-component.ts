@@ -146,7 +146,7 @@ export class ManagedComponent {
       await this.#callHandler(call)
       return undefined
     } catch (error) {
-      console.error(`${this.name} has failed at '${call.call === 'set' ? call.to : call.call}':`, error)
+      console.error(`${this.name} failed in '${call.call === 'set' ? call.to : call.call}':`, error)
       return String(error)
     }
   }

@@ -56,27 +56,27 @@ export class ClusterConfiguration {
   }
 
   async localNodeId(): Promise<number> {
-    const answer = await this.#bare(CfgRequest.localGet, 'asking for the node id')
-    return sound(readCfgWord(answer, 0, answer.length), 'asking for the node id')
+    const answer = await this.#bare(CfgRequest.localGet, 'reading the node id')
+    return sound(readCfgWord(answer, 0, answer.length), 'reading the node id')
   }
 
   /** Returns the number, address and status text of each link of this node. With knet, the status is per peer. */
   async ringStatus(): Promise<readonly RingStatusText[]> {
-    const what = 'asking for the state of the links'
+    const what = 'reading the link status'
     return sound(readRingStatus(await this.#bare(CfgRequest.ringStatusGet, what)), what)
   }
 
   /** The state of a node as seen from this one. Rejects with FAILED_OPERATION if knet does not know the node. */
   async nodeStatus(nodeId: number): Promise<NodeStatus> {
     checkWhole('nodeId', nodeId, 0, U32_MAX)
-    const what = `asking for the state of node ${nodeId}`
+    const what = `reading the status of node ${nodeId}`
     return sound(readNodeStatus(await this.#client.call(what, cfgNodeStatusRequest(nodeId))), what)
   }
 
   /** The addresses of a node, one per link; by default of this node. Rejects with NOT_EXIST if it is unknown. */
   async addresses(nodeId = 0): Promise<readonly string[]> {
     checkWhole('nodeId', nodeId, 0, U32_MAX)
-    const what = `asking for the addresses of node ${nodeId}`
+    const what = `reading the addresses of node ${nodeId}`
     return sound(readNodeAddresses(await this.#word(CfgRequest.getNodeAddresses, nodeId, what)), what).map(formatIp)
   }
 
@@ -108,7 +108,7 @@ export class ClusterConfiguration {
     checkText('reason', reason)
     const bytes = new TextEncoder().encode(reason)
     if (bytes.length > CFG_REASON_LENGTH_MAX) {
-      const limit = `the reason has at most ${CFG_REASON_LENGTH_MAX} bytes, not ${bytes.length}`
+      const limit = `the reason may have at most ${CFG_REASON_LENGTH_MAX} bytes, not ${bytes.length}`
       throw callError(CsError.NAME_TOO_LONG, `killing node ${nodeId}`, limit)
     }
     await this.#client.call(`killing node ${nodeId}`, cfgKillRequest(nodeId, bytes))
@@ -120,7 +120,7 @@ export class ClusterConfiguration {
    */
   async tryShutdown(kind: ShutdownKind = 'request'): Promise<void> {
     checkWord('kind', kind, Object.keys(ShutdownFlag))
-    await this.#word(CfgRequest.tryShutdown, ShutdownFlag[kind], 'asking for shutdown')
+    await this.#word(CfgRequest.tryShutdown, ShutdownFlag[kind], 'requesting shutdown')
   }
 
   /**
@@ -128,9 +128,9 @@ export class ClusterConfiguration {
    * request. Only one subscription can be active at a time.
    */
   async trackShutdown(): Promise<DisposableTracking<ShutdownQuestion>> {
-    if (this.#questions !== undefined) throw callError(CsError.EXIST, 'following shutdowns')
+    if (this.#questions !== undefined) throw callError(CsError.EXIST, 'tracking shutdown requests')
     let unsubscribe = async (): Promise<void> => {}
-    const stream = new EventStream<ShutdownQuestion>('following shutdowns', async () => {
+    const stream = new EventStream<ShutdownQuestion>('tracking shutdown requests', async () => {
       if (this.#questions === stream) this.#questions = undefined
       await unsubscribe()
     })
@@ -140,9 +140,9 @@ export class ClusterConfiguration {
         kind: 'shutdown',
         name: '',
         start: async call => {
-          await call('following shutdowns', cfgWordRequest(CfgRequest.trackStart, 0))
+          await call('tracking shutdown requests', cfgWordRequest(CfgRequest.trackStart, 0))
         },
-        stop: call => call('the end of following shutdowns', cfgRequest(CfgRequest.trackStop)),
+        stop: call => call('stopping the tracking of shutdown requests', cfgRequest(CfgRequest.trackStop)),
         failed: error => stream.end(error),
       })
     } catch (error) {
@@ -172,7 +172,7 @@ export class ClusterConfiguration {
       kind: flags === ShutdownFlag.regardless ? 'regardless' : 'request',
       reply: async agree => {
         checkBoolean('agree', agree)
-        await call('answering about shutdown', cfgWordRequest(CfgRequest.replyToShutdown, agree ? 1 : 0))
+        await call('replying to a shutdown request', cfgWordRequest(CfgRequest.replyToShutdown, agree ? 1 : 0))
       },
     })
   }

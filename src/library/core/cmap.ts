@@ -77,9 +77,9 @@ const ROOM = 512
 const INSTANCE_BYTES = 8
 const MAP_TYPES = Object.keys(CmapType).filter(type => type !== 'none')
 /** Descriptions of the daemon's limits, for error messages. The daemon's responses contain only an error code. */
-const KEYS_LIMIT = { [CsError.NO_MEMORY]: `the map has ${PROGRAM_KEYS_MAX} keys, its limit` }
-const TRACKERS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${CMAP_HANDLES_MAX} trackers, its limit` }
-const ITERATORS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${CMAP_HANDLES_MAX} iterators, its limit` }
+const KEYS_LIMIT = { [CsError.NO_MEMORY]: `the map has reached its limit of ${PROGRAM_KEYS_MAX} keys` }
+const TRACKERS_LIMIT = { [CsError.NO_RESOURCES]: `this client has reached its limit of ${CMAP_HANDLES_MAX} trackers` }
+const ITERATORS_LIMIT = { [CsError.NO_RESOURCES]: `this client has reached its limit of ${CMAP_HANDLES_MAX} iterators` }
 /** The step of `adjust` is a signed 32-bit integer. */
 const STEP_MAX = 0x7fffffff
 
@@ -106,7 +106,7 @@ export class ConfigurationMap {
         },
       },
       async connection => {
-        await callOn(connection, 'choosing a map', cmapMapRequest(CmapMapId[map]), access)
+        await callOn(connection, 'selecting a map', cmapMapRequest(CmapMapId[map]), access)
       },
     )
   }
@@ -235,7 +235,7 @@ export class ConfigurationMap {
         start: async call => {
           handle = readCmapHandleAnswer(await call(what, cmapTrackRequest(key, mask, instance), TRACKERS_LIMIT))
         },
-        stop: async call => handle && call(`end of ${what}`, cmapHandleRequest(CmapRequest.trackDelete, handle)),
+        stop: async call => handle && call(`stopping ${what}`, cmapHandleRequest(CmapRequest.trackDelete, handle)),
         failed: error => stream.end(error),
       })
     } catch (error) {
@@ -307,8 +307,8 @@ function checkKey(key: string): void {
 function keyLimit(key: string): string {
   const length = textLength(key)
   return length < KEY_LENGTH_MIN || length > KEY_LENGTH_MAX
-    ? `names of keys have ${KEY_LENGTH_MIN} to ${KEY_LENGTH_MAX} bytes, not ${length}`
-    : 'names of keys consist of letters, digits and . _ - / :'
+    ? `a key name must have ${KEY_LENGTH_MIN} to ${KEY_LENGTH_MAX} bytes, not ${length}`
+    : 'a key name may contain only letters, digits and . _ - / :'
 }
 
 /** Explains why a value of the right type is rejected. */
@@ -317,8 +317,8 @@ function valueLimit(value: MapValue): string {
   if (type !== 'str' && type !== 'bin') return `${value.value} is out of range for the type '${type}'`
   const length = type === 'str' ? textLength(value.value) : value.value.length
   return length > VALUE_LENGTH_MAX
-    ? `values have at most ${VALUE_LENGTH_MAX} bytes, not ${length}`
-    : 'texts must not contain NUL'
+    ? `a value may have at most ${VALUE_LENGTH_MAX} bytes, not ${length}`
+    : 'a string must not contain NUL'
 }
 
 /** Checks that a value matches its declared type, and converts binary values. Ranges are checked elsewhere. */

@@ -117,7 +117,7 @@ export class DeliveryUnknownError extends ClusterError {
   constructor(nodes: readonly number[]) {
     super(
       CsError.INTERRUPT,
-      `the ring broke: the message was delivered on this node, but may not have reached ${nodesInWords(nodes)}`,
+      `the membership changed: the message was delivered on this node, but may not have reached ${nodesInWords(nodes)}`,
     )
     this.nodes = nodes
   }

@@ -23,7 +23,7 @@ import { checkText } from './validation/arguments.js'
 /** The iteration types of the CPG service: group names only, or all members. */
 const Iteration = { NAMES: 1, ALL: 3 } as const
 
-const ITERATIONS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${ITERATIONS_MAX} iterations, its limit` }
+const ITERATIONS_LIMIT = { [CsError.NO_RESOURCES]: `this client has reached its limit of ${ITERATIONS_MAX} iterations` }
 
 export class GroupDirectory {
   readonly #client: ServiceClient
@@ -49,7 +49,7 @@ export class GroupDirectory {
     checkText('name', group)
     const name = textBytes(group)
     if (name.length > CPG_MAX_NAME_LENGTH) {
-      const limit = `names of groups have at most ${CPG_MAX_NAME_LENGTH} bytes, not ${name.length}`
+      const limit = `a group name may have at most ${CPG_MAX_NAME_LENGTH} bytes, not ${name.length}`
       throw callError(CsError.NAME_TOO_LONG, `the members of '${group}'`, limit)
     }
     return readMembership(await this.#client.call(`the members of '${group}'`, membershipRequest(name))).map(toMember)

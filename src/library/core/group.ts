@@ -121,7 +121,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.name = name
     this.#nameBytes = textBytes(name)
     if (this.#nameBytes.length > CPG_MAX_NAME_LENGTH) {
-      const limit = `names of groups have at most ${CPG_MAX_NAME_LENGTH} bytes, not ${this.#nameBytes.length}`
+      const limit = `a group name may have at most ${CPG_MAX_NAME_LENGTH} bytes, not ${this.#nameBytes.length}`
       throw callError(CsError.NAME_TOO_LONG, `joining '${name}'`, limit)
     }
     this.#engine = engine
@@ -158,7 +158,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     if (options !== undefined) checkOptions(options, SEND_CHECKS, 'group.send', this.#strictness)
     if (this.#state !== 'joined') throw this.#endError ?? this.#notJoined()
     if (bytes.length > MAX_GROUP_MESSAGE_BYTES) {
-      const limit = `messages have at most ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${bytes.length}`
+      const limit = `a message may have at most ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${bytes.length}`
       throw callError(CsError.TOO_BIG, `sending to '${this.name}'`, limit)
     }
     const code = options?.safe === true ? await this.#sendSafely(bytes) : await this.#member.mcast(bytes)
@@ -374,7 +374,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     if (own === undefined || (own.reason === 'nodedown' && this.#member.rejoins)) return
     // A live process sees its own `procdown` only if it was expelled from a full group when a C node joined.
     const isExpelled = own.reason === 'procdown' && !this.#left
-    this.#finish(isExpelled ? callError(CsError.NO_RESOURCES, `the end of '${this.name}'`, MEMBERS_LIMIT) : undefined)
+    this.#finish(isExpelled ? callError(CsError.NO_RESOURCES, `membership of '${this.name}'`, MEMBERS_LIMIT) : undefined)
   }
 
   /** Reads the next event from the connection, and skips a duplicate of the first ring event. */

@@ -81,12 +81,12 @@ export class Quorum {
 
   /** Whether this partition has quorum. Without a quorum provider, every partition does. */
   async isQuorate(): Promise<boolean> {
-    return (await this.#value(QuorumRequest.getQuorate, 'asking for quorum')) !== 0
+    return (await this.#value(QuorumRequest.getQuorate, 'reading the quorum state')) !== 0
   }
 
   /** Whether there is a quorum provider. */
   async hasProvider(): Promise<boolean> {
-    return (await this.#value(QuorumRequest.getType, 'asking for the provider of quorum')) !== 0
+    return (await this.#value(QuorumRequest.getType, 'reading the quorum provider type')) !== 0
   }
 
   /** Follows quorum decisions and memberships. */
@@ -95,7 +95,7 @@ export class Quorum {
     const { model = 1, current = true } = options
     return this.#trackings.start('tracking quorum', async (call, isResuming) => {
       const number = model === 1 ? QUORUM_MODEL_1 : QUORUM_MODEL_0
-      await call('choosing a model of quorum', quorumValueRequest(QuorumRequest.modelGetType, number))
+      await call('selecting the quorum model', quorumValueRequest(QuorumRequest.modelGetType, number))
       const flags = TrackFlag.CHANGES | (current || isResuming ? TrackFlag.CURRENT : TrackFlag.CHANGES_ONLY)
       await call('tracking quorum', quorumValueRequest(QuorumRequest.trackStart, flags))
     })

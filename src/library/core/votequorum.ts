@@ -109,7 +109,7 @@ export class VoteQuorum {
   /** The votes of a node; by default of this node. Rejects with NOT_EXIST for a node that was never a member. */
   async info(nodeId = 0): Promise<VoteInfo> {
     checkWhole('nodeId', nodeId, 0, U32_MAX)
-    const what = `asking for the votes of node ${nodeId}`
+    const what = `reading the votes of node ${nodeId}`
     const info = readVotequorumInfo(await this.#call(what, VotequorumRequest.getInfo, { nodeId }))
     if (info === undefined) throw callError(CsError.MESSAGE_ERROR, what)
     const { flags, state, qdeviceName, qdeviceVotes, ...counts } = info
@@ -223,14 +223,14 @@ export class QuorumDevice {
     checkWhole('ring.nodeId', ring.nodeId, 0, U32_MAX)
     checkWhole('ring.seq', ring.seq, 0, Number.MAX_SAFE_INTEGER)
     const fields = { name: checked(name), value: castVote ? 1 : 0, ring }
-    await this.#call(`a poll of the device '${name}'`, VotequorumRequest.qdevicePoll, fields)
+    await this.#call(`polling the device '${name}'`, VotequorumRequest.qdevicePoll, fields)
   }
 
   /** Whether the side with the device's vote stays quorate without a majority. */
   async setMasterWins(name: string, allow: boolean): Promise<void> {
     checkBoolean('allow', allow)
     const fields = { name: checked(name), value: allow ? 1 : 0 }
-    await this.#call(`a setting of the device '${name}'`, VotequorumRequest.qdeviceMasterWins, fields)
+    await this.#call(`setting master_wins for the device '${name}'`, VotequorumRequest.qdeviceMasterWins, fields)
   }
 }
 
@@ -238,7 +238,7 @@ export class QuorumDevice {
 function checked(name: string): string {
   checkText('name', name)
   if (name.length === 0 || new TextEncoder().encode(name).length >= QDEVICE_NAME_FIELD) {
-    const limit = `names of devices have 1 to ${QDEVICE_NAME_FIELD - 1} bytes`
+    const limit = `a device name must have 1 to ${QDEVICE_NAME_FIELD - 1} bytes`
     throw callError(CsError.INVALID_PARAM, `'${name}' is not a valid device name`, limit)
   }
   return name

@@ -61,7 +61,7 @@ export function findMisplacedEncryption(
       if (!isClear || !asksForEncryption(textOf(value))) continue
       const message = `${path} is not a setting of startNode, and does not enable encryption`
       if (meaning === 'encryption') problems.push({ message, help: `to encrypt, ${howToEncrypt}` })
-      else warnings.push(`${message}: packets travel in the clear. To encrypt, ${howToEncrypt}.`)
+      else warnings.push(`${message}: packets are sent unencrypted. To encrypt, ${howToEncrypt}.`)
       paths.push(path)
     } else if (configuration !== undefined && isInForce(meaning, value, configuration)) {
       warnings.push(`${path} has no effect, but the same value is in force. It belongs in ${section}, as ${meaning}.`)
@@ -72,7 +72,7 @@ export function findMisplacedEncryption(
     }
   }
   if (!isFile && configuration !== undefined && isClear && hasUnusedKey(configuration)) {
-    warnings.push(`Packets travel in the clear, although ${section} has a key. To encrypt, ${howToEncrypt}.`)
+    warnings.push(`Packets are sent unencrypted, although ${section} has a key. To encrypt, ${howToEncrypt}.`)
   }
   return { problems, warnings, paths }
 }

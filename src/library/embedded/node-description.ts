@@ -91,7 +91,7 @@ function timers({ token, continueAfterMs, totem }: NodeDescription): Record<stri
   if (others.some(other => other !== undefined && other !== null)) {
     throw new ClusterError(
       CsError.INVALID_PARAM,
-      'continueAfterMs sets token, token_coefficient and consensus: leave those out',
+      'continueAfterMs sets token, token_coefficient and consensus: omit those keys',
     )
   }
   const tokenMs = Math.floor(continueAfterMs / (1 + CONSENSUS_PER_TOKEN))
@@ -101,7 +101,7 @@ function timers({ token, continueAfterMs, totem }: NodeDescription): Record<stri
 function slowNodeRemoval({ removeSlowNodes, totem }: NodeDescription): Record<string, string> {
   if (removeSlowNodes === undefined) return {}
   if (totem?.remove_slow_nodes !== undefined) {
-    throw new ClusterError(CsError.INVALID_PARAM, 'removeSlowNodes sets totem.remove_slow_nodes: leave that out')
+    throw new ClusterError(CsError.INVALID_PARAM, 'removeSlowNodes sets totem.remove_slow_nodes: omit that key')
   }
   return { remove_slow_nodes: removeSlowNodes ? 'yes' : 'no' }
 }

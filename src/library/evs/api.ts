@@ -177,7 +177,7 @@ export class EvsConnection {
   join(keys: readonly string[]): void {
     this.#check()
     if (keys.length > EVS_JOIN_GROUPS_MAX) {
-      const limit = `one call joins at most ${EVS_JOIN_GROUPS_MAX} groups, not ${keys.length}`
+      const limit = `one call may join at most ${EVS_JOIN_GROUPS_MAX} groups, not ${keys.length}`
       throw callError(CsError.TOO_MANY_GROUPS, 'joining open groups', limit)
     }
     this.#groups.join(keys)
@@ -194,7 +194,7 @@ export class EvsConnection {
     this.#check()
     const bytes = encodeEvsMessage({ groups: keys ?? this.#groups.keys, data })
     if (bytes.length > EVS_MESSAGE_BYTES_MAX) {
-      const limit = `messages have at most ${EVS_MESSAGE_BYTES_MAX} bytes with the names of their groups`
+      const limit = `a message and its group names may have at most ${EVS_MESSAGE_BYTES_MAX} bytes`
       throw callError(CsError.TOO_BIG, 'sending to open groups', `${limit}, not ${bytes.length}`)
     }
     await this.#traffic.send(bytes, guarantee === 'safe')
@@ -351,7 +351,7 @@ export function keysOf(groups: unknown): readonly string[] {
     const bytes = argumentBytes(`groups[${index}]`, group)
     const key = groupKeyOf(bytes)
     if (key !== undefined) return key
-    const limit = `names of open groups have at most ${EVS_KEY_BYTES} bytes, not ${bytes.length}`
+    const limit = `the name of an open group may have at most ${EVS_KEY_BYTES} bytes, not ${bytes.length}`
     throw callError(CsError.NAME_TOO_LONG, 'naming an open group', limit)
   })
 }

@@ -96,7 +96,7 @@ export async function serverUsage(socket: string | undefined): Promise<Usage | u
       return existsSync(socket) ? { problem: 'the coordination server is not running' } : undefined
     return reply.kind === 'status'
       ? (JSON.parse(reply.json) as Usage)
-      : { problem: 'the coordination server is of an older release' }
+      : { problem: 'the coordination server runs an older release' }
   } catch (error) {
     return { problem: (error as Error).message }
   }

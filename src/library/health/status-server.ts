@@ -178,7 +178,7 @@ export class StatusServer {
     const now = performance.now()
     if (now - this.#refusedAt > REFUSALS_APART_MS) {
       const maxConnections = this.#maxConnections
-      this.#options.log('warning', 'MAIN', `The status page refuses connections: it has ${maxConnections}, its limit`)
+      this.#options.log('warning', 'MAIN', `The status page refuses connections: it has reached its limit of ${maxConnections}`)
     }
     this.#refusedAt = now
   }

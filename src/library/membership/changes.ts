@@ -83,7 +83,7 @@ function added(list: NodeList, node: ClusterMember, present: readonly number[], 
   const namesake = others.find(other => name !== undefined && other.name === name)
   if (namesake !== undefined) throw refusal(CsError.EXIST, `node ${namesake.nodeId} has the name '${name}'`)
   if (others.length >= PROCESSOR_COUNT_MAX) {
-    throw refusal(CsError.NO_SPACE, `a cluster has at most ${PROCESSOR_COUNT_MAX} nodes`)
+    throw refusal(CsError.NO_SPACE, `a cluster may have at most ${PROCESSOR_COUNT_MAX} nodes`)
   }
   const next = { ...list, nodes: [...others, entry], removed: list.removed.filter(id => id !== nodeId) }
   // A single node could never grow otherwise. It stays the only voter of its replicas until the second has the state.

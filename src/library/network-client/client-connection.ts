@@ -146,7 +146,8 @@ export class ClientConnection {
         if (!traitsOf(service).isTransient)
           this.#stateLost(
             service,
-            `The state of the service '${service}' is not the one that this client knew: it was restored or lost.`,
+            `The state of the service '${service}' has been reset since this client last used it: it was ` +
+            'restored or lost.',
           )
       },
       expired: () =>

@@ -75,7 +75,7 @@ function timed<Result>(driver: ReplicaDriver<Result>, resolve: (result: Result) 
 function checkCommand<Result>(driver: ReplicaDriver<Result>, { length }: Uint8Array): void {
   if (driver.isClosed) throw driver.closeError('no')
   if (length <= COMMAND_BYTES_MAX) return
-  const limit = `commands have at most ${COMMAND_BYTES_MAX} bytes, not ${length}`
+  const limit = `a command may have at most ${COMMAND_BYTES_MAX} bytes, not ${length}`
   throw callError(CsError.TOO_BIG, `submitting to '${driver.name}'`, limit)
 }
 

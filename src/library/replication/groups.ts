@@ -153,7 +153,7 @@ export class ReplicaGroups {
       this.#onEnd(error ?? this.#lostBy)
       return
     }
-    this.#cluster.context.log('notice', `The replica '${this.#name}' has fallen behind, and catches up.`)
+    this.#cluster.context.log('notice', `The replica '${this.#name}' has fallen behind, and is catching up.`)
     this.#messages = undefined
     algorithm.control.missedEvents()
     this.#rejoining = this.#join(delivery).catch(this.#onEnd)

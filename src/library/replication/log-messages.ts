@@ -44,9 +44,9 @@ export function replicaLogMessages(
       warn(
         isWaiting
           ? `Process ${pid} on node ${nodeId} runs an older version of the replicas '${name}', and waits. Upgrade it.`
-          : `The replicas '${name}' answer before commands are committed, until process ${pid} on node ${nodeId} is upgraded.`,
+          : `The replicas '${name}' acknowledge commands before they are committed, until process ${pid} on node ${nodeId} is upgraded.`,
       ),
-    upgraded: () => note(`All replicas '${name}' answer when commands are committed.`),
+    upgraded: () => note(`All replicas '${name}' now acknowledge commands only after they are committed.`),
     tooLarge: bytes =>
       warn(
         `The state of the replicas '${name}' has ${bytes} bytes. A state above 1 GiB cannot be transferred to other replicas.`,

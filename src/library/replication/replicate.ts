@@ -243,7 +243,7 @@ export class Replica<Result> {
     const { algorithm } = driver
     if (driver.isClosed) throw driver.closeError('no')
     if (algorithm.setVoter === undefined) {
-      const reason = 'voters exist only with a majority as quorum'
+      const reason = "voters require quorum 'majority'"
       throw callError(CsError.NOT_SUPPORTED, `the voters of '${this.name}'`, reason)
     }
     return new Promise((resolve, reject) => algorithm.setVoter?.(nodeId, isVoter, resolve, reject))

@@ -127,7 +127,7 @@ export class SupervisorConnection {
       process.on(event, () => queueMicrotask(() => connection.#listenersChanged()))
     }
     const { terms } = await connection.#request({ call: 'hello' })
-    if (terms === undefined) throw new ClusterError(CsError.MESSAGE_ERROR, 'the supervisor has another version')
+    if (terms === undefined) throw new ClusterError(CsError.MESSAGE_ERROR, 'the supervisor runs an incompatible version')
     connection.#terms = terms
     connection.#data = terms.data
     return connection

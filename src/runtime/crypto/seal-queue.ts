@@ -53,7 +53,7 @@ export class SealQueue<To> {
   /** Queues the plaintext at `next`, and returns its encrypted length. A full queue passes on its oldest batch. */
   add(length: number, to: To): number {
     const sealed = sealedLength(length, this.#security)
-    if (sealed > DATAGRAM_SIZE_MAX) throw new RangeError(`a datagram of ${sealed} bytes`)
+    if (sealed > DATAGRAM_SIZE_MAX) throw new RangeError(`a datagram of ${sealed} bytes is too large`)
     const slot = slotOf(this.#tail)
     const packet = slot * BATCH_PACKETS + this.#count++
     this.#memory.offsets[packet] = slot * SLOT_BYTES + this.#size

@@ -38,7 +38,7 @@ export interface Security1xOptions {
  * whose packets are longer than that allows. Throws UnavailableAlgorithmError.
  */
 export function createSecurity1x(options: Security1xOptions): DatagramSecurity {
-  if (options.key.length !== AUTHKEY_BYTES) throw new RangeError(`a key of ${options.key.length} bytes`)
+  if (options.key.length !== AUTHKEY_BYTES) throw new RangeError(`invalid key length: ${options.key.length} bytes`)
   return new SecauthPackets(options)
 }
 

@@ -44,7 +44,7 @@ export class SoberPackets {
 
   /** Encrypts and signs the `length` bytes after the headroom, in place. The packet starts at `off`. */
   seal(bytes: Uint8Array, off: number, length: number): void {
-    if (length > TEXT_MAX) throw new RangeError(`${length} bytes are too many for a datagram`)
+    if (length > TEXT_MAX) throw new RangeError(`${length} bytes exceed the maximum size of a datagram`)
     this.#salts(this.#memory, SALT)
     this.#workspace.read(bytes, off + SOBER_HEADROOM, length, TEXT)
     this.#makeKeys()

@@ -253,7 +253,7 @@ export class RingLoop implements TransportEnvironment {
     if (config.transport === 'knet') return new KnetTransport(config, this)
     if (config.transport !== 'rings') return new PlainTransport(config, this)
     const { rings } = this.#options
-    if (rings === undefined) throw new TypeError('redundant rings need the addresses that the node knows')
+    if (rings === undefined) throw new TypeError("redundant rings need the option 'rings'")
     return new RingsTransport(config, rings, this)
   }
 

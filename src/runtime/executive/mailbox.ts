@@ -164,7 +164,7 @@ export function mailboxLayoutOf(memory: SharedMemory): MailboxLayout {
     const layout = mailboxLayout(size)
     if (layout.totalBytes === memory.byteLength) return layout
   }
-  throw new RangeError(`a mailbox of ${memory.byteLength} bytes`)
+  throw new RangeError(`invalid mailbox size: ${memory.byteLength} bytes`)
 }
 
 /** Resets a used mailbox, so that another member can reuse its memory. */

@@ -23,7 +23,7 @@ export async function loadWithOwnAddress(
     const message = problem.message.replace(/\.?\s*$/, '')
     if (isFirst)
       warn(
-        `${message.replace(PARSE_ERROR, '')}. Waiting up to ${waitMs / 1000} s for the name of this node to lead to this host.`,
+        `${message.replace(PARSE_ERROR, '')}. Waiting up to ${waitMs / 1000} s for the name of this node to resolve to this host.`,
       )
     else if (performance.now() >= until) {
       return { ...result, problems: [{ ...problem, message: `${message} (waited ${waitMs / 1000} s)` }] }

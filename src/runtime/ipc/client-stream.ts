@@ -73,7 +73,7 @@ export class ClientStream {
     this.#wanted = maxMessage
     this.#socket.write(encodeConnectionRequest(maxMessage))
     const response = await new Promise<Connected | IpcError>(resolve => {
-      const timer = setTimeout(() => resolve(new IpcError(Errno.ETIMEDOUT, 'the daemon does not answer')), timeoutMs)
+      const timer = setTimeout(() => resolve(new IpcError(Errno.ETIMEDOUT, 'the daemon is not responding')), timeoutMs)
       this.#settle = outcome => {
         clearTimeout(timer)
         resolve(outcome)
@@ -147,7 +147,7 @@ export function handshakeError(errno: number): IpcError {
     case Errno.EACCES:
       return new IpcError(errno, 'the daemon does not allow this user to connect; name it in a uidgid section')
     case Errno.EMFILE:
-      return new IpcError(errno, 'the daemon has as many connections as it may open files, its limit (LimitNOFILE)')
+      return new IpcError(errno, 'the daemon has reached its limit of open files (LimitNOFILE)')
     case Errno.ENFILE:
       return new IpcError(errno, 'the host has reached its limit of open files (sysctl fs.file-max)')
     case Errno.ENOSPC:

@@ -68,7 +68,7 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
   if (refused !== undefined) return refused
   const tooSmall = mtu === undefined ? undefined : mtuReason(facts, mtu)
   if (tooSmall !== undefined) return tooSmall
-  if (departure === 'parted' && cuts !== undefined) return `was lost to a cut in the network: ${cuts.join('; ')}`
+  if (departure === 'parted' && cuts !== undefined) return `was lost in a network partition: ${cuts.join('; ')}`
   const sick = facts.sickness && sickAbsence(facts.sickness, nodeId)
   if (sick !== undefined) return sick
   const went =

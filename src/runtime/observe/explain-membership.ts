@@ -68,7 +68,7 @@ const WORDS: Readonly<
     'answers pings, but took no part in forming the ring: its daemon hangs or is overloaded',
     'answer pings, but took no part in forming the ring: their daemons hang or are overloaded',
   ],
-  parted: ['was lost to a cut in the network', 'were lost to a cut in the network'],
+  parted: ['was lost in a network partition', 'were lost in a network partition'],
   turned: ['declared this node failed', 'declared this node failed'],
   gone: [
     'stopped answering, but its host answers: its daemon has stopped, is frozen, or is partitioned',
@@ -111,7 +111,7 @@ export function membershipSentence(record: MembershipRecord): string {
     parts.push(`the ring was formed again with the same members${cuts.length === 0 ? `: ${noChange(record)}` : ''}`)
   }
   parts.push(...cuts.slice(0, CUTS_NAMED))
-  if (cuts.length > CUTS_NAMED) parts.push(`${cuts.length - CUTS_NAMED} more pairs of nodes are cut`)
+  if (cuts.length > CUTS_NAMED) parts.push(`${cuts.length - CUTS_NAMED} more pairs of nodes are disconnected`)
   return parts.join('; ')
 }
 
@@ -241,13 +241,13 @@ const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], stri
   foreignMessageInGather: 'a message of another ring arrived',
   mergeInOperational: 'another ring was found',
   mergeInGather: 'another ring was found',
-  mergeDuringJoin: 'a node asks for a new ring',
-  joinInOperational: 'a node asks for a new ring',
-  joinInCommit: 'a node asks for a new ring',
-  joinInRecovery: 'a node asks for a new ring',
+  mergeDuringJoin: 'a node requested a new ring',
+  joinInOperational: 'a node requested a new ring',
+  joinInCommit: 'a node requested a new ring',
+  joinInRecovery: 'a node requested a new ring',
   interfaceChange: 'the network interface came up or changed',
   daemonDied: 'a daemon has died',
-  daemonExited: 'this node asks for a new ring after a death notice',
+  daemonExited: 'this node requested a new ring after a death notice',
   deathNotice: 'a death notice came from the host of',
   hostSilent: 'a host does not answer',
   slowNode: 'a node stalls the ring',
@@ -260,7 +260,7 @@ const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], stri
   removedAsSlow: 'this node was removed, because it stalled the ring',
   hostRefuses: 'packets are refused by the host of',
   hostUnanswering: 'no answer for a second from the host of',
-  yielded: 'this node left the ring to the others, because it does not hear',
+  yielded: 'this node left the ring, because it receives no packets from',
   waitedAfterPause: 'this node waited longer, because it had been paused',
   waitedAfterOverflow: 'this node waited longer, because its socket had overflowed',
   tokenLost: 'the token did not come back',

@@ -61,24 +61,24 @@ export function explainQuorum(facts: QuorumFacts, isEmbedded = false): Explanati
   if (votes === undefined) {
     if (provider === '' && isEmbedded) {
       return {
-        summary: 'Only a part with a majority of the voters may change locks, maps and queues.',
+        summary: 'Only a partition with a majority of the voters may change locks, maps and queues.',
         details: [
-          'they need no quorum provider; process groups continue in every part',
+          'they need no quorum provider; process groups continue in every partition',
           ...facts.nodes.filter(node => !node.present).map(({ nodeId }) => `node ${nodeId} is absent`),
         ],
       }
     }
     if (provider === '') {
       return {
-        summary: 'There is no quorum provider: every part of a divided cluster may act.',
-        details: ['to let only one part act, set provider: corosync_votequorum in the quorum section'],
+        summary: 'There is no quorum provider: every partition of a split cluster is quorate.',
+        details: ['to give quorum to only one partition, set provider: corosync_votequorum in the quorum section'],
       }
     }
-    return { summary: `${provider} says that this part may ${quorate ? '' : 'not '}act.`, details: [] }
+    return { summary: `${provider} reports that this partition is ${quorate ? '' : 'not '}quorate.`, details: [] }
   }
   const details = [...(quorate ? whatWouldEndIt(facts) : whatWouldHelp(facts)), ...deviceLines(facts)]
   return {
-    summary: `This part is ${quorate ? '' : 'not '}quorate: ${standing(facts)}.`,
+    summary: `This partition is ${quorate ? '' : 'not '}quorate: ${standing(facts)}.`,
     details: [...details, ...present(facts)],
   }
 }
@@ -93,8 +93,8 @@ function standing(facts: QuorumFacts): string {
   const here = `${total} of ${expected} expected votes ${areOf(total)} here`
   if (!facts.quorate && waiting) return `${here}, and wait_for_all needs all of them`
   if (!facts.quorate || total >= needed) return `${here}, ${needed} ${areOf(needed)} needed`
-  if (!features.autoTieBreaker) return `${here}, and the quorum device votes for this part`
-  return `${here}, and this part has the tie-breaker: ${decidingHere(facts)}`
+  if (!features.autoTieBreaker) return `${here}, and the quorum device votes for this partition`
+  return `${here}, and this partition has the tie-breaker: ${decidingHere(facts)}`
 }
 
 function whatWouldEndIt(facts: QuorumFacts): string[] {
@@ -110,7 +110,7 @@ function whatWouldEndIt(facts: QuorumFacts): string[] {
     const until = decider === undefined ? 'without losing quorum' : 'in any case'
     lines.push(`${spare} more ${spare === 1 ? 'vote' : 'votes'} may be lost ${until}`)
   } else if (decider === undefined) lines.push('no vote may be lost: losing one more ends quorum')
-  else lines.push('no vote may be lost, unless this part keeps the tie-breaker')
+  else lines.push('no vote may be lost, unless this partition keeps the tie-breaker')
   const heavy = facts.nodes.filter(node => {
     const tieBroken = decider !== undefined && decider !== node.nodeId && total - node.votes === half
     return node.present && node.votes > Math.max(spare, 0) && node.votes > 1 && !tieBroken
@@ -124,7 +124,7 @@ function whatWouldEndIt(facts: QuorumFacts): string[] {
   }
   if (features.waitForAll) {
     lines.push(
-      'wait_for_all: after a start or a loss of quorum, this part needs all nodes, or one that is already quorate',
+      'wait_for_all: after a start or a loss of quorum, this partition needs all nodes, or one that is already quorate',
     )
   }
   return lines
@@ -144,11 +144,12 @@ function whatWouldHelp(facts: QuorumFacts): string[] {
   const alive = absent.filter(node => node.alive === true)
   if (missing > 0 && alive.length > 0) {
     const who = `${alive.map(named).join(', ')} ${alive.length === 1 ? 'or its host answers' : 'or their hosts answer'}`
-    lines.push(`do not lower the expected votes: ${who}, so both parts might act`)
+    lines.push(`do not lower the expected votes: ${who}, so both partitions might become quorate`)
   } else if (missing > 0) {
     const lower = `corosync-quorumtool -e ${Math.max(1, total)} lowers the expected votes`
     lines.push(
-      `only if the absent nodes are off, and stay off until they can join: ${lower}; otherwise both parts might act`,
+      `only if the absent nodes are off, and stay off until they can join: ${lower}; otherwise both partitions ` +
+      'might become quorate',
     )
   }
   return lines
@@ -200,7 +201,7 @@ function deviceLines({ votes }: QuorumFacts): string[] {
     const help = `starting corosync-qdevice can supply ${one ? 'it' : 'them'}`
     return [`${whose}, whose daemon is not connected to this node: ${help}`]
   }
-  const why = device.alive ? 'does not give this part its vote' : 'does not answer'
+  const why = device.alive ? 'does not vote for this partition' : 'does not answer'
   return [`the quorum device ${escapeControls(device.name)} (${device.votes} votes) ${why}`]
 }
 

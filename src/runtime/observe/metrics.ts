@@ -498,9 +498,9 @@ function redundantRingMetrics(out: Writer, { rings = [] }: NodeSnapshot): void {
 }
 
 function quorumMetrics(out: Writer, { quorum }: NodeSnapshot): void {
-  out.gauge('corosync_quorate', '1 when this part of the cluster may act.', quorum.quorate ? 1 : 0)
+  out.gauge('corosync_quorate', '1 when this partition is quorate.', quorum.quorate ? 1 : 0)
   if (quorum.needed === 0) return
-  out.gauge('corosync_votes', 'Votes present in this part of the cluster.', quorum.total)
+  out.gauge('corosync_votes', 'Votes present in this partition.', quorum.total)
   out.gauge('corosync_votes_expected', 'Votes of the whole cluster.', quorum.expected)
   out.gauge('corosync_votes_needed', 'Votes needed for quorum.', quorum.needed)
 }

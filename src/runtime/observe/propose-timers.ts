@@ -137,7 +137,7 @@ function lowerBounds(facts: ProposalFacts): Bound[] {
   const nodes = ringNodes === 1 ? '1 node' : `${ringNodes} nodes`
   const minimumMs = MINIMUM.tokenMs + beyondSecond(ringNodes) * MINIMUM.coefficientMs
   const rotations = `${ROTATIONS_PER_TIMEOUT} rotations`
-  add('minimum', minimumMs, `the minimum for ${nodes}, however quiet the measured moment was`)
+  add('minimum', minimumMs, `the minimum for ${nodes}, regardless of the measured load`)
   add('rotation', ROTATIONS_PER_TIMEOUT * rotationMs, `${rotations} of ${rotationMs.toFixed(2)} ms`)
   add(
     'latency',

@@ -48,7 +48,7 @@ export function refusalReason(nodeId: number, own: readonly Refusal[], several =
     if (own.some(refusal => refusal.cause === cause)) return several ? many : one
   const unlisted = own.find(({ cause, nodeId: id = nodeId }) => cause === 'unknown node' && id !== nodeId)
   if (unlisted !== undefined && !several) {
-    return `calls itself node ${unlisted.nodeId}, which the nodelist of this node does not have: compare the nodelist on both nodes`
+    return `identifies as node ${unlisted.nodeId}, which is not in the nodelist of this node: compare the nodelist on both nodes`
   }
   const other = own.find(refusal => refusal.nodeId !== undefined && refusal.nodeId !== nodeId)
   if (other !== undefined) {

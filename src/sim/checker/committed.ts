@@ -138,9 +138,9 @@ export class CommittedChecker {
 
   #begin(copy: CommittedCopy, origin: string): void {
     const holder = [...this.#copies].find(other => this.#has(other))
-    if (holder !== undefined) this.#fail('R4', copy, `begins a new history, and ${holder.name} has the last one`)
+    if (holder !== undefined) this.#fail('R4', copy, `starts a new history, although ${holder.name} has the previous one`)
     if (this.isDurable && this.histories > 0)
-      this.#fail('R4', copy, 'begins a new history, and disks have the last one')
+      this.#fail('R4', copy, 'starts a new history, although disks have the previous one')
     this.#checkCalls()
     this.histories++
     this.#isCreated = false

@@ -77,15 +77,15 @@ export function checkRegular(
     model.fail('C3', process, `${where} after ring sequence ${highest.toString(16)}`)
   }
   for (const member of move.members) {
-    if (!members.includes(member)) model.fail('C4', process, `${where}: ${member} came along and is not a member`)
+    if (!members.includes(member)) model.fail('C4', process, `${where}: ${member} came from the same ring and is not a member`)
   }
   if (move.from !== null) {
     if (!move.members.includes(process.nodeId)) {
-      model.fail('C4', process, `${where}: others came along and have not counted it`)
+      model.fail('C4', process, `${where}: other nodes came from the same ring and have not counted it`)
     }
     for (const other of move.installers) {
       if (!move.members.includes(other.nodeId)) {
-        model.fail('C4', process, `${where}: ${other.nodeId} came along and is not in the transitional configuration`)
+        model.fail('C4', process, `${where}: ${other.nodeId} came from the same ring and is not in the transitional configuration`)
       }
     }
     checkMovedTogether(model, process, move)
@@ -147,7 +147,7 @@ function checkPresent(model: TraceModel, process: Process, view: ProcessOnRing):
     model.fail(
       survivor?.alive ? 'C5' : 'C6',
       process,
-      `stands in ${ring.name}, which member ${member} has not installed`,
+      `remains in ${ring.name}, which member ${member} has not installed`,
     )
   }
 }

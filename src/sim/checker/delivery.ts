@@ -58,13 +58,13 @@ function checkHoles(model: TraceModel, process: Process, view: ProcessOnRing, in
     model.fail(
       'D6',
       process,
-      `delivered index ${index} of ${ring.name} behind a hole; ${sender.nodeId} did not come along`,
+      `delivered index ${index} of ${ring.name} after a gap; ${sender.nodeId} is not in the transitional configuration`,
     )
   }
   for (let skipped = Math.max(view.last + 1, hole); skipped < index; skipped++) {
     const origin = ring.senders[skipped]!.nodeId
     if (members.includes(origin)) {
-      model.fail('D6', process, `skipped index ${skipped} of ${ring.name}, whose sender ${origin} came along`)
+      model.fail('D6', process, `skipped index ${skipped} of ${ring.name}, whose sender ${origin} is in the transitional configuration`)
     }
   }
   if (view.last >= hole) return
@@ -86,7 +86,7 @@ export function checkTransitionPlace(model: TraceModel, process: Process, next: 
     model.fail(
       'D4',
       process,
-      `passed from ${view.ring.name} to ${next.name} behind ${view.prefix} packets, others behind ${known.prefix}`,
+      `moved from ${view.ring.name} to ${next.name} after ${view.prefix} packets, others after ${known.prefix}`,
     )
   }
 }

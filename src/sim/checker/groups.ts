@@ -275,12 +275,12 @@ export class GroupChecker {
     const what = `message ${counter} of ${sender.process.nodeId}:${sender.pid} in ${receiver.group}`
     const place = sender.places[counter]
     if (place === undefined || !isMessage(buf, off, len, sender.pid, counter, place, sender.lengths[counter]!)) {
-      this.#fail('B5', receiver, `${what} is not as it was sent (${len} bytes)`)
+      this.#fail('B5', receiver, `${what} differs from what was sent (${len} bytes)`)
       return expected
     }
     if (counter === highest) this.#fail('B2', receiver, `${what} delivered twice`)
     else if (counter < highest) this.#fail('B6', receiver, `${what} after message ${highest}`)
-    else if (expected !== ANY && counter !== expected) this.#fail('D2', receiver, `${what} where ${expected} is due`)
+    else if (expected !== ANY && counter !== expected) this.#fail('D2', receiver, `${what} where ${expected} was expected`)
     return counter
   }
 
@@ -362,7 +362,7 @@ export class GroupChecker {
     } else if (left.reason === CpgReason.PROCDOWN) {
       if (ending === 'no' || ending === undefined) this.#fail('S5', receiver, `${what}, but it runs`)
     } else if (left.reason === CpgReason.NODEDOWN) {
-      if (left.nodeId === receiver.process.nodeId) this.#fail('S5', receiver, `${what}, which is the node here`)
+      if (left.nodeId === receiver.process.nodeId) this.#fail('S5', receiver, `${what}, which is the local node`)
     } else {
       this.#fail('S5', receiver, what)
     }

@@ -27,7 +27,7 @@ export function checkFrames(model: TraceModel, process: Process, node: SimNode):
   if (ring === undefined) return
   const most = SORT_QUEUES * SORT_QUEUE_SIZE + RETRANS_QUEUE_SIZE + SEND_QUEUES * ring.queueSize + OPEN_FRAMES
   if (ring.pool.inUse > most)
-    model.fail('L4', process, `holds ${ring.pool.inUse} frames, its queues have ${most} places`)
+    model.fail('L4', process, `holds ${ring.pool.inUse} frames, but its queues have ${most} slots`)
 }
 
 /** Checks the limits on partially reassembled messages, for a ring of `members` nodes. */
@@ -36,14 +36,14 @@ export function checkHalfMessages(model: TraceModel, process: Process, node: Sim
   if (reassembly === undefined) return
   const { heldOrigins, heldBytes } = reassembly
   if (heldOrigins > members) {
-    model.fail('L4', process, `keeps half messages of ${heldOrigins} senders, the ring has ${members} members`)
+    model.fail('L4', process, `keeps partial messages of ${heldOrigins} senders, but the ring has ${members} members`)
   }
   const most = PHASES * members * ASSEMBLY_SIZE_MAX
-  if (heldBytes > most) model.fail('L4', process, `holds ${heldBytes} bytes for half messages, ${most} at most`)
+  if (heldBytes > most) model.fail('L4', process, `holds ${heldBytes} bytes for partial messages, above the limit of ${most}`)
 }
 
 /** Checks that an idle node holds no frames. */
 export function checkAtRest(model: TraceModel, process: Process, node: SimNode): void {
   const frames = node.ring?.pool.inUse ?? 0
-  if (frames > 0) model.fail('L4', process, `still holds ${frames} frames of a ring at rest`)
+  if (frames > 0) model.fail('L4', process, `still holds ${frames} frames of an idle ring`)
 }

@@ -54,7 +54,7 @@ export class SafeChecker {
     const line = this.#lines[process.index]
     const count = line?.ring === ring ? line.count : 0
     if (count === ring.senders.length) return
-    this.#fail('S7', process, ring, `of ${ring.senders.length} messages it has heard that ${count} are safe`)
+    this.#fail('S7', process, ring, `of ${ring.senders.length} messages, ${count} were reported as safe`)
   }
 
   #checkMember(process: Process, ring: RingRecord, member: Process, seq: number, index: number): void {

@@ -184,10 +184,10 @@ export class TokenChecker {
     if (trace === null || view === null) return
     if (seqLess(visits.tokenAru, seq) || (visits.count > 1 && seqLess(visits.previousTokenAru, seq))) {
       const arus = `${visits.previousTokenAru} and ${visits.tokenAru}`
-      this.#fail('T4', process, trace, `let go of messages up to ${seq}; the last arus were ${arus}`)
+      this.#fail('T4', process, trace, `released messages up to ${seq}; the last arus were ${arus}`)
     }
     if (view.ring.indexOf(seq) >= view.prefix) {
-      this.#fail('T4', process, trace, `let go of message ${seq} before it was delivered`)
+      this.#fail('T4', process, trace, `released message ${seq} before it was delivered`)
     }
     for (const other of view.ring.installers) {
       const theirs = this.#visits[other.index]
@@ -197,7 +197,7 @@ export class TokenChecker {
           'T4',
           process,
           trace,
-          `let go of messages up to ${seq}, ${other.nodeId} has them up to ${theirs.aru}`,
+          `released messages up to ${seq}, but ${other.nodeId} has them only up to ${theirs.aru}`,
         )
       }
     }

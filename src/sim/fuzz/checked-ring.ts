@@ -93,10 +93,10 @@ export class CheckedRing {
       const { layer, ring } = this.ring.node(index)
       // The limit is one partial message per member in each of the two phases.
       const held = layer.reassembly.heldBytes
-      if (held > 2 * hosts.length * ASSEMBLY_SIZE_MAX) fail(`L4 node ${nodeId} holds ${held} bytes of half messages`)
+      if (held > 2 * hosts.length * ASSEMBLY_SIZE_MAX) fail(`L4 node ${nodeId} holds ${held} bytes of partial messages`)
       // The limit covers two sort queues, the recovery wrappers to be sent and two send queues.
       const frames = ring.pool.freeCount
-      if (frames > 3 * SORT_QUEUE_SIZE + 2 * ring.queueSize) fail(`L4 node ${nodeId} has made ${frames} frames`)
+      if (frames > 3 * SORT_QUEUE_SIZE + 2 * ring.queueSize) fail(`L4 node ${nodeId} has allocated ${frames} frames`)
     }
   }
 }

@@ -124,6 +124,6 @@ function typeOffset(wire: WireGeneration): number {
   )
   const probe = new Uint8Array(ROOM)
   wire.writeMergeDetect({ ...createMergeDetect(), ring }, probe, 0)
-  if (probe[at] !== MessageType.mergeDetect) throw new Error('the type is not where it seems to be')
+  if (probe[at] !== MessageType.mergeDetect) throw new Error('the message type is not at the expected offset')
   return at
 }

@@ -63,7 +63,7 @@ export class LocalReferee implements Referee {
       if (seen?.passing !== undefined) this.#fail('C4', host, 'two transitional configurations in a row')
       if (seen !== undefined) {
         const strange = change.members.filter(member => !seen.members.includes(member))
-        if (strange.length > 0) this.#fail('C4', host, `came along with ${strange.join(' ')} of another ring`)
+        if (strange.length > 0) this.#fail('C4', host, `the transitional configuration includes ${strange.join(' ')} of another ring`)
         seen.passing = change
       } else {
         this.#seen.set(host, this.#blank(change))
@@ -76,7 +76,7 @@ export class LocalReferee implements Referee {
       if (passing === undefined || ringText(passing.ring) !== ringText(change.ring)) {
         this.#fail('C4', host, `${ringText(change.ring)} installed without its transitional configuration`)
       } else if (passing.members.some(member => !change.members.includes(member))) {
-        this.#fail('C4', host, `one that came along to ${ringText(change.ring)} is not in it`)
+        this.#fail('C4', host, `a member of the transitional configuration is missing from ${ringText(change.ring)}`)
       }
       if (seen.ring.nodeId !== 0 && change.ring.seq <= seen.ring.seq) {
         this.#fail('C3', host, `${ringText(change.ring)} installed after ${ringText(seen.ring)}`)

@@ -76,11 +76,11 @@ export class Replicas {
     const first = this.#listeners[0]!
     for (const listener of this.#listeners) {
       if (listener.events !== first.events || listener.hash !== first.hash) {
-        return `the listener on ${this.#name(listener)} heard ${listener.events} events, that on ${this.#name(first)} ${first.events}${listener.events === first.events ? ' others' : ''}`
+        return `the listener on ${this.#name(listener)} received ${listener.events} events, the one on ${this.#name(first)} ${first.events}${listener.events === first.events ? ' others' : ''}`
       }
       const members = this.#members(listener)
       if (members !== this.#members(first)) {
-        return `${this.#name(listener)} and ${this.#name(first)} know different members of groups`
+        return `${this.#name(listener)} and ${this.#name(first)} disagree on the members of groups`
       }
     }
     return undefined

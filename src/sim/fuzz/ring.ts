@@ -255,7 +255,7 @@ export class FuzzRing implements HostEvents, FaultTarget {
   persisted(): void {}
 
   shutdownRequested(host: SimHost, reason: string): void {
-    this.#broken(`node ${host.nodeId} wants to stop: ${reason}`)
+    this.#broken(`node ${host.nodeId} requested a shutdown: ${reason}`)
   }
 
   observer(host: SimHost): TotemObserver {

@@ -35,7 +35,7 @@ export class NodeHistory {
     for (const [i, life] of this.lives.entries()) {
       const before = this.lives[i - 1]
       if (before?.header.started === life.header.started && before.header.pid === life.header.pid) {
-        throw new TraceError(`${before.place} and ${life.place} are recordings of the same life of node ${nodeId}`)
+        throw new TraceError(`${before.place} and ${life.place} are recordings of the same run of node ${nodeId}`)
       }
       stretches.push(...stretchesOf(life))
     }
@@ -105,7 +105,7 @@ export function historiesOf(lives: readonly EngineLife[], remark: (text: string)
       )
     if (isCutOff(life)) {
       const half = life.halfLine ? ' in the middle of a line' : ''
-      remark(`${life.place}: cut off${half} after ${life.events.length} events${lastRing(life)}`)
+      remark(`${life.place}: truncated${half} after ${life.events.length} events${lastRing(life)}`)
     }
   }
   return new Map([...byNode].map(([nodeId, own]) => [nodeId, new NodeHistory(nodeId, own)]))

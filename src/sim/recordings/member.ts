@@ -208,7 +208,7 @@ class GroupChecker {
     const sent = sender?.sent.get(message.counter)
     if (sent !== undefined) {
       if (sent.hash !== message.hash || sent.bytes !== message.bytes)
-        this.#fail('B5', member, message.t, `${what} is not as it was sent`)
+        this.#fail('B5', member, message.t, `${what} differs from what was sent`)
     } else if (sender === undefined || isCutOff(sender.life)) this.#counts.unknownSenders++
     else this.#fail('B1', member, message.t, `${what} was never sent`)
   }
@@ -377,8 +377,8 @@ class GroupChecker {
       verdictOn('C1', counts.configurations, 'configurations'),
       verdictOn('C2', lonely ? 0 : counts.configurations, 'configurations'),
       verdictOn('C3', counts.configurations, 'configurations'),
-      verdictOn('D1', counts.own, 'own messages', [[counts.ownUnchecked, 'own messages of members that were cut off']]),
-      verdictOn('D2', counts.together, 'pairs of members in a ring', [[counts.apart, 'pairs that parted in a ring']]),
+      verdictOn('D1', counts.own, 'own messages', [[counts.ownUnchecked, 'own messages of members whose recording is truncated']]),
+      verdictOn('D2', counts.together, 'pairs of members in a ring', [[counts.apart, 'pairs that were separated in a ring']]),
       verdictOn('D4', counts.common, 'pairs of deliveries'),
       verdictOn('S2', counts.memberships, 'membership events'),
     ]

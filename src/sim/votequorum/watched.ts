@@ -229,7 +229,7 @@ export class WatchedNode implements SimNode {
           if (done || service.device.awaited) this.#shareOpen = false
         },
       )
-      if (done && model.awaited) this.#fault('goes on without the device that the model waits for')
+      if (done && model.awaited) this.#fault('continues without the device that the model waits for')
       return done
     })
     wrap(sync, 'activate', activate => () => {
@@ -320,7 +320,7 @@ export class WatchedNode implements SimNode {
 /** Replaces a method with a wrapper around it. */
 function wrap<T extends object, K extends keyof T>(target: T, key: K, make: (method: T[K]) => T[K]): void {
   const method = target[key]
-  if (typeof method !== 'function') throw new TypeError(`${String(key)} is no method`)
+  if (typeof method !== 'function') throw new TypeError(`${String(key)} is not a method`)
   Object.defineProperty(target, key, { value: make(method.bind(target) as T[K]) })
 }
 

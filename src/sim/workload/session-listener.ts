@@ -17,7 +17,7 @@ export function sessionListener(
   const { groups, hash } = context
   const live = () => {
     if (alive()) return true
-    context.fail('B4', host, `program ${session.pid} heard from a node that is gone`)
+    context.fail('B4', host, `program ${session.pid} received a message from a node that has left`)
     return false
   }
   return {

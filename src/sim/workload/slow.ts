@@ -150,7 +150,7 @@ export class SlowProgram {
     if (kind === EventKind.DISCONNECTED) {
       if (this.#mostAccountedBytes <= this.#plan.maxQueuedBytes)
         this.#fail('was disconnected although its backlog was within the limit')
-      this.#context.tell(this.host.now, this.host, () => `slow program ${this.pid} was cut off`)
+      this.#context.tell(this.host.now, this.host, () => `slow program ${this.pid} was disconnected`)
       this.#untaken = []
       this.over = true
       return

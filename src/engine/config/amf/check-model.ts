@@ -126,7 +126,7 @@ function* instanceProblems(instance: ServiceInstance, { groups, instances }: Amf
   for (const { name, type, dependencies } of instance.parts) {
     if (!types.has(type)) {
       yield problem(
-        `no component of safSg = ${group.name} takes the type '${type}' of safCsi = ${name}`,
+        `no component of safSg = ${group.name} supports the type '${type}' of safCsi = ${name}`,
         'add the type to saAmfCompCsTypes of a component',
       )
     }
@@ -171,7 +171,7 @@ function circleFrom(
 
 function dangling(owner: string, key: string, what: string, name: string): AmfProblem {
   return problem(
-    `${key} of ${owner} names no ${what}: '${name}'`,
+    `${key} of ${owner} refers to an unknown ${what}: '${name}'`,
     `add ${what} = ${name || 'NAME'}, or correct the name`,
   )
 }

@@ -43,13 +43,13 @@ function* conflicts(component: Component, unit: ServiceUnit): Generator<Problem>
   if (probe === true && cannotFail(monitor))
     yield [
       `component ${name} has probe = yes, but its monitor cannot fail`,
-      'it could confirm no stop: write probe = no',
+      'such a monitor cannot confirm a stop: write probe = no',
     ]
   if (monitorStoppedCodes === undefined) return
   const message = `component ${name} has monitor_stopped_codes`
   const reason = probe === undefined ? reasonNotToProbe(monitor, unit) : undefined
   if (probe === false)
-    yield [`${message} and probe = no`, 'keep one; a monitor that says nothing about this host cannot confirm a stop']
+    yield [`${message} and probe = no`, 'keep one; a monitor that does not test this host cannot confirm a stop']
   if (reason !== undefined)
     yield [`${message}, but its monitor ${reason}`, 'test only this host; if the monitor does, write probe = yes']
   if (monitor.stoppedCodes !== undefined) yield [`${message} and monitor.stoppedCodes`, 'keep one of them']

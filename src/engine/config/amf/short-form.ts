@@ -104,7 +104,7 @@ function readComponent(reader: ObjectReader, service: string, defaults: Componen
   const setup = readComponentSetup(reader)
   if (!COMPONENT_TYPES.some(key => reader.has(key))) {
     const help = 'write run, ocf, systemd, address, or start and stop'
-    reader.report(`${describeObject(reader.object)} does not say what to start`, help)
+    reader.report(`${describeObject(reader.object)} does not specify what to start`, help)
   }
   // OCF resource agents name their state files after OCF_RESOURCE_INSTANCE, so each component needs its own value.
   const instance = reader.has('ocf') && { OCF_RESOURCE_INSTANCE: `${service}-${name}` }

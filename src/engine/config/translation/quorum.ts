@@ -21,7 +21,7 @@ export function translateQuorum(draft: TranslationDraft, sections: readonly File
   const { pacemaker, nodes, line } = facts
   const keys = sections.length === 0 ? undefined : new SectionKeys(draft, 'quorum', sections)
   const provider = keys?.value('provider')
-  for (const key of UNUSED) keys?.drop(key, 'Corosync 3 does not have it.')
+  for (const key of UNUSED) keys?.drop(key, 'Corosync 3 does not support it.')
   keys?.drop('votes')
   if (provider === OLD_YKD) {
     keys?.set(

@@ -44,7 +44,7 @@ export function dropServices(draft: TranslationDraft, file: FileSection, options
 
 function reasonFor(name: string): string {
   if (name === 'pacemaker') return 'Start it with the system: systemctl enable pacemaker'
-  if (BUILT_IN_SERVICES.includes(name)) return 'Corosync 3 always has it.'
+  if (BUILT_IN_SERVICES.includes(name)) return 'It is built into corosync 3.'
   if (name.startsWith('openais_')) return 'corosync-services provides the SA Forum services.'
   return 'Corosync 3 does not load services.'
 }

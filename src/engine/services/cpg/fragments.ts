@@ -68,7 +68,7 @@ export class FragmentDelivery {
           listener.deliverPartial(nodeId, pid, keptType, totalLength, kept, 0, kept.length)
         }
       } else if (sender !== undefined && message === undefined && type === CpgPartial.LAST) {
-        this.#warn(connection, sender, 'it began before the two nodes were in one ring')
+        this.#warn(connection, sender, 'it started before the sender and this node were in the same ring')
       }
       listener.deliverPartial(nodeId, pid, type, totalLength, buf, dataOff, dataLength)
     }
@@ -100,6 +100,6 @@ export class FragmentDelivery {
   #warn(receiver: LocalConnection, { group, nodeId, pid }: Sender, reason: string): void {
     if (++this.#warnings > WARNINGS_PER_RING) return
     const facts = `group=${readText(group.name, 0, group.name.length)} sender=${nodeId}/${pid}`
-    this.#log('warning', 'CPG', `Process ${receiver.pid} misses a fragmented message: ${reason}. ${facts}`)
+    this.#log('warning', 'CPG', `Process ${receiver.pid} missed a fragmented message: ${reason}. ${facts}`)
   }
 }

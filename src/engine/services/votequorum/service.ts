@@ -206,7 +206,7 @@ export class VotequorumService implements Service {
       'Expected votes',
       state.us.expected,
       this.#tracked(expected),
-      `program ${pid} of node ${state.us.nodeId}`,
+      `process ${pid} on node ${state.us.nodeId}`,
     )
     // Apply the expected votes locally, so that the requester sees them immediately. Other nodes and the quorum change
     // when the message is delivered.
@@ -227,7 +227,7 @@ export class VotequorumService implements Service {
       state.setVotesOf(nodeId, before)
       return CsError.INVALID_PARAM
     }
-    this.#tellChange(votesOf(nodeId), before, votes, `program ${pid} of node ${state.us.nodeId}`)
+    this.#tellChange(votesOf(nodeId), before, votes, `process ${pid} on node ${state.us.nodeId}`)
     this.#sendReconfigure(nodeId, votes, ReconfigureParam.NODE_VOTES)
     return CsError.OK
   }

@@ -48,7 +48,7 @@ const REFUSED_MS = 200
 const AGAIN_MS = 1000
 const LOOK_MS = 20
 const STALLED =
-  'no heartbeat can be committed, so it renews its lease in memory. Its components keep running, but none is ' +
+  'no heartbeat can be committed, so the lease is renewed in memory. Components keep running, but none is ' +
   'restarted or moved; check the disks of the voters'
 
 export class AmfAgent {
@@ -204,7 +204,7 @@ export class AmfAgent {
     if (!hasRule(this.#service.replica.level, 'runStates')) return
     const observed = Object.fromEntries(this.#failures.map(({ component }) => [component, FAILED_CLEANUP]))
     await this.#commit({ do: 'copies', observed }).catch(({ message }: Error) =>
-      this.#log('error', `it cannot report the failed cleanup, so without fencing another node takes over: ${message}`),
+      this.#log('error', `cannot report the failed cleanup, so without fencing another node takes over: ${message}`),
     )
   }
 
@@ -226,8 +226,8 @@ export class AmfAgent {
     if (!this.#hasJoined) return
     if (!this.#isActive) {
       this.warn(
-        'its shutdown waits until this node has a majority again or its lease expires, ' +
-          'because the other nodes treat a stop without a handover as a failure',
+        'shutdown is delayed until this node has a majority again or its lease expires, because the other ' +
+        'nodes treat a stop without a handover as a failure',
       )
     }
     await this.#whileJoined(this.#commit({ do: 'withdraw' }))
@@ -235,7 +235,7 @@ export class AmfAgent {
     while (this.#hasJoined && !this.manager.hasEnded(this.#service.self)) {
       if (this.#components.hasFailure && !isLogged) {
         const limit = seconds(AGENT_CLOSE_MS + stopTimeOf(this.manager.catalog))
-        this.warn(`its shutdown waits for a failed cleanup, for at most ${limit}`)
+        this.warn(`shutdown is delayed by a failed cleanup, for at most ${limit}`)
         isLogged = true
       }
       await pause(LOOK_MS)
@@ -328,7 +328,7 @@ export class AmfAgent {
   /** Called when no heartbeat was committed within the lease, so other nodes may take over. */
   #expired(): void {
     const { blockingReason, diskError } = this.#service.replica
-    const sentences = ['no heartbeat was committed in time, so it stops all its components']
+    const sentences = ['no heartbeat was committed in time, so all components are being stopped']
     if (blockingReason !== undefined) sentences.push(`Commits are blocked: ${blockingReason}`)
     if (diskError !== undefined && this.#ringChange.quorum !== 'majority')
       sentences.push(`This node cannot continue alone, because it cannot write to its state disk: ${diskError.message}`)
@@ -361,7 +361,7 @@ export class AmfAgent {
   #retryAfter(failures: readonly CleanupFailure[]): void {
     const logged = this.#failures.map(({ component }) => component)
     for (const { component, line } of failures) if (!logged.includes(component)) this.#log('error', line)
-    if (failures.length === 0 && logged.length > 0) this.#log('info', 'all its components have stopped now')
+    if (failures.length === 0 && logged.length > 0) this.#log('info', 'all components have stopped')
     this.#failures = failures
     clearTimeout(this.#nextCleanup)
     if (failures.length === 0) this.#failedAttempts = 0
@@ -395,7 +395,7 @@ export class AmfAgent {
   }
 
   #log(level: LogLevel, words: string): void {
-    this.#cluster.context.log(level, `The agent of node '${this.#node}' says: ${words}.`)
+    this.#cluster.context.log(level, `Availability agent of node '${this.#node}': ${words}.`)
   }
 
   /** Reacts to the manager's current state. Called after every state change. */
@@ -474,7 +474,7 @@ export class AmfAgent {
     clearTimeout(this.#nextJoin)
     const joining = this.#askToJoin().catch((error: Error) => {
       // Errors of the cluster, such as a lost quorum, are routine.
-      if (!(error instanceof ClusterError)) this.#logRefusal(`its join has failed: ${error.message}`)
+      if (!(error instanceof ClusterError)) this.#logRefusal(`the join request failed: ${error.message}`)
       return undefined
     })
     this.#joining = joining
@@ -554,7 +554,7 @@ export class AmfAgent {
   }
 
   #logRefusal(reason: string | undefined): void {
-    if (reason !== this.#refusal) this.#log('warning', `it waits, because ${reason}`)
+    if (reason !== this.#refusal) this.#log('warning', `waiting to join, because ${reason}`)
     this.#refusal = reason
   }
 

@@ -61,7 +61,7 @@ export class IdleReporter {
       await this.#submit({ do: 'idle', guard })
       this.#logged = undefined
     } catch (error) {
-      const line = `Another node starts no service until this node reports that it runs none: ${(error as Error).message}.`
+      const line = `Another node cannot start services until this node reports that it runs none: ${(error as Error).message}.`
       if (line !== this.#logged) cluster.context.log('warning', line)
       this.#logged = line
     }

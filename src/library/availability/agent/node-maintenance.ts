@@ -75,7 +75,7 @@ export class NodeMaintenance {
         await this.#access.submit({ do: 'maintained', group, number, running, isInterim: true })
       }
     } catch (error) {
-      this.#environment.log('warning', `it cannot check ${nameInDn(group)}: ${(error as Error).message}`)
+      this.#environment.log('warning', `cannot check ${nameInDn(group)}: ${(error as Error).message}`)
     }
     await pause(INSPECT_MS, undefined, { ref: false })
     this.#inspected.delete(group)
@@ -99,7 +99,7 @@ export class NodeMaintenance {
       }
       this.#failure = undefined
     } catch (error) {
-      const failure = `it cannot ${phase === 'ending' ? 'end' : 'confirm'} maintenance mode for ${nameInDn(group)}, and retries: ${(error as Error).message}`
+      const failure = `cannot ${phase === 'ending' ? 'end' : 'confirm'} maintenance mode for ${nameInDn(group)}, and will retry: ${(error as Error).message}`
       if (failure !== this.#failure) this.#environment.log('error', failure)
       this.#failure = failure
       if (failure !== failures?.[this.#nodeDn]) {
@@ -125,7 +125,7 @@ export class NodeMaintenance {
       await this.#held.confirmAddresses(unit, () => AmfManager.contextOf(this.#access.manager))
     }
     const names = `${findings.running.map(nameInDn).join(', ')} of ${nameInDn(group)}`
-    const words = phase === 'ending' ? `it has adopted ${names}` : `it leaves ${names} running in maintenance mode`
+    const words = phase === 'ending' ? `adopted ${names}` : `leaving ${names} running in maintenance mode`
     if (findings.running.length > 0) this.#environment.log('notice', words)
     return phase === 'ending' ? findings : { ...findings, records: this.#held.copiesOf(findings.running) }
   }

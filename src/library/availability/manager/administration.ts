@@ -28,14 +28,14 @@ export type AmfRefusal = 'not_exist' | 'bad_operation' | 'no_op'
 /** For each operation, the reason given when it is refused for an existing entity. */
 export const OPERATION_BLOCKERS: Readonly<Record<AmfOperation, string>> = {
   unlock: 'it is locked for instantiation; run unlock-instantiation first',
-  lock: 'it is locked for instantiation, or has no lock of its own',
-  shutdown: 'it is locked for instantiation, or has no lock of its own',
-  'lock-instantiation': 'lock it first',
+  lock: 'it is locked for instantiation, or is a component, which cannot be locked',
+  shutdown: 'it is locked for instantiation, or is a component, which cannot be locked',
+  'lock-instantiation': 'it is not locked; lock it first',
   'unlock-instantiation': 'it is not locked for instantiation',
-  restart: 'nothing of it runs that is not starting or ending already',
-  repaired: 'nothing of it was given up',
-  swap: 'it has no active unit, or none that is ready to take over',
-  adjust: 'this is for service groups',
+  restart: 'it has no running component that is not already starting or stopping',
+  repaired: 'there is nothing to repair: it has no disabled unit or node',
+  swap: 'it has no active unit, or no standby that is ready to take over',
+  adjust: 'this operation applies only to service groups',
 }
 
 type Locking = Exclude<AmfOperation, 'restart' | 'repaired' | 'swap' | 'adjust'>

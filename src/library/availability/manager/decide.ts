@@ -35,7 +35,7 @@ export function decide(context: ManagerContext): void {
     administration.finishShutdowns()
     if (!context.isChanged) return
   }
-  throw new Error('the decisions go round in a circle')
+  throw new Error('the decisions of the availability manager do not converge')
 }
 
 /** True if every component that should run is running or has failed to start. */

@@ -39,7 +39,7 @@ export const IN_MAINTENANCE = 'its service is in maintenance mode'
 /** These operations take effect at the end of the mode. */
 const ENABLING: readonly AmfOperation[] = ['unlock', 'unlock-instantiation', 'repaired']
 const DONE: AmfAnswer = { isDone: true }
-const NO_OP: AmfAnswer = { isDone: false, refusal: 'no_op', reason: 'it is so already' }
+const NO_OP: AmfAnswer = { isDone: false, refusal: 'no_op', reason: 'already in the requested state' }
 
 export class Maintenance {
   readonly #context: ManagerContext
@@ -108,7 +108,7 @@ export class Maintenance {
     if (context.isMaintained(dn) && !this.#needsAnnouncement(dn)) return undefined
     const [absent] = [...context.state.nodes].find(([, { owner, isAbsent }]) => owner === undefined || isAbsent) ?? []
     if (absent !== undefined && quorumRuleOf(context) !== 'majority') {
-      return `node ${context.catalog.nodes.get(absent)!.name} has no agent, and could become quorate without knowing of the mode`
+      return `node ${context.catalog.nodes.get(absent)!.name} has no agent, and could become quorate with no record of maintenance mode`
     }
     if (context.state.next !== undefined) return 'a new model is being applied'
     if (context.isMaintained(dn)) return undefined
@@ -267,7 +267,7 @@ export class Maintenance {
   operationRefusal(operation: AmfOperation, dn: string): string | undefined {
     if (this.#context.state.maintenance === undefined || ENABLING.includes(operation)) return undefined
     const group = groupsOf(this.#context.catalog, dn).find(each => this.#context.isMaintained(each.dn))
-    return group && `${group.group.name} is in maintenance mode; end that first`
+    return group && `${group.group.name} is in maintenance mode; turn that off first`
   }
 
   /** The reason why that model cannot be applied now, if there is one. */
@@ -279,7 +279,7 @@ export class Maintenance {
       const contentIn = (each: Catalog): unknown =>
         JSON.parse(JSON.stringify([each.groups.get(dn), nodes.map(node => each.nodes.get(node)?.clusterNode)]))
       if (isDeepStrictEqual(contentIn(catalog), contentIn(new Catalog(next)))) continue
-      return `the model changes ${catalog.groups.get(dn)!.group.name}, which is in maintenance mode; end that first`
+      return `the model changes ${catalog.groups.get(dn)!.group.name}, which is in maintenance mode; turn that off first`
     }
     return undefined
   }

@@ -279,7 +279,7 @@ export class AmfManager {
   #perform(command: AmfCommand, owner: AmfOwner): AmfAnswer {
     if (command.do === 'load') return this.#load(command.model, command.kind, owner)
     const context = this.#context
-    if (context === undefined) return amfRefused('there is no model')
+    if (context === undefined) return amfRefused('no availability model is loaded')
     return command.do === 'replace' ? this.#replace(context, command.model) : perform(context, command, owner)
   }
 
@@ -299,7 +299,7 @@ export class AmfManager {
     const { state } = context
     const applies = context.has('modelCopies') ? noteStart(state, owner, kind, model) : state.awaitsModel
     delete state.awaitsModel
-    if (!applies) return amfRefused('there is a model')
+    if (!applies) return amfRefused('an availability model is already loaded')
     return isDeepStrictEqual(state.next ?? state.model, model) ? DONE : this.#replace(context, model)
   }
 

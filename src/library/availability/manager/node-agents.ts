@@ -84,7 +84,7 @@ export class NodeAgents {
     if (awaited.length > 0) return unnamedVotersText(awaited)
     const isSure = request.isUnsure !== true && node.lastNodeId === owner.nodeId
     if ((context.state.timers.has(lostTimer(nodeDn)) || node.isUnconfirmed) && !isSure) {
-      return `what the last agent of ${nodeDn} has started may still run`
+      return `components started by the previous agent of ${nodeDn} may still be running`
     }
     const refusal = new Maintenance(context).joinRefusal(nodeDn, request, owner)
     if (refusal !== undefined) return refusal

@@ -51,7 +51,7 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
       context.copies.reported(command, owner)
       return DONE
     case 'alive':
-      return new NodeAgents(context).alive(command, owner) ? DONE : amfRefused('this program is the agent of no node')
+      return new NodeAgents(context).alive(command, owner) ? DONE : amfRefused('this process is not the agent of any node')
     case 'absent':
     case 'withdraw':
       new NodeAgents(context)[command.do](owner)
@@ -112,10 +112,10 @@ function fenced(context: ManagerContext, { number, isDone, reason = '' }: AmfCom
 function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
   const node = context.state.nodes.get(nodeDn)
   if (node === undefined) return { ...amfRefused(`there is no ${nodeDn}`), refusal: 'not_exist' }
-  if (node.owner !== undefined) return { ...amfRefused('it is up, and its agent is running'), refusal: 'bad_operation' }
+  if (node.owner !== undefined) return { ...amfRefused('the node is up, and its agent is running'), refusal: 'bad_operation' }
   const mayHaveCopy = context.copies.awaitsNode(nodeDn)
   const isInDoubt = mayHaveCopy || isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
-  if (!isInDoubt) return { ...amfRefused('it is known to be down'), refusal: 'no_op' }
+  if (!isInDoubt) return { ...amfRefused('the node is already known to be down'), refusal: 'no_op' }
   new NodeAgents(context).stopped(nodeDn)
   return DONE
 }
@@ -171,8 +171,8 @@ function timePassed(context: ManagerContext, { number, isSilent }: AmfCommand & 
 }
 
 function wordsOf(refusal: AmfRefusal, operation: AmfOperation): string {
-  if (refusal === 'not_exist') return 'there is nothing of that name'
-  return refusal === 'no_op' ? 'it is so already' : OPERATION_BLOCKERS[operation]
+  if (refusal === 'not_exist') return 'the availability model has no entity with that name'
+  return refusal === 'no_op' ? 'already in the requested state' : OPERATION_BLOCKERS[operation]
 }
 
 export function unknownAmfCommand(command: { readonly do?: unknown }): RangeError {

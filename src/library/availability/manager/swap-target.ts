@@ -24,7 +24,7 @@ export function swapTo(context: ManagerContext, lifecycle: Lifecycle, dn: string
   const activeIn = (plan: readonly PlannedAssignment[]): readonly string[] =>
     plan.filter(({ instance, role }) => instance === known.instance.name && role === 'active').map(({ unit }) => unit)
   const plan = context.state.plans.get(group.dn) ?? []
-  if (activeIn(plan).includes(to)) return { ...refused('it is so already'), refusal: 'no_op' }
+  if (activeIn(plan).includes(to)) return { ...refused('already in the requested state'), refusal: 'no_op' }
   const [from, another] = activeIn(plan)
   if (from === undefined || another !== undefined) return refused('it must have exactly one active unit')
   const isReady = (unit: CatalogUnit): boolean => readinessOf(context, unit) === 'in_service'

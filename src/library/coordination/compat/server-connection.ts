@@ -116,7 +116,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     const command = typeof source === 'function' ? source(this.#level) : source
     if (this.#submitted.size >= WAITING_COMMANDS_MAX) throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
     if (command.length > MAX_GROUP_MESSAGE_BYTES) {
-      const words = `commands have less than ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${command.length}`
+      const words = `a command must have less than ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${command.length}`
       throw callError(CsError.TOO_BIG, `the service of ${this.#options.service}`, words)
     }
     return this.#ask(this.#submitted, number => ({ kind: 'submit', number, command }))

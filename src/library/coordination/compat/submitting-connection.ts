@@ -35,7 +35,7 @@ export class SubmittingConnection<Result> extends ThinConnection implements Serv
   async submit(source: CommandSource): Promise<Result> {
     const command = typeof source === 'function' ? source(this.level) : source
     if (command.length > MAX_GROUP_MESSAGE_BYTES) {
-      const words = `commands have less than ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${command.length}`
+      const words = `a command must have less than ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${command.length}`
       throw callError(CsError.TOO_BIG, `the service of ${this.#service}`, words)
     }
     const result = await this.write<CallMessage>('service.submit', { command })

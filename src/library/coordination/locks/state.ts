@@ -554,7 +554,7 @@ export class LockTable {
   *restoreInSteps(input: SnapshotInput): RestoreSteps {
     const version = yield* input.one(U32.read)
     if (version !== FIRST_VERSION && version !== TIMED_VERSION && version !== VALUES_VERSION)
-      throw new RangeError(`the locks are of version ${version}, not ${FIRST_VERSION}`)
+      throw new RangeError(`the lock state has format version ${version}, not ${FIRST_VERSION}`)
     const { fence, clock } = yield* input.one(HEAD.read)
     const next = new LockTable(this.#output, this.#invariants.report)
     next.#fence = fence

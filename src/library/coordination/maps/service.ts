@@ -45,7 +45,7 @@ export class MapService {
     )
     this.warnOfUnreadable = ({ message }) => {
       const now = cluster.context.timers.now()
-      if (warnings.ready(now)) warnings.write(now, `A watch skips a value: ${message}.`)
+      if (warnings.ready(now)) warnings.write(now, `A watch skipped a value: ${message}.`)
     }
     this.#lease = access.createLease({
       heartbeat: () => this.access.sync(),

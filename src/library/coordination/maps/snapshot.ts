@@ -79,7 +79,7 @@ export function* decodeMaps(input: SnapshotInput, store: EntryStore, history: Ch
   const format = yield* input.one(fields => fields.u32())
   const isTimed = format === TIMED_FORMAT
   if (!isTimed && format !== FIRST_FORMAT) {
-    throw new RangeError(`the maps are of version ${format}, not ${FIRST_FORMAT} or ${TIMED_FORMAT}`)
+    throw new RangeError(`the map state has format version ${format}, not ${FIRST_FORMAT} or ${TIMED_FORMAT}`)
   }
   const lastVersion = yield* input.one(fields => fields.u53())
   const read = (fields: FieldReader): SharedEntry => readEntry(fields, isTimed)

@@ -129,7 +129,7 @@ function* encode({ queues }: QueueSet, head: QueuesHead, view: JobsView, fields:
 export function* decodeQueues(input: SnapshotInput, set: QueueSet): Generator<void, QueuesHead> {
   const { version, lastId, clock } = yield* input.one(HEAD.read)
   if (version !== 1 && version !== 2 && version !== 3)
-    throw new RangeError(`the queues are of version ${version}, not 3`)
+    throw new RangeError(`the queue state has format version ${version}, not 3`)
   const isTimed = version > 1
   const time = isTimed ? yield* input.one(U53.read) : 0
   const readJob = { 1: readUntimedJob, 2: readTimedJob, 3: SAVED_JOB.read }[version]

@@ -145,7 +145,7 @@ export class ServiceMemory {
   #exceeded(budget: Budget, detail = ''): never {
     const what = budget === 'sessions' ? budget : 'bytes of granted and waiting requests'
     const limit = `the memory of node ${this.dataLimit!.nodeId} allows at most ${this.#node.shared[budget]} ${what}`
-    const message = `${limit} in the service '${this.#options.service}'${detail}; end some, or add memory`
+    const message = `${limit} in the service '${this.#options.service}'${detail}; release some, or add memory`
     this.#refuse(withFate(new ClusterError(CsError.NO_RESOURCES, message), 'no'))
   }
 

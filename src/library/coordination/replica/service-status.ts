@@ -37,7 +37,7 @@ export function unavailableStatus(service: string, notReadyReason: string): Serv
 export function clientStatus(service: string, { state, identity }: ServiceBackend<unknown>): ServiceStatus {
   if (state !== 'active') return unavailableStatus(service, 'the coordination server has no majority')
   if (identity?.isDurable === true) return { service, isReady: true, storage: 'disk' }
-  const memoryOnlyReason = 'the coordination server of this node is of an older release'
+  const memoryOnlyReason = 'the coordination server of this node runs an older release'
   return { service, isReady: true, storage: 'memory only', memoryOnlyReason }
 }
 

@@ -85,6 +85,6 @@ async function checkVoters(
   if (voters === undefined || voters.includes(cluster.nodeId)) return
   const members = await cluster.cpg.processes()
   if (members.some(({ group, nodeId }) => voters.includes(nodeId) && leaseMsIn(group) >= maxLeaseMs)) return
-  const reason = `this node is no voter, and no voter listens on TCP with a maxLeaseMs of at least ${maxLeaseMs}`
+  const reason = `this node is not a voter, and no voter listens on TCP with a maxLeaseMs of at least ${maxLeaseMs}`
   throw new ClusterError(CsError.TRY_AGAIN, `cannot open a session of locks: ${reason}`)
 }

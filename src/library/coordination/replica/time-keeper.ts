@@ -258,7 +258,7 @@ export class TimeKeeper implements MachineObserver {
     if (isDoubtful && time.micros > 0) {
       const seconds = (micros: number): string => `${Math.round(micros / 1e6)} s`
       const list = [...poll.readings].map(([nodeId, reading]) => `node ${nodeId}: ${seconds(reading - time.micros)}`)
-      const cause = downtime === undefined ? 'no second wall clock confirms more' : 'the wall clocks disagree'
+      const cause = downtime === undefined ? 'no second wall clock confirms a longer time' : 'the wall clocks disagree'
       this.#warn(
         `The replicas '${this.#driver.name}' count ${seconds(downtime ?? 0)} since their last command, and deadlines ` +
           `may be late: ${cause} (${list.join(', ')}).`,

@@ -32,7 +32,7 @@ export const JSON_VALUES: ValueFormat<unknown> = {
     try {
       return JSON.parse(text)
     } catch (cause) {
-      throw new ClusterError(CsError.MESSAGE_ERROR, 'a value is not JSON: { bytes: true } reads it', { cause })
+      throw new ClusterError(CsError.MESSAGE_ERROR, 'a value is not JSON: use { bytes: true } to read it', { cause })
     }
   },
 }

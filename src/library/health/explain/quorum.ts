@@ -19,7 +19,7 @@ export const QUORUM_REPLY_MS = 5000
  */
 async function promptly<T>(answer: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined
-  const said = 'Quorum is unknown while a new ring forms: corosync-explain membership says why it forms.'
+  const said = 'Quorum is unknown while a new ring forms. For the cause, run corosync-explain membership.'
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new ExplainError(CsError.TRY_AGAIN, said)), QUORUM_REPLY_MS)
   })

@@ -109,7 +109,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
         `open it; to give up what is stored there, ${recoveryHint}`
       )
     case 'states':
-      return `${list} ${has} a state that began independently: close the replicas of one state`
+      return `${list} ${has} a state that was created independently: close the replicas of one state`
     case 'witness':
       return `only a witness knows of the last commands, and ${list} may have had them: ${remedy}`
     case 'damaged': {

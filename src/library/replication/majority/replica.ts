@@ -485,7 +485,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   get #missing(): string {
     const { blockingReason } = this
     if (blockingReason !== undefined) return blockingReason.text
-    return this.#state === 'waiting' ? 'this replica is getting the state' : 'the replicas have not agreed on a state'
+    return this.#state === 'waiting' ? 'this replica is receiving the state' : 'the replicas have not agreed on a state'
   }
 
   #rejectSyncs(error: Error): void {
@@ -691,10 +691,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   unfit(isStateDurable: boolean): void {
     const text = !keepsState(this.#self)
-      ? 'the state of this group waits for disks: a witness has none, and cannot vote'
+      ? 'the state of this group is durable: a witness has no disk, and cannot vote'
       : isStateDurable
-        ? 'the state of this group waits for disks: this replica needs a directory and fsync'
-        : 'the state of this group does not wait for disks: this replica must not use fsync'
+        ? 'the state of this group is durable: this replica needs a directory and fsync'
+        : 'the state of this group is not durable: this replica must not use fsync'
     this.#options.output.failed(new ClusterError(CsError.BAD_OPERATION, text))
   }
 

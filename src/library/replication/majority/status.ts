@@ -48,5 +48,5 @@ function memoryOnlyReason({ group, memory, options, follows }: ConsensusCore): s
   const withoutDirectories = nodesWithoutDirectory(voters, directoryIdsOf(statuses))
   return withoutDirectories.length > 0
     ? `there is no directory on ${nodesInWords(withoutDirectories)}`
-    : 'the switch to disks is under way'
+    : 'the switch to disk storage is in progress'
 }

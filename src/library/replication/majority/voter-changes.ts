@@ -79,7 +79,7 @@ export class VoterChanges {
 }
 
 function refusal(number: CsErrorCode, words: string): ClusterError {
-  const error = new ClusterError(number, `${words}; the voters stay as they are`)
+  const error = new ClusterError(number, `${words}; the voters are unchanged`)
   error.applied = 'no'
   return error
 }

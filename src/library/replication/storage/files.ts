@@ -169,7 +169,7 @@ export class DirectoryFiles implements StorageFiles {
     const close = (): Promise<void> => file.close().finally(forget)
     const read = async (at: number, length: number): Promise<Uint8Array> => {
       const bytes = await file.read(at, length)
-      if (bytes.length < length) throw new Error(`${this.#at(name)} has become shorter`)
+      if (bytes.length < length) throw new Error(`${this.#at(name)} was truncated`)
       return bytes
     }
     try {

@@ -89,7 +89,7 @@ const COUNTS = { last: U53, checkpoints: U32 }
 /** A snapshot starts with its version and this record, and `checkpoints` checkpoints follow. */
 export const CHECKPOINTS_HEAD = variantOf(
   { plain: [1, recordOf(COUNTS)], guarded: [2, recordOf({ ...COUNTS, epoch: U53 })] },
-  found => `the checkpoints are of version ${found}, not 1 or 2`,
+  found => `the checkpoint state has format version ${found}, not 1 or 2`,
 )
 
 export type CheckpointAttributes = Decoded<typeof ATTRIBUTES>

@@ -65,7 +65,7 @@ const COUNTS = { order: U53, resources: U32 }
 /** The version and the counts. In version 2, the marks of writers follow the resources. */
 const SNAPSHOT = variantOf(
   { plain: [1, recordOf(COUNTS)], marked: [2, recordOf({ ...COUNTS, writers: U32 })] },
-  found => `the locks are of version ${found}, not 1 or 2`,
+  found => `the lock state has format version ${found}, not 1 or 2`,
 )
 
 export class LckTable {

@@ -98,7 +98,7 @@ function writtenGroup(group: MsgGroup): WrittenGroup {
 function restoredGroup(written: WrittenGroup, queues: ReadonlyMap<number, MsgQueue>): MsgGroup {
   const members = written.members.map(id => {
     const queue = queues.get(id)
-    if (queue === undefined) throw new RangeError(`the group '${written.name}' has a member that is not there`)
+    if (queue === undefined) throw new RangeError(`the group '${written.name}' has a member queue that does not exist`)
     return queue
   })
   const nextOn = new Map(written.nextOn.map(({ nodeId, next }) => [nodeId, next]))

@@ -47,7 +47,7 @@ let registration: Registration | undefined
 /** Returns the registration, or throws BAD_HANDLE unless it is in one of these states. */
 function registered(...states: Registration['state'][]): Registration {
   if (registration !== undefined && states.includes(registration.state)) return registration
-  throw new ClusterError(CsError.BAD_HANDLE, 'the call does not suit the state of the library')
+  throw new ClusterError(CsError.BAD_HANDLE, 'this call is not allowed in the current state of the SAM library')
 }
 
 /**
@@ -58,7 +58,7 @@ export function sam_initialize(time_interval: number, recovery_policy: number): 
   return resultOf(async () => {
     checkWhole('time_interval', time_interval, -INT_MAX - 1, INT_MAX)
     const action = recovery_policy & ~(SAM_RECOVERY_POLICY_QUORUM | SAM_RECOVERY_POLICY_CMAP)
-    if (registration !== undefined) throw new ClusterError(CsError.BAD_HANDLE, 'the library is initialized already')
+    if (registration !== undefined) throw new ClusterError(CsError.BAD_HANDLE, 'the SAM library is already initialized')
     if (action !== SAM_RECOVERY_POLICY_QUIT && action !== SAM_RECOVERY_POLICY_RESTART) {
       throw wrongArgument('recovery_policy', 'a combination of SAM_RECOVERY_POLICY_*', recovery_policy)
     }

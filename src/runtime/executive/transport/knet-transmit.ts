@@ -128,7 +128,7 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
   }
 
   #makeRoom(length: number): number {
-    if (length > DATAGRAM_SIZE_MAX) throw new RangeError(`a datagram of ${length} bytes`)
+    if (length > DATAGRAM_SIZE_MAX) throw new RangeError(`a datagram of ${length} bytes is too large`)
     const runs = this.#runs
     if (!runs.fits(length) || (runs.end >= WAITING_BYTES && !runs.extendsLast(length))) this.#sendRuns()
     return runs.end

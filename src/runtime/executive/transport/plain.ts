@@ -93,7 +93,7 @@ export class PlainTransport implements RingTransport {
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
     const member = this.#link.book.get(nodeId)
     if (member !== undefined) this.#link.transmitter.unicast(member.place, buf, off, len)
-    else this.#host.log('debug', 'TOTEM', `No address known of node ${nodeId}, token not sent`)
+    else this.#host.log('debug', 'TOTEM', `No address known for node ${nodeId}, token not sent`)
   }
 
   forward(nodeId: number, buf: Uint8Array, off: number, len: number): void {

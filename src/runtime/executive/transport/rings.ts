@@ -210,7 +210,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   #sendTo(ring: number, nodeId: number): void {
     const address = this.#parts.addressOf(nodeId, ring)
     if (address === undefined) {
-      this.#host.log('debug', 'TOTEM', `No address known of node ${nodeId} on ring ${ring}, token not sent`)
+      this.#host.log('debug', 'TOTEM', `No address known for node ${nodeId} on ring ${ring}, token not sent`)
       return
     }
     this.#links[ring]!.sendTo(address, this.#envelope.bytes, this.#envelope.off, this.#envelope.length)

@@ -34,7 +34,7 @@ const PHASE_TITLES: Readonly<Record<Phase['kind'], string>> = {
   recovery: 'RECOVERY: messages of the old ring are exchanged',
   synchronising: 'Installed, services are being synchronised',
   operational: 'Operational',
-  more: 'Further phases, not kept one by one',
+  more: 'Further phases, merged into one',
 }
 
 const MARK_TITLES: Readonly<Record<Mark['kind'], string>> = {

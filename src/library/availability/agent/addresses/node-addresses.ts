@@ -164,7 +164,7 @@ export class NodeAddresses {
     this.#keeper = undefined
     if (this.#timer === undefined) return
     if (this.#silentTicks >= 0)
-      this.#warn(`it restarts its address keeper, which has exited or was too slow: ${reason}`)
+      this.#warn(`restarting the address keeper, which exited or was too slow: ${reason}`)
     else {
       this.#silentTicks = -RESTART_TICKS
       for (const key of Object.keys(this.#watched)) this.#noteLink(key, `the address keeper cannot start: ${reason}`)

@@ -155,11 +155,11 @@ export class ComponentCleanups {
       if (guard !== undefined && !isOwn) continue
       this.#known.set(cleanup.file, { key: cleanup.file, cleanup, needsProbe: groups.length === 0 && !isOwn })
       if (isOwn) continue
-      this.warn(`it cleans up ${cleanup.component}, which an earlier agent has left`)
+      this.warn(`cleaning up ${cleanup.component}, which an earlier agent left behind`)
       keepCleanup(cleanup.file, cleanup, groups)
     }
     const busy = others.find(({ guard }) => guard !== undefined && guard !== guardPid())
-    if (busy) this.warn(`it waits for process ${busy.guard}, which guards ${busy.cleanup.component} for another agent`)
+    if (busy) this.warn(`waiting for process ${busy.guard}, which guards ${busy.cleanup.component} for another agent`)
     // A frozen guard would stop components whenever it is continued.
     if (busy && readProcess(busy.guard!)?.isStopped) signalGroup(busy.guard!, 'SIGKILL')
     return busy === undefined
@@ -214,7 +214,7 @@ export class ComponentCleanups {
   /** Makes a held component an ordinary leftover. */
   abandon({ cleanup: { held: _, isTracked: __, ...rest }, groups }: Leftover): void {
     const cleanup = { ...rest, isAbandoned: true } as const
-    this.warn(`it cleans up ${cleanup.component}, for which maintenance mode has ended without this node`)
+    this.warn(`cleaning up ${cleanup.component}, for which maintenance mode has ended without this node`)
     this.#known.set(cleanup.file, { key: cleanup.file, cleanup, needsProbe: groups.length === 0 })
     keepCleanup(cleanup.file, cleanup, groups)
   }
@@ -408,7 +408,7 @@ export class ComponentCleanups {
         hasNotRun: verdict?.hasNotRun === true,
       })
     }
-    if (hasFailed) this.warn(`it may have a copy of ${dn}, whose stop has failed: ${reason}. ${COPY_REMEDY}`)
+    if (hasFailed) this.warn(`this node may have a copy of ${dn}, whose stop has failed: ${reason}. ${COPY_REMEDY}`)
     // The guard forgets a possible copy even if its stop fails, so only a verdict ends one.
     const isOver = !isPossibleCopy || verdict?.state === 'stopped'
     if (this.#known.get(name) === known)
@@ -430,7 +430,7 @@ export class ComponentCleanups {
     try {
       return readLeftovers(folder, this.#prefix, this.warn)
     } catch (error) {
-      this.warn(`it waits, because a component of an earlier agent may be running: ${(error as Error).message}`)
+      this.warn(`waiting, because a component of an earlier agent may be running: ${(error as Error).message}`)
       return undefined
     }
   }
@@ -440,7 +440,7 @@ export class ComponentCleanups {
       return openRunFolder()
     } catch (error) {
       const advice = 'Set COROSYNC_AMF_RUN_DIR to a private directory'
-      this.warn(`it keeps its run records in a fallback directory: ${(error as Error).message}. ${advice}`)
+      this.warn(`storing run records in a fallback directory: ${(error as Error).message}. ${advice}`)
       return runFolder()
     }
   }

@@ -296,10 +296,10 @@ export class ComponentProbes {
       // Plain commands may reach the active node, so they wait until none is active, and none can become active.
       // rule: periodic-finding-spares-active
       const mayReachActive = isPlain && state.stops === 0 && copy.mayBeActiveElsewhere
-      if (mayReachActive && copy.isNew) access.warn(`it has found ${subject}. It stops it once no other node runs it`)
+      if (mayReachActive && copy.isNew) access.warn(`found ${subject}. This copy will be stopped once no other node runs the component`)
       if (!isManaged || !access.mayReport || mayReachActive || hostClock() < state.stopAt) return false
     }
-    if (state.stops === 0) access.warn(`it stops ${subject}`)
+    if (state.stops === 0) access.warn(`stopping ${subject}`)
     state.stopAt = hostClock() + backoffMs(state.stops++)
     // Below level 6, a lost node's copy is remembered only as a failed cleanup.
     // rule: remote-reply-proves-nothing

@@ -50,7 +50,7 @@ export class HeldComponents {
     const { cleanups } = this.#host
     for (const [dn, copy] of Object.entries(copies)) {
       if (cleanups.names.some(name => cleanups.componentOf(name) === dn)) continue
-      if (restoreRunRecord(copy, this.recordPath)) cleanups.warn(`it has restored the deleted run record of ${dn}`)
+      if (restoreRunRecord(copy, this.recordPath)) cleanups.warn(`restored the deleted run record of ${dn}`)
     }
   }
 
@@ -133,12 +133,12 @@ export class HeldComponents {
         const works = await adoption
         if (works && !isReplaced) return
         if (works) {
-          cleanups.warn(`it restarts ${dn}, which was started by hand, so that its processes are tracked`)
+          cleanups.warn(`restarting ${dn}, which was started by hand, so that its processes are tracked`)
           replaced.push(dn)
         }
       } catch (error) {
         // An address may still be permanent, so the lease does not cover it.
-        cleanups.warn(`it stops ${dn}, which it cannot adopt: ${(error as Error).message}`)
+        cleanups.warn(`stopping ${dn}, which cannot be adopted: ${(error as Error).message}`)
         unwanted.push(dn)
       }
       running.delete(dn)

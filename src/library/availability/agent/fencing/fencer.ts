@@ -116,7 +116,7 @@ export class Fencer {
     if (claim === undefined) return
     if (!this.#failures.has(dn))
       this.#access.warn(
-        `it fences node ${name} with ${fence!.path}, because ${fenceCause(AmfManager.contextOf(this.#access.manager)!, dn)}`,
+        `fencing node ${name} with ${fence!.path}, because ${fenceCause(AmfManager.contextOf(this.#access.manager)!, dn)}`,
       )
     const { outcome, text } = await runToEnd(fenceCommand(node))
     if (outcome !== 0) this.#failures.set(dn, text)

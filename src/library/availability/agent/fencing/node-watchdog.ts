@@ -34,7 +34,7 @@ export class NodeWatchdog {
     const result = await useWatchdog(setting)
     const failure = typeof result === 'string' ? result : undefined
     if (setting !== undefined && failure !== undefined && failure !== this.#failure) {
-      this.#log('error', `it cannot use the watchdog, and does not join without it: ${failure}`)
+      this.#log('error', `cannot use the watchdog, and will not join without it: ${failure}`)
     }
     this.#failure = failure
     this.#armed = setting !== undefined && typeof result === 'number' ? { setting, timeoutMs: result } : undefined

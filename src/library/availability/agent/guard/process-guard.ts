@@ -160,7 +160,7 @@ function lost(child: ChildProcess): void {
   mayUseScope = hasReplied
   const cause = child.killed ? 'did not reply, and was killed' : 'has exited'
   if (hasReplied)
-    for (const log of guardListeners) log(`its guard, process ${child.pid}, ${cause}; a new one takes over`)
+    for (const log of guardListeners) log(`the guard, process ${child.pid}, ${cause}; a new one takes over`)
   // Restart the guard soon, because the watchdog keeps counting down.
   if (watchdog !== undefined) setTimeout(startGuard, RESTART_MS).unref()
   // rule: next-guard-takes-over

@@ -114,7 +114,7 @@ export function readLeftovers(
       if (syscall === 'open' || syscall === 'read' || syscall === 'lstat')
         throw new Error(`cannot read ${file}: ${message}`, { cause: error })
       // Records are written atomically, so a torn one is from before a reboot.
-      warn(`it ignores ${file}, which it cannot read: ${message}`, file)
+      warn(`ignoring ${file}, which cannot be read: ${message}`, file)
       return []
     }
   })

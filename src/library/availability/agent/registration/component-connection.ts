@@ -57,7 +57,7 @@ export class ComponentConnection {
       socket.once('connect', resolve)
       socket.once('error', cause => {
         const advice = 'is it enabled, with amf { mode: enabled } in corosync.conf?'
-        const message = `the availability manager does not answer at ${path} (${cause.message}): ${advice}`
+        const message = `cannot connect to the availability manager at ${path} (${cause.message}): ${advice}`
         reject(new ClusterError(CsError.TRY_AGAIN, message, { cause }))
       })
     })

@@ -152,11 +152,11 @@ export class ComponentRequests {
   #register(program: ConnectedProgram, { component: name, proxy }: Asked<'register' | 'unregister'>): ComponentReply {
     const { registry, manager } = this.#host
     const component = this.#componentOf(name, CsError.INVALID_PARAM)
-    if (registry.programOf(name) !== undefined) throw refusal(CsError.EXIST, `the component '${name}' is registered`)
+    if (registry.programOf(name) !== undefined) throw refusal(CsError.EXIST, `the component '${name}' is already registered`)
     if (proxy !== undefined) {
       const isProxy =
         registry.programOf(proxy) === program && registry.isActiveFor(proxy, component.proxyInstance ?? '')
-      if (!isProxy) throw refusal(CsError.BAD_OPERATION, `'${proxy}' is no active proxy of '${name}' here`)
+      if (!isProxy) throw refusal(CsError.BAD_OPERATION, `'${proxy}' is not an active proxy of '${name}' on this node`)
     }
     if (!registry.isExpected(name)) {
       const isEnded = manager.state?.components.get(name)?.presence === 'uninstantiated'
@@ -243,7 +243,7 @@ export class ComponentRequests {
 
   #unwatchProcess({ component, pid, isWithDescendants, ends }: Asked<'unwatchProcess'>): ComponentReply {
     if (this.#processes.stop(component, pid, isWithDescendants, ends)) return NOTHING
-    throw refusal(CsError.NOT_EXIST, 'no such process is watched')
+    throw refusal(CsError.NOT_EXIST, 'the process is not being monitored')
   }
 
   #haState({ component, work }: Asked<'haState'>): ComponentReply {
@@ -251,7 +251,7 @@ export class ComponentRequests {
     const members = this.#membersOf(work)
     const state =
       this.#host.registry.stateOf(component, work) ?? members.find(each => each.component === component)?.state
-    if (state === undefined) throw refusal(CsError.NOT_EXIST, `'${component}' does not have '${work}'`)
+    if (state === undefined) throw refusal(CsError.NOT_EXIST, `'${component}' has no assignment for '${work}'`)
     return { state }
   }
 

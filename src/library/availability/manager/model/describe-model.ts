@@ -107,7 +107,7 @@ class Describer {
   }
 
   #checkWord(what: string, word: string, words: readonly string[]): void {
-    if (!words.includes(word)) this.#report(`${what} is '${word}'`, `it may be: ${words.join(', ')}`)
+    if (!words.includes(word)) this.#report(`${what} is '${word}'`, `use one of: ${words.join(', ')}`)
   }
 
   model(description: ModelDescription): AmfModel {
@@ -204,7 +204,7 @@ class Describer {
         { environment: {} },
       )
       if (!`${whole.path}`.startsWith('/')) {
-        this.#report(`the path of ${name} ${where} is '${whole.path}'`, 'write the whole path')
+        this.#report(`the path of ${name} ${where} is '${whole.path}'`, 'write an absolute path')
       }
       return [name, whole]
     })
@@ -264,7 +264,7 @@ class Describer {
     const twice = names.find((name, i) => names.indexOf(name) < i)
     // Report duplicates only if there is no other problem, because placeholders for invalid entries share a name.
     if (twice !== undefined && this.#problems.length === 0)
-      this.#report(`of the ${what}, two are called '${twice}'`, 'rename one of them')
+      this.#report(`the ${what} contain the name '${twice}' twice`, 'rename one of them')
     return made
   }
 
@@ -293,7 +293,7 @@ class Describer {
       if (value === undefined) continue
       const usual = known[key]
       if (!Object.hasOwn(known, key)) {
-        this.#report(`${thing} has an unknown key: '${key}'`, `it may have: ${Object.keys(known).join(', ')}`)
+        this.#report(`${thing} has an unknown key: '${key}'`, `valid keys: ${Object.keys(known).join(', ')}`)
       } else if (usual !== undefined && kindOf(value) !== kindOf(usual)) {
         this.#report(`${key} of ${thing} is ${JSON.stringify(value)}`, `write a ${kindOf(usual)}`)
       } else whole[key] = value
@@ -303,6 +303,6 @@ class Describer {
 }
 
 function kindOf(value: unknown): string {
-  if (typeof value === 'number') return value >= 0 ? 'number from 0' : 'number below 0'
+  if (typeof value === 'number') return value >= 0 ? 'non-negative number' : 'negative number'
   return Array.isArray(value) ? 'list' : typeof value
 }

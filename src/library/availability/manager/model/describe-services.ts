@@ -129,7 +129,7 @@ function objectOf(objectClass: string, given: unknown, problems: AmfProblem[]): 
   for (const [key, value] of entries) {
     const field = Object.hasOwn(fields, key) ? fields[key] : undefined
     if (field === undefined)
-      report(`${thing} has an unknown key: '${key}'`, `it may have: ${Object.keys(fields).join(', ')}`)
+      report(`${thing} has an unknown key: '${key}'`, `valid keys: ${Object.keys(fields).join(', ')}`)
     else if (!fits(field, value)) report(`${key} of ${thing} has the wrong type`, `write ${nameOf(field)}`)
     else if (typeof field === 'object')
       objects.push(...(value as unknown[]).map(each => objectOf(field.of, each, problems)))

@@ -67,7 +67,7 @@ export class SpaceLog {
   memoryIs(dataBytes: number, quotaBytes: number): void {
     if (this.#wasAboveMemory || quotaBytes <= dataBytes) return
     this.#wasAboveMemory = true
-    const fact = `This node has the memory for ${dataBytes} bytes of data, but the quota is ${quotaBytes}`
+    const fact = `This node has enough memory for ${dataBytes} bytes of data, but the quota is ${quotaBytes}`
     this.#context.log('warning', `${fact}. Add memory or lower the quota, or the node may be killed.`)
   }
 
@@ -78,7 +78,7 @@ export class SpaceLog {
     const fault = lacksInodes ? 'has no free inodes, so no log is compacted' : 'is full, so writes use up its reserve'
     if (this.#wasFull)
       this.#context.log('warning', `${subject} ${fault}. Remove other files before you restart this node.`)
-    else this.#context.log('notice', `${subject} has room again.`)
+    else this.#context.log('notice', `${subject} has free space again.`)
   }
 
   refused(service: string, { message }: Error): void {
