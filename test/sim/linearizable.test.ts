@@ -36,7 +36,7 @@ function verify(...rows: Row[]): string | number {
 }
 
 describe('a register', () => {
-  it('may answer one command after the other', () => {
+  it('may execute commands sequentially', () => {
     const history: Row[] = [
       [1, 1, 2, swap(null, 'a'), 'set'],
       [2, 3, 4, swap(null, 'b'), 'found a'],
@@ -47,7 +47,7 @@ describe('a register', () => {
     assert.equal(verify(...history), 'linearizable')
   })
 
-  it('may take commands that are open together in any order', () => {
+  it('may execute concurrent commands in any order', () => {
     // The first one called and answered is the last one in the order.
     assert.equal(
       verify([1, 1, 4, put('a'), 'put'], [2, 2, 5, put('b'), 'put'], [3, 3, 6, swap('b', 'c'), 'found a']),
@@ -59,11 +59,11 @@ describe('a register', () => {
     )
   })
 
-  it('must not answer from a state that an answered command has changed', () => {
+  it('must not return a stale value after an acknowledged write', () => {
     assert.equal(verify([1, 1, 2, put('a'), 'put'], [2, 3, 4, swap('x', 'b'), 'found null']), 1)
   })
 
-  it('must not set one value twice for the same expectation', () => {
+  it('must not let two compare-and-set commands succeed on the same value', () => {
     assert.equal(verify([1, 1, 3, swap(null, 'a'), 'set'], [2, 2, 4, swap(null, 'b'), 'set']), 1)
   })
 
@@ -78,20 +78,20 @@ describe('a register', () => {
   })
 })
 
-describe('a command without an answer', () => {
+describe('an unacknowledged command', () => {
   const unknown: Row = [1, 1, NEVER, put('a')]
 
-  it('may have happened at any time after its call, or never', () => {
+  it('may take effect at any time after its call, or never', () => {
     assert.equal(verify(unknown, [2, 2, 3, remove, 'absent'], [2, 4, 5, remove, 'absent']), 'linearizable')
     assert.equal(verify(unknown, [2, 2, 3, remove, 'absent'], [2, 4, 5, remove, 'deleted']), 'linearizable')
   })
 
-  it('has not happened before its call, nor twice', () => {
+  it('cannot take effect before its call, or twice', () => {
     assert.equal(verify([2, 1, 2, remove, 'deleted'], [1, 3, NEVER, put('a')]), 0)
     assert.equal(verify(unknown, [2, 2, 3, remove, 'deleted'], [2, 4, 5, remove, 'deleted']), 2)
   })
 
-  it('does not happen after a later one of its client', () => {
+  it('cannot take effect after a later command of its client', () => {
     const seen = (client: number): Row[] => [
       [1, 1, NEVER, put('a')],
       [client, 2, NEVER, put('b')],
@@ -104,7 +104,7 @@ describe('a command without an answer', () => {
 })
 
 describe('a queue', () => {
-  it('may order pushes that are open together as it likes, but only once', () => {
+  it('may order concurrent pushes in any way, but consistently', () => {
     const pushes: Row[] = [
       [1, 1, 3, push('a'), '2'],
       [2, 2, 4, push('b'), '1'],
@@ -119,7 +119,7 @@ describe('a queue', () => {
     assert.equal(verify(first, [2, 3, 4, pop, 'empty']), 1)
   })
 
-  it('takes no more than its length', () => {
+  it('accepts no items beyond its capacity', () => {
     const full = Array.from({ length: 100 }, (_, i): Row => [1, 2 * i, 2 * i + 1, push(`${i}`), `${i + 1}`])
     assert.equal(verify(...full, [1, 200, 201, push('x'), 'full'], [1, 202, 203, pop, '0']), 'linearizable')
     assert.equal(verify(...full, [1, 200, 201, push('x'), '101']), 100)
@@ -127,7 +127,7 @@ describe('a queue', () => {
 })
 
 describe('the search', () => {
-  it('agrees with trying every order', () => {
+  it('agrees with an exhaustive search', () => {
     const prng = new Prng(7, 'histories')
     const found = { linearizable: 0, violated: 0 }
     for (let round = 0; round < 3000; round++) {
@@ -139,7 +139,7 @@ describe('the search', () => {
     assert.ok(found.linearizable > 500 && found.violated > 500, JSON.stringify(found))
   })
 
-  it('leaves a history undecided in which too many commands are open', () => {
+  it('leaves a history with too many concurrent commands undecided', () => {
     const open = (count: number) => Array.from({ length: count }, (_, i): Row => [i, i, 1000 + i, put(`${i}`), 'put'])
     assert.equal(verify(...open(MAX_OPEN_OPERATIONS)), 'linearizable')
     assert.equal(verify(...open(MAX_OPEN_OPERATIONS + 1)), 'undecided')

@@ -16,8 +16,8 @@ const SEEDS = [
 ]
 const STORAGE_HISTORIES = 6
 
-describe('replicas under an operator', () => {
-  it('lose nothing without an excuse, and recover by themselves', () => {
+describe('replicas under a simulated operator', () => {
+  it('lose writes only in the permitted cases, and recover automatically', () => {
     const counts = createReplicaCounts(HISTORY_KINDS.operator)
     for (const seed of SEEDS) assert.equal(countHistory(runOperatorHistory(seed), counts), undefined)
     const sights = [
@@ -32,7 +32,7 @@ describe('replicas under an operator', () => {
     assert.ok(counts.answers > 20 * SEEDS.length, `${counts.answers} writes`)
   })
 
-  it('do the same on the real storage, whatever is damaged', async () => {
+  it('keep the same guarantees on the real storage, whatever is damaged', async () => {
     let damaged = 0
     for (let seed = 1; seed <= STORAGE_HISTORIES; seed++) {
       const { fault, sights } = await runOnStorage(seed, {
@@ -49,7 +49,7 @@ describe('replicas under an operator', () => {
     assert.ok(damaged > 0)
   })
 
-  it('work around sick disks', async () => {
+  it('tolerate failing disks', async () => {
     for (let seed = 1; seed <= 2 * STORAGE_HISTORIES; seed++)
       assert.equal((await runOnSickDisks(seed)).fault, undefined)
   })

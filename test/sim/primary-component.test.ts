@@ -36,7 +36,7 @@ describe('a primary component', () => {
     for (let i = 0; i < FOLDER_SEQUENCES.length; i += 1777) await runFolderSequence(FOLDER_SEQUENCES[i]!, i)
   })
 
-  it('results from any first start', () => {
+  it('forms after any sequence of first starts', () => {
     for (let seed = 0; seed < 10; seed++) runFirstStart(seed)
   })
 

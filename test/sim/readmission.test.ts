@@ -33,7 +33,7 @@ describe('a failed node', () => {
     )
   })
 
-  it('is forgiven after a minute as a member', () => {
+  it('has its failures reset after a minute as a member', () => {
     const seen = watch({ nodes: 3 }, repeat(powerOff(2, 10_000), 2, 80_000), 95_000)
     assertBetween(timesOf(seen, 'joined', 3)[1], 90_000, 90_400)
   })
@@ -95,7 +95,7 @@ describe('a failed node', () => {
     assertBetween(backMs(4500), 4500 + TOKEN_MS / 2, 7500)
   })
 
-  it('costs no other member and no timeout if only some members remember its last failure', () => {
+  it('causes no other removal and no timeout if only some members remember its last failure', () => {
     // Only a few seeds have a member in COMMIT when the other one rejects the node.
     for (let seed = 1; seed <= 12; seed++)
       for (const downMs of [1000, 4500]) {
@@ -110,7 +110,7 @@ describe('a failed node', () => {
       }
   })
 
-  it('costs no quorum if it restarts while another node joins', () => {
+  it('causes no loss of quorum if it restarts while another node joins', () => {
     const seen = watch({ nodes: 4, links: 1 }, [crash(1, 9600), at(5250, crash(3, 7600))], 20_000)
     assert.deepEqual([seen.lostQuorum, seen.rings.get(1)], [[], [1, 2, 3, 4]])
   })
@@ -170,7 +170,7 @@ describe('a failed node', () => {
     assertBetween(timesOf(seen, 'joined', 3)[3], 13_000, 13_500)
   })
 
-  it('costs no more than a dead one if it is cut from one peer', () => {
+  it('disrupts the ring no more than a crashed node if it is cut from one peer', () => {
     for (const host of [0, 1, 2]) {
       const seen = watch({ nodes: 3, links: 1 }, [cut(host, (host + 1) % 3)], 25_000)
       assert.equal(seen.changes, 1)

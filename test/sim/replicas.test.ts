@@ -55,7 +55,7 @@ function foundBroken(factory: (scenario: Scenario) => SimNodeFactory = factoryFo
 
 describe('replicas on nodes in virtual time', () => {
   for (const majority of [false, true]) {
-    it(`are equal, ${majority ? 'with a majority as quorum' : 'every side for itself'}`, () => {
+    it(`converge, ${majority ? 'with a majority as quorum' : 'without a quorum requirement'}`, () => {
       let [applied, restored, discarded, refused] = [0, 0, 0, 0]
       for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
         const { result, replicas } = run(scenarioOf(seed, { majority }))
@@ -73,8 +73,8 @@ describe('replicas on nodes in virtual time', () => {
   }
 })
 
-describe('replicas that answer when committed, on nodes in virtual time', () => {
-  it('have one history, lose no answer, and continue when the faults end', () => {
+describe('replicas that acknowledge after the commit, on nodes in virtual time', () => {
+  it('share one history, lose no acknowledged command, and continue when the faults end', () => {
     let [committed, answered, reads, restored, refused, waits] = [0, 0, 0, 0, 0, 0]
     for (let seed = 1; seed <= COMMITTED_SEEDS; seed++) {
       const { result, replicas } = run(
@@ -140,8 +140,8 @@ function foundWithCopies(age: number): string | undefined {
   }
 }
 
-describe('the laboratory notices replicas', () => {
-  it('one of which does not get every message (R1)', () => {
+describe('the simulator detects replicas', () => {
+  it('of which one misses messages (R1)', () => {
     const found = foundBroken(scenario => {
       const real = factoryFor(scenario)
       return (config, services) => {
@@ -162,7 +162,7 @@ describe('the laboratory notices replicas', () => {
     assert.equal(found, 'R1')
   })
 
-  it('of a machine that depends on more than its commands (R1)', () => {
+  it('with a nondeterministic state machine (R1)', () => {
     let chance = 0
     const { apply } = KeyValueStore.prototype
     const broken = mock.method(
@@ -179,11 +179,11 @@ describe('the laboratory notices replicas', () => {
     }
   })
 
-  it('that answer before they apply (R3)', () => assert.equal(foundWithCopies(1), 'R3'))
+  it('that acknowledge a command before applying it (R3)', () => assert.equal(foundWithCopies(1), 'R3'))
 
   it('that answer from a stale copy (R3)', () => assert.equal(foundWithCopies(20), 'R3'))
 
-  it('that begin again when one without a state joins (R3)', async () => {
+  it('that are reset when an empty replica joins (R3)', async () => {
     const mutation = mutate(RESET_ON_JOIN)
     // There are no partitions, so no acknowledged command may be lost.
     const { workload } = scenarioOf(FIRST_SEED + 1, { majority: true, churn: 0.05 })
@@ -196,7 +196,7 @@ describe('the laboratory notices replicas', () => {
     assert.deepEqual(run(scenario).result.violations, [])
   })
 
-  it('whose machine takes over only a part of the state (R1)', () => {
+  it('whose state machine restores only part of the state (R1)', () => {
     const { load } = KeyValueStore.prototype
     const broken = mock.method(KeyValueStore.prototype, 'load', function (this: KeyValueStore, state: unknown) {
       load.call(this, (state as unknown[]).slice(1))

@@ -89,7 +89,7 @@ describe('citations of the specification', () => {
     assert.ok(cited.flatMap(({ sections }) => sections).length > 200, 'citations are found')
   })
 
-  it('are read over line ends, with several sections and documents', () => {
+  it('are parsed across line breaks, with several sections and documents', () => {
     const source = [
       '// The ring (spec:',
       '// totem 4.3 to 4.5, 4.7 step 8; config',
@@ -126,7 +126,7 @@ describe('citations of the specification', () => {
 })
 
 describe('comments', () => {
-  it(`keep to ${COLUMNS} columns`, () => {
+  it(`fit in ${COLUMNS} columns`, () => {
     const long = SOURCES.flatMap(({ name, text }) =>
       text
         .split('\n')

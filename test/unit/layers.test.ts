@@ -334,7 +334,7 @@ function exportsOf(source: string): string[] {
 }
 
 describe('the names that src/ exports', () => {
-  it('mean one thing each', () => {
+  it('are unambiguous', () => {
     const files = new Map<string, string[]>()
     for (const name of sourceFiles()) {
       for (const exported of exportsOf(readFileSync(join(SRC, name), 'utf8'))) {
@@ -353,8 +353,8 @@ describe('the names that src/ exports', () => {
   })
 })
 
-describe('the reading of imports', () => {
-  it('finds every form', () => {
+describe('the import checker', () => {
+  it('finds every form of import', () => {
     const source = `
       // import { no } from '../no.js'
       /* export * from '../neither.js' */
@@ -371,7 +371,7 @@ describe('the reading of imports', () => {
     assert.deepEqual(importsOf(source).sort(), ['../../e.js', '../a.js', '../f.js', '../g.js', './c.js', './d.js'])
   })
 
-  it('objects to what goes up, out or sideways', () => {
+  it('rejects imports that violate the layers', () => {
     const why = (file: string, specifier: string) => objection(file, specifier) ?? 'fine'
     assert.equal(why('base/wire/a', '../../engine/totem/b.js'), 'base/ must not know engine/totem/b')
     assert.equal(why('engine/services/cpg/a', '../../totem/types.js'), 'fine')

@@ -35,26 +35,26 @@ async function measured(program: string, limitMs = 60_000) {
 
 const KEPT = /^\*Figures of an earlier run.*\*\n\n\| old \|$/
 
-describe('a program that', () => {
-  it('measures all changes the page alone', async () => {
+describe('a benchmark that', () => {
+  it('completes updates all its figures on the page', async () => {
     assert.deepEqual(await measured('write("one"); write("two")'), { reason: undefined, one: 'new', two: 'new' })
   })
 
-  it('fails leaves the old figures, which the page says', async () => {
+  it('fails keeps the old figures, with a note on the page', async () => {
     const { reason, one, two } = await measured('throw new Error("etcd is not installed")')
     assert.equal(reason, 'etcd is not installed')
     assert.match(one, KEPT)
     assert.match(two, KEPT)
   })
 
-  it('can measure only a part leaves the rest', async () => {
+  it('measures only some figures keeps the others', async () => {
     const { reason, one, two } = await measured('write("one"); console.error("no ring of 2.4"); process.exitCode = 1')
     assert.equal(reason, 'no ring of 2.4')
     assert.equal(one, 'new')
     assert.match(two, KEPT)
   })
 
-  it('does not end in time is ended', async () => {
+  it('times out is terminated', async () => {
     const { reason, one } = await measured('setInterval(() => {}, 1000)', 300)
     assert.match(reason!, /^not done after/)
     assert.match(one, KEPT)

@@ -26,7 +26,7 @@ after(() => {
 })
 
 describe('corosync-blackbox', () => {
-  it('says that there is nothing where no daemon has left anything', async () => {
+  it('reports that no flight data exists', async () => {
     assert.deepEqual(await runTool(blackbox, []), {
       exit: '1',
       stdout: '',
@@ -36,7 +36,7 @@ describe('corosync-blackbox', () => {
     })
   })
 
-  it('prints what a dead daemon has left in its state directory', async () => {
+  it('prints the flight data of a crashed daemon from its state directory', async () => {
     const recorder = new FlightRecorder(4096)
     recorder.record({ timeMs: 0, level: 'crit', subsystem: 'MAIN', message: 'last words' })
     recorder.save(join(folder, 'fdata'))
@@ -57,7 +57,7 @@ describe('corosync-blackbox', () => {
     assert.deepEqual(await runTool(blackbox, [path]), { exit: '0', stdout, stderr: '' })
   })
 
-  it('prints what is left of a damaged file, and fails', async () => {
+  it('prints the readable part of a damaged file, and fails', async () => {
     const path = join(folder, 'damaged')
     writeFileSync(path, flightSample('formats').file.subarray(0, 500))
     const { exit, stdout, stderr } = await runTool(blackbox, [path])
@@ -66,7 +66,7 @@ describe('corosync-blackbox', () => {
     assert.match(stderr, /^corosync-blackbox: .*damaged is damaged, records are missing: the file is truncated/)
   })
 
-  it('takes one file', async () => {
+  it('accepts only one file', async () => {
     const { exit, stderr } = await runTool(blackbox, ['a', 'b'])
     assert.equal(exit, '1')
     assert.match(stderr, /^usage: corosync-blackbox /)

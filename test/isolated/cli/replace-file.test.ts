@@ -83,14 +83,14 @@ describe('on a full disk', { skip: process.platform === 'linux' ? false : 'needs
         assert.deepEqual(readdirSync(folder), ['file'])
       })
 
-  it('corosync-keygen says so', async t => {
+  it('corosync-keygen reports the error', async t => {
     fillDisk(t, 100)
     const { exit, stderr } = await runTool(keygen, ['-k', file])
     assert.deepEqual([exit, stderr], ['4', `corosync-keygen: Could not write ${file}: No space left on device\n`])
     assert.deepEqual(readdirSync(folder), [])
   })
 
-  it('a file with two names is overwritten, and comes back', t => {
+  it('a hard-linked file is restored after a failed overwrite', t => {
     writeFileSync(file, 'old')
     linkSync(file, join(folder, 'other'))
     fillDisk(t, 2)
@@ -134,7 +134,7 @@ describe('a file that is replaced', () => {
     assert.deepEqual([after.mode, after.uid, after.gid], [before.mode, before.uid, before.gid])
   })
 
-  it('is found behind symbolic links, which stay', async () => {
+  it('is resolved through symbolic links, which are preserved', async () => {
     mkdirSync(join(folder, 'keys'))
     symlinkSync('keys/authkey', file)
     for (const size of ['128', '256']) {
@@ -145,7 +145,7 @@ describe('a file that is replaced', () => {
     assert.deepEqual(readdirSync(join(folder, 'keys')), ['authkey'])
   })
 
-  it('has the same contents under all its names', () => {
+  it('has the same contents under all its hard links', () => {
     writeFileSync(file, 'the old contents')
     linkSync(file, join(folder, 'other'))
     replaceFile(file, 'new')

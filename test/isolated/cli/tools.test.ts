@@ -49,7 +49,7 @@ after(() => {
 for (const file of ['01-usage', '02-no-daemon']) {
   describe(`the tools, as in ${file}`, () => {
     const blocks = blocksOf(file)
-    it('are all there', () => assert.ok(blocks.length >= 20))
+    it('are all present', () => assert.ok(blocks.length >= 20))
     for (const { command, exit, stdout, stderr } of blocks) {
       it(command, async () => {
         const [name, ...args] = commandWords(command)
@@ -87,14 +87,14 @@ describe('corosync-keygen', () => {
     assert.deepEqual([size, mode & 0o777], [128, 0o400])
   })
 
-  it('ends where its source does', async () => {
+  it('fails if its random source ends early', async () => {
     const { exit, stderr } = await runTool(keygen, ['-k', join(directory, 'none'), '-r', '/dev/null'])
     assert.deepEqual([exit, stderr], ['1', 'corosync-keygen: Unexpected end of /dev/null\n'])
   })
 })
 
 describe('corosync-cfgtool', () => {
-  it('does what it is told to beside -h', async () => {
+  it('executes other options that accompany -h', async () => {
     for (const args of [
       ['-k', '5', '-h'],
       ['-h', '-k', '5'],
@@ -104,7 +104,7 @@ describe('corosync-cfgtool', () => {
     }
   })
 
-  it('does nothing beside --help', async () => {
+  it('ignores other options that accompany --help', async () => {
     const { exit, stdout } = await runTool(cfgtool, ['-k', '5', '--help'])
     assert.equal(exit, '0')
     assert.match(stdout, /^corosync-cfgtool \[/)
@@ -114,7 +114,7 @@ describe('corosync-cfgtool', () => {
 describe('a tool whose output cannot be written', () => {
   const program = fileURLToPath(new URL('../../../../bin/corosync-cfgtool', import.meta.url))
 
-  it('says so in one line when there is no room', { skip: !existsSync('/dev/full') }, () => {
+  it('prints a one-line error when the disk is full', { skip: !existsSync('/dev/full') }, () => {
     const full = openSync('/dev/full', 'w')
     const { status, stderr } = spawnSync(program, ['-h'], { stdio: ['ignore', full, 'pipe'], encoding: 'utf8' })
     closeSync(full)
@@ -122,14 +122,14 @@ describe('a tool whose output cannot be written', () => {
     assert.deepEqual([status, stderr], [1, reason])
   })
 
-  it('says nothing when nobody reads', () => {
+  it('prints no error on a broken pipe', () => {
     const { stderr } = spawnSync('sh', ['-c', '{ "$0" -h; echo "$?" >&2; } | true', program], { encoding: 'utf8' })
     assert.equal(stderr, '0\n')
   })
 })
 
 describe('corosync-notifyd', () => {
-  it('refuses a manager of traps that cannot be one', async () => {
+  it('rejects an invalid SNMP manager', async () => {
     const { exit, stderr } = await runTool(notifyd, ['-f', '-o', '-m', 'tcp:10.0.0.1'])
     const reason = '[error] -m needs an address or a name, optionally with :PORT: tcp:10.0.0.1\n'
     assert.deepEqual([exit, stderr], ['1', reason])

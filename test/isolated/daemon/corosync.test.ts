@@ -17,7 +17,7 @@ const READY = /Completed service synchronization, ready to provide service\./
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
 
-describe('the program corosync', { skip, timeout: 300_000 }, () => {
+describe('the corosync executable', { skip, timeout: 300_000 }, () => {
   let folder: string
   let port: number
   let child: Child | undefined
@@ -75,7 +75,7 @@ ring0_addr: 127.0.0.1
     return child
   }
 
-  it("forms a ring, says so in the engine's words, and leaves it when asked to", async () => {
+  it('forms a ring, logs it as the C daemon does, and leaves it on request', async () => {
     const daemon = run(corosync, ['-f', '-c', configuration()])
     await daemon.until(READY)
     daemon.kill('SIGTERM')
@@ -129,7 +129,7 @@ ring0_addr: 127.0.0.1
     assert.equal(existsSync(join(folder, 'pid')), false)
   })
 
-  it('runs a file of the old style without packet security, and names its protocol', async () => {
+  it('runs a legacy configuration without packet security, and logs its protocol', async () => {
     const path = configuration(`totem {
 version: 2
 secauth: off
@@ -158,7 +158,7 @@ ver: 1
     assert.equal((await daemon.ended).code, 0)
   })
 
-  it('ends with 21 when it cannot keep its ring id', async () => {
+  it('exits with 21 when it cannot store its ring id', async () => {
     mkdirSync(join(folder, 'state', 'ringid_7'))
     const daemon = run(corosync, ['-f', '-c', configuration()])
     assert.equal((await daemon.ended).code, 21)
@@ -166,7 +166,7 @@ ver: 1
     assert.match(daemon.stderr, /Corosync Cluster Engine exiting with status 21 at daemon\.js:\d+\.\n$/)
   })
 
-  it('ends with 1 when its port is in use, after some attempts', async () => {
+  it('exits with 1 after several attempts when its port is in use', async () => {
     const other = dgram.createSocket('udp4')
     await new Promise<void>(resolve => other.bind(port, '127.0.0.1', resolve))
     try {
@@ -179,7 +179,7 @@ ver: 1
     }
   })
 
-  it('ends with 20 when programs would find another daemon under its names, and says what to do', async () => {
+  it('exits with 20 and suggests a fix when another daemon uses its socket names', async () => {
     const prefix = `corosync-test-taken-${process.pid}-`
     const other = net.createServer()
     // Every byte of an abstract name counts, and programs look for one that fills the address.
@@ -196,7 +196,7 @@ ver: 1
     }
   })
 
-  it('that is asked to end while it starts ends in order', async () => {
+  it('shuts down cleanly if it is stopped during startup', async () => {
     const daemon = run(corosync, ['-f', '-c', configuration()])
     await daemon.until(/Using the wire protocol/)
     daemon.kill('SIGTERM')
@@ -214,7 +214,7 @@ ver: 1
     ['throw', 'thrown by the test'],
     ['reject', 'rejected by the test'],
   ] as const) {
-    it(`ends with 15 and a flight record when its main thread fails (${act})`, async () => {
+    it(`exits with 15 and a flight record when its main thread fails (${act})`, async () => {
       const daemon = run(rash, ['-f', '-c', configuration()], { ACT: act })
       await daemon.until(/acting/)
       assert.equal((await daemon.ended).code, 15)
@@ -226,7 +226,7 @@ ver: 1
     })
   }
 
-  it('ends with 15 and a flight record when its executive trips', async () => {
+  it('exits with 15 and a flight record when its executive fails', async () => {
     const daemon = run(rash, ['-f', '-c', configuration()], { ACT: 'break' })
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /crit {4}\[MAIN {2}\] The executive died: Cannot read properties of undefined/)
@@ -234,7 +234,7 @@ ver: 1
     assert.match(daemon.stderr, /Corosync Cluster Engine exiting with status 15 at daemon\.js:\d+\.\n$/)
   })
 
-  it('shows its version, and its usage where it is told something else', async () => {
+  it('prints its version, and its usage for unknown options', async () => {
     const version = new Child(process.execPath, [corosync, '-v', '-x'])
     assert.equal((await version.ended).code, 0)
     assert.match(
@@ -247,7 +247,7 @@ ver: 1
     assert.equal(usage.stdout, '')
   })
 
-  it('records the ring when told to, and refuses to start where it cannot', async () => {
+  it('records the ring on request, and refuses to start if it cannot record', async () => {
     const trace = join(folder, 'trace')
     const daemon = run(corosync, ['-f', '-c', configuration(), '--record', trace])
     await daemon.until(READY)
@@ -268,7 +268,7 @@ ver: 1
     assert.match(refused.stderr, /error {3}\[MAIN {2}\] Cannot record to .*none\/trace\. No such file or directory/)
   })
 
-  it('goes on when the recording cannot', async () => {
+  it('keeps running when the recording fails', async () => {
     const daemon = run(corosync, ['-f', '-c', configuration(), '--record', '/dev/full'])
     await daemon.until(READY)
     daemon.kill('SIGTERM')
@@ -276,7 +276,7 @@ ver: 1
     assert.equal(daemon.stderr.match(/Recording to \/dev\/full stopped\. No space left on device/g)?.length, 1)
   })
 
-  it('tests a file without running it', async () => {
+  it('validates a configuration file without starting', async () => {
     const test = run(corosync, ['-t', '-c', configuration()])
     assert.equal((await test.ended).code, 0)
     assert.equal(test.stderr, 'notice  [MAIN  ] Corosync Cluster Engine exiting normally\n')

@@ -49,7 +49,7 @@ function leave(...messages: readonly string[]): void {
 }
 
 describe('the files of the flight recorder', () => {
-  it('hold every record while the daemon runs, under the name that tools know', () => {
+  it('contain every record while the daemon runs, under the name that tools expect', () => {
     new FlightFiles(folder, logger).begin()
     logger.log('debug', 'TOTEM', 'a record')
     assert.equal(lastRecord(), 'a record')
@@ -59,7 +59,7 @@ describe('the files of the flight recorder', () => {
     )
   })
 
-  it('are none when the blackbox is off, and come and go with it', () => {
+  it('exist only while the blackbox is enabled', () => {
     const files = new FlightFiles(folder, logger)
     logger.configure({ ...DEFAULT_LOGGING, toSyslog: false, blackbox: false })
     files.follow()
@@ -73,7 +73,7 @@ describe('the files of the flight recorder', () => {
     assert.equal(lastRecord(), 'on')
   })
 
-  it('are written on demand, too, as copies that stay', () => {
+  it('are also written on demand, as permanent copies', () => {
     const files = new FlightFiles(folder, logger)
     files.begin()
     files.save()
@@ -81,7 +81,7 @@ describe('the files of the flight recorder', () => {
     assert.match(readFlightData(readFileSync(copy)).records.at(-1)?.message ?? '', /^Writing flight data/)
   })
 
-  it('of a daemon that died stay, and are named in the log', () => {
+  it('are kept after a crash, and are named in the log', () => {
     leave('A new membership (1.5) was formed.')
     new FlightFiles(folder, logger).begin()
     assert.ok(existsSync(join(folder, EARLIER)))
@@ -92,21 +92,21 @@ describe('the files of the flight recorder', () => {
     ['exiting normally', false],
     ['exiting with status 15 at daemon.js:1.', true],
   ] as const) {
-    it(`of a daemon whose last words were '${words}' ${stays ? 'stay' : 'go'} when the next one starts`, () => {
+    it(`are ${stays ? 'kept' : 'deleted'} at the next start if the last record is '${words}'`, () => {
       leave('something', `Corosync Cluster Engine ${words}`)
       new FlightFiles(folder, logger).begin()
       assert.equal(existsSync(join(folder, EARLIER)), stays)
     })
   }
 
-  it('that are older than sixteen others go', () => {
+  it('are deleted except for the newest sixteen', () => {
     for (let day = 10; day < 30; day++) writeFileSync(join(folder, `fdata-2025-11-${day}T00:00:00-1`), '')
     new FlightFiles(folder, logger).begin()
     const kept = readdirSync(folder).filter(name => name.startsWith('fdata-2025'))
     assert.deepEqual([kept.length, kept.sort()[0]], [16, 'fdata-2025-11-14T00:00:00-1'])
   })
 
-  it('are there once their folder can be written', t => {
+  it('are created once their directory is writable', t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const later = join(folder, 'later')
     new FlightFiles(later, logger).begin()
@@ -117,7 +117,7 @@ describe('the files of the flight recorder', () => {
     assert.deepEqual([records.at(-1)?.message, said.length], ['a record', 1])
   })
 
-  it('that cannot be written are said, and change nothing else', () => {
+  it('cause only a log message if they cannot be written', () => {
     new FlightFiles(join(folder, 'missing'), logger).begin()
     assert.equal(said.length, 1)
     assert.match(

@@ -20,7 +20,7 @@ afterEach(() => rmSync(folder, { recursive: true }))
 const unlocked = () => true
 
 describe('the pid file', () => {
-  it('holds the process id alone, whatever stood there before, and is removed at the end', async () => {
+  it('contains only the process id, whatever it contained before, and is removed at exit', async () => {
     writeFileSync(path, 'something longer\n')
     const result = await PidFile.acquire(path, 42, unlocked)
     assert.equal(result.kind, 'held')
@@ -28,16 +28,16 @@ describe('the pid file', () => {
     if (result.kind === 'held') result.file.remove()
     assert.equal(existsSync(path), false)
   })
-  it('is made for owner and group alone', async () => {
+  it('is accessible only to its owner and group', async () => {
     await PidFile.acquire(path, 42, unlocked)
     assert.equal(statSync(path).mode & 0o137, 0)
   })
-  it('that another process holds is left as it is', async () => {
+  it('is left unchanged if another process has locked it', async () => {
     writeFileSync(path, '7\n')
     assert.deepEqual(await PidFile.acquire(path, 42, () => false), { kind: 'taken' })
     assert.equal(readFileSync(path, 'utf8'), '7\n')
   })
-  it('that cannot be created is failed, with the reason', async () => {
+  it('reports the reason if it cannot be created', async () => {
     assert.deepEqual(await PidFile.acquire(join(folder, 'missing', 'x'), 42, unlocked), {
       kind: 'failed',
       reason: 'No such file or directory',
@@ -47,8 +47,8 @@ describe('the pid file', () => {
   })
 })
 
-describe('its lock', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
-  it('keeps another process out for as long as this one holds it', async () => {
+describe('the lock on the pid file', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+  it('excludes another process until it is released', async () => {
     const tryLock = () => {
       const program = `
         import { openSync } from 'node:fs'

@@ -72,7 +72,7 @@ function create(
 const story = () => readFileSync(join(folder, 'story'), 'utf8')
 
 describe('a program of a service section', () => {
-  it('is started once, and ended with the daemon', async () => {
+  it('is started once, and stopped with the daemon', async () => {
     install(OBEDIENT)
     const started = create([['pacemaker', 0]])
     started.start()
@@ -89,7 +89,7 @@ describe('a program of a service section', () => {
     ])
   })
 
-  it('is not started where the host does it, nor are services that are no programs', () => {
+  it('is not started with ver: 1, or for a service that has no executable', () => {
     install(OBEDIENT)
     const none = create([
       ['pacemaker', 1],
@@ -100,19 +100,19 @@ describe('a program of a service section', () => {
     assert.deepEqual([none.running, lines], [false, []])
   })
 
-  it('that is not installed is told', () => {
+  it('is reported if it is not installed', () => {
     create([['pacemaker', 0]]).start()
     assert.deepEqual(lines, [
       'error   [MAIN  ] service pacemaker: pacemakerd is not installed on this host and is not started.',
     ])
   })
 
-  it('is looked for where administrators have their programs, too', () => {
+  it('is also searched for in the sbin directories', () => {
     assert.match(programPath('/opt/bin'), /^\/opt\/bin:.*:\/usr\/sbin:/)
     assert.match(programPath(undefined), /^\/usr\/local\/sbin:/)
   })
 
-  it('that ends by itself is missed, and not started again', async () => {
+  it('is logged and not restarted if it exits unexpectedly', async () => {
     install('exit 7\n')
     const started = create([['pacemaker', 0]])
     started.start()
@@ -122,7 +122,7 @@ describe('a program of a service section', () => {
     assert.equal(started.running, false)
   })
 
-  it('that cannot be started is told', async () => {
+  it('is reported if it cannot be started', async () => {
     install('')
     writeFileSync(join(folder, 'pacemakerd'), '#!/no/such/interpreter\n')
     create([['pacemaker', 0]]).start()
@@ -130,7 +130,7 @@ describe('a program of a service section', () => {
     assert.match(lines[0] ?? '', /^error {3}\[MAIN {2}\] pacemakerd could not be started: .*ENOENT/)
   })
 
-  it('is waited for, but not for ever', async () => {
+  it('is awaited only until a timeout', async () => {
     install(STUBBORN)
     const started = create([['pacemaker', 0]], 300)
     started.start()
@@ -206,7 +206,7 @@ describe('a daemon with a program', () => {
     return daemon
   }
 
-  it('starts it when it provides its services, and ends it before it leaves', async () => {
+  it('starts it once its services are ready, and stops it before leaving the ring', async () => {
     install(OBEDIENT)
     const started = run()
     await eventually(() => story() === 'started\n')

@@ -13,7 +13,7 @@ export const KNET: readonly Mutation[] = [
   },
   {
     property: 'L1',
-    words: 'knet takes the packets of a restarted node for old ones',
+    words: 'knet treats the packets of a restarted node as duplicates',
     on: 'fragments',
     within: 8,
     change: skip('clear-window-on-restart'),

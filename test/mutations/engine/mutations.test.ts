@@ -48,7 +48,7 @@ function describeFindings(findings: readonly MutantFinding[]): string {
 /** Seeds that were run, per scenario: the unbroken engine has to be clean on them. */
 const used = new Map<Mutation['on'], number>()
 
-describe('a node that is broken on purpose is caught:', { concurrency: 2 }, () => {
+describe('a mutated node is detected:', { concurrency: 2 }, () => {
   for (const mutation of TABLE) {
     const { property, words, on, within, change } = mutation
     it(`${property}: ${words}`, async () => {
@@ -62,8 +62,8 @@ describe('a node that is broken on purpose is caught:', { concurrency: 2 }, () =
   }
 })
 
-describe('a node that is not broken is not caught', { concurrency: 2 }, () => {
-  it('when its source is changed and does the same', async () => {
+describe('a correct node passes', { concurrency: 2 }, () => {
+  it('after a source change that preserves its behaviour', async () => {
     const task = { mutation: mutate(SAME_ENGINE.change), scenarios: scenariosOf(SAME_ENGINE) }
     const findings = await runMutant(task, CPU_LIMIT_MS)
     assert.ok(
@@ -73,7 +73,7 @@ describe('a node that is not broken is not caught', { concurrency: 2 }, () => {
   })
 
   for (const on of Object.keys(SCENARIOS) as Mutation['on'][]) {
-    it(`on the seeds of ${on} that showed the others`, async () => {
+    it(`on the seeds of ${on} that detected the mutants`, async () => {
       const last = used.get(on) ?? 0
       assert.ok(last > 0, 'no mutant has run on it')
       const seeds = Array.from({ length: last }, (_, index) => SCENARIOS[on](index + 1))
@@ -88,11 +88,11 @@ describe('a node that is not broken is not caught', { concurrency: 2 }, () => {
 })
 
 describe('the table of mutations', () => {
-  it('has every property, and no other', () => {
+  it('covers exactly the checked properties', () => {
     assert.deepEqual([...new Set(TABLE.map(({ property }) => property))].sort(), [...PROPERTIES].sort())
   })
 
-  it('is the one in the documentation', () => {
+  it('matches the documentation', () => {
     const rows = TABLE.map(({ property, words, on, within }) => `| ${property} | ${words} | ${on} | ${within} |`)
     const document = readFileSync(DOCUMENT, 'utf8')
     const head = '| property | the broken engine | scenario | seeds |\n|---|---|---|---|\n'

@@ -8,7 +8,7 @@ const STRAY_NODE = 'a stray node meets a working cluster'
 
 /** `firstSeed` only saves time, where few timings show the fault. */
 const TABLE: readonly (readonly [words: string, script: string, change: Change, firstSeed?: number])[] = [
-  ['two nodes stop for one disk', 'the disk of one of two nodes is sick', skip('sick-disk-allows-takeover')],
+  ['one bad disk stops two nodes', 'the disk of one of two nodes is sick', skip('sick-disk-allows-takeover')],
   [
     'a replica returns to an earlier term',
     'the only voter restarts beside a busy non-voter',
@@ -299,7 +299,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     force('report-tail-from-disk', false),
   ],
   [
-    'a replica stops because a term is open that nobody holds',
+    'a replica stops because an open term has no holder',
     'a node stops while a ring change voids its takeover',
     set('term-needs-another-holder', 'this.#term !== undefined && !this.follows'),
   ],

@@ -211,7 +211,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['the history has no bound', set('history-bound', 'Infinity')],
       ['dropped changes leave no trace', skip('history-floor-follows')],
     ],
-    'gives way to data': [['the history passes the size limit', set('history-within-size-limit', 'Infinity')]],
+    'make room for data': [['the history passes the size limit', set('history-within-size-limit', 'Infinity')]],
   }),
   ...caughtIn('unit/library/coordination/maps/operations', {
     'travels with a snapshot': [
@@ -317,7 +317,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'last space for a clear': [['deletes take the whole reserve', skip('last-space-is-for-clear')]],
     'crash during the replacement': [['its space stays taken', set('unfinished-image-frees-its-space', 'false')]],
-    'the last commit has counted': [['a needed copy is removed', set('remove-only-outdated-files', 'true')]],
+    'the last commit depends on': [['a needed copy is removed', set('remove-only-outdated-files', 'true')]],
     'on one node of three': [['the smallest volume decides', set('majority-has-room', '2')]],
   }),
   ...caughtIn('unit/library/backup/stopped-node', {

@@ -33,6 +33,6 @@ export const REPEAT_MUTATIONS: readonly TestedMutation[] = [
     'ignores slow rotations': [['the last rotation is the estimate', set('shortest-rotation', '$2')]],
   }),
   ...caughtIn('unit/runtime/executive/last-messages', {
-    'are not safe because': [['a new ring makes the last messages safe', force('safety-watch-ends-with-ring', true)]],
+    'not considered safe': [['a new ring makes the last messages safe', force('safety-watch-ends-with-ring', true)]],
   }),
 ]

@@ -24,7 +24,7 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
     'with its whole ring': [['only the invited node responds', set('readmit-whole-ring', 'false')]],
     'waits longer after each restart': [['the wait is constant', set('probation-grows', '1')]],
     'gives up its quorum on time': [['it waits for lost joins', set('yielding-node-gives-up-quorum', 'false')]],
-    'costs no more than a dead one': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
+    'no more than a crashed node': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
     'in the same round': [['the second node yields a round later', skip('yield-before-round-restarts')]],
     'a link of libknet': [['quick pings shorten the wait', set('readmit-no-sooner-than-libknet', '0')]],
     'stalls the ring only once': [['the first restart is admitted', set('late-restart-waits', 'false')]],

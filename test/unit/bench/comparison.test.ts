@@ -109,7 +109,7 @@ describe('the verdict', () => {
     assert.deepEqual(worseMeasures([late], [{ ...UNHARMED, recoveredMs: 3000 }], true), [])
   })
 
-  it('forgives low throughput in one round of three, but not a lost member', () => {
+  it('tolerates low throughput in one round of three, but not a lost member', () => {
     const good = { megabytesPerSecond: 2 }
     assert.deepEqual(worse([{ megabytesPerSecond: 1, membersLost: 1 }, good, good], good), ['membersLost'])
   })
@@ -126,7 +126,7 @@ describe('a line of the table', () => {
     })),
   })
 
-  it('excuses time without quorum only where C has two quorate sides instead', () => {
+  it('accepts time without quorum only where C has two quorate sides instead', () => {
     const ofC = { ...UNHARMED, twoQuorateMs: 9000 }
     const table = (worstNoQuorumMs: number) => comparisonTable([row(ofC, { ...UNHARMED, worstNoQuorumMs }, ofC, ofC)])
     assert.match(table(9000), /less split brain \|$/)
@@ -138,7 +138,7 @@ describe('a line of the table', () => {
     assert.match(table, /\| 0 \/ 0 \/ \*\*1\*\* \/ 0 \| 0 \| 0 \| 0 \| - \|.*\| \*\*mixed-odd is worse\*\* \|$/)
   })
 
-  it('objects to a failed trial, unless it is one of several on the C ring', () => {
+  it('rejects a failed trial, unless it is one of several on the C ring', () => {
     const [failure, round] = [new Error('no ring'), [UNHARMED, UNHARMED, UNHARMED, UNHARMED]]
     assert.deepEqual(objections(row(UNHARMED, failure, UNHARMED, UNHARMED, ...round)), ['ours failed: no ring'])
     assert.deepEqual(objections(row(failure, UNHARMED, UNHARMED, UNHARMED)), ['C failed: no ring'])

@@ -16,7 +16,7 @@ function violated(write: (rotation: Rotation, first: Process, second: Process) =
 }
 
 describe('the rules of the token', () => {
-  it('are kept by messages that are sent, received, asked for and let go of', () => {
+  it('hold when messages are sent, received, requested and released', () => {
     const found = violated((rotation, first, second) => {
       const seq = rotation.multicast(first)
       for (let visits = 1; visits < SHORT_TIMERS.missCountConst; visits++) {
@@ -36,7 +36,7 @@ describe('the rules of the token', () => {
     assert.deepEqual(found, [])
   })
 
-  it('begin anew for a ring whose id is used again after everybody has left it', () => {
+  it('are reset for a ring whose id is reused after all members have left it', () => {
     const found = violated((rotation, first, second) => {
       rotation.multicast(first)
       rotation.visit(second)
@@ -51,7 +51,7 @@ describe('the rules of the token', () => {
 })
 
 describe('the checker finds', () => {
-  it('T1: a token accepted by two', () => {
+  it('T1: a token accepted by two nodes', () => {
     const found = violated((rotation, first, second) => {
       rotation.visit(first)
       rotation.accept(second)
@@ -60,7 +60,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['T1'])
   })
 
-  it('T1: a token that leaves with the number it came with', () => {
+  it('T1: a token that is forwarded with an unchanged token sequence number', () => {
     const found = violated((rotation, first) => {
       rotation.accept(first)
       rotation.send(first, 0, 0, { tokenSeq: 0 })
@@ -68,7 +68,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['T1'])
   })
 
-  it('T2: a token that comes or leaves with a lower number of messages', () => {
+  it('T2: a token whose message sequence number decreases', () => {
     const came = violated((rotation, first, second) => {
       rotation.multicast(first)
       rotation.accept(second, { seq: 0 })
@@ -82,7 +82,7 @@ describe('the checker finds', () => {
     assert.deepEqual(left, ['T2'])
   })
 
-  it('T3: more received than there is', () => {
+  it('T3: an aru above the highest sequence number', () => {
     const found = violated((rotation, first) => {
       rotation.accept(first, { seq: 5 })
       rotation.send(first, 5, 4)
@@ -90,7 +90,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['T3'])
   })
 
-  it('T4: messages let go of that the last tokens, the own programs, or another member do not have', () => {
+  it('T4: messages released before tokens confirm them, before local delivery, or while a member lacks them', () => {
     const early = violated((rotation, first, second) => {
       const seq = rotation.multicast(first)
       rotation.visit(second)
@@ -130,7 +130,7 @@ describe('the checker finds', () => {
     assert.deepEqual(rotation, ['T5'])
   })
 
-  it('T6: more requests than there may be, and one for another ring', () => {
+  it('T6: too many retransmit requests, and a request for another ring', () => {
     const many = violated((rotation, first) => {
       rotation.accept(first)
       rotation.send(first, 0, 0, { retransmitCount: 31 })
@@ -168,7 +168,7 @@ describe('the checker finds', () => {
   })
 })
 
-describe('a quiet ring', () => {
+describe('an idle ring', () => {
   const totem = { ...SHORT_TIMERS, holdMs: 50, mergeMs: 100, tokenRetransmitMs: 70 }
   const cluster = { hosts: 3, members: 3, fastest: 1 }
 
@@ -178,12 +178,12 @@ describe('a quiet ring', () => {
     assert.equal(quiet.datagramsMax, 11 * 3 + 6 * 2)
   })
 
-  it('may send the token again where a rotation takes longer than that', () => {
+  it('may retransmit the token if a rotation outlasts the retransmit timeout', () => {
     const quiet = quietOf(totem, { ...QUIET_NETWORK, delayMs: 10 }, cluster)
     assert.equal(quiet.datagramsMax, (11 + 9) * 3 + 6 * 2)
   })
 
-  it('may call for those who are absent', () => {
+  it('may probe for absent nodes', () => {
     const quiet = quietOf({ ...totem, tokenTimeoutMs: 100, consensusMs: 100 }, QUIET_NETWORK, {
       ...cluster,
       members: 2,

@@ -18,16 +18,16 @@ function run(what: string) {
   return { status, signal, stdout, stderr }
 }
 
-describe('a page of a mapped file that is gone', () => {
-  it('reads as zeros, takes what is written, and is counted', () => {
+describe('a truncated page of a mapped file', () => {
+  it('reads as zeros, accepts writes, and is counted', () => {
     assert.deepEqual(run('arena'), { status: 0, signal: null, stdout: 'alive 1\n', stderr: '' })
   })
 
-  it('does no harm in two arenas of one process', () => {
+  it('is handled in two arenas of one process', () => {
     assert.deepEqual(run('two arenas'), { status: 0, signal: null, stdout: 'alive 2\n', stderr: '' })
   })
 
-  it('does no harm in another thread with an arena of its own', () => {
+  it('is handled in another thread with its own arena', () => {
     const stdout = 'alive 1\nalive 1\n'
     assert.deepEqual(run('worker'), { status: 0, signal: null, stdout, stderr: '' })
   })
@@ -35,14 +35,14 @@ describe('a page of a mapped file that is gone', () => {
 
 describe('SIGBUS for another reason', () => {
   for (const what of ['outside', 'two arenas, outside', 'signal']) {
-    it(`ends the process (${what})`, () => {
+    it(`terminates the process (${what})`, () => {
       assert.deepEqual(run(what), { status: null, signal: 'SIGBUS', stdout: '', stderr: '' })
     })
   }
 })
 
-describe('the handler', () => {
-  it('is there for both architectures and fits before its data', () => {
+describe('the SIGBUS handler', () => {
+  it('exists for both architectures and fits before its data', () => {
     for (const architecture of ['x64', 'arm64']) {
       const code = handlerCode(architecture)
       assert.ok(code !== undefined && code.length > 100 && code.length < 4096, architecture)

@@ -101,7 +101,7 @@ describe('epoll', () => {
 })
 
 describe('a UDP socket', () => {
-  it('tells its port and takes options', () => {
+  it('reports its port and accepts options', () => {
     const socket = new UdpSocket(4)
     socket.bind(loopback, 0)
     assert.ok(socket.port > 0)
@@ -130,7 +130,7 @@ describe('a UDP socket', () => {
 })
 
 describe('the list of interfaces', () => {
-  it('agrees with what Node shows of those that are up', () => {
+  it('matches the interfaces that Node.js reports as up', () => {
     const monitor = new InterfaceMonitor()
     const ours = monitor
       .list()
@@ -147,7 +147,7 @@ describe('the list of interfaces', () => {
     assert.ok(ours.includes('lo/4/7f000001'))
   })
 
-  it('is read from untrusted lengths without harm', () => {
+  it('is parsed safely despite invalid lengths', () => {
     // A link message and an address message, then every truncation and every one-byte change of them.
     const link = '2c00000010000200000000000000000000000100020000004310010000000000090003006574683000000000'
     const address = '28000000140002000000000000000000021880000200000008000100' + '0a4d0003' + '08000200' + '0a4d0003'
@@ -176,7 +176,7 @@ describe('the list of interfaces', () => {
 })
 
 describe('a record lock', () => {
-  it('keeps other processes out, whatever they are written in', () => {
+  it('excludes other processes, whatever their language', () => {
     const folder = mkdtempSync(join(os.tmpdir(), 'corosync-ts-'))
     const path = join(folder, 'pid')
     const fd = openSync(path, 'w')
@@ -207,7 +207,7 @@ describe('the calling thread', () => {
     setThreadName(before)
   })
 
-  it('says honestly whether it may have priority and locked memory, and may always be nicer', () => {
+  it('reports whether real-time priority and locked memory are allowed, and can always raise its nice value', () => {
     // Run in a separate process, so that neither setting affects the other tests.
     const program = `
       import { readFileSync } from 'node:fs'
@@ -228,7 +228,7 @@ describe('the calling thread', () => {
     assert.ok(memory === 'unlimited' || memory === 'EPERM', memory)
   })
 
-  it('locks memory of its own, or says why not', () => {
+  it('locks its own memory, or reports why it cannot', () => {
     const refused = lockMemory(new NativeMemory(65536))
     if (refused !== undefined) assert.ok(['EPERM', 'ENOMEM', 'ENOSYS'].includes(refused.code), refused.message)
     else assert.notEqual(/VmLck:\s+(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1], '0')

@@ -13,7 +13,7 @@ import { fc } from '../../../support/properties.js'
 
 process.env.COROSYNC_SERVICES_SOCKET = ''
 
-describe('a mistake in a shell command', () => {
+describe('a usage error in a shell command', () => {
   for (const [line, status, message] of [
     ['lock a', 125, /COMMAND is missing/],
     ['lock -- true', 125, /NAME is missing/],
@@ -37,7 +37,7 @@ describe('a mistake in a shell command', () => {
     ['put --max-attempts 0 q v', 1, /--max-attempts must be an integer from 1/],
     ['set m k -- -1', 1, /COROSYNC_SERVICES_SOCKET is empty/],
   ] as const) {
-    it(`is named for '${line}'`, async () => {
+    it(`is reported for '${line}'`, async () => {
       const errors: string[] = []
       assert.equal(await servicesTool(line.split(' '), { out: assert.fail, err: text => errors.push(text) }), status)
       assert.match(errors.join('\n'), message)

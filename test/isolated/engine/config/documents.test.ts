@@ -36,7 +36,7 @@ describe('conf/corosync.conf', () => {
 })
 
 describe('the example files', () => {
-  it('are these', () => {
+  it('match the expected list', () => {
     const names = readdirSync(join(ROOT, 'conf')).filter(name => name.startsWith(PREFIX))
     assert.deepEqual(names.map(name => name.slice(PREFIX.length)).sort(), [
       'knet',
@@ -60,13 +60,13 @@ describe('the example files', () => {
     })
   }
 
-  it('show what their names say', () => {
+  it('configure what their names describe', () => {
     assert.equal(example('udp').mcastAddress, '239.255.1.1')
     assert.equal(example('udp-broadcast').broadcast, true)
     assert.equal(example('udpu-ipv6').family, 6)
   })
 
-  it('of the old style can be started', () => {
+  it('in the legacy format can be started', () => {
     const configuration = example('legacy-udpu')
     assert.equal(configuration.legacy, true)
     assert.deepEqual(configuration.refusals, [])
@@ -96,7 +96,7 @@ describe('the example files', () => {
 })
 
 describe('the reference and the manual page of corosync.conf', () => {
-  it('are what the table of keys gives', () => {
+  it('match the output generated from the table of keys', () => {
     const script = join(ROOT, 'scripts', 'generate-config-doc.mjs')
     const done = spawnSync(process.execPath, [script, '--check'], { encoding: 'utf8' })
     assert.equal(done.status, 0, done.stderr)

@@ -36,8 +36,8 @@ function failure(text: string): string {
     .join('\n')
 }
 
-describe('what is said of a bad file', () => {
-  it('begins as the parser of the reference does, with the column, and says what would be right', () => {
+describe('the report for an invalid file', () => {
+  it('starts with the message of the C parser, and adds the column and a correction', () => {
     assert.equal(
       failure(GOOD.replace('1000', '1s')),
       'parser error: corosync.conf:5:10: Value of key "totem.token" is expected to be integer in range (0..4294967295), but "1s" was given\n' +
@@ -45,7 +45,7 @@ describe('what is said of a bad file', () => {
     )
   })
 
-  it('is a line of the log where the reference logs, then the place, then the help', () => {
+  it('has the log line of the C daemon, then the location, then the help', () => {
     assert.equal(
       failure(GOOD.replace('1000', '125')),
       '<error> parse error in config: Not appropriate token or token_retransmits_before_loss_const value set\n' +
@@ -62,24 +62,24 @@ describe('what is said of a bad file', () => {
     assert.equal(failureLines(result)[0]?.text, "Can't read file /etc/nothing.conf: No such file or directory")
   })
 
-  it('is complete even when the file sends nothing to the terminal', () => {
+  it('is complete even when the file disables logging to the terminal', () => {
     assert.match(failure(`${GOOD.replace('1000', '125')}logging {\nto_stderr: no\n}\n`), /Not appropriate token/)
   })
 })
 
-describe('what is said of a good file', () => {
+describe('the report for a valid file', () => {
   const said = (text: string) => successLines(configured(text)).map(({ level, text: line }) => `${level} ${line}`)
 
-  it('is that the engine ends normally', () => {
+  it('states that the engine exits normally', () => {
     assert.deepEqual(said(GOOD), ['notice Corosync Cluster Engine exiting normally'])
   })
 
-  it('is nothing when the file sends nothing to the terminal', () => {
+  it('is empty when the file disables logging to the terminal', () => {
     assert.deepEqual(said(`${GOOD}logging {\nto_stderr: no\n}\n`), [])
     assert.deepEqual(said(`${GOOD}logging {\nlogfile_priority: warning\n}\n`), [])
   })
 
-  it('is also which key is misspelt', () => {
+  it('names misspelled keys', () => {
     const warned = (key: string) => said(GOOD.replace('token:', `${key}:`)).slice(0, -1)
     const line = (key: string, meant: string) => [
       `warning totem.${key} is not a known key and is ignored. Did you mean totem.${meant}?`,
@@ -94,7 +94,7 @@ describe('what is said of a good file', () => {
     for (const key of ['rack', 'x', 'note']) assert.deepEqual(warned(key), [], key)
   })
 
-  it('is also what keeps it from being run', () => {
+  it('names problems that would prevent a start', () => {
     const wrong = `${GOOD}system {\npriority: high\n}\n`
     assert.match(said(wrong)[0] ?? '', /^error The daemon cannot start with this file: Priority value high/)
   })
@@ -104,7 +104,7 @@ describe('the table of effective values', () => {
   const table = effectiveTable(configured(GOOD))
   const row = (key: string) => table.split('\n').find(line => line.trim().startsWith(`${key} `)) ?? ''
 
-  it('says of every value whether it is from the file, a default or derived', () => {
+  it('shows whether each value is configured, a default or derived', () => {
     assert.match(row('totem.token'), /1000 ms +corosync\.conf:5$/)
     assert.match(row('totem.join'), /50 ms +default$/)
     assert.match(row('totem.consensus'), /1200 ms +derived: totem\.token 1000 x 1\.2$/)
@@ -113,7 +113,7 @@ describe('the table of effective values', () => {
     assert.match(row('link 0 own address'), /127\.0\.0\.1 +corosync\.conf:9$/)
   })
 
-  it('has the links of knet and how packets are sealed', () => {
+  it('shows the knet links and the packet security', () => {
     const text = GOOD.replace('transport: udpu', 'crypto_hash: sha256')
       .replace('name: alpha', 'nodeid: 1')
       .replace('name: beta', 'nodeid: 2')
@@ -124,7 +124,7 @@ describe('the table of effective values', () => {
     assert.match(shown, /totem\.knet_mtu +measured +default\n/)
   })
 
-  it('says so of old files too, and of what the environment gives', () => {
+  it('shows the source of values from legacy files and from the environment', () => {
     const member = (address: string) => `member {\nmemberaddr: ${address}\n}\n`
     const text = `totem {\nversion: 2\nsecauth: off\ntransport: udpu\ntoken: 0\ninterface {\nbindnetaddr: 127.0.0.0\n${member('127.0.0.1')}${member('203.0.113.2')}}\n}\n`
     const result = loadText(text, fakeHost(), { environment: { STATE_DIRECTORY: '/state' } })
@@ -136,7 +136,7 @@ describe('the table of effective values', () => {
     assert.match(old, /totem\.token +1000 ms +default\n/)
   })
 
-  it('has every key that the file sets and that is heeded, and hides the key of packets', () => {
+  it('lists every effective key of the file, and hides the encryption key', () => {
     const text = GOOD.replace(
       'udpu',
       `knet\nkey: ${'secret'.repeat(30)}\ncrypto_hash: sha256\ninterface {\nknet_pong_count: 3\n}`,
@@ -154,7 +154,7 @@ describe('the table of effective values', () => {
     assert.match(table, /system\.status_listen +\(nowhere\) +default\n/)
   })
 
-  it('lists the keys that nobody knows', () => {
+  it('lists unknown keys', () => {
     assert.match(table, /without effect\):\n {2}mystuff\.answer = 42 {2}corosync\.conf:18\n$/)
     assert.doesNotMatch(table, /alpha = /)
   })
@@ -225,7 +225,7 @@ describe('the test option', () => {
     assert.match(check(GOOD, true).stdout, /totem\.token_retransmit +238 ms +derived/)
   })
 
-  describe('says with -v what becomes of votes', () => {
+  describe('shows the vote calculation with -v', () => {
     /** The rows about votes, by their keys. */
     const votes = (...lines: string[]) => {
       const { stdout } = check(`${GOOD}quorum {\n${lines.join('\n')}\n}\n`, true)
@@ -244,14 +244,14 @@ describe('the test option', () => {
       assert.equal(votes(PROVIDER, 'expected_votes: 5').expected_votes, '5, corosync.conf:22')
     })
 
-    it('where settings exclude each other', () => {
+    it('when settings conflict', () => {
       const shown = votes(PROVIDER, 'two_node: 1', 'auto_tie_breaker: 1')
       assert.equal(shown.two_node, '0, derived: quorum.auto_tie_breaker')
       const refused = votes(PROVIDER, 'two_node: 1', 'device {', 'model: net', '}')
       assert.match(refused.votes ?? '', /^none, derived: configuration error: two_node and quorum device/)
     })
 
-    it('only where they are counted', () => {
+    it('only if votes are counted', () => {
       assert.deepEqual(votes('two_node: 1'), {
         provider: '(none, votes are not counted), default',
         two_node: '1, corosync.conf:21, no effect: needs quorum.provider corosync_votequorum',
@@ -259,7 +259,7 @@ describe('the test option', () => {
     })
   })
 
-  it('ends with the status of the mistake', () => {
+  it('exits with the status of the error', () => {
     assert.equal(check(GOOD.replace('1000', 'x')).status, 8)
     assert.equal(check(`${GOOD}logging {\ndebug: x\n}\n`).status, 7)
     const lost = check(GOOD, false, { STATE_DIRECTORY: join(folder, 'missing') })
@@ -267,7 +267,7 @@ describe('the test option', () => {
     assert.match(lost.stderr, /Cannot chdir to state directory .*missing\. No such file or directory/)
   })
 
-  it('ends with the status with which the start would end, and says why, whatever the file says about logging', () => {
+  it('exits with the status of a failed start and prints the reason, regardless of the logging settings', () => {
     const quiet = 'logging {\nto_stderr: no\n}\n'
     const cases: readonly (readonly [text: string, status: number, said: RegExp])[] = [
       [`${GOOD}system {\npriority: high\n}\n`, 8, /help: use a number from -20 to 19/],
@@ -282,12 +282,12 @@ describe('the test option', () => {
     assert.match(check(GOOD.replace('token:', 'tokn:') + quiet).stderr, /Did you mean totem\.token/)
   })
 
-  describe('says what the vote counting would say at the start', () => {
+  describe('prints the startup messages of votequorum', () => {
     const votes = (...lines: string[]) =>
       check(`${GOOD}quorum {\nprovider: corosync_votequorum\n${lines.join('\n')}\n}\n`)
     const DEVICE = ['device {', 'model: net', '}']
 
-    it('where it does not start, with a correction that makes it start', () => {
+    it('if it would not start, with a correction that works', () => {
       const cases: readonly (readonly [wrong: string[], key: string, corrected: string[]])[] = [
         [['two_node: 1', ...DEVICE], 'quorum.two_node', DEVICE],
         [['last_man_standing: 1', ...DEVICE], 'quorum.last_man_standing', DEVICE],
@@ -308,7 +308,7 @@ describe('the test option', () => {
       }
     })
 
-    it('where a word switches the tie-breaker off', () => {
+    it('if an invalid value disables the tie-breaker', () => {
       for (const word of ['Lowest', 'first', '0x1']) {
         const { status, stderr } = votes('auto_tie_breaker: 1', `auto_tie_breaker_node: ${word}`)
         assert.equal(status, 0)

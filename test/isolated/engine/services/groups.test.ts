@@ -24,7 +24,7 @@ describe('the table of groups', () => {
     assert.equal(Buffer.from(group.name).toString(), 'orders')
   })
 
-  it('tells names apart that hash alike, whichever goes first', () => {
+  it('distinguishes names with the same hash, whichever is removed first', () => {
     for (const order of [
       ['costarring', 'liquid'],
       ['liquid', 'costarring'],
@@ -71,7 +71,7 @@ describe('names of groups', () => {
 })
 
 describe('member records', () => {
-  it('are sorted by node, then process, and by arrival among equals', () => {
+  it('are sorted by node, then by process, then by arrival', () => {
     const table = new GroupTable()
     const records = new MemberRecords()
     const [g, h] = [table.obtain(name('g')), table.obtain(name('h'))]
@@ -92,7 +92,7 @@ describe('member records', () => {
     )
   })
 
-  it('know on which nodes a group has members', () => {
+  it('track the nodes on which a group has members', () => {
     const group = new GroupTable().obtain(name('g'))
     const records = new MemberRecords()
     const kept = records.insert(1, 11, group)
@@ -114,13 +114,13 @@ describe('the listing of members', () => {
     assert.deepEqual(list(CpgIteration.ALL), ['beta 1:4', 'alpha 1:2', 'alpha 2:1', 'alpha 1:3'])
   })
 
-  it('can be of names, or of one group', () => {
+  it('can be limited to names, or to one group', () => {
     assert.deepEqual(list(CpgIteration.NAME_ONLY), ['beta 0:0', 'alpha 0:0'])
     assert.deepEqual(list(CpgIteration.ONE_GROUP, 'beta'), ['beta 1:4'])
     assert.deepEqual(list(CpgIteration.ONE_GROUP), [])
   })
 
-  it('of very many takes no longer than a token may be kept waiting', () => {
+  it('is fast enough with many members not to delay the token', () => {
     const groups = Array.from({ length: 10_000 }, (_, i) => entry(`group ${i}`, 1, i))
     const members = Array.from({ length: 200_000 }, (_, i) => entry('alpha', 2, i))
     // Processor time, because other processes may take the machine's.

@@ -30,13 +30,13 @@ beforeEach(() => {
   Object.assign(host, { memory: 40, load: 1.25, ns: 0n })
 })
 
-describe('the monitor of resources', () => {
+describe('the resource monitor', () => {
   const values = (name: string) =>
     map
       .keys(`resources.system.${name}.`)
       .map(key => `${key.split('.')[3]} ${map.get(key)?.type} ${map.get(key)?.value}`)
 
-  it('stands still without a limit', () => {
+  it('is idle without a limit', () => {
     const mon = new MonService({ map, log, readings })
     assert.deepEqual(values('memory_used'), [
       'current i32 0',
@@ -54,7 +54,7 @@ describe('the monitor of resources', () => {
     assert.deepEqual(logged, [])
   })
 
-  it('reads at once when there is a limit, then in every period', () => {
+  it('samples immediately when a limit is set, then once per period', () => {
     const mon = new MonService({ map, log, readings })
     map.set('resources.system.memory_used.max', str('50'))
     host.ns = 77n
@@ -76,7 +76,7 @@ describe('the monitor of resources', () => {
     assert.deepEqual(logged, ['info MON Fsm:memory_used event "config_changed", state "stopped" --> "running"'])
   })
 
-  it('sees at once that a long text is no limit', () => {
+  it('rejects a long invalid limit quickly', () => {
     const mon = new MonService({ map, log, readings })
     const before = process.cpuUsage()
     map.set('resources.system.load_15min.max', str(`${'1'.repeat(16_383)}x`))
@@ -86,7 +86,7 @@ describe('the monitor of resources', () => {
     assert.equal(mon.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 
-  it('begins with the limit of the file, and takes the period that is set later', () => {
+  it('starts with the configured limit, and applies a period that is set later', () => {
     map.set('resources.system.load_15min.max', str('8.56'))
     map.set('resources.system.load_15min.poll_period', u64(7000))
     const mon = new MonService({ map, log, readings })
@@ -102,7 +102,7 @@ describe('the monitor of resources', () => {
     assert.equal(mon.nextDeadline(), 1100)
   })
 
-  it('fails above the limit and stays so until the limit is set anew', () => {
+  it('fails above the limit, and stays failed until the limit is set again', () => {
     const mon = new MonService({ map, log, readings })
     map.set('resources.system.load_15min.max', str('2'))
     host.load = 2
@@ -127,7 +127,7 @@ describe('the monitor of resources', () => {
     )
   })
 
-  it('stops when the limit goes or is no number', () => {
+  it('stops when the limit is deleted or is not a number', () => {
     const mon = new MonService({ map, log, readings })
     for (const end of [
       () => map.delete('resources.system.load_15min.max'),
@@ -143,7 +143,7 @@ describe('the monitor of resources', () => {
     }
   })
 
-  it('stands still where nothing can be read', () => {
+  it('is idle if no reading is available', () => {
     const mon = new MonService({ map, log })
     map.set('resources.system.load_15min.max', str('5'))
     assert.equal(mon.nextDeadline(), Number.POSITIVE_INFINITY)
@@ -161,7 +161,7 @@ describe('the watchdog', () => {
   }
   const look = () => logged.splice(0)
 
-  it('says how it stands, and what time it would give', () => {
+  it('logs its status, and publishes its timeout', () => {
     new WdService({ map, log, readings })
     assert.deepEqual(look(), ['warning WD Watchdog not enabled by configuration', 'info WD no resources configured.'])
     assert.equal(map.getNumber('resources.watchdog_timeout', 'u32'), 6)
@@ -177,7 +177,7 @@ describe('the watchdog', () => {
     assert.match(look()[0]!, /not supported/)
   })
 
-  it('keeps its time within 2 to 120 seconds', () => {
+  it('keeps its timeout between 2 and 120 seconds', () => {
     map.set('resources.watchdog_timeout', { type: 'u32', value: 121 })
     new WdService({ map, log, readings })
     assert.ok(look().includes('warning WD Set watchdog_timeout is out of range (2..120).'))
@@ -199,7 +199,7 @@ describe('the watchdog', () => {
     assert.equal(time(), 2)
   })
 
-  it('looks at a resource that is there or comes later, if it says what is to be done', () => {
+  it('monitors existing and new resources that have a recovery key', () => {
     resource('quit')
     map.set('resources.system.load_15min.state', str('stopped'))
     const wd = new WdService({ map, log, readings })
@@ -213,7 +213,7 @@ describe('the watchdog', () => {
     assert.deepEqual(look(), ['crit WD none resource "p2" failed!'], 'p2 never said when it was last there')
   })
 
-  it('has time at first, then looks in every period', () => {
+  it('waits for a grace period, then checks once per period', () => {
     resource('quit')
     const wd = new WdService({ map, log, readings })
     wd.expire(50_000)
@@ -223,7 +223,7 @@ describe('the watchdog', () => {
     assert.deepEqual(look().slice(2), [])
   })
 
-  it('holds a resource for failed that says so, or has said nothing for one and a half periods', () => {
+  it('considers a resource failed if it reports a failure, or is silent for 1.5 periods', () => {
     resource('quit')
     const wd = new WdService({ map, log, readings })
     let now = 0
@@ -284,7 +284,7 @@ describe('the watchdog', () => {
     assert.equal(pass(100), 1)
   })
 
-  it('looks at a bounded number of them', () => {
+  it('monitors a bounded number of resources', () => {
     const wd = new WdService({ map, log, readings })
     for (let i = 0; i <= WATCHED_MAX; i++) {
       map.set(`resources.process.p${i}.recovery`, str('none'))
@@ -305,7 +305,7 @@ describe('the load generator', () => {
     return bytes
   }
 
-  it('takes no part, and says so once', () => {
+  it('ignores the load test of another node, with one warning', () => {
     for (const little of [true, false]) {
       logged = []
       const pload = new PloadService(log, map)
@@ -318,7 +318,7 @@ describe('the load generator', () => {
     }
   })
 
-  it('says that it does not start when the map tells it to', () => {
+  it('logs a refusal when cmap requests a load test', () => {
     new PloadService(log, map)
     map.set('pload.count', { type: 'u32', value: 10 })
     assert.deepEqual(logged, [])

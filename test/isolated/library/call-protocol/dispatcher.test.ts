@@ -71,7 +71,7 @@ describe('the call protocol', { timeout: 120_000 }, () => {
     await assert.rejects(client.call('close', { handel: 1 }), { code: 'CS_ERR_INVALID_PARAM', message: /'handle'/ })
   })
 
-  it('keeps handles to their connection, and releases them and its calls when it closes', async t => {
+  it('scopes handles to their connection, and releases them and its calls when it closes', async t => {
     const { seen, connect } = await serve(t)
     const [owner, other] = [await connect(), await connect()]
     const opened = await owner.call('open', { count: SESSION_HANDLES_MAX })
@@ -120,7 +120,7 @@ describe('the call protocol', { timeout: 120_000 }, () => {
     assert.deepEqual(await modest.call('ping'), {})
   })
 
-  it('lets large requests take turns, beside a sender that has stopped halfway', async t => {
+  it('serves large requests in turn, even if one sender has stalled halfway', async t => {
     const { seen, connect } = await serve(t, { heldBytesMax: 8 * MIB })
     const [frozen, ...clients] = await Promise.all(Array.from({ length: 9 }, connect))
     const value = new Uint8Array(2 * MIB)

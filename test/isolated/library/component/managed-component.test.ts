@@ -28,7 +28,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     stage = undefined
   })
 
-  it('gets its work with the attributes, and gives it up before another one begins', async () => {
+  it('gets its assignment with the attributes, and releases it before another component takes over', async () => {
     const stage = start(2)
     await stage.until(/u2 standby/)
     await stage.idle()
@@ -41,7 +41,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     assert.deepEqual(told(before), ['u1 quiesce p', 'u2 active p 80', 'u1 standby p 80'])
   })
 
-  it('has what programs share, from the node inside the program that has started it', async () => {
+  it('uses the coordination services of the embedded node that started it', async () => {
     const stage = start(2, { program: 'counting-component' })
     await stage.until(/node 1 counts 1/)
     await stage.until(/a component started by an embedded node can use only locks, elections, maps and queues/)
@@ -50,7 +50,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     await stage.until(/node 2 counts 2/)
   })
 
-  it('says that it has failed, and what to do then', async () => {
+  it('reports its own failure with a recommended recovery', async () => {
     const stage = start(2)
     const [, pid] = await stage.until(/u1 started (\d+)/)
     await stage.until(/u2 standby/)
@@ -66,7 +66,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     )
   })
 
-  it('may finish its work when an administrator shuts it down, and cleans up before it ends', async () => {
+  it('may finish its work at an administrative shutdown, and cleans up before it exits', async () => {
     const stage = start(1)
     const [, pid] = await stage.until(/u1 started (\d+)/)
     await stage.until(/u1 active/)
@@ -82,7 +82,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     assert.equal(stage.agents[0]!.manager.state!.components.get(`safComp=c,${name}`)!.attempts, 0)
   })
 
-  it('is told when its agent has gone, and ends although nobody kills it', async () => {
+  it('is notified when it loses its agent, and exits without being killed', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'amf-stage-'))
     const [log, path] = [join(folder, 'log'), join(folder, 'agent.sock')]
     const server = new ComponentServer({ asked: async () => ({}), disconnected: () => {} })
@@ -96,7 +96,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     rmSync(folder, { recursive: true })
   })
 
-  it('cleans up when it gets SIGTERM, and is started again', async () => {
+  it('cleans up on SIGTERM, and is restarted', async () => {
     const stage = start(1)
     const [, pid] = await stage.until(/u1 started (\d+)/)
     await stage.until(/u1 active/)
@@ -107,7 +107,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     assert.equal(stage.lines[before], 'u1 terminate')
   })
 
-  it('is started again when it hangs, without any code for that', async t => {
+  it('is restarted when it hangs, without a health check of its own', async t => {
     const limitMs = 654_321
     const timers = t.mock.method(globalThis, 'setTimeout')
     const component = `safHealthcheckKey = any {\nsaAmfHealthcheckPeriod = 50\nsaAmfHealthcheckMaxDuration = ${limitMs}\n}`
@@ -153,7 +153,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
 })
 
 describe('a program that the availability manager has not started', () => {
-  it('learns how that is done', () => {
+  it('gets an error that explains how to start it', () => {
     assert.throws(managedComponent, (error: unknown) => {
       assert.ok(error instanceof ClusterError)
       assert.equal(error.code, 'CS_ERR_NOT_EXIST')

@@ -68,7 +68,7 @@ describe('the node:dgram driver', () => {
     assert.deepEqual(back, [1, 2, 3])
   })
 
-  it('talks to the real loop, both ways, in order', async () => {
+  it('exchanges messages with the native loop in both directions, in order', async () => {
     const port = await freePort()
     const [a, b] = [new FakeNode(), new FakeNode()]
     const driver = await driverOf(a, { transport: unicastTransport(1, addresses, port) })
@@ -103,7 +103,7 @@ describe('the node:dgram driver', () => {
     assert.deepEqual(back, sent)
   })
 
-  it('rejects sources that no member has', async () => {
+  it('rejects datagrams from non-members', async () => {
     const port = await freePort()
     const { lines, log } = keptLog()
     const node = new FakeNode()
@@ -117,7 +117,7 @@ describe('the node:dgram driver', () => {
     assert.ok(lines.includes('debug [TOTEM] Packet rejected from 127.0.0.9'))
   })
 
-  it('keeps the deadlines of the node', async () => {
+  it('meets the deadlines of the node', async () => {
     const node = new FakeNode()
     const deadline = performance.now() + 30
     node.deadline = deadline
@@ -126,7 +126,7 @@ describe('the node:dgram driver', () => {
     assert.ok(node.expiredAt >= deadline, `${deadline - node.expiredAt} ms early`)
   })
 
-  it('throws away what waits when the node asks, and hears again afterwards', async () => {
+  it('discards pending datagrams on request, and receives again afterwards', async () => {
     const port = await freePort()
     const [a, b] = [new FakeNode(), new FakeNode()]
     const sender = await driverOf(a, { transport: unicastTransport(1, addresses, port) })
@@ -146,7 +146,7 @@ describe('the node:dgram driver', () => {
     await eventually(() => received === 2)
   })
 
-  it('does without an interface: sends fail, are counted, and nothing else happens', async () => {
+  it('only counts failed sends while it has no interface', async () => {
     const node = new FakeNode()
     const members = [...addresses, '240.0.0.1']
     const driver = await driverOf(node, { transport: unicastTransport(1, members, await freePort()) })
@@ -162,7 +162,7 @@ describe('the node:dgram driver', () => {
     assert.equal(driver.stats.sendFailures, 0)
   })
 
-  it('names the address that it cannot have', async () => {
+  it('names the address that it cannot bind', async () => {
     const port = await freePort()
     await driverOf(new FakeNode(), { transport: unicastTransport(1, addresses, port) })
     const second = new DgramDriver(options({ transport: unicastTransport(1, addresses, port) }))

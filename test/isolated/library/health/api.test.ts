@@ -33,7 +33,7 @@ describe('readiness', () => {
     ['a node that was removed', { nodes: [2], voters: [2] }, ['this node is not in the node list']],
   ]
   for (const [name, ring, reasons] of cases) {
-    it(`judges ${name}, without affecting liveness`, async () => {
+    it(`evaluates ${name}, without affecting liveness`, async () => {
       const { health } = node(ring)
       assert.deepEqual(await health.readiness(), { isOk: reasons.length === 0, reasons })
       assert.equal(health.liveness().isOk, true)
@@ -72,7 +72,7 @@ describe('readiness', () => {
 })
 
 describe('a stall of the ring thread', () => {
-  it('ends readiness at once, and liveness when it lasts', async () => {
+  it('fails readiness immediately, and liveness if it persists', async () => {
     const { health, stalls } = node()
     stalls.stalledMs = DEAD_STALL_MS - 1
     assert.equal((await health.readiness()).isOk, false)
@@ -83,7 +83,7 @@ describe('a stall of the ring thread', () => {
 })
 
 describe('the counters of departures', () => {
-  it('tell a node that stopped from one that was lost, and start at 0', async t => {
+  it('distinguish a clean stop from a lost node, and start at 0', async t => {
     const { health, source } = node()
     t.after(() => source.monitor.close())
     source.monitor.membershipChanged({ ...RECORD, unannounced: [] })

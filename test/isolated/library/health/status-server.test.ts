@@ -45,7 +45,7 @@ describe('the status server', () => {
   })
   after(() => server.close())
 
-  it('serves metrics in the OpenMetrics format to those who ask for it', async () => {
+  it('serves metrics in the OpenMetrics format on request', async () => {
     const answer = await fetch(`${base}/metrics`, { headers: { accept: 'application/openmetrics-text, text/plain' } })
     const text = await answer.text()
     assert.match(answer.headers.get('content-type') ?? '', /^application\/openmetrics-text/)
@@ -76,7 +76,7 @@ describe('the status server', () => {
     }
   })
 
-  it('follows corrections of the clock with the time of the start, and is steady otherwise', async t => {
+  it('adjusts the start time after a clock correction, and keeps it constant otherwise', async t => {
     const startTime = async () => {
       const text = await (await fetch(`${base}/metrics`)).text()
       return Number(/^corosync_start_time_seconds (\S+)$/m.exec(text)?.[1])
@@ -92,7 +92,7 @@ describe('the status server', () => {
     assert.equal(await startTime(), corrected)
   })
 
-  it('serves them in the older text format to everybody else', async () => {
+  it('serves metrics in the older text format by default', async () => {
     const answer = await fetch(`${base}/metrics`)
     const text = await answer.text()
     assert.match(answer.headers.get('content-type') ?? '', /^text\/plain; version=0\.0\.4/)
@@ -100,7 +100,7 @@ describe('the status server', () => {
     assert.doesNotMatch(text, /# EOF/)
   })
 
-  it('says how long there has been no ring, and nothing of votes where none are counted', async () => {
+  it('reports the time without a ring, and omits votes if none are counted', async () => {
     const quorum = { hasProvider: false, quorate: true, expected: 0, highestExpected: 0, total: 0, needed: 0 }
     const forming = { members: [1, 2], lastingMs: 12_400, state: 'recovery', attempts: 2, grounds: [] } as const
     const port = await freePort()
@@ -137,20 +137,20 @@ describe('the status server', () => {
     }
   })
 
-  it('answers who only asks whether there are events', async () => {
+  it('responds to a HEAD request for the event stream', async () => {
     const answer = await fetch(`${base}/events`, { method: 'HEAD', signal: AbortSignal.timeout(WAIT_MS) })
     assert.equal(answer.headers.get('content-type'), 'text/event-stream')
     assert.equal(await answer.text(), '')
   })
 
-  it('asks the ring once for many who ask at the same time', async () => {
+  it('queries the ring once for many concurrent requests', async () => {
     asked = 0
     const began = performance.now()
     await Promise.all(Array.from({ length: 20 }, () => fetch(`${base}/status.json`).then(answer => answer.json())))
     assert.ok(asked <= 1 + (performance.now() - began) / FRESH_MS, `${asked} times`)
   })
 
-  it('tells pages that follow, and explains what has changed', async () => {
+  it('notifies subscribed pages, and explains the change', async () => {
     const stop = new AbortController()
     const answer = await fetch(`${base}/events`, { signal: stop.signal })
     const { value } = await answer.body!.getReader().read()
@@ -159,7 +159,7 @@ describe('the status server', () => {
     assert.match(status.changes[0].summary, /^node 3 stopped without leaving the ring/)
   })
 
-  it('says with status 503 why there is no answer', async () => {
+  it('responds with 503 and the reason if the status is unavailable', async () => {
     const port = await freePort()
     const failing = await serve(port, () => {
       throw new Error('the ring thread has exited')
@@ -171,14 +171,14 @@ describe('the status server', () => {
     failing.close()
   })
 
-  it('has a page, and says what there is elsewhere', async () => {
+  it('serves a page, and rejects unknown paths and methods', async () => {
     assert.match(await (await fetch(base)).text(), /^<!doctype html>/)
     assert.equal((await fetch(`${base}/nothing`)).status, 404)
     assert.equal((await fetch(base, { method: 'POST' })).status, 405)
   })
 })
 
-describe('the status server, asked by name', () => {
+describe('the Host header check of the status server', () => {
   let server: Awaited<ReturnType<typeof serve>>
   let port = 0
   before(async () => {
@@ -193,26 +193,26 @@ describe('the status server, asked by name', () => {
     return answer.statusCode
   }
 
-  it('answers to addresses and localhost, whatever the port: a tunnel has another', async () => {
+  it('accepts IP addresses and localhost on any port, so that tunnels work', async () => {
     for (const host of ['127.0.0.1', '127.0.0.1:9644', 'localhost', 'LocalHost:8080', '[::1]', '[::1]:9644']) {
       assert.equal(await ask(host), 200, host)
     }
   })
 
-  it('refuses other names, which a page from elsewhere may have had resolved to this host', async () => {
+  it('refuses other names, to prevent DNS rebinding', async () => {
     for (const host of ['evil.example', 'evil.example:9644', 'localhost.evil.example', '127.0.0.1.evil.example']) {
       assert.equal(await ask(host), 403, host)
     }
   })
 
-  it('answers to old programs that send no name', async () => {
+  it('accepts old clients that send no Host header', async () => {
     const socket = connect(port, '127.0.0.1').end('GET /status.json HTTP/1.0\r\n\r\n')
     assert.match(await textOf(socket), /^HTTP\/1\.1 200 /)
   })
 })
 
-describe('silent connections to the status page', { timeout: 60_000 }, () => {
-  it('are bounded, end after a while, and leave room for others then', async t => {
+describe('idle connections to the status page', { timeout: 60_000 }, () => {
+  it('are limited in number, and time out to make room for others', async t => {
     const port = await freePort()
     const lines: string[] = []
     const server = await serve(port, undefined, lines)
@@ -239,7 +239,7 @@ describe('silent connections to the status page', { timeout: 60_000 }, () => {
   })
 })
 
-describe('a page that follows and does not read', { timeout: 60_000 }, () => {
+describe('a subscribed page that does not read', { timeout: 60_000 }, () => {
   // Larger than the kernel's buffer for a connection.
   const large: NodeSnapshot = { ...SNAPSHOT, clusterName: 'x'.repeat(16 << 20) }
 
@@ -261,7 +261,7 @@ describe('a page that follows and does not read', { timeout: 60_000 }, () => {
     await turn()
   }
 
-  it('is sent nothing more until it does, and then the state as it is', async t => {
+  it('gets no updates until it reads again, and then gets the current state', async t => {
     const { node, server, socket } = await follow(t)
     const changes = 5
     for (let i = 0; i < changes; i++) await change(server)
@@ -274,7 +274,7 @@ describe('a page that follows and does not read', { timeout: 60_000 }, () => {
     assert.ok(events < changes, `${events} events`)
   })
 
-  it('loses its place after ten seconds', async t => {
+  it('is disconnected after ten seconds', async t => {
     const { server, socket } = await follow(t)
     const now = performance.now()
     t.mock.method(performance, 'now', () => now + 11_000)

@@ -17,7 +17,7 @@ describe('the file of the node list', () => {
     return readListFile(folder)
   }
 
-  it('is read and written in format 1, also after an editor of Windows has saved it', async () => {
+  it('is read and written in format 1, even after a Windows editor has saved it', async () => {
     assert.equal(await readListFile(folder), undefined)
     const stored = (await read(`\uFEFF${FORMAT_1.replaceAll('\n', '\r\n')}`))!
     await writeListFile(folder, stored)
@@ -63,7 +63,7 @@ describe('the file of the node list', () => {
     assert.deepEqual(events, [first, 'failed', second])
   })
 
-  it('never gets the key', () => {
+  it('never contains the key', () => {
     const totem = { key: 'secret', keyfile: '/etc/key', secauth: 'on', crypto_cipher: 'aes128' }
     assert.deepEqual(settingsOf({ port: 7, totem }), { port: 7, totem: { crypto_cipher: 'aes128' } })
   })

@@ -11,7 +11,7 @@ interface Shown {
 }
 
 describe('the log of a replica that waits', () => {
-  it('says after five seconds why nothing is committed, once, and when it continues', t => {
+  it('reports once after five seconds why commits are blocked, and again when they resume', t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const core: Shown = { state: 'active', awaitsReplies: false, blockingReason: undefined }
     const lines: string[] = []
@@ -45,7 +45,7 @@ describe('the log of a replica that waits', () => {
 })
 
 describe('a replica without a quorum', () => {
-  it('lets commands wait as long as it was told, also for months', t => {
+  it('lets commands wait for the configured timeout, even for months', t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     let refusals = 0
     const core = { state: 'readonly', awaitsReplies: false, quorumTimedOut: () => refusals++ }

@@ -37,7 +37,7 @@ const RULES: RecoveryRules = {
 const told = (actions: readonly RecoveryAction[]) => actions.map(action => Object.values(action).join(' ')).join(', ')
 
 describe('data that a process stores', () => {
-  it('stay as they are when the program uses its buffer again', () => {
+  it('is unaffected when the process reuses its buffer', () => {
     const buffer = Buffer.from('stored')
     const data = storedData('data', buffer)
     buffer.fill(0)
@@ -66,12 +66,12 @@ describe('the recovery of a process', () => {
     assert.equal(told(recovery.exited(211)), 'state stopped, start 2 silence')
   })
 
-  it('does not wait for ever for the first life sign', () => {
+  it('does not wait forever for the first heartbeat', () => {
     const { recovery } = begun()
     assert.equal(told(recovery.expire(1000)), 'warn silence')
   })
 
-  it('expects no signs where the interval is 0', () => {
+  it('expects no heartbeats if the interval is 0', () => {
     const { recovery, first } = begun({ intervalMs: 0 })
     assert.equal(first, 'start 1, state running')
     assert.equal(told(recovery.register(5)), 'watch')
@@ -79,7 +79,7 @@ describe('the recovery of a process', () => {
     assert.equal(told(recovery.exited(6)), 'state stopped, start 2 exit, state running')
   })
 
-  it('ends after a failure with the policy quit', () => {
+  it('stops after a failure with the quit policy', () => {
     const { recovery } = begun({ policy: 'quit' })
     recovery.register(1)
     assert.equal(told(recovery.exited(2)), 'state failed, end exit')
@@ -87,7 +87,7 @@ describe('the recovery of a process', () => {
     assert.equal(told(recovery.stop(3)), '')
   })
 
-  it('ends with a process that has said so', () => {
+  it('finishes when a process unregisters and exits', () => {
     const { recovery } = begun()
     recovery.register(1)
     assert.equal(told(recovery.release()), 'state stopped')
@@ -95,13 +95,13 @@ describe('the recovery of a process', () => {
     assert.equal(told(recovery.exited(5001)), 'end finished')
   })
 
-  it('ends after too many restarts in a short time, and only then', () => {
+  it('gives up only after too many restarts in a short time', () => {
     const { recovery } = begun()
     for (const now of [0, 9000, 10_000, 19_500]) assert.match(told(recovery.exited(now)), /start/)
     assert.equal(told(recovery.exited(19_999)), 'state failed, end restarts')
   })
 
-  it('kills without a warning what has failed for good', () => {
+  it('kills a permanently failed process without a warning', () => {
     const { recovery } = begun()
     recovery.register(1)
     assert.equal(told(recovery.fail()), 'state failed, kill')
@@ -109,7 +109,7 @@ describe('the recovery of a process', () => {
     assert.equal(told(recovery.exited(3)), 'end failed')
   })
 
-  it('starts nothing more when it is stopped, whatever was going on', () => {
+  it('starts no process after it is stopped, in any state', () => {
     const { recovery } = begun()
     recovery.register(1)
     recovery.expire(101)
@@ -119,7 +119,7 @@ describe('the recovery of a process', () => {
     assert.equal(told(waiting.recovery.stop(1)), 'end stopped')
   })
 
-  it('waits for quorum before each start, and counts no restart for want of it', () => {
+  it('waits for quorum before each start, and does not count restarts caused by quorum loss', () => {
     const { recovery, first } = begun({ needsQuorum: true, restarts: 0 })
     assert.equal(first, 'state waiting for quorum')
     assert.equal(told(recovery.quorum(true, 1)), 'start 1')
@@ -132,7 +132,7 @@ describe('the recovery of a process', () => {
     assert.equal(told(recovery.quorum(true, 8)), 'start 2 quorum')
   })
 
-  it('starts nothing more when nobody knows of quorum', () => {
+  it('starts no process once the quorum state is unknown', () => {
     const { recovery } = begun({ needsQuorum: true })
     recovery.quorum(true, 1)
     assert.equal(told(recovery.loseSight(2)), 'warn quorum')
@@ -140,7 +140,7 @@ describe('the recovery of a process', () => {
     assert.equal(told(begun({ needsQuorum: true }).recovery.loseSight(1)), 'state failed, end quorum')
   })
 
-  it('leaves a process alone that has finished, also when nobody knows of quorum', () => {
+  it('ignores a finished process, even if the quorum state is unknown', () => {
     const { recovery } = begun({ needsQuorum: true })
     recovery.quorum(true, 1)
     recovery.register(2)
@@ -152,7 +152,7 @@ describe('the recovery of a process', () => {
     assert.equal(told(late.register(2)), 'warn quorum', 'it wants to be watched, and cannot be')
   })
 
-  it('as in C watches from when it is asked to, and makes that wait for quorum', () => {
+  it('starts monitoring on request in C mode, and delays that request until there is quorum', () => {
     const { recovery, first } = begun({ needsQuorum: true, watchesOnRequest: true })
     assert.equal(first, 'start 1')
     assert.equal(told(recovery.quorum(false, 1)), '')
@@ -230,7 +230,7 @@ describe('a supervised process', TOGETHER, () => {
     return { values, states, cmap }
   }
 
-  it('is started again after a crash, finds what it has stored, and ends when it has finished', async () => {
+  it('is restarted with its stored data after a crash, but not after it finishes', async () => {
     const { values, states, cmap } = fakeMap()
     const { supervision, log, until } = await start('store,exit,finish', { data: 'a', cmap })
     await until('restart 2 exit 4')
@@ -252,7 +252,7 @@ describe('a supervised process', TOGETHER, () => {
     assert.equal(values.size, 0, 'the keys are those of the C library, and go with the process')
   })
 
-  it('is warned and killed when its event loop stands still', async () => {
+  it('is warned and killed when its event loop stalls', async () => {
     const { supervision, log } = await start('hang,hang', {
       intervalMs: 400,
       graceMs: 50,
@@ -266,12 +266,12 @@ describe('a supervised process', TOGETHER, () => {
     )
   })
 
-  it('is silent when its check says no', async () => {
+  it('sends no heartbeat when its health check fails', async () => {
     const { supervision } = await start('unwell', { intervalMs: 200, policy: 'quit' })
     assert.deepEqual(await supervision.ended, { code: null, signal: 'SIGTERM', reason: 'silence', instance: 1 })
   })
 
-  it('is watched as if options that are null were not there', async () => {
+  it('treats null options as absent', async () => {
     const { supervision } = await start('unwell', {
       ...({ policy: null, intervalMs: null, graceMs: null, quorum: null, cmap: null } as never as SuperviseOptions),
       restartLimit: { restarts: 0, withinMs: 1000 },
@@ -279,7 +279,7 @@ describe('a supervised process', TOGETHER, () => {
     assert.deepEqual(await supervision.ended, { code: null, signal: 'SIGTERM', reason: 'restarts', instance: 1 })
   })
 
-  it('gives life signs if its check is null', async () => {
+  it('sends heartbeats if its health check is null', async () => {
     const { cmap } = fakeMap()
     let updates = 0
     const signs = new Promise<string>(resolve => {
@@ -297,14 +297,14 @@ describe('a supervised process', TOGETHER, () => {
     await supervision.ended
   })
 
-  it('may have an interval without end', async () => {
+  it('may have an infinite interval', async () => {
     const { values, cmap } = fakeMap()
     const { supervision } = await start('rest', { cmap, intervalMs: Number.POSITIVE_INFINITY })
     assert.deepEqual(values.get('poll_period'), { type: 'u64', value: 0n })
     await supervision.stop()
   })
 
-  it('ends with the first failure with the policy quit, and its keys stay for the watchdog', async () => {
+  it('is not restarted with the quit policy, and its keys remain for the watchdog', async () => {
     const { values, cmap } = fakeMap()
     const { supervision } = await start('exit', { policy: 'quit', cmap })
     assert.deepEqual(await supervision.ended, { code: 3, signal: null, reason: 'exit', instance: 1 })
@@ -312,12 +312,12 @@ describe('a supervised process', TOGETHER, () => {
     assert.deepEqual(values.get('recovery'), { type: 'str', value: 'quit' })
   })
 
-  it('is not started again when it has failed for good', async () => {
+  it('is not restarted after a permanent failure', async () => {
     const { supervision } = await start('fail')
     assert.deepEqual(await supervision.ended, { code: null, signal: 'SIGKILL', reason: 'failed', instance: 1 })
   })
 
-  it('runs only while there is quorum, and not when nobody knows', async () => {
+  it('runs only while the node is known to be quorate', async () => {
     const stream = new EventStream<QuorumTrackEvent>('quorum', async () => {})
     const tell = (quorate: boolean) =>
       stream.push({ type: 'quorum', quorate, ring: { nodeId: 1, seq: 4 }, members: [1] })
@@ -335,14 +335,14 @@ describe('a supervised process', TOGETHER, () => {
     assert.deepEqual(await supervision.ended, { code: 0, signal: null, reason: 'quorum', instance: 2, error })
   })
 
-  it('may stop waiting for quorum, under the names of C', async () => {
+  it('can stop waiting for quorum through the C-style API', async () => {
     const stream = new EventStream<QuorumTrackEvent>('quorum', async () => {})
     const options = { quorum: { track: async () => stream }, onStart: (child: ChildProcess) => children.push(child) }
     const supervision = await superviseAs(program('sam-stop-process'), [], options, true)
     assert.deepEqual(await supervision.ended, { code: 7, signal: null, reason: 'finished', instance: 1 })
   })
 
-  it('has its keys in the map of a node, and says goodbye when it is stopped', async () => {
+  it('has its keys in cmap, and shuts down cleanly when it is stopped', async () => {
     const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port: await freePort() }
     await using cluster = await startNode({ config, engine: 'dgram' })
     const { cmap, quorum } = cluster
@@ -359,7 +359,7 @@ describe('a supervised process', TOGETHER, () => {
     assert.deepEqual(await keys(), [])
   })
 
-  it('gets the messages of its supervisor, and goes on while it listens', async () => {
+  it('receives messages from its supervisor, and keeps running while it listens', async () => {
     const { supervision, log, until } = await start('listen')
     const child = children.find(({ pid }) => pid === supervision.pid)!
     child.send('early')
@@ -389,7 +389,7 @@ describe('a supervised process', TOGETHER, () => {
     return child
   }
 
-  it('gives its exit code, and gets the signals, of a program that ends with it', async () => {
+  it('passes its exit code to the supervisor process, and receives its signals', async () => {
     const finished = run('supervisor-process', 'finish')
     const stopped = run('supervisor-process', 'rest')
     await stopped.until(/resting/)
@@ -411,7 +411,7 @@ describe('a supervised process', TOGETHER, () => {
     assert.equal(wasKilled, false)
   })
 
-  it('can finish and close when its supervisor has ended', async () => {
+  it('can finish and close after its supervisor has exited', async () => {
     const supervisor = run('supervisor-process', 'close')
     await supervisor.until(/resting/)
     supervisor.kill('SIGKILL')
@@ -419,7 +419,7 @@ describe('a supervised process', TOGETHER, () => {
     assert.match(supervisor.stdout, /closed/)
   })
 
-  it('is watched whatever the functions of its supervisor throw', async () => {
+  it('is still monitored if the callbacks of its supervisor throw', async () => {
     const uncaught = new Set<string>()
     const listeners = process.listeners('uncaughtException')
     process.removeAllListeners('uncaughtException')
@@ -450,7 +450,7 @@ describe('a supervised process', TOGETHER, () => {
     }
   })
 
-  it('says clearly what is wrong', async () => {
+  it('gets clear error messages', async () => {
     await assert.rejects(supervise('/nowhere/to/be/found.js'), /there is no script \/nowhere/)
     await assert.rejects(
       supervise(SUPERVISED, [], { warnSignal: 'SIGNOT' as 'SIGTERM' }),

@@ -94,7 +94,7 @@ describe('the reserve of ring ids', () => {
     assert.ok(stored() > 5 + 2 * RESERVED_SEQUENCES)
   })
 
-  it('does not outrun the clock', async t => {
+  it('does not reserve numbers ahead of the clock', async t => {
     const { writer, stored } = await start(t)
     const sequence = sequenceOfClock() + 10_000
     await writer.write(sequence)

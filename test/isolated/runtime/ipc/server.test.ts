@@ -144,8 +144,8 @@ describe('the IPC server', () => {
     rmSync(directory, { recursive: true })
   })
 
-  describe('when a program arrives', () => {
-    it('asks who may come in, answers in one piece, and tells of the connection', async () => {
+  describe('when a client connects', () => {
+    it('checks access, responds in one write, and reports the connection', async () => {
       const client = await connect()
       const ids = `${process.pid} ${process.getuid?.()} ${process.getgid?.()}`
       assert.deepEqual(owner.told, [`admit ${ids}`, `connected 1 ${SERVICE_ID} ${process.pid}`])
@@ -156,7 +156,7 @@ describe('the IPC server', () => {
       assert.equal(server.activeCount, 1)
     })
 
-    it('tells it the reason for which it may not, in one piece, and nothing else', async () => {
+    it('sends a refused client only the reason, in one write', async () => {
       owner.answer = -13
       const raw = await stream()
       const { error, type, request } = await drive(raw.handshake(1 << 20))
@@ -166,7 +166,7 @@ describe('the IPC server', () => {
       assert.equal(owner.count('connected'), 0)
     })
 
-    it('waits for its first words for a while', async () => {
+    it('waits a limited time for the handshake', async () => {
       const raw = await stream()
       turn()
       assert.equal(server.nextDeadline(), now + HANDSHAKE_TIMEOUT_MS)
@@ -190,7 +190,7 @@ describe('the IPC server', () => {
       ['off2', 0],
     ]
     for (const [rate, quota] of QUOTAS) {
-      it(`takes ${quota} requests of a connection per turn (${rate})`, async () => {
+      it(`processes ${quota} requests of a connection per turn (${rate})`, async () => {
         const client = await connect()
         server.setRate(service, rate)
         for (let i = 0; i < 120; i++) client.put(1)
@@ -214,7 +214,7 @@ describe('the IPC server', () => {
       })
     }
 
-    it('shows the level, counts its changes, and shows it to those that come later', async () => {
+    it('publishes the flow control level, also to new clients, and counts its changes', async () => {
       const client = await connect()
       const seen: unknown[] = []
       for (const [rate] of QUOTAS) {
@@ -234,7 +234,7 @@ describe('the IPC server', () => {
       assert.equal(owner.connections[1]?.statistics.flowControl, 2)
     })
 
-    it('stops in the middle when a request leads to a lower one', async () => {
+    it('stops mid-turn when a request lowers the rate', async () => {
       const client = await connect()
       server.setRate(service, 'fast')
       owner.onRequest = () => {
@@ -249,7 +249,7 @@ describe('the IPC server', () => {
     })
   })
 
-  it('offers a request that was not taken again, before those behind it, and not before it is told', async () => {
+  it('retries a deferred request before later ones, but only after resume()', async () => {
     const client = await connect()
     owner.onRequest = () => false
     for (const id of [7, 8]) client.put(id)
@@ -268,7 +268,7 @@ describe('the IPC server', () => {
     assert.deepEqual([requests, receiveRetries], [2, 2])
   })
 
-  describe('with requests on a socket of their own', () => {
+  describe('with a separate request socket', () => {
     let client: IpcClient
     const head = event(16)
 
@@ -289,7 +289,7 @@ describe('the IPC server', () => {
       return performance.now() - began > 30
     }
 
-    it('sleeps while the rate forbids to take them', async () => {
+    it('sleeps while the rate allows no requests', async () => {
       server.setRate(service, 'off2')
       await drive(client.post(head, new Uint8Array(0), 0))
       assert.ok(sleeps())
@@ -300,7 +300,7 @@ describe('the IPC server', () => {
       await until(() => owner.count('request') === 2)
     })
 
-    it('sleeps while the owner cannot take them', async () => {
+    it('sleeps while the owner cannot accept requests', async () => {
       owner.onRequest = () => false
       await drive(client.post(head, new Uint8Array(0), 0))
       await until(() => owner.count('later') === 1)
@@ -317,7 +317,7 @@ describe('the IPC server', () => {
   })
 
   describe('sending events', () => {
-    it('sends one byte for each, together for a turn', async () => {
+    it('sends one notification byte per event, batched per turn', async () => {
       const client = await connect()
       const connection = owner.connections[0]!
       for (let i = 0; i < 30; i++) connection.notify(event(40), 0, 24, event(40), 24, 16)
@@ -328,7 +328,7 @@ describe('the IPC server', () => {
       assert.equal(client.event.headerWord(RingHeader.semaphore), 30)
     })
 
-    it('keeps what finds no room, in order, and looks for room at growing intervals', async () => {
+    it('queues events that do not fit, in order, and retries with backoff', async () => {
       const client = await connect()
       const connection = owner.connections[0]!
       const total = 40
@@ -364,7 +364,7 @@ describe('the IPC server', () => {
       assert.equal(server.nextDeadline(), Number.POSITIVE_INFINITY)
     })
 
-    describe('that many programs share', () => {
+    describe('to many clients', () => {
       const programs: RawClient[] = []
 
       beforeEach(async () => {
@@ -382,7 +382,7 @@ describe('the IPC server', () => {
 
       const sent = () => owner.connections.map(({ statistics }) => statistics.sent)
 
-      it('writes a bounded part per turn, in order, and nothing for a program that has gone', async () => {
+      it('writes a bounded number per turn, in order, and skips disconnected clients', async () => {
         assert.deepEqual(sent(), [2, 2, 2, 2])
         assert.equal(server.nextDeadline(), Number.NEGATIVE_INFINITY)
         programs[3]!.close()
@@ -408,7 +408,7 @@ describe('the IPC server', () => {
       return Math.max(0, discardNotifications(fd))
     }
 
-    it('announces them before the next answer, also to other connections', async () => {
+    it('signals them before the next response, even on other connections', async () => {
       const asking = await connect()
       const tracking = await connect()
       const seen: number[] = []
@@ -424,7 +424,7 @@ describe('the IPC server', () => {
       assert.deepEqual(seen, [1, 1])
     })
 
-    it('moves up what waited for room before the next answer to the same program', async () => {
+    it('flushes queued events before the next response to the same client', async () => {
       const asking = await connect()
       const tracking = await connect()
       const told = owner.connections[1]!
@@ -445,7 +445,7 @@ describe('the IPC server', () => {
       assert.ok(found > 0)
     })
 
-    it('sends what waits as soon as the program has read, whatever the clock says', async () => {
+    it('sends queued events as soon as the client has read, without waiting for a timer', async () => {
       const client = await connect()
       const { socket } = client.stream
       socket.pause()
@@ -470,7 +470,7 @@ describe('the IPC server', () => {
       assert.equal(taken + client.event.headerWord(RingHeader.semaphore), total)
     })
 
-    it('refuses only multicasts of a program that has many unread, until it reads', async () => {
+    it('refuses only the multicasts of a client with many unread events, until it reads', async () => {
       const limit = 400_000
       server.closeAll()
       server = create({ waitingEventBytes: { each: limit, all: limit } })
@@ -506,7 +506,7 @@ describe('the IPC server', () => {
       assert.equal(connection.statistics.flowControl, 0)
     })
 
-    it('lets a program leave more unread while others leave less', async () => {
+    it('allows a client more unread events while other clients have fewer', async () => {
       server.closeAll()
       server = create({ waitingEventBytes: { each: 400_000, all: 2_000_000 } })
       server.open(service, SERVICE_ID)
@@ -531,7 +531,7 @@ describe('the IPC server', () => {
       near(flood(await connect(), owner.connections[2]!), 750_000)
     })
 
-    it('ends a connection that agreed to shorter ones, and says so', async () => {
+    it('closes a connection if an event exceeds its negotiated size, and logs the reason', async () => {
       await connect()
       const long = event(MAX_MESSAGE + 1)
       owner.connections[0]!.notify(long, 0, 24, long, 24, MAX_MESSAGE + 1 - 24)
@@ -540,7 +540,7 @@ describe('the IPC server', () => {
       assert.match(log.join('\n'), new RegExp(`ended: it cannot receive a message of ${MAX_MESSAGE + 1} bytes$`))
     })
 
-    it('owes bytes to a program that does not read them, and sends them when it does', async () => {
+    it('defers notification bytes until the client reads again', async () => {
       const client = await connect()
       const { socket } = client.stream
       socket.pause()
@@ -557,10 +557,10 @@ describe('the IPC server', () => {
     })
   })
 
-  describe('when the system refuses something', () => {
+  describe('when a system call fails', () => {
     const refusal = (call: string) => sysError(Errno.ENOMEM, call)
 
-    it('turns a program away whose descriptor cannot be watched, and lets the next one in', async () => {
+    it('rejects a client whose descriptor cannot be polled, and accepts the next one', async () => {
       const { addFd } = loop
       const raw = await stream()
       turn()
@@ -576,7 +576,7 @@ describe('the IPC server', () => {
       await connect()
     })
 
-    it('pauses when new programs cannot be watched, and goes on later', async () => {
+    it('pauses when it cannot poll for new clients, and resumes later', async () => {
       const { addFd } = loop
       loop.addFd = () => {
         throw refusal('epoll_ctl')
@@ -594,7 +594,7 @@ describe('the IPC server', () => {
       await connect()
     })
 
-    it('outlives a program whose memory cannot be given back yet', async () => {
+    it('keeps running if the memory of a client cannot be released yet', async () => {
       const client = await connect()
       const { clear } = ArenaSlot.prototype
       ArenaSlot.prototype.clear = () => {
@@ -609,7 +609,7 @@ describe('the IPC server', () => {
       await connect()
     })
 
-    it('ends the connection for whose events there is no memory', async () => {
+    it('closes a connection if there is no memory for its events', async () => {
       await connect()
       const connection = owner.connections[0]!
       const { push } = EventQueue.prototype
@@ -627,8 +627,8 @@ describe('the IPC server', () => {
     })
   })
 
-  describe('at the end of a connection', () => {
-    it('tells once, whoever ends it, and hears nothing more', async () => {
+  describe('when a connection closes', () => {
+    it('reports it once, whichever side closes, and ignores further input', async () => {
       await connect()
       const connection = owner.connections[0]!
       connection.drop('is not liked')
@@ -644,7 +644,7 @@ describe('the IPC server', () => {
       assert.deepEqual([server.activeCount, server.closedCount], [0, 1])
     })
 
-    it('may be ended by its request', async () => {
+    it('lets a request handler close it', async () => {
       const client = await connect()
       owner.onRequest = connection => {
         connection.drop('asked for it')
@@ -657,7 +657,7 @@ describe('the IPC server', () => {
       await client.untilClosed()
     })
 
-    it('takes what the program had sent before it went', async () => {
+    it('processes the requests that the client sent before it disconnected', async () => {
       const client = await connect()
       server.setRate(service, 'fast')
       for (let i = 0; i < 20; i++) client.put(1)
@@ -668,7 +668,7 @@ describe('the IPC server', () => {
       assert.deepEqual(log, [])
     })
 
-    it('ends all of a service that closes', async () => {
+    it('closes all connections of a service that closes', async () => {
       const client = await connect()
       const raw = await stream()
       turn()
@@ -680,7 +680,7 @@ describe('the IPC server', () => {
       await assert.rejects(RawStream.connect(abstractName(service)), { code: 'ECONNREFUSED' })
     })
 
-    it('does not answer a program that does not read its answers', async () => {
+    it('does not respond to a client that does not read its responses', async () => {
       const client = await connect()
       const connection = owner.connections[0]!
       for (let i = 0; i < 100; i++) connection.respond(event(1000), 0, 1000)
@@ -690,12 +690,12 @@ describe('the IPC server', () => {
     })
   })
 
-  it('says so when another daemon has the name', () => {
+  it('reports that another daemon uses the socket name', () => {
     const other = create()
     assert.throws(() => other.open(service, SERVICE_ID), { code: 'EADDRINUSE' })
   })
 
-  it('counts anew after its counters were cleared', async () => {
+  it('counts from zero after its counters are cleared', async () => {
     const client = await connect()
     client.put(1)
     client.ring()
@@ -707,7 +707,7 @@ describe('the IPC server', () => {
     )
   })
 
-  it('listens in the file system, over what a former daemon left there', async () => {
+  it('listens on a file system socket, and replaces a stale one', async () => {
     const sockets = mkdtempSync(join(tmpdir(), 'corosync-ts-sockets-'))
     const first = create({ socketDirectory: sockets, prefix: 'x-' })
     const name = `${service}-fs`

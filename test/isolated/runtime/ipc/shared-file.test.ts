@@ -19,7 +19,7 @@ function make(letter: string, bytes: number): string {
   return path
 }
 
-describe('a file of zero copy', () => {
+describe('a zero-copy file', () => {
   afterEach(() => {
     for (const path of made.splice(0)) rmSync(path, { force: true })
   })
@@ -36,7 +36,7 @@ describe('a file of zero copy', () => {
     assert.equal(bytes[0], 0)
   })
 
-  it('may be cut off by its program', () => {
+  it('may be truncated by its client', () => {
     const path = make('b', 9000)
     const own = openSync(path, 'r+')
     const file = openSharedFile(path, 9000, program)
@@ -48,7 +48,7 @@ describe('a file of zero copy', () => {
     file.release()
   })
 
-  it('is not opened where it can be something else', () => {
+  it('is not opened if it is a link, is missing, or has an unexpected path', () => {
     const good = make('c', 100)
     const link = name('d')
     symlinkSync(good, link)

@@ -33,7 +33,7 @@ function say(message: string): void {
 }
 
 describe('the flight recorder', () => {
-  it('keeps the latest records, however many there are and however long', () => {
+  it('keeps the latest records, whatever their number and length', () => {
     const said: string[] = []
     for (let i = 0; i < 500; i++) {
       said.push(`${i} ${'x'.repeat((i * 37) % 450)}`)
@@ -48,7 +48,7 @@ describe('the flight recorder', () => {
     }
   })
 
-  it('has each record in its file as soon as it is made', () => {
+  it('writes each record to its file immediately', () => {
     say('before')
     recorder.open({ path, written() {}, failed: assert.fail })
     for (let i = 0; i < 100; i++) {
@@ -57,7 +57,7 @@ describe('the flight recorder', () => {
     }
   })
 
-  it('writes copies that stay as they are', () => {
+  it('writes copies that later records do not change', () => {
     say('one')
     recorder.save(path)
     say('two')
@@ -67,7 +67,7 @@ describe('the flight recorder', () => {
     )
   })
 
-  it('says once that its file cannot be written, and brings it up to date when it can', async t => {
+  it('reports a write failure once, and updates its file when it is writable again', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const errors: Error[] = []
     const failed = (error: Error) => {
@@ -141,7 +141,7 @@ describe('the flight recorder', () => {
       assert.deepEqual(readFlightData(readFileSync(path)), recorder.read())
     })
 
-  it('makes its file later when the disk is full at the start', t => {
+  it('creates its file later if the disk is full at startup', t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const events: string[] = []
     say('one')
@@ -167,7 +167,7 @@ describe('the flight recorder', () => {
     assert.deepEqual(readFileSync(path), before)
   })
 
-  it('gives back what was recorded for programs, unless its beginning has been forgotten', () => {
+  it('returns recorded objects, unless their start has been overwritten', () => {
     const object = (n: number) => ({ n, text: `grüß ${'y'.repeat(1000)}` })
     for (let n = 0; n < 9; n++) {
       recorder.recordObject(0, 'TOTEM', 'test/1', object(n))
@@ -181,14 +181,14 @@ describe('the flight recorder', () => {
 
 describe('records as text', () => {
   for (const name of ['corosync-3.1.7', 'formats'] as const) {
-    it(`read as qb-blackbox prints them (${name})`, () => {
+    it(`match the output of qb-blackbox (${name})`, () => {
       const { file, printed } = flightSample(name)
       const lines = readFlightData(file).records.map(flightLine)
       assert.deepEqual(lines, printed.trimEnd().split('\n').slice(-lines.length))
     })
   }
 
-  it('read as in the log, without what is for programs', () => {
+  it('match the log format, and omit machine-readable records', () => {
     recorder.recordObject(0, 'TOTEM', 'test/1', {})
     say('one')
     say('two\x1b[2J')

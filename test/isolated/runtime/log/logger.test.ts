@@ -46,7 +46,7 @@ describe('the logger', () => {
     return readFileSync(join(folder, name), 'utf8')
   }
 
-  it('gives each destination what its level lets through, the terminal by the level of the log file', () => {
+  it('filters by the level of each destination, and uses the log file level for the terminal', () => {
     logger.configure({ ...base, global: { ...global, syslogLevel: 'error', fileLevel: 'warning' } })
     logger.log('warning', 'MAIN', 'one')
     logger.log('error', 'MAIN', 'two')
@@ -65,7 +65,7 @@ describe('the logger', () => {
     assert.match(terminal.join(), /^warning \[MAIN {2}\] logger\.test\.js:complain:\d+ x$/)
   })
 
-  it('takes a stack only for lines that show their origin', t => {
+  it('captures a stack trace only for lines that show their origin', t => {
     const stacks = t.mock.method(Error, 'captureStackTrace')
     const counts = [base, { ...base, fileLine: true }].map(settings => {
       logger.configure(settings)
@@ -91,7 +91,7 @@ describe('the logger', () => {
     assert.equal(file('log'), '')
   })
 
-  it('writes the lines of a subsystem with its own file there instead', () => {
+  it('writes the lines of a subsystem to its own file if it has one', () => {
     const toFile = { ...global, toFile: true, logFile: join(folder, 'log') }
     const subsystems = new Map([['CPG', { ...toFile, logFile: join(folder, 'cpg') }]])
     logger.configure({ ...base, global: toFile, subsystems })
@@ -101,7 +101,7 @@ describe('the logger', () => {
     assert.match(file('log'), /^.*of main\n$/)
   })
 
-  it('refuses a file that cannot be opened in the words of the engine, and keeps the settings it had', () => {
+  it('rejects a file that it cannot open with the message of the C daemon, and keeps its settings', () => {
     logger.configure({ ...base, global: { ...global, toFile: true, logFile: join(folder, 'log') } })
     const path = join(folder, 'missing', 'log')
     assert.throws(
@@ -115,7 +115,7 @@ describe('the logger', () => {
     assert.match(file('log'), /still here/)
   })
 
-  it('goes on in a new file after a rotation', () => {
+  it('continues in a new file after a rotation', () => {
     logger.configure({ ...base, global: { ...global, toFile: true, logFile: join(folder, 'log') } })
     logger.log('notice', 'MAIN', 'before')
     renameSync(join(folder, 'log'), join(folder, 'log.1'))
@@ -127,13 +127,13 @@ describe('the logger', () => {
     assert.match(file('log'), /^.*after\n$/)
   })
 
-  it('says bare text on the terminal and to syslog before it is configured', () => {
+  it('writes unformatted text to the terminal and to syslog before it is configured', () => {
     logger.plain('error', 'parser error: a.conf:2: Line too long')
     assert.deepEqual(terminal, ['parser error: a.conf:2: Line too long'])
     assert.match(datagrams[0] ?? '', /^<27>.* corosync\[42\]: parser error: a\.conf:2: Line too long$/)
   })
 
-  it('records everything for the flight data, and without them what a destination takes', () => {
+  it('records all lines with the blackbox on, and only logged lines with it off', () => {
     const texts = () => logger.recorder.read().records.map(({ message }) => message)
     logger.configure(base)
     logger.log('trace', 'MAIN', 'nobody takes this')
@@ -145,7 +145,7 @@ describe('the logger', () => {
   })
 })
 
-describe("the system's log", () => {
+describe('a syslog daemon', () => {
   /** A receiver with room for `places` messages; undefined means that it is gone. */
   function receiver(places: number | undefined) {
     const state = { places, got: [] as string[] }
@@ -178,7 +178,7 @@ describe("the system's log", () => {
     assert.equal(syslog.lostLines, 0)
   })
 
-  it('that is gone costs its lines, not those after it comes back', () => {
+  it('that is down loses only the lines logged before it returns', () => {
     const { state, syslog } = receiver(undefined)
     syslog.write('a')
     state.places = 9
@@ -187,7 +187,7 @@ describe("the system's log", () => {
     assert.equal(syslog.lostLines, 1)
   })
 
-  it('that never reads costs the oldest lines, beyond the bound', () => {
+  it('that never reads loses the oldest lines beyond the queue limit', () => {
     const { state, syslog } = receiver(0)
     for (let i = 0; i < SYSLOG_LINES_WAITING_MAX + 3; i++) syslog.write(String(i))
     assert.equal(syslog.lostLines, 3)
@@ -197,7 +197,7 @@ describe("the system's log", () => {
     assert.equal(state.got[0], '3')
   })
 
-  it('that never reads does not keep the process from its end', t => {
+  it('that never reads does not prevent the process from exiting', t => {
     const { syslog } = receiver(0)
     syslog.write('a')
     const wait = t.mock.method(Atomics, 'wait', () => 'timed-out')
@@ -227,13 +227,13 @@ describe('the log of the executive', () => {
     }
   }
 
-  it('sends nothing that no destination takes', () => {
+  it('sends no record that all destinations filter out', () => {
     const { posted, log } = remote('info')
     log.log('debug', 'TOTEM', 'x')
     assert.deepEqual(posted, [])
   })
 
-  it("sends it for the flight data, as long as it is in nobody's way", () => {
+  it('sends debug records for the flight recorder without displacing regular log records', () => {
     const { posted, waiting, log } = remote('info', true)
     for (let i = 0; i < RECORDS_WAITING_MAX + 5; i++) log.log('debug', 'TOTEM', 'x')
     assert.equal(posted.length, RECORDS_WAITING_MAX)
@@ -246,14 +246,14 @@ describe('the log of the executive', () => {
     )
   })
 
-  it('sends the record with its time', () => {
+  it('sends each record with its timestamp', () => {
     const { posted, waiting, log } = remote('debug')
     log.log('debug', 'TOTEM', 'x')
     assert.deepEqual(posted, [{ timeMs: 7, level: 'debug', subsystem: 'TOTEM', message: 'x' }])
     assert.equal(waiting[0], 1)
   })
 
-  it('stops at the bound, and says how much was lost when there is room again', () => {
+  it('drops records at the queue limit, and reports their number when there is room again', () => {
     const { posted, waiting, log } = remote('info')
     for (let i = 0; i < LINES_WAITING_MAX + 5; i++) log.log('notice', 'TOTEM', 'x')
     assert.equal(posted.length, LINES_WAITING_MAX)

@@ -22,7 +22,7 @@ class Longest {
   }
 }
 
-it('the delay of the main thread is that of the last one to two minutes, without the interval of the timer', t => {
+it('the main thread delay covers the last one to two minutes, and excludes the timer interval', t => {
   t.mock.timers.enable({ apis: ['setInterval'] })
   const histograms: Longest[] = []
   const delay = new LoopDelay(() => {

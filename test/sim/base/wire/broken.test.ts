@@ -26,7 +26,7 @@ describe('the guards of these tests', () => {
     decode: (buf, off) => buf[off + place] === 0,
   })
 
-  it('notice a read beside the range', () => {
+  it('detect an out-of-range read', () => {
     assert.equal(decodeGuarded(peek(3), new Uint8Array(4)), true)
     for (const place of [4, -1, 4 + GUARD_LENGTH]) {
       assert.throws(
@@ -39,7 +39,7 @@ describe('the guards of these tests', () => {
   })
 })
 
-describe('broken bytes', () => {
+describe('corrupt messages', () => {
   for (const decoder of DECODERS) {
     const { name, sample, payloadAt = sample.length } = decoder
     it(`${name}: every truncation is refused`, () => {
@@ -49,7 +49,7 @@ describe('broken bytes', () => {
       }
     })
 
-    it(`${name}: a change of any byte is survived`, () => {
+    it(`${name}: no changed byte crashes the decoder`, () => {
       const bytes = Uint8Array.from(sample)
       let refused = 0
       for (let at = 0; at < bytes.length; at++) {
@@ -76,7 +76,7 @@ function replacements(original: number, at: number): number[] {
 }
 
 describe('random bytes', () => {
-  it('are survived by every decoder', () => {
+  it('crash no decoder', () => {
     const prng = new Prng(TEST_SEED, 'bytes')
     const below = (n: number) => prng.int(n)
     let accepted = 0

@@ -149,7 +149,7 @@ class Forger {
 }
 
 describe('random forgeries', () => {
-  it('leave the members able to form a ring and to talk', () => {
+  it('do not prevent the members from forming a ring and exchanging messages', () => {
     let lateRuns = 0
     for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
       const network = new RingNetwork()

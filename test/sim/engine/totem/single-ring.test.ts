@@ -5,8 +5,8 @@ import { createGeneration3 } from '../../../../src/base/wire/generation3.js'
 import { form, joinBytes, messages } from '../../../support/engine/formed-ring.js'
 import { FAST, type Member, type RingNetwork } from '../../../support/engine/ring-network.js'
 
-describe('a node alone', () => {
-  it('forms a ring of one at once, four above the sequence it started with', () => {
+describe('a single node', () => {
+  it('forms a ring immediately, with its initial ring sequence plus four', () => {
     const { members } = form([1])
     assert.equal(members[0]?.ring.state, 'operational')
     assert.deepEqual(members[0]?.story, ['transitional 1.5 []', 'regular 1.5 [1]'])
@@ -24,8 +24,8 @@ describe('a node alone', () => {
   })
 })
 
-describe('the layer below', () => {
-  it('hears of joins and of nodes that leave, and of no other datagram', () => {
+describe('the transport layer', () => {
+  it('is notified only of join and leave messages', () => {
     const { network, members } = form([1, 2])
     const [first, second] = members
     assert.ok(first!.joins.includes(2))
@@ -39,7 +39,7 @@ describe('the layer below', () => {
     assert.equal(first!.joins[0], 0)
   })
 
-  it('hears nothing of a join that cannot be read', () => {
+  it('is not notified of a malformed join message', () => {
     const { network, members } = form([1])
     members[0]!.joins.length = 0
     const join = { ...createJoin(), nodeId: 2, systemFrom: 2, procList: [2] }
@@ -64,7 +64,7 @@ describe('three nodes', () => {
     }
   })
 
-  it('deliver everything in one order', () => {
+  it('deliver all messages in the same order', () => {
     const { network, members } = form([1, 2, 3])
     for (let round = 0; round < 50; round++) {
       for (const member of members) member.send(`${round}`)
@@ -100,7 +100,7 @@ describe('three nodes', () => {
     assert.equal(members[0]?.ring.stats.gather_entered, gathered)
   })
 
-  it('hold the token when idle, and call for it to send', () => {
+  it('hold the token when idle, and request it to send', () => {
     const { network, members } = form([1, 2, 3])
     network.run(2000)
     const before = members[1]!.ring.stats.orf_token_rx
@@ -113,7 +113,7 @@ describe('three nodes', () => {
     assert.ok(members[2]!.ring.stats.token_hold_cancel_tx > 0)
   })
 
-  it('notice a death after the token timeout and continue as two', () => {
+  it('detect a crash after the token timeout, and continue with two members', () => {
     const { network, members } = form([1, 2, 3])
     network.kill(2)
     network.run(1500)
@@ -134,7 +134,7 @@ describe('three nodes', () => {
     assert.deepEqual(formed?.kind === 'membershipFormed' && formed.unannounced, [])
   })
 
-  it('take back a member that restarts', () => {
+  it('readmit a member that restarts', () => {
     const { network, members } = form([1, 2, 3])
     const persisted = members[1]!.persisted
     network.kill(2)
@@ -184,7 +184,7 @@ describe('a visit of the token', () => {
     assert.deepEqual(toldWith(2), ['tokenReceived', 'deliveredEarly', 'tokenSent'])
   })
 
-  it('delivers more of them when they and the token have left', () => {
+  it('delivers a larger batch after sending it and the token', () => {
     assert.deepEqual(toldWith(3), ['tokenReceived', 'tokenSent'])
     assert.deepEqual(toldWith(1, false), ['tokenReceived', 'tokenSent'])
     assert.deepEqual(toldWith(0), ['tokenReceived', 'tokenSent'])
@@ -233,7 +233,7 @@ describe('recovery', () => {
 })
 
 describe('recovery of nearly a whole window', () => {
-  it('ends, though each survivor has all of it to send again', () => {
+  it('completes even if each survivor must retransmit all of it', () => {
     const { network, members } = form([1, 2, 3], { failRecvConst: 100000, missCountConst: 60000 })
     network.pass = (_from, to, bytes) => !(to === 3 && bytes[3] === 1)
     const count = 12000
@@ -264,7 +264,7 @@ describe('recovery of nearly a whole window', () => {
 })
 
 describe('sequence numbers', () => {
-  it('wrap unnoticed', () => {
+  it('wrap around without disruption', () => {
     const { network, members } = form([1, 2, 3], {}, 0xffffff00)
     for (let i = 0; i < 1000; i++) members[i % 3]?.send(`${i}`)
     network.run(3000)
@@ -391,7 +391,7 @@ describe('a leave message during COMMIT', () => {
   })
 })
 
-describe('a way that stays cut', () => {
+describe('a lasting cut between two nodes', () => {
   const ROUND_MS = 880
 
   function cut(network: RingNetwork, ...pairs: [number, number][]): void {
@@ -402,7 +402,7 @@ describe('a way that stays cut', () => {
     return member.changes.filter(change => change.kind === 'regular').length
   }
 
-  it('changes nothing if the token does not take it: other members send the missing messages again', () => {
+  it('changes no membership if it is off the token path, because other members retransmit', () => {
     const { network, members } = form([1, 2, 3])
     const before = members.map(regular)
     cut(network, [3, 2])
@@ -429,7 +429,7 @@ describe('a way that stays cut', () => {
       [3, 2],
     ],
   ] as [number, number][][]) {
-    it(`costs one configuration, and another when it is whole again: ${pairs.join(' and ')}`, () => {
+    it(`causes one membership change, and another when it heals: ${pairs.join(' and ')}`, () => {
       const { network, members } = form([1, 2, 3])
       const before = members.map(regular)
       cut(network, ...pairs)
@@ -448,7 +448,7 @@ describe('a way that stays cut', () => {
     })
   }
 
-  it('does not divide the other members, though one hears the answer to the deaf node first', () => {
+  it('does not split the other members, even if one first receives the reply to the affected node', () => {
     const { network, members } = form([1, 2, 3, 4])
     const JOIN_TYPE = 3
     network.pass = (from, to, bytes) => {
@@ -494,7 +494,7 @@ describe('a way that stays cut', () => {
   })
 })
 
-describe('a ring and an outsider', () => {
+describe('a node outside the ring', () => {
   const wire = createGeneration3()
 
   function configurations(member: Member): number {
@@ -512,7 +512,7 @@ describe('a ring and an outsider', () => {
     for (const { ring } of members) ring.receive(network.now, bytes, 0, length, 'node 4')
   }
 
-  it('that cannot hear a member breaks the ring up once, not with every join', () => {
+  it('that cannot receive from a member disrupts the ring once, not at every join', () => {
     const { network, members } = form([1, 2, 3])
     const before = configurations(members[0]!)
     for (let i = 0; i < 20; i++) {
@@ -525,7 +525,7 @@ describe('a ring and an outsider', () => {
     }
   })
 
-  it('that has cleared its failed list is let in again', () => {
+  it('that has cleared its failed list is readmitted', () => {
     const { network, members } = form([1, 2, 3])
     announce(members, network, [1, 2, 3, 4], [2])
     network.run(1000)

@@ -66,7 +66,7 @@ describe('a quota', () => {
       await Promise.all([cluster.node(1).map('m').clear(), set(cluster.node(1), 'after the clear', 50_000)])
     }))
 
-  it('is passed by at most the bytes in flight if writers use different services, on all replicas alike', () =>
+  it('is exceeded by at most the bytes in flight if writers use different services, equally on all replicas', () =>
     onSmallVolumes({ sizes: AMPLE, quotas: [200_000] }, async ({ cluster }) => {
       const queue = cluster.node(2).queue('q', { bytes: true })
       const write = (i: number): Promise<unknown> =>
@@ -312,7 +312,7 @@ describe('a full volume without room for a second snapshot', () => {
       await cluster.advanceUntil(cluster.node(3).ready({ waitMs: 120_000 }))
     }))
 
-  it('keeps files that the last commit has counted', t =>
+  it('keeps the files that the last commit depends on', t =>
     onSmallVolumes({ sizes: [8, 8, 8] }, async site => {
       const { cluster, lines } = site
       await cluster.kill(2)

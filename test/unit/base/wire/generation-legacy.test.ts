@@ -67,7 +67,7 @@ describe('samples of 1.4', () => {
     assert.equal(wire.nodeIdOf(wire.processorOf(ring.rep)), 0x01004e0a)
   })
 
-  it('a leave: the leaver has node id 0 in front and its own in the failed list', () => {
+  it('a leave message has node id 0 as its sender, and the real id in the failed list', () => {
     const leave = readJoin(wire, legacySample('1.4', 'leave'))!
     assert.equal(leave.leave, true)
     assert.equal(leave.nodeId, 0)
@@ -84,7 +84,7 @@ describe('samples of 1.4', () => {
 
 for (const name of LEGACY_NAMES) {
   describe(`a processor of ${name}`, () => {
-    it('is one address on ring 0, whatever else is said of it', () => {
+    it('is identified only by its address on ring 0', () => {
       const wire = node(name, 1, 1)
       const first = readJoin(wire, joinOf(node(name, 5, 2), 5))!.systemFrom
       assert.equal(wire.nodeIdOf(first), 5)
@@ -107,7 +107,7 @@ for (const name of LEGACY_NAMES) {
       )
     })
 
-    it('is passed on as it described itself', () => {
+    it('is forwarded as it described itself', () => {
       const wire = node(name, 1, 99)
       const sample = legacySample(name, 'join')
       const { systemFrom } = readJoin(wire, sample)!
@@ -143,7 +143,7 @@ for (const name of LEGACY_NAMES) {
       }
     })
 
-    it('is known from the member list until it speaks', () => {
+    it('is taken from the member list until it sends a message', () => {
       const wire = node(name, 1, 1)
       wire.learn(2, [ipv4(2), ipv4(2, 1)])
       const processor = wire.processorOfNode(2)
@@ -164,7 +164,7 @@ for (const name of LEGACY_NAMES) {
       assert.ok(wire.compare(other, self(wire, 1)) < 0)
     })
 
-    it('means the same to a node of the other byte order', () => {
+    it('is decoded identically by a node of the other byte order', () => {
       const big = node(name, 5, 2, { littleEndian: false, own: [ipv4(2), ipv4(2, 1)] })
       const message = joinOf(big, 5, { ringSeq: 0x1234 })
       const wire = node(name, 1, 1)
@@ -194,7 +194,7 @@ for (const name of LEGACY_NAMES) {
       return cancel.ring.rep
     }
 
-    it('is another one with any other byte in it, and of the same representative', () => {
+    it('differs if any byte differs, but keeps its representative', () => {
       const wire = node(name, 1, 1)
       const message = cancelOf(node(name, 2, 2), 2)
       const rep = repIn(wire, message)
@@ -205,7 +205,7 @@ for (const name of LEGACY_NAMES) {
       assert.equal(wire.processorOf(repIn(wire, residue)), wire.processorOf(rep))
     })
 
-    it('keeps its number through any flood of others, as long as it is in use', () => {
+    it('keeps its number while it is in use, even in a flood of other ring ids', () => {
       const wire = node(name, 1, 1)
       const message = cancelOf(node(name, 2, 2), 2)
       const rep = repIn(wire, message)
@@ -262,7 +262,7 @@ for (const name of LEGACY_NAMES) {
   })
 
   describe(`a merge detection of ${name}`, () => {
-    it('names the node that is wanted behind its end, where C nodes do not look', () => {
+    it('names the wanted node in trailing bytes, which C nodes ignore', () => {
       const wire = node(name, 1, 1)
       const me = self(wire, 1)
       const ring = { rep: wire.repOf(me), seq: 8 }
@@ -290,18 +290,18 @@ describe('a multicast of 1.4', () => {
     return wire.mcastLength(message, 0, message.length)
   }
 
-  it('ends with its payload, whatever was added on the way', () => {
+  it('ends with its payload, even if bytes were appended in transit', () => {
     assert.equal(lengthOf(sample), sample.length)
     assert.equal(lengthOf(Uint8Array.from([...sample, ...bytes('00 1011121314')])), sample.length)
   })
 
-  it('does so inside a recovery wrapper, too', () => {
+  it('also ends with its payload inside a recovery wrapper', () => {
     const wrapper = Uint8Array.from([...sample.subarray(0, wire.mcastHeaderLength), ...sample, 7])
     wrapper[1] = 1
     assert.equal(lengthOf(wrapper), wrapper.length - 1)
   })
 
-  it('that is cut off keeps its length, for others to refuse', () => {
+  it('keeps its length if it is truncated, so that later checks reject it', () => {
     assert.equal(lengthOf(sample.subarray(0, sample.length - 1)), sample.length - 1)
     assert.equal(lengthOf(sample.subarray(0, wire.mcastHeaderLength)), wire.mcastHeaderLength)
   })
@@ -314,7 +314,7 @@ describe('the header of 1.4 and 2.4', () => {
     return wire.open(message, 0, message.length)
   }
 
-  it('is refused when short, in no byte order, or of an unknown type', () => {
+  it('is rejected if it is truncated, or has an invalid byte order or an unknown type', () => {
     assert.equal(open('050022ff 010000'), 'short')
     assert.equal(open('050022ff 01000000'), MessageType.tokenHoldCancel)
     assert.equal(open('0500ff22 00000001'), MessageType.tokenHoldCancel)
@@ -322,7 +322,7 @@ describe('the header of 1.4 and 2.4', () => {
     assert.equal(open('080022ff 01000000'), 'type')
   })
 
-  it('tells who may have sent another one', () => {
+  it('is used to guess the protocol of an incompatible sender', () => {
     assert.equal(wire.guessSender(bytes('70c0030301000000'), 0), 'Corosync 3')
     assert.equal(wire.guessSender(bytes('fefe0000030022ff'), 0), 'Corosync 2.4')
     assert.equal(wire.guessSender(bytes('d841e22700c53e31'), 0), 'Corosync with encryption')

@@ -37,8 +37,8 @@ async function threeHosts(t: TestContext, ...services: readonly string[]) {
   return { cpg, run, program: (node: number) => shared.program(node), list }
 }
 
-describe('the list of what programs share', { timeout: 300_000 }, () => {
-  it('has locks, channels and queues of the SA Forum', async t => {
+describe('the overview of the coordination services', { timeout: 300_000 }, () => {
+  it('lists the locks, channels and queues of the SA Forum', async t => {
     const { cpg, list, program, run } = await threeHosts(t, 'sa locks', 'sa events', 'sa messages')
     const ok = async <Result extends { rc: number }>(call: Promise<Result>): Promise<Result> => {
       const result = await run(call)
@@ -114,7 +114,7 @@ describe('the list of what programs share', { timeout: 300_000 }, () => {
     await run(a.close())
   })
 
-  it('begins no service that nobody uses', async t => {
+  it('does not start an unused service', async t => {
     const { list, program } = await threeHosts(t)
     const cluster = program(1)
     const { mock } = t.mock.method(cluster.context, 'feature')
@@ -122,7 +122,7 @@ describe('the list of what programs share', { timeout: 300_000 }, () => {
     assert.equal(mock.callCount(), 0)
   })
 
-  it('has a queue in which only deduplication ids take space', async t => {
+  it('lists a queue that contains only deduplication ids', async t => {
     const { list, program, run } = await threeHosts(t, 'queues')
     const client = program(2)
     await run(client.queue('mail').put('job', { deduplicationId: 'a' }))
@@ -134,7 +134,7 @@ describe('the list of what programs share', { timeout: 300_000 }, () => {
     await run(client.close())
   })
 
-  it('has what this node knows while it is cut off, and says so', async t => {
+  it('shows the local state with a notice while the node is partitioned', async t => {
     skipIdleTime(t)
     const { cpg, list, program, run } = await threeHosts(t, 'locks', 'maps')
     const a = program(2)
@@ -156,7 +156,7 @@ describe('the list of what programs share', { timeout: 300_000 }, () => {
     await run(a.close())
   })
 
-  it('is short for people, and complete for programs and for one name', () => {
+  it('is abbreviated by default, but complete as data and for a single name', () => {
     const nothing = { elections: [], queues: [], maps: [], channels: [], checkpoints: [], uncertain: [] }
     const nothingSa = { lockResources: [], eventChannels: [], messageQueues: [], messageGroups: [] }
     const since = new Date(0)

@@ -116,7 +116,7 @@ describe('a file of corosync 2.x', () => {
   })
 })
 
-describe('a key that its section does not have', () => {
+describe('a key that is unknown in its section', () => {
   const warnings = (text: string) => valid(text).warnings.map(({ message }) => message)
 
   it('keeps the number of its link in the suggestion', () => {
@@ -140,12 +140,12 @@ describe('a key that its section does not have', () => {
     for (const [text, warning] of cases) assert.ok(warnings(text).join().includes(warning), text)
   })
 
-  it('is silent where other programs keep their keys', () => {
+  it('causes no warning in sections that other programs use', () => {
     assert.deepEqual(warnings(listed('', 'backup {\ntoken: abc\n}', node(1, 'priority: 4\nversion: 9\n'))), [])
   })
 })
 
-describe('an address with more than the address', () => {
+describe('an address with extra text', () => {
   const places: [name: string, file: (address: string) => string][] = [
     ['ring0_addr of this node', address => listed('', '', `node {\nring0_addr: ${address}\nnodeid: 1\n}\n`)],
     ['ring1_addr of another node', address => listed('', '', node(1) + node(2, `ring1_addr: ${address}\n`))],
@@ -176,7 +176,7 @@ describe('an address with more than the address', () => {
     })
   }
 
-  it('has the correction as its help where it is refused', () => {
+  it('is rejected with the correction as the help text', () => {
     assert.match(output(places[1]![1]('10.5.1.2:99')), /help: remove the port ":99".*set by mcastport/)
     assert.match(
       output(listed('', 'system {\nstatus_listen: 127.0.0.1/8:96\n}')),

@@ -30,7 +30,7 @@ describe('the main file', () => {
   })
 })
 
-describe('what is not used', () => {
+describe('unused configuration', () => {
   const warnings = (identities: Record<string, string>, more = '') => {
     const text = `totem {\nversion: 2\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\n${more}`
     const result = loadText(text, fakeHost(), { identityOf: file => identities[file] })

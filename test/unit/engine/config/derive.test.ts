@@ -29,7 +29,7 @@ describe('timers', () => {
     )
   })
 
-  it('are the defaults of 3.x for a file that says nothing', () => {
+  it('have the defaults of 3.x if the file sets none', () => {
     assert.deepEqual(parameters('netmtu: 1500', 2), {
       ...DEFAULT_TOTEM_PARAMETERS,
       windowOffer: 300,
@@ -55,7 +55,7 @@ describe('timers', () => {
     )
   })
 
-  it('remove failed nodes early as the file says', () => {
+  it('remove failed nodes early as configured', () => {
     const { usesDeathNotices, removesDeadDaemons, removesSilentHosts } = parameters(
       'remove_dead_daemons: no\nremove_silent_hosts: yes',
       2,
@@ -64,7 +64,7 @@ describe('timers', () => {
     assert.equal(parameters('remove_dead_daemons: yes').removesDeadDaemons, true)
   })
 
-  it('have larger frames on loopback addresses, which have the room', () => {
+  it('use larger frames on loopback addresses', () => {
     assert.equal(parameters('', 2).netMtu, 8982)
     assert.equal(configured(file('transport: knet', 2)).totem.netMtu, 65536)
   })
@@ -77,7 +77,7 @@ describe('timers', () => {
     assert.equal(parameters('netmtu: 8982', 2).windowOffer, 150)
   })
 
-  it('follow from the token and the number of nodes', () => {
+  it('are derived from the token timeout and the number of nodes', () => {
     const five = parameters('token: 5000\ntoken_coefficient: 500', 5)
     assert.deepEqual(
       [five.tokenTimeoutMs, five.tokenRetransmitMs, five.holdMs, five.consensusMs, five.tokenWarningMs],
@@ -91,7 +91,7 @@ describe('timers', () => {
     assert.equal(parameters('token: 1000\ntoken_coefficient: 0', 5).tokenTimeoutMs, 1000)
   })
 
-  it('may be given, 0 standing for the default', () => {
+  it('can be set explicitly, with 0 for the default', () => {
     const given = parameters('token_retransmit: 100\nhold: 50\nconsensus: 40\njoin: 40\nmerge: 0\nsend_join: 0')
     assert.deepEqual(
       [given.tokenRetransmitMs, given.holdMs, given.consensusMs, given.joinMs, given.mergeMs, given.sendJoinMs],
@@ -99,7 +99,7 @@ describe('timers', () => {
     )
   })
 
-  it('keep above their minimum', () => {
+  it('must not be below their minimum', () => {
     const minimum: Record<string, [number, string]> = {
       max_network_delay: [30, 'max_network_delay'],
       token: [30, 'token timeout'],
@@ -120,7 +120,7 @@ describe('timers', () => {
     }
   })
 
-  it('cannot be derived from a token that is too short', () => {
+  it('cannot be derived from a token timeout that is too short', () => {
     assert.ok(loadText(file('token: 126')).ok)
     assert.equal(message('token: 125'), 'Not appropriate token or token_retransmits_before_loss_const value set')
     assert.match(firstProblem(file('token: 125')).help, /raise token to 126/)
@@ -140,12 +140,12 @@ describe('timers', () => {
     assert.equal(parameters('token_warning: 0').tokenWarningMs, 0)
   })
 
-  it('are told in the order of the reference', () => {
+  it('are validated in the same order as by the C daemon', () => {
     assert.match(message('downcheck: 1\njoin: 1\nmax_network_delay: 1'), /max_network_delay/)
     assert.match(message('downcheck: 1\njoin: 1'), /join timeout/)
   })
 
-  it('stay u32 whatever is given', () => {
+  it('fit in a u32 for any input', () => {
     const number = fc.oneof(fc.integer({ min: 0, max: 0xffffffff }), fc.constantFrom(0, 1, 30, 126, 0xffffffff))
     fc.assert(
       fc.property(number, number, number, fc.integer({ min: 1, max: 12 }), (token, coefficient, retransmits, nodes) => {
@@ -170,7 +170,7 @@ describe('heartbeats', () => {
     assert.equal(parameters('heartbeat_failures_allowed: 3').heartbeatMs, 2192)
   })
 
-  it('stay off, with a word about it, when they would be slower', () => {
+  it('stay off, with a log message, if they would be slower than the token', () => {
     const { totem, warnings } = configured(file('heartbeat_failures_allowed: 100'))
     assert.equal(totem.heartbeatMs, 0)
     assert.match(
@@ -180,8 +180,8 @@ describe('heartbeats', () => {
   })
 })
 
-describe('switches', () => {
-  it('take yes and no, any other word being the default', () => {
+describe('boolean options', () => {
+  it('accept yes and no, and use the default for any other value', () => {
     const configuration = configured(file('block_unlisted_ips: no\ncancel_token_hold_on_retransmit: yes'))
     assert.equal(configuration.blockUnlistedIps, false)
     assert.equal(configuration.totem.cancelTokenHoldOnRetransmit, true)
@@ -190,7 +190,7 @@ describe('switches', () => {
     assert.equal(other.totem.cancelTokenHoldOnRetransmit, false)
   })
 
-  it('of this project are udp_offload and wire', () => {
+  it('include the extensions udp_offload and wire', () => {
     assert.equal(configured(file('')).udpOffload, true)
     assert.equal(configured(`${file('')}system {\nudp_offload: no\n}\n`).udpOffload, false)
     assert.equal(configured(file('wire: 3')).wire, '3')
@@ -198,7 +198,7 @@ describe('switches', () => {
 })
 
 describe('the rest of the file', () => {
-  it('arrives where the daemon looks for it', () => {
+  it('is mapped to the settings that the daemon reads', () => {
     const configuration = configured(
       `${file('config_version: 12345678901234567890\ncluster_name: demo\nip_dscp: ef\nnetmtu: 1400')}
 quorum {
@@ -250,7 +250,7 @@ ipc_type: socket
     assert.equal(directory({ COROSYNC_RUN_DIR: '/run/c', STATE_DIRECTORY: '/state' }), '/state')
   })
 
-  it('may hold what only a start finds wrong', () => {
+  it('may contain errors that are rejected only at startup', () => {
     const refusals = (text: string) =>
       configured(`${file('')}${text}`).refusals.map(({ key, exitCode }) => [key, exitCode])
     assert.deepEqual(refusals('system {\npriority: high\n}\n'), [['system.priority', 8]])
@@ -284,7 +284,7 @@ ipc_type: socket
 })
 
 describe('the part of the netmtu that frames may use', () => {
-  it('leaves room for the headers of IPv6 and is all of it on IPv4', () => {
+  it('leaves room for the IPv6 headers, and is the whole netmtu on IPv4', () => {
     for (const transport of ['udp', 'udpu'] as const) {
       assert.equal(frameMtu(1500, transport, 4), 1500)
       // 1452 - 90 is the packet, 45 its header, 45 a recovery wrapper, 48 the headers of IPv6 and UDP: 1500 in all.
@@ -292,7 +292,7 @@ describe('the part of the netmtu that frames may use', () => {
     }
   })
 
-  it('is all of it with knet, which cuts packets itself', () => {
+  it('is the whole netmtu with knet, which fragments packets itself', () => {
     assert.equal(frameMtu(65_536, 'knet', 6), 65_536)
   })
 })

@@ -48,8 +48,8 @@ function bad(text: string, start?: Configuration) {
 const shown = (entries: readonly (readonly [string, MapValue])[]) =>
   Object.fromEntries(entries.map(([key, value]) => [key, value.value]))
 
-describe('a file that is read again', () => {
-  it('says what it says, and what follows from it', () => {
+describe('a reloaded file', () => {
+  it('yields its own values and the derived ones', () => {
     const { file: said, derived, configuration } = good(file('token: 2000\n'))
     assert.deepEqual(shown(said), {
       'nodelist.node.0.nodeid': 1,
@@ -68,12 +68,12 @@ describe('a file that is read again', () => {
     assert.equal(configuration.totem.tokenTimeoutMs, 2000)
   })
 
-  it('does not bring back what only the start writes', () => {
+  it('does not restore keys that are written only at startup', () => {
     assert.ok(START.map.has('totem.interface.0.bindnetaddr'))
     assert.ok(!('totem.interface.0.bindnetaddr' in shown(good(file()).derived)))
   })
 
-  it('is judged with what cannot change, whatever it says about that', () => {
+  it('is validated with the running values of keys that cannot change', () => {
     const changed = file()
       .replace('transport: udpu', 'transport: knet')
       .replace('cluster_name: one', 'cluster_name: two')
@@ -87,12 +87,12 @@ describe('a file that is read again', () => {
     assert.equal(good(file('netmtu: 9000\n')).configuration.totem.netMtu, START.totem.netMtu)
   })
 
-  it('generates node ids as the start does', () => {
+  it('generates the same node ids as at startup', () => {
     const list = 'node {\nring0_addr: 127.0.0.1\nnodeid: 1\n}\nnode {\nring0_addr: 127.0.0.9\n}\n'
     assert.equal(shown(good(file('', list)).derived)['nodelist.node.1.nodeid'], 0x7f000009)
   })
 
-  it('counts nodes anew', () => {
+  it('updates the node count', () => {
     const { configuration } = good(file('token: 1000\n', node(1) + node(2) + node(3)))
     assert.equal(configuration.totem.tokenTimeoutMs, 1650)
     assert.deepEqual(
@@ -101,7 +101,7 @@ describe('a file that is read again', () => {
     )
   })
 
-  it('that cannot be understood says where', () => {
+  it('reports the location of a syntax error', () => {
     assert.deepEqual(bad(file('token: 2s\n')), {
       ok: false,
       readable: false,
@@ -111,7 +111,7 @@ describe('a file that is read again', () => {
     assert.match(bad(`${file()}x {\n`).problem, /^parser error: corosync\.conf:\d+: Missing closing brace$/)
   })
 
-  it('that is not there says so', () => {
+  it('is reported if it is missing', () => {
     assert.deepEqual(bad(''), {
       ok: false,
       readable: false,
@@ -119,7 +119,7 @@ describe('a file that is read again', () => {
     })
   })
 
-  it('that cannot be used says why', () => {
+  it('is rejected with the reason if it is invalid', () => {
     const warning = bad(file('token_warning: 200\n'))
     assert.deepEqual(
       [warning.readable, warning.problem],
@@ -135,12 +135,12 @@ describe('a file that is read again', () => {
     )
   })
 
-  it('has the line and the correction of a wrong address', () => {
+  it('reports the line and the correction of a wrong address', () => {
     const { problem } = bad(file('', node(1) + node(2).replace(/ring0_addr: \S+/, '$&/24')))
     assert.match(problem, /corosync\.conf:\d+: remove the prefix length "\/24"/)
   })
 
-  it('cannot make it another node, or one that does not run', () => {
+  it('cannot change the id of this node, remove this node, or add or remove the nodelist', () => {
     assert.match(
       bad(file('', node(1).replace('nodeid: 1', 'nodeid: 7') + node(2))).problem,
       /nodeid of this node changed from 1/,
@@ -152,7 +152,7 @@ describe('a file that is read again', () => {
   })
 })
 
-describe('a file for knet that is read again', () => {
+describe('a reloaded knet file', () => {
   const text = (totem: string, links = [0, 1]) => {
     const node = (id: number) =>
       `node {\nnodeid: ${id}\nname: n${id}\n${links.map(link => `ring${link}_addr: 127.0.${link}.${id}\n`).join('')}}\n`
@@ -165,7 +165,7 @@ describe('a file for knet that is read again', () => {
       configured(start, host),
     )
 
-  it('is still that of this node when only its first address told so, and that link goes', () => {
+  it('still identifies this node after the link that identified it is removed', () => {
     const result = again(text('', [1]), text(''), fakeHost({ hostname: 'elsewhere' }))
     assert.ok(result.ok, result.ok ? '' : result.problem)
     assert.deepEqual(
@@ -174,19 +174,19 @@ describe('a file for knet that is read again', () => {
     )
   })
 
-  it('says that it is the key that cannot be used', () => {
+  it('reports an unusable key as the cause', () => {
     const result = again(text('crypto_hash: sha256\nkey: short\n'), text(''))
     assert.equal(result.ok ? '' : result.problem, 'Crypto configuration is not valid: key is too short')
   })
 })
 
 describe('keys that cannot change', () => {
-  it('are those of the table', () => {
+  it('match the table of keys', () => {
     const refused = SCHEMA.filter(schema => schema.reload === 'refused').map(schema => schema.path)
     assert.deepEqual([...unchangeableKeys()].sort(), refused.sort())
   })
 
-  it('are spoken of in the order of the C daemon', () => {
+  it('are reported in the same order as by the C daemon', () => {
     const spoken = ['totem.netmtu', 'totem.transport', 'totem.cluster_name']
     assert.deepEqual(
       unchangeableKeys().filter(key => spoken.includes(key)),
@@ -197,14 +197,14 @@ describe('keys that cannot change', () => {
 
 const FACTS: TuningFacts = { transport: 'udpu', family: 4, netMtu: 1500, defaults: '3', legacy: false }
 
-describe('timers of a map', () => {
+describe('timers in cmap', () => {
   const mapOf = (values: Readonly<Record<string, MapValue>>) => {
     const map = new ConfigMap()
     for (const [key, value] of Object.entries(values)) map.set(key, value)
     return map
   }
 
-  it('are those of a file that says the same', () => {
+  it('match those of an equivalent file', () => {
     const tuned = tune(START.map, { ...FACTS, netMtu: START.netMtu })
     assert.ok(tuned.ok)
     assert.deepEqual(tuned.totem, START.totem)
@@ -212,13 +212,13 @@ describe('timers of a map', () => {
     assert.equal(tuned.blockUnlistedIps, true)
   })
 
-  it('leave the map as it is', () => {
+  it('are read without changing the map', () => {
     const map = mapOf({ 'totem.token': { type: 'u32', value: 1000 } })
     tune(map, FACTS)
     assert.deepEqual(map.keys(), ['totem.token'])
   })
 
-  it('of old files count no nodes', () => {
+  it('ignore the node count for legacy files', () => {
     const map = mapOf({
       'totem.token': { type: 'u32', value: 1000 },
       ...Object.fromEntries([0, 1, 2].map(i => [`nodelist.node.${i}.ring0_addr`, { type: 'str', value: 'x' }])),
@@ -228,7 +228,7 @@ describe('timers of a map', () => {
     assert.deepEqual([old.totem.tokenTimeoutMs, young.totem.tokenTimeoutMs], [1000, 1650])
   })
 
-  it('of old files on the wire of 2.4 count members', () => {
+  it('use the member count for legacy files with the 2.4 protocol', () => {
     const map = mapOf({
       'totem.token': { type: 'u32', value: 1000 },
       ...Object.fromEntries([0, 1, 2].map(i => [`totem.interface.0.member.${i}`, { type: 'str', value: 'x' }])),
@@ -240,7 +240,7 @@ describe('timers of a map', () => {
     assert.deepEqual([token('1.4'), token('2.4')], [1000, 1650])
   })
 
-  it('that cannot be are not', () => {
+  it('are rejected if they are invalid', () => {
     const tuned = tune(mapOf({ 'totem.join': { type: 'u32', value: 29 } }), FACTS)
     assert.deepEqual(tuned, {
       ok: false,
@@ -249,7 +249,7 @@ describe('timers of a map', () => {
   })
 })
 
-describe('settings of knet in a map', () => {
+describe('knet settings in cmap', () => {
   const node = (id: number) =>
     `node {\nnodeid: ${id}\nname: n${id}\nring0_addr: 127.0.0.${id}\nring2_addr: 127.0.2.${id}\n}\n`
   const start = configured(
@@ -258,7 +258,7 @@ describe('settings of knet in a map', () => {
   )
   const facts: TuningFacts = { ...FACTS, transport: 'knet', netMtu: 65536 }
 
-  it('are those of a file that says the same', () => {
+  it('match those of an equivalent file', () => {
     const tuned = tune(start.map, facts)
     assert.ok(tuned.ok && tuned.knet !== undefined)
     const { links, ports, warnings, ...rest } = tuned.knet
@@ -275,7 +275,7 @@ describe('settings of knet in a map', () => {
     })
   })
 
-  it('have warnings where knet does not take them', () => {
+  it('cause warnings if knet does not accept them', () => {
     start.map.set('totem.knet_mtu', { type: 'u32', value: 65536 })
     const tuned = tune(start.map, facts)
     assert.ok(tuned.ok)
@@ -283,16 +283,16 @@ describe('settings of knet in a map', () => {
   })
 })
 
-describe('log settings of a map', () => {
+describe('log settings in cmap', () => {
   const text = (value: string): MapValue => ({ type: 'str', value })
 
-  it('are those of a file that says the same', () => {
+  it('match those of an equivalent file', () => {
     const tuned = tuneLogging([['logging.debug', text('on')]], '3', () => {})
     assert.ok(tuned.ok)
     assert.deepEqual(tuned.logging, configured(file('', undefined, 'logging {\ndebug: on\n}\n')).logging)
   })
 
-  it('that cannot be are not', () => {
+  it('are rejected if they are invalid', () => {
     assert.deepEqual(
       tuneLogging([['logging.debug', text('bad')]], '3', () => {}),
       {

@@ -98,7 +98,7 @@ describe('a handle that has left its group', () => {
     }
   })
 
-  it('is busy until the leave has come back', () => {
+  it('is busy until its leave is delivered', () => {
     const world = new World(1)
     const a = world.client(1, 10, 'g')
     a.leave('g')
@@ -138,7 +138,7 @@ describe('requests in each state', () => {
     assert.equal(a.leave('g'), OK)
   })
 
-  it('multicast: from the moment of the join request on', () => {
+  it('multicast is allowed as soon as the join is requested', () => {
     const world = new World(1)
     const a = world.client(1, 10)
     assert.equal(a.mcast('no'), NOT_EXIST)
@@ -149,7 +149,7 @@ describe('requests in each state', () => {
     assert.equal(a.mcast(new Uint8Array(CPG_MAX_DELIVERY_LENGTH + 1)), TOO_BIG)
   })
 
-  it('everything is refused by a closed handle', () => {
+  it('a closed handle refuses all requests', () => {
     const world = new World(1)
     const a = world.client(1, 10, 'g')
     a.connection.close()
@@ -159,7 +159,7 @@ describe('requests in each state', () => {
     assert.equal(a.mcast('x'), NOT_EXIST)
   })
 
-  it('a leave names who leaves, and need not mean the handle', () => {
+  it('a leave applies to the named group and process, even from another handle', () => {
     const world = new World(1)
     const a = world.client(1, 10, 'g')
     const b = world.client(1, 10, 'h')
@@ -173,8 +173,8 @@ describe('requests in each state', () => {
   })
 })
 
-describe('the end of a process', () => {
-  it('before its join has come back leaves nothing behind', () => {
+describe('the exit of a process', () => {
+  it('leaves no state behind if its join is still in flight', () => {
     const world = new World(2)
     const a = world.client(1, 10)
     const b = world.client(2, 20, 'g')
@@ -185,7 +185,7 @@ describe('the end of a process', () => {
     assert.deepEqual(a.look(), [])
   })
 
-  it('within one of its own events is respected', () => {
+  it('takes effect even during the delivery of an event', () => {
     const world = new World(1)
     const a = world.client(1, 10, 'g')
     const b = world.client(1, 11, 'g')
@@ -221,7 +221,7 @@ describe('names of groups', () => {
 })
 
 describe('the current configuration', () => {
-  it('is told a joiner who wants it, once, after the first event', () => {
+  it('is sent once to a joining client that requests it, after the first event', () => {
     const world = new World(2)
     const a = world.client(1, 10)
     a.join('g', 1)
@@ -231,7 +231,7 @@ describe('the current configuration', () => {
     assert.deepEqual(a.look(), ['g [1:10] +1:10:1', `ring 1.${seq} [1,2]`, 'g [1:10,2:20] +2:20:1'])
   })
 
-  it('is told again when the handle joins again', () => {
+  it('is sent again when the handle rejoins', () => {
     const world = new World(1)
     const a = world.client(1, 10)
     a.join('g', 1)
@@ -244,7 +244,7 @@ describe('the current configuration', () => {
     assert.deepEqual(a.look(), ['h [1:10] +1:10:1', `ring 1.${world.ring.identity.seq} [1]`])
   })
 
-  it('is told every handle after a change, joined or not', () => {
+  it('is sent to every handle after a change, joined or not', () => {
     const world = new World(2)
     const a = world.client(1, 10)
     world.form([1, 2])
@@ -256,7 +256,7 @@ describe('partial messages', () => {
   const part = (client: CpgClient, type: 1 | 2 | 3, data: string, total = 9) =>
     client.connection.mcastPartial(type, total, Buffer.from(data), 0, data.length)
 
-  it('arrive piece by piece', () => {
+  it('are delivered fragment by fragment', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
     const b = world.client(2, 20, 'g')
@@ -272,7 +272,7 @@ describe('partial messages', () => {
     ])
   })
 
-  it('end with an error when the members change in between', () => {
+  it('fail if the membership changes between fragments', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
     assert.equal(part(a, CpgPartial.FIRST, 'one'), OK)
@@ -295,7 +295,7 @@ describe('partial messages', () => {
       .flatMap(line => /part (\d) of 9: (.*)/.exec(line)?.slice(1) ?? [])
       .join(' ')
 
-  it('reach every process once that joins before the last fragment', () => {
+  it('are delivered once to every process that joins before the last fragment', () => {
     const world = new World(3)
     const clients = [world.client(1, 10, 'g')]
     inFlight(world, CpgPartial.FIRST, 'one')
@@ -357,7 +357,7 @@ describe('partial messages', () => {
     assert.match(log.join(), /no room.*sender=1.0$/)
   })
 
-  it('cannot be longer than announced, nor than a message may be', () => {
+  it('cannot exceed their announced length or the maximum message size', () => {
     const world = new World(1)
     const a = world.client(1, 10, 'g')
     assert.equal(part(a, CpgPartial.FIRST, 'too long', 3), INVALID_PARAM)
@@ -371,7 +371,7 @@ describe('partial messages', () => {
 })
 
 describe('multicasts of nodes without a member in the group', () => {
-  it('reach nobody', () => {
+  it('are not delivered', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
     a.look()
@@ -386,7 +386,7 @@ describe('multicasts of nodes without a member in the group', () => {
 })
 
 describe('messages of the other byte order', () => {
-  it('mean the same', () => {
+  it('are decoded identically', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
     a.look()
@@ -413,8 +413,8 @@ describe('messages of the other byte order', () => {
   })
 })
 
-describe('a message that is longer than programs can take', () => {
-  it('reaches nobody: C daemons send them for zero copy', () => {
+describe('a message above the size limit of clients', () => {
+  it('is not delivered, although C daemons send such messages with zero copy', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
     world.client(2, 20, 'g')
@@ -432,7 +432,7 @@ describe('a message that is longer than programs can take', () => {
 })
 
 describe('malformed messages', () => {
-  it('of every length and with every byte wrong throw nothing and leave the service working', () => {
+  it('neither throw nor break the service, whatever their length or corrupt byte', () => {
     const proc = new Uint8Array(wire.CPG_PROC_LENGTH)
     wire.writeCpgProc(0, { group: Buffer.from('g'), pid: 1, reason: 1 }, proc, 0, true)
     const mcast = new Uint8Array(wire.CPG_MCAST_HEADER_LENGTH + 4)
@@ -468,7 +468,7 @@ describe('malformed messages', () => {
 })
 
 describe('join lists', () => {
-  it('of a node with very many members come in several messages', () => {
+  it('are split into several messages for a node with many members', () => {
     const world = new World(2)
     const count = JOIN_LIST_ENTRIES_MAX + 50
     world.form([1])
@@ -494,7 +494,7 @@ describe('join lists', () => {
     assert.deepEqual(world.nodes[0]!.cpg.members(Buffer.from('g')), [])
   })
 
-  it('that do not name a member any more end its membership', () => {
+  it('remove a member that they no longer list', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
     const proc = new Uint8Array(wire.CPG_PROC_LENGTH)
@@ -512,7 +512,7 @@ describe('join lists', () => {
   })
 })
 
-describe('a peer that sends no more than it must', () => {
+describe('a peer that sends only the required messages', () => {
   it('is enough to finish the synchronisation', () => {
     // Service 5 is one that we do not have; the peer sends barriers for it like for the others.
     const cluster = new FakeCluster()
@@ -567,7 +567,7 @@ describe('while a node of the C engine is in the ring', () => {
   }
   const sizes = (world: World) => world.nodes.map(node => node.cpg.members(Buffer.from('g')).length)
 
-  it('a group takes no more members than that node can', () => {
+  it('a group is limited to the size that the C node supports', () => {
     const { world, clients } = meet(100, CPG_MEMBERS_MAX - 101)
     assert.deepEqual(sizes(world), [CPG_MEMBERS_MAX - 1, CPG_MEMBERS_MAX - 1])
     const last = world.client(1, 500)
@@ -584,7 +584,7 @@ describe('while a node of the C engine is in the ring', () => {
     assert.deepEqual(sizes(world), [CPG_MEMBERS_MAX, CPG_MEMBERS_MAX])
   })
 
-  it('of two nodes that let in the last member at once, the later one sends it away', () => {
+  it('the later of two concurrent joins for the last slot is evicted', () => {
     const { world } = meet(100, CPG_MEMBERS_MAX - 101)
     const both = [world.client(1, 500), world.client(2, 600)]
     for (const client of both) assert.equal(client.join('g'), OK)
@@ -595,7 +595,7 @@ describe('while a node of the C engine is in the ring', () => {
     assert.equal(gone[0]!.join('h'), OK)
   })
 
-  it('a group that was larger before is cut to that size, and those that have to go are told', () => {
+  it('a larger group is reduced to the limit, and the evicted members are notified', () => {
     const { world, clients } = meet(100, 50)
     assert.deepEqual(sizes(world), [CPG_MEMBERS_MAX, CPG_MEMBERS_MAX])
     const kept = clients.filter(({ connection }) => connection.membership().length > 0)

@@ -22,8 +22,8 @@ function oneNode() {
   return { cluster, ask: <Value>(promise: Promise<Value>) => settled(cpg, promise) }
 }
 
-describe('the availability manager for programs', { timeout: 240_000 }, () => {
-  it('administers things by the shortest name that tells them from others', async () => {
+describe('the API of the availability manager', { timeout: 240_000 }, () => {
+  it('addresses entities by their shortest unambiguous name', async () => {
     const { cluster, ask } = oneNode()
     const availability = await ask(cluster.availability({ model: MODEL }))
     assert.equal(await ask(availability.lock('u1')), true)
@@ -33,7 +33,7 @@ describe('the availability manager for programs', { timeout: 240_000 }, () => {
     assert.equal(await ask(availability.unlock('u1,g')), true)
   })
 
-  it('takes a name that a service shares with its component for the service', async () => {
+  it('resolves a name that a service shares with its component to the service', async () => {
     const { cluster, ask } = oneNode()
     const model = 'service = pg {\nnodes = n1 n2\ncomponent = pg {\nrun = /bin/true\n}\n}\n'
     const availability = await ask(cluster.availability({ model }))
@@ -41,7 +41,7 @@ describe('the availability manager for programs', { timeout: 240_000 }, () => {
     assert.match((await ask(availability.explain('pg,pg-n1')))[0]!, /^Component pg of pg-n1 /)
   })
 
-  it('shows everything, and explains it', async () => {
+  it('provides an overview and explanations', async () => {
     const { cluster, ask } = oneNode()
     const availability = await ask(cluster.availability({ model: MODEL }))
     const { applications, nodes } = await ask(availability.state())
@@ -50,7 +50,7 @@ describe('the availability manager for programs', { timeout: 240_000 }, () => {
     await assert.rejects(ask(availability.explain('u3')), { code: 'CS_ERR_NOT_EXIST' })
   })
 
-  it('says what is possible', async () => {
+  it('lists the valid targets when it rejects a command', async () => {
     const { cluster, ask } = oneNode()
     const before = await ask(cluster.availability())
     await assert.rejects(ask(before.lock('u1')), /no model has been loaded into the cluster/)
@@ -61,7 +61,7 @@ describe('the availability manager for programs', { timeout: 240_000 }, () => {
     await assert.rejects(ask(availability.unlockInstantiation('u1')), { code: 'CS_ERR_BAD_OPERATION' })
   })
 
-  it('reads the model from a file or a text, and says where that is wrong', async () => {
+  it('reads the model from a file or a string, and reports the location of errors', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-amf-'))
     const file = join(folder, 'amf.conf')
     const { cluster, ask } = oneNode()
@@ -76,7 +76,7 @@ describe('the availability manager for programs', { timeout: 240_000 }, () => {
     const availability = await ask(cluster.availability({ model: 'safAmfCluster = c {\nsafAmfNode = n1 {\n}\n}' }))
     assert.equal(await ask(availability.lock('n1')), true)
   })
-  it('is the agent of a node that the model has', async () => {
+  it('acts as the agent of a node in the model', async () => {
     const { cluster, ask } = oneNode()
     const model = amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n2'], work: ['w'] })
     await assert.rejects(ask(cluster.availability({ node: 'n3', model: MODEL })), /no node 'n3' .* has n1 or n2/)
@@ -134,7 +134,7 @@ describe('the availability manager for programs', { timeout: 240_000 }, () => {
     assert.ok((await ask(availability.manager())).catalog!.instances.has('safSi=v,safApp=a'))
   })
 
-  it('lets a second agent of a node wait until the first has gone', async () => {
+  it('makes a second agent of a node wait until the first has left', async () => {
     const cpg = new FakeCpg()
     const clusters = [1, 2].map(id => fakeCluster(cpg, id, { configured: [1, 2] }).cluster)
     cpg.reconfigure([[1, 2]])

@@ -47,7 +47,7 @@ describe('a backup file', () => {
     assert.equal(fs.statSync(path).mode & 0o777, 0o600)
   })
 
-  it('stays as it is when the next backup fails', async t => {
+  it('is unchanged if the next backup fails', async t => {
     const { folder, path, bytes } = await withBackup(t)
     await assert.rejects(
       writeBackupFile(path, () => Promise.reject(new Error('no majority'))),
@@ -57,7 +57,7 @@ describe('a backup file', () => {
     assert.deepEqual(fs.readdirSync(folder), ['backup'])
   })
 
-  it('is not taken for a path that cannot be written', async t => {
+  it('fails before pausing the cluster if its path is not writable', async t => {
     const { folder } = await withBackup(t)
     const take = () => assert.fail('the cluster was paused')
     await assert.rejects(
@@ -115,7 +115,7 @@ describe('a restore', () => {
     assert.equal((await restore()).directory, folder)
   })
 
-  it('lets only one of two at the same time succeed', async t => {
+  it('succeeds only once if two run concurrently', async t => {
     const { restore, stateDir } = await withBackup(t)
     const outcomes = await Promise.allSettled([restore(), restore()])
     assert.deepEqual(outcomes.map(({ status }) => status).sort(), ['fulfilled', 'rejected'])

@@ -21,7 +21,7 @@ function logOf(writes: readonly number[], stateId = 7) {
   return log
 }
 
-describe('a position', () => {
+describe('a log position', () => {
   const seen = positionOf(logOf([2, 3, 0]))
 
   it('is lost in a log that is shorter, or has continued without it', () => {

@@ -92,7 +92,7 @@ describe('a host name with several addresses', () => {
     ['fails', notFound],
     ['hangs', () => new Promise<never>(() => {})],
   ] as const) {
-    it(`leads past frozen servers, even if the next lookup ${what}`, async () => {
+    it(`lets the client skip frozen servers, even if the next lookup ${what}`, async () => {
       const site = new Site()
       await site.start(9)
       site.lookUp = lookUp
@@ -162,7 +162,7 @@ describe('clients after a rolling restart', () => {
     assert.ok(site.counts(['127.0.0.4'])[0]! >= 3)
   })
 
-  it('stay if a move would cost something', async () => {
+  it('stay on their server while they are not allowed to move', async () => {
     const site = new Site()
     site.mayMove = false
     await site.start(9)

@@ -68,7 +68,7 @@ describe('the window of a client', () => {
     )
   })
 
-  it('doubles with each round trip, except for a second after advice', async () => {
+  it('doubles with each round trip, except for a second after an overload notice', async () => {
     const { session, inFlight, roundTrip } = await flooded()
     const sizes = [inFlight.length, await roundTrip()]
     session.overloaded(4)
@@ -76,7 +76,7 @@ describe('the window of a client', () => {
     assert.deepEqual(sizes, [START_CALLS, 2 * START_CALLS, 4, 4, 4, 2 * START_CALLS])
   })
 
-  it('has few large requests', async () => {
+  it('limits the number of large requests', async () => {
     const { inFlight, roundTrip } = await flooded(WINDOW_BYTES / 2)
     assert.deepEqual([inFlight.length, await roundTrip(), await roundTrip()], [1, 2, 2])
   })
@@ -89,7 +89,7 @@ describe('the window of a client', () => {
     assert.equal(started, 1)
   })
 
-  it('leaves no write of an overload with an unknown result', async () => {
+  it('leaves no write with an unknown result under overload', async () => {
     const { session, errors, roundTrip } = await flooded()
     do session.overloaded(4)
     while ((await roundTrip()) > 0)

@@ -25,13 +25,13 @@ describe('the multicasts at a shutdown', () => {
     assert.ok(end > 105 && end < 120)
   })
 
-  it('are not taken to be over after a pause of the daemon', () => {
+  it('are not considered finished after a pause of the daemon', () => {
     const { drain } = start(false)
     drain.work(500)
     assert.ok(!drain.isFinished)
   })
 
-  it('are counted in the log if the ring does not take them in time', () => {
+  it('are counted in the log if the ring does not accept them in time', () => {
     const { drain, drops, finish } = start(true)
     assert.ok(Math.abs(finish(() => {}) - MULTICAST_DRAIN_MS) < 5)
     assert.ok(drops() && drops())

@@ -26,30 +26,30 @@ function select(
 }
 
 describe('the choice of an interface', () => {
-  it('prefers the very address to a network', () => {
+  it('prefers an exact address to a network match', () => {
     const list = [on('eth1', 3, '10.77.0.9/24'), eth0]
     assert.equal(select('10.77.0.3', false, list), 'eth0 10.77.0.3')
     assert.equal(select('10.77.0.0', false, list), 'eth1 10.77.0.9')
   })
 
-  it('takes no network where the very address is wanted', () => {
+  it('accepts no network match if an exact address is required', () => {
     assert.equal(select('10.77.0.4', true, [lo, eth0]), undefined)
     assert.equal(select('10.77.0.4', false, [lo, eth0]), 'eth0 10.77.0.3')
   })
 
-  it('passes over interfaces that are down and over the other family', () => {
+  it('skips interfaces that are down or have the other address family', () => {
     assert.equal(select('10.77.0.3', true, [on('eth0', 2, '10.77.0.3/24', false)]), undefined)
     assert.equal(select('fd77::', false, [eth0, on('eth0', 2, 'fd78::3/64')]), undefined)
     assert.equal(select('fd77::', false, [eth0, on('eth1', 3, 'fd77::3/64')])?.slice(0, 4), 'eth1')
   })
 
-  it('stays with what it has when a further address of the network appears', () => {
+  it('keeps its address when another one appears in the same network', () => {
     const second = on('eth0', 2, '10.77.0.2/24')
     assert.equal(select('10.77.0.0', false, [second, eth0], eth0), 'eth0 10.77.0.3')
     assert.equal(select('10.77.0.0', false, [second], eth0), 'eth0 10.77.0.2')
   })
 
-  it('knows that all of 127.0.0.0/8 is this host', () => {
+  it('treats all of 127.0.0.0/8 as local', () => {
     assert.equal(select('127.0.0.3', true, [lo]), 'lo 127.0.0.3')
     assert.equal(select('127.0.0.0', false, [lo]), 'lo 127.0.0.1')
   })
@@ -93,7 +93,7 @@ describe('a link', () => {
     assert.equal(link.nextCheck(), Number.POSITIVE_INFINITY)
   })
 
-  it('goes down with its interface, looks again every downcheck, and comes back without ending the ring', () => {
+  it('goes down with its interface, polls at every downcheck, and recovers without breaking the ring', () => {
     const { link, world, run, happened } = linkOf(false)
     link.update(0, world.list)
     happened()
@@ -134,7 +134,7 @@ describe('a link', () => {
     ])
   })
 
-  it('opens anew on an interface that was taken away and came back', () => {
+  it('reopens on an interface that was removed and added again', () => {
     const { link, world, happened } = linkOf(false)
     link.update(0, world.list)
     happened()
@@ -142,7 +142,7 @@ describe('a link', () => {
     assert.ok(happened().includes('open 10.77.0.3'))
   })
 
-  it('tries a taken port ten times, later and later, then gives up', () => {
+  it('tries a port in use ten times with backoff, then gives up', () => {
     const { link, world, run, happened } = linkOf(false)
     world.problem = 'port taken'
     run(0, 10_000)
@@ -152,7 +152,7 @@ describe('a link', () => {
     assert.equal(link.state, 'failed')
   })
 
-  it('does not use up its attempts on news of the interfaces', () => {
+  it('does not use up its attempts on interface change events', () => {
     const { link, world, happened } = linkOf(false)
     world.problem = 'address still settling'
     for (let now = 0; now < 90; now += 5) link.update(now, world.list)

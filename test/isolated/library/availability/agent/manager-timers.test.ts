@@ -6,7 +6,7 @@ import { ManagerTimers } from '../../../../../src/library/availability/agent/man
 import type { AmfCommand } from '../../../../../src/library/availability/manager/manager.js'
 
 describe('the timers of the manager', () => {
-  it('are told again if that has failed, and not when they are over', async t => {
+  it('retry a failed expiry command until they are removed', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const told: AmfCommand[] = []
     let isCutOff = true

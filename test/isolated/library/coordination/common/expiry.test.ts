@@ -24,21 +24,21 @@ function watch(t: TestContext) {
   return { overdue, pass }
 }
 
-describe('what has a time to live', () => {
-  it('is overdue when its time has passed, together with what follows soon', t => {
+describe('an item with a TTL', () => {
+  it('expires after its TTL, in one batch with items that are due soon', t => {
     const { overdue, pass } = watch(t)
     for (const ttlMs of [3000, 20, 30, 150]) overdue.add({ ttlMs, renewals: 0 }, 0)
     assert.deepEqual(pass(10_000), ['20 at 20', '30 at 70', '150 at 150', '3000 at 3000'])
   })
 
-  it('is overdue later on a host that leaves it to others', t => {
+  it('expires later on a server that defers to other servers', t => {
     const { overdue, pass } = watch(t)
     overdue.add({ ttlMs: 20, renewals: 0 }, 200)
     overdue.add({ ttlMs: 100, renewals: 0 }, 0)
     assert.deepEqual(pass(1000), ['100 at 100', '20 at 220'])
   })
 
-  it('has its time again from the next look after it was renewed', t => {
+  it('restarts its TTL at the first check after a renewal', t => {
     const { overdue, pass } = watch(t)
     const item = { ttlMs: 5000, renewals: 0 }
     overdue.add(item, 0)
@@ -62,7 +62,7 @@ describe('what has a time to live', () => {
     assert.deepEqual(batches, [STEP_ITEMS, STEP_ITEMS, STEP_ITEMS])
   })
 
-  it('comes again until it is gone', t => {
+  it('is reported repeatedly until it is removed', t => {
     const { overdue, pass } = watch(t)
     const item = { ttlMs: 20, renewals: 0 }
     overdue.add(item, 0)

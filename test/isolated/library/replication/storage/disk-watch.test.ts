@@ -38,7 +38,7 @@ function setUp(t: TestContext) {
   return { files, options, events, pass, start }
 }
 
-describe('a directory on a sick disk', () => {
+describe('a directory on a failing disk', () => {
   for (const syncMs of [HUNG, 1500]) {
     it(`warns, reports an error, and recovers while idle, if a sync takes ${syncMs} ms`, async t => {
       const { events, pass, start } = setUp(t)
@@ -60,7 +60,7 @@ describe('a directory on a sick disk', () => {
     assert.deepEqual(events, ['warning'])
   })
 
-  it('shares its error with an idle neighbour, which ends it after the directory has closed', async t => {
+  it('shares its error with an idle directory, which clears it after the first has closed', async t => {
     const { files, options, pass, start } = setUp(t)
     const { directory } = (await start()).append('a')
     const idle = new DiskWatch(files.mount(), options)

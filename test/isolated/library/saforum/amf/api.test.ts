@@ -63,7 +63,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
     ])
   })
 
-  it('is told its work with the attributes, and has the state that it has confirmed (AMF-6)', async () => {
+  it('receives its assignment with the attributes, and has the state that it confirmed (AMF-6)', async () => {
     const stage = start(2)
     await bothAnswered(stage)
     const told = (unit: string) => stage.lines.filter(line => line.startsWith(unit) && /set|response/.test(line))
@@ -78,7 +78,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
     )
   })
 
-  it('fails over as it has wished if it does not answer a health check (AMF-9)', async () => {
+  it('fails over as it recommended if it misses a health check (AMF-9)', async () => {
     const stage = start(2, 'deaf', {}, 100)
     await stage.until(/u1 healthcheck amfInvoked/)
     await stage.until(new RegExp(`u2 set ${sa.SA_AMF_HA_ACTIVE}`))
@@ -86,7 +86,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
     assert.match(events.find(({ what }) => what === 'failed')?.reason ?? '', /healthcheck: no answer within 200 ms/)
   })
 
-  it('fails over if its process is killed, and may end as it likes when it is asked to (AMF-10)', async () => {
+  it('fails over if its process is killed, but may exit with any status when asked to stop (AMF-10)', async () => {
     const stage = start(2)
     const [, pid] = await stage.until(/u1 pm 1 pid (\d+)/)
     await bothAnswered(stage)
@@ -129,7 +129,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
     while (stage.agents[0]!.manager.state!.admin.get(unitDn('u1')) !== 'locked') await stage.idle()
   })
 
-  it('is followed in its protection group (AMF-18)', async () => {
+  it('is tracked in its protection group (AMF-18)', async () => {
     const stage = start(2)
     await stage.until(/u2 response/)
     await stage.idle()
@@ -166,7 +166,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
     assert.equal((await sa.saAmfProtectionGroupTrackStop(handle, WORK)).rc, sa.SA_AIS_ERR_NOT_EXIST)
   })
 
-  it('speaks for another one that does not know of the manager', async () => {
+  it('acts as the proxy of a non-SA-aware component', async () => {
     const unit = (name: string, component: string) => `safSu = ${name} {
 saAmfSUHostedByNode = n1
 safComp = c {
@@ -225,7 +225,7 @@ saAmfCSTypeName = driving
     assert.equal(stage.lines[after], 'device cleanup')
   })
 
-  it('can be reported by any program, and be declared well again', async () => {
+  it('can have an error reported and cleared by any client', async () => {
     const stage = start(2, 'plain', { group: 'saAmfSGRedundancyModel=2n\nsaAmfSGAutoRepair=false' })
     await stage.until(/u2 response/)
     await stage.idle()
@@ -245,7 +245,7 @@ saAmfCSTypeName = driving
     await stage.until(new RegExp(`u1 set ${sa.SA_AMF_HA_STANDBY}`), before)
   })
 
-  it('gets the codes of the specification for wrong calls', async () => {
+  it('gets the specified error codes for invalid calls', async () => {
     const stage = start(1)
     await stage.until(/u1 pm/)
     await stage.until(/u1 response/)
@@ -299,14 +299,14 @@ saAmfCSTypeName = driving
     )
   })
 
-  it('can try again where no agent runs', async () => {
+  it('can retry if no agent is running', async () => {
     process.env.COROSYNC_AMF_SOCKET = '/nowhere/agent.sock'
     assert.equal((await sa.saAmfInitialize({}, VERSION)).rc, sa.SA_AIS_ERR_TRY_AGAIN)
     assert.equal((await sa.saAmfInitialize({}, { ...VERSION, majorVersion: 2 })).rc, sa.SA_AIS_ERR_VERSION)
     assert.equal((await sa.saAmfInitialize({}, undefined)).rc, sa.SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('is told when its agent has gone', async () => {
+  it('is notified when it loses its agent', async () => {
     const stage = start(1)
     const handle = await initialize()
     const { selectionObject } = await sa.saAmfSelectionObjectGet(handle)

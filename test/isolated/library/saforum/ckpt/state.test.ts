@@ -105,7 +105,7 @@ describe('a batch of writes', () => {
 })
 
 describe('the sections of a checkpoint', () => {
-  it('are written in pieces, all or none, with zeros between them', () => {
+  it('are written atomically in pieces, with zeros in the gaps', () => {
     const all = new Checkpoints()
     const id = all.open(1)
     all.create(id, 'a', 'one')
@@ -126,7 +126,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(all.table.find(id)!.sections.memoryUsed, 11)
   })
 
-  it('have nothing of what was there before they were overwritten', () => {
+  it('keep no old data after an overwrite', () => {
     const all = new Checkpoints()
     const id = all.open(1)
     all.create(id, 'a', 'a long text')
@@ -147,7 +147,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(all.create(id, 'c').refusal, 'full')
   })
 
-  it('never take more memory than a checkpoint may', () => {
+  it('never exceed the memory limit of the checkpoint', () => {
     const all = new Checkpoints()
     const id = all.open(1, { maxSectionSize: 2 ** 50 })
     all.create(id, 'a')
@@ -157,7 +157,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(all.table.find(id)!.sections.memoryUsed, 1)
   })
 
-  it('get ids of their own, also short ones, until all are taken', () => {
+  it('get unique generated ids, even short ones, until none is left', () => {
     const all = new Checkpoints()
     const long = all.create(all.open(1), '')
     assert.deepEqual(long.section, Uint8Array.of(0, 0, 0, 1, 0, 0, 0, 1))
@@ -167,7 +167,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(answers.at(-1)!.refusal, 'full')
   })
 
-  it('expire, unless that has changed since', () => {
+  it('expire, unless their expiration time has changed', () => {
     const all = new Checkpoints()
     const id = all.open(1)
     for (const name of ['a', 'b', 'c']) all.create(id, name, '', 2n * NS_PER_MS + 1n)
@@ -185,7 +185,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(all.deadlines.size, 0)
   })
 
-  it('cost the same however many there are', () => {
+  it('have a cost that does not depend on their number', () => {
     const all = new Checkpoints()
     const ids = [1, 2].map(number => all.open(number, { maxSections: 50_000 }, 1, `c${number}`))
     const cost = (from: number, to: number) => {
@@ -208,7 +208,7 @@ describe('the sections of a checkpoint', () => {
 })
 
 describe('a checkpoint', () => {
-  it('stays for its retention after the last program has closed it', () => {
+  it('is kept for its retention time after the last client closes it', () => {
     const all = new Checkpoints()
     const id = all.open(1)
     all.open(1, {}, 2)
@@ -229,7 +229,7 @@ describe('a checkpoint', () => {
     assert.notEqual(all.open(3), id)
   })
 
-  it('is gone with the last program that has it open if it is unlinked, or has no retention', () => {
+  it('is deleted at the last close if it is unlinked or has no retention time', () => {
     const all = new Checkpoints()
     const old = all.open(1)
     all.do({ kind: 'unlink', name: 'c' })
@@ -242,7 +242,7 @@ describe('a checkpoint', () => {
     assert.equal(all.create(old, 'a').refusal, 'gone')
   })
 
-  it('is open again for a program that was taken for gone, and not for what it has closed meanwhile', () => {
+  it('is reopened for a client that was presumed lost, except for handles that it has closed', () => {
     const all = new Checkpoints()
     const [id, other] = [all.open(1), all.open(2, {}, 1, 'other')]
     all.table.left([owner(1)])
@@ -258,7 +258,7 @@ describe('a checkpoint', () => {
     assert.equal(all.table.find(other), undefined)
   })
 
-  it('has an active replica as long as that is there', () => {
+  it('has an active replica only until the owner of that replica leaves', () => {
     const all = new Checkpoints()
     const id = all.open(1, { creationFlags: CheckpointFlag.ACTIVE_REPLICA | CheckpointFlag.COLLOCATED })
     all.open(1, { creationFlags: CheckpointFlag.ACTIVE_REPLICA | CheckpointFlag.COLLOCATED }, 2)
@@ -299,7 +299,7 @@ function randomCommand(random: () => number): Wanted {
 }
 
 describe('a snapshot of the checkpoints', () => {
-  it('changes no later answer', () => {
+  it('does not change the results of later commands', () => {
     let done = 0
     for (let seed = 1; seed <= 40; seed++) {
       const random = randomFrom(seed)
@@ -319,7 +319,7 @@ describe('a snapshot of the checkpoints', () => {
     assert.ok(done > 1000, `only ${done} commands were done`)
   })
 
-  it('of another version, or cut short, is refused and changes nothing', () => {
+  it('is rejected without effect if it is truncated or has another version', () => {
     const all = new Checkpoints()
     all.create(all.open(1), 'a', 'x')
     const snapshot = all.table.snapshot()
@@ -329,8 +329,8 @@ describe('a snapshot of the checkpoints', () => {
   })
 })
 
-describe('commands about checkpoints', () => {
-  it('that are none are refused, and change nothing', () => {
+describe('checkpoint commands', () => {
+  it('are rejected without effect if they are malformed', () => {
     const all = new Checkpoints()
     all.open(1)
     const before = all.table.snapshot()

@@ -16,8 +16,8 @@ import { Child } from '../../../../support/processes/child.js'
 const skip = isSupportedPlatform() ? false : 'needs the binding'
 const PROGRAM = fileURLToPath(new URL('../../../../support/saforum/sam-names-process.js', import.meta.url))
 
-describe('the names of sam.h', () => {
-  it('watch a program that starts again with its data, and ends when it has stopped the checks', async t => {
+describe('the functions of sam.h', () => {
+  it('restart a process with its data, and let it exit after it stops the health checks', async t => {
     const child = new Child(process.execPath, [PROGRAM, `${SAM_RECOVERY_POLICY_RESTART}`])
     t.after(() => child.stop())
     assert.equal((await child.ended).code, 9)
@@ -48,7 +48,7 @@ describe('the names of sam.h', () => {
     ])
   })
 
-  it('tie it to the quorum and the map of the daemon', { skip }, async t => {
+  it('integrate a process with the quorum and cmap of the daemon', { skip }, async t => {
     const prefix = `corosync-sam-${process.pid}-`
     const running = await SingleDaemon.start(prefix, { more: 'quorum {\nprovider: corosync_votequorum\n}\n' })
     t.after(() => running.end())

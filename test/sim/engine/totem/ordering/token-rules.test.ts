@@ -71,7 +71,7 @@ describe('the first token of a ring', () => {
     )
   })
 
-  it('is installed first by the member after the representative, on its fourth visit, and last by the representative', () => {
+  it('installs the ring first on the second member, at its fourth visit, and last on the representative', () => {
     const network = new RingNetwork()
     const traffic = new Traffic(network)
     const members = [1, 2, 3].map(id => network.start(id))
@@ -92,7 +92,7 @@ describe('the first token of a ring', () => {
     assert.equal(visits, 4)
   })
 
-  it('carries no new message in the visit that installs', () => {
+  it('carries no new message in the visit that installs the ring', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     for (let i = 0; i < 5; i++) members[1]!.send(`m${i}`)
@@ -121,7 +121,7 @@ describe('a missing message', () => {
     assert.deepEqual(messages(members[1]!), ['1:lost'])
   })
 
-  it('is sent again by the next member that has it, byte for byte, and once', () => {
+  it('is retransmitted once, byte for byte, by the next member that has it', () => {
     const { network, members } = form([1, 2, 3])
     let lost = 0
     const traffic = new Traffic(network, (_from, to, bytes) => !(to === 2 && bytes[3] === MCAST && lost++ === 0))
@@ -136,7 +136,7 @@ describe('a missing message', () => {
     assert.equal(members[2]!.ring.stats.mcast_retx, 1)
   })
 
-  it('does not make a request list longer than thirty', () => {
+  it('never grows the retransmit list beyond thirty entries', () => {
     const { network, members } = form([1, 2, 3])
     let deaf = true
     const traffic = new Traffic(network, (_from, to, bytes) => !(deaf && to === 2 && bytes[3] === MCAST))
@@ -155,7 +155,7 @@ describe('a missing message', () => {
     assert.equal(messages(members[1]!).length, 200)
   })
 
-  it('lowers aru in the name of the member that misses it', () => {
+  it('lowers aru, and sets its owner to the member that lacks the message', () => {
     const { network, members } = form([1, 2, 3])
     let deaf = true
     const traffic = new Traffic(network, (_from, to, bytes) => !(deaf && to === 2 && bytes[3] === MCAST))
@@ -171,7 +171,7 @@ describe('a missing message', () => {
 })
 
 describe('a processor that receives nothing', () => {
-  it('reports it as the representative, too, and is that again later', () => {
+  it('reports the failure even as the representative, and resumes that role later', () => {
     const { network, members } = form([1, 2, 3], { failRecvConst: 60 })
     let deaf = true
     network.pass = (from, to, bytes) => !(deaf && to === 1 && from !== 1 && bytes[3] === MCAST && bytes[4] === 2)
@@ -194,7 +194,7 @@ describe('a processor that receives nothing', () => {
     )
   })
 
-  it('has not failed because the ring was idle before', () => {
+  it('is not considered failed because of earlier idle time', () => {
     const { network, members } = form([1, 2, 3], { failRecvConst: 60 })
     members[0]!.send('first')
     network.run(6000)
@@ -208,7 +208,7 @@ describe('a processor that receives nothing', () => {
     assert.deepEqual(messages(members[1]!), ['1:first', '1:lost'])
   })
 
-  it('lists itself as failed, forms a ring alone, and comes back when it hears again', () => {
+  it('lists itself as failed, forms a ring alone, and rejoins when it receives again', () => {
     const failRecvConst = 60
     const { network, members } = form([1, 2, 3], { failRecvConst })
     let deaf = true
@@ -264,7 +264,7 @@ describe('the token of an idle ring', () => {
     }
   })
 
-  it('is requested by a member that wants to send, and comes at once', () => {
+  it('is released immediately when a member requests it to send', () => {
     for (const sender of [0, 1, 2]) {
       const { network, members } = form([1, 2, 3])
       network.run(1000)
@@ -300,7 +300,7 @@ describe('the token of an idle ring', () => {
     assert.equal(traffic.holdCancels.length > 0, true)
   })
 
-  it('counts as held one visit earlier for the others, which have to know in time', () => {
+  it('is considered held one visit earlier by the other members', () => {
     for (const [visits, calls] of [
       [31, 0],
       [32, 1],
@@ -316,7 +316,7 @@ describe('the token of an idle ring', () => {
     }
   })
 
-  it('is not held if something is sent in the visit in which it would be', () => {
+  it('is not held if a message is sent in the visit that would hold it', () => {
     for (const [id, held] of [
       [0, 32],
       [1, 31],
@@ -364,8 +364,8 @@ describe('the token of an idle ring', () => {
   })
 })
 
-describe('a token that comes twice', () => {
-  it('is not acted on again', () => {
+describe('a duplicate token', () => {
+  it('is ignored', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     members[0]!.send('x')
@@ -395,7 +395,7 @@ describe('a token that comes twice', () => {
 })
 
 describe('a lost token', () => {
-  it('is sent again, byte for byte, each retransmission time', () => {
+  it('is retransmitted byte for byte at each retransmit timeout', () => {
     const { network } = form([1, 2, 3])
     network.run(300)
     const traffic = new Traffic(network, (_from, to, bytes) => !(to === 3 && bytes[3] === 0))
@@ -421,14 +421,14 @@ describe('a lost token', () => {
     assert.ok(members.some(member => member.ring.stats.operational_token_lost > 0))
   })
 
-  it('is not seen by heartbeats in a token that is held', () => {
+  it('is not reported by heartbeats while the token is only held', () => {
     const { network, members } = form([1], { heartbeatMs: FAST.holdMs - 10 })
     const gathered = members[0]!.ring.stats.gather_entered
     network.run(2000)
     assert.equal(members[0]!.ring.stats.gather_entered, gathered)
   })
 
-  it('seen by heartbeats does not shorten the time for consensus', () => {
+  it('does not shorten the consensus timeout if heartbeats detect it', () => {
     const { network } = form([1, 2, 3, 4], { heartbeatMs: 150 })
     const traffic = new Traffic(network)
     network.kill(2)
@@ -484,7 +484,7 @@ describe('merge detection', () => {
 })
 
 describe('flow control on the ring', () => {
-  it('keeps to the window and to max_messages, and subtracts what it added', () => {
+  it('respects the window and max_messages, and subtracts its previous contribution', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     for (const member of members) for (let i = 0; i < 500; i++) member.send(`${i}`)
@@ -508,7 +508,7 @@ describe('flow control on the ring', () => {
     assert.deepEqual([last.fcc, last.backlog, last.seq, last.aru], [0, 0, 1500, 1500])
   })
 
-  it('starts from nothing with each ring', () => {
+  it('is reset for each ring', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     for (const member of members) for (let i = 0; i < 500; i++) member.send(`${i}`)
@@ -522,7 +522,7 @@ describe('flow control on the ring', () => {
     for (const member of members) assert.equal(messages(member).length, 1500)
   })
 
-  it('stops where the slowest member could lose something for good', () => {
+  it('stops sending before the sort queue of the slowest member can overflow', () => {
     const { network, members } = form([1, 2, 3], { failRecvConst: 100000, missCountConst: 60000 })
     const traffic = new Traffic(network, (_from, to, bytes) => !(to === 3 && bytes[3] === MCAST))
     let accepted = 0
@@ -572,7 +572,7 @@ describe('a message that every member has', () => {
     return traffic.mcasts.some(mcast => mcast.from === 2 && mcast.message.seq === 1)
   }
 
-  it('is kept until the second token that says so', () => {
+  it('is kept until two tokens have confirmed it', () => {
     assert.equal(askAt(1), true)
     assert.equal(askAt(2), false)
   })
@@ -595,7 +595,7 @@ describe('memory', () => {
     assert.equal(messages(members[0]!).length, 33 * 900)
   })
 
-  it('does not grow with the number of rings, completed or not, with messages under way', () => {
+  it('does not grow with the number of rings, completed or not, with messages in flight', () => {
     const { network, members } = form([1, 2, 3])
     const upheaval = (i: number) => {
       let count = 0

@@ -18,16 +18,16 @@ describe('replicas that confirm by message', () => {
   })
 
   for (const [name, play] of Object.entries(VIEW_HISTORIES))
-    it(`keep what was answered through ${name}`, () => play(TEST_SEED, 150))
+    it(`keep acknowledged commands through ${name}`, () => play(TEST_SEED, 150))
 
-  it('do not wait for a program that is stopped, and take it back', () => {
+  it('do not wait for a paused process, and readmit it', () => {
     const stage = new ReplicaStage(3).submit(1, 'a').stop(3).submit(1, 'b').settle()
     assert.deepEqual(stage.shown, ['1 2: a b', '3: a'])
     stage.stop(3, false).settle()
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   })
 
-  it('take it back when it has read what came meanwhile', () => {
+  it('readmit a paused process once it has read its backlog', () => {
     const stage = new ReplicaStage(3).submit(1, 'a').stop(3).settle()
     const { inbox } = stage.program(3)
     for (let i = 0; i < 500; i++) stage.program(1).submit(`${i}`)
@@ -37,7 +37,7 @@ describe('replicas that confirm by message', () => {
     assert.ok(inbox.length < 100, `${inbox.length} events are still to be read`)
   })
 
-  it('do not wait for a member that never speaks', () => {
+  it('do not wait for a member that never sends', () => {
     const stage = new ReplicaStage(3).submit(1, 'a').listen(2, 7).submit(1, 'b')
     assert.equal(stage.program(1).content.index, stage.program(3).content.index)
     stage.rings([1, 2, 3]).submit(1, 'c').settle()
@@ -57,13 +57,13 @@ describe('replicas that confirm by message', () => {
     assert.ok(sent >= REPLICAS && sent <= 4 * REPLICAS, `${sent} confirmations for ${REPLICAS} commands`)
   })
 
-  it('confirm nothing when one is alone', () => {
+  it('send no confirmations if there is only one replica', () => {
     const stage = new ReplicaStage(1).submit(1, 'a')
     assert.deepEqual(stage.shown, ['1: a'])
     assert.equal(stage.sent.get(ViewMessage.CONFIRM), undefined)
   })
 
-  it('go on while another one joins', () => {
+  it('continue while another replica joins', () => {
     const stage = new ReplicaStage(3).kill(3).submit(1, 'a')
     const before = stage.sent.get(GroupMessage.OPEN)
     stage.start(3)

@@ -140,7 +140,7 @@ class History {
 
 describe('replicas whose voters follow the configuration', { concurrency: SEEDS.length }, () => {
   for (const seed of SEEDS) {
-    it(`keep one state with all that was answered, and end with the voters of the last file (${seed})`, () =>
+    it(`keep one state with all acknowledged commands, and converge on the last configured voters (${seed})`, () =>
       new History(seed).run())
   }
 })

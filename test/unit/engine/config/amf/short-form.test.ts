@@ -17,7 +17,7 @@ function remarks(text: string): string {
   return all.map(({ line, message }) => `${'problems' in reading ? 'error' : 'warning'} ${line}: ${message}`).join('\n')
 }
 
-describe('the words of a command', () => {
+describe('the arguments of a command', () => {
   it('are quoted as in a shell', () => {
     const words = ['a b', '', "it's", '"$x"', '\\', '#', '|', 'k=v w', 'a\\nb']
     assert.deepEqual(splitWords(String.raw`a\ b "" "it's" '"$x"' "\\" '#' \| k="v w" "a\nb" # comment`), words)
@@ -44,7 +44,7 @@ describe('the short form', () => {
     )
   })
 
-  it('lends its keys to the long form', () => {
+  it('shares its keys with the long form', () => {
     const [node] = amfModel({
       group: 'saAmfSGRedundancyModel=2n',
       units: ['n1'],

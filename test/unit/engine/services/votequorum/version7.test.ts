@@ -78,7 +78,7 @@ function votesIn(packets: readonly Packet[]): Said[] {
 }
 
 describe('votes on a ring of 1.4', () => {
-  it('are told and changed as in legacy14-votequorum-3n', () => {
+  it('are reported and changed as in legacy14-votequorum-3n', () => {
     const votes = new Votes([ONE, TWO], { expected_votes: 3, votes: 1 })
     votes.form(ONE, TWO)
     const [first, second] = oldRings('legacy14-votequorum-3n', '1.4').map(({ packets }) => votesIn(packets))
@@ -99,7 +99,7 @@ describe('votes on a ring of 1.4', () => {
     assert.deepEqual(byOrigin(votesIn(votes.ring!.packets)), byOrigin(recorded))
   })
 
-  it('make a majority of the expected ones', () => {
+  it('give quorum with a majority of the expected votes', () => {
     const votes = new Votes([ONE, TWO, THREE], { expected_votes: 3 })
     assert.deepEqual(votes.quorate, [false, false, false])
     votes.form(ONE, TWO)
@@ -113,7 +113,7 @@ describe('votes on a ring of 1.4', () => {
     assert.equal(votes.quorate[0], false)
   })
 
-  it('are 1024 where nobody says how many there are', () => {
+  it('default to 1024 expected votes', () => {
     const votes = new Votes([ONE, TWO], {})
     votes.form(ONE, TWO)
     assert.deepEqual(votes.quorate, [false, false])
@@ -126,7 +126,7 @@ describe('votes on a ring of 1.4', () => {
     assert.equal(votes.quorate[0], true)
   })
 
-  it('change by requests of programs, on all nodes', () => {
+  it('change on all nodes at the request of a client', () => {
     const votes = new Votes([ONE, TWO, THREE], { expected_votes: 3 })
     votes.form(ONE, TWO, THREE)
     assert.equal(votes.ask(1, VotequorumRequest.setVotes, { value: 2, nodeId: THREE }), CsError.OK)
@@ -168,7 +168,7 @@ describe('votes on a ring of 1.4', () => {
     }
   })
 
-  it('of a node that says that it leaves are not needed any more', () => {
+  it('are no longer needed from a node that announces its leave', () => {
     const votes = new Votes([ONE, TWO, THREE], { expected_votes: 3 })
     votes.form(ONE, TWO, THREE)
     const bytes = new Uint8Array(VOTES_RECONFIGURE_LENGTH)
@@ -179,15 +179,15 @@ describe('votes on a ring of 1.4', () => {
     assert.equal(votes.quorate[0], true)
   })
 
-  it('leave no room for quorum devices', () => {
+  it('do not support quorum devices', () => {
     const votes = new Votes([ONE], { expected_votes: 1 })
     votes.form(ONE)
     assert.equal(votes.ask(1, VotequorumRequest.qdeviceRegister, { name: 'QD' }), CsError.ACCESS)
   })
 })
 
-describe('an order of votequorum to end', () => {
-  it('ends the node that it names', () => {
+describe('a votequorum kill request', () => {
+  it('stops the node that it names', () => {
     const votes = new Votes([ONE, TWO], { expected_votes: 2 })
     votes.form(ONE, TWO)
     const bytes = new Uint8Array(VOTES_KILL_LENGTH)

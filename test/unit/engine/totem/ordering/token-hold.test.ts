@@ -100,7 +100,7 @@ describe('token parking', () => {
     }
   })
 
-  it('gives way to a number of rotations that is configured later', () => {
+  it('is overridden by a number of rotations that is configured later', () => {
     const { network, node, write } = idleRing()
     for (const id of IDS) node(id).ring.setParameters(network.now, { ...parameters, parksToken: false })
     assert.ok(write(3) > parameters.seqnoUnchangedConst)

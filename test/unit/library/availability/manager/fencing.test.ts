@@ -50,7 +50,7 @@ describe('a node with a fence agent', () => {
     assert.deepEqual(without.obey(), TAKEOVER)
   })
 
-  it('cannot join while it is being fenced, and a late result counts for nothing', () => {
+  it('cannot join while it is being fenced, and a late result is ignored', () => {
     const side = lost()
     const number = claim(side)
     assert.deepEqual([claim(side), side.join(1).reason], [undefined, `${N1} is being fenced`])
@@ -272,7 +272,7 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual(side.obey(), TAKEOVER)
   })
 
-  it('doubt a node that was known to be down after their own reboot', () => {
+  it('fence a node again after their own reboot, even if it was known to be down', () => {
     const side = new ManagerSide(FENCED, { quorum: 'split' }).start()
     side.lose(1)
     report(side, claim(side), true)

@@ -188,7 +188,7 @@ describe('the keys address and standby_check', () => {
     assert.equal(countNew(pinging('192.0.2.100'), readModel(pinging('192.0.2.1'))), 1)
   })
 
-  it('refuse what cannot work', () => {
+  it('reject invalid values', () => {
     for (const [text, message] of [
       [service('www/24'), /not an IP address/],
       [service('192.0.2.100'), /needs a prefix length/],

@@ -89,7 +89,7 @@ describe('maintenance mode', () => {
     assert.match(explained(world), /has stopped, and starts at the end of the mode/)
   })
 
-  it('is critical if the service fails while the end waits for another node', () => {
+  it('is critical if the service fails while maintenance off waits for another node', () => {
     const world = maintained()
     world.leave('n2')
     turn(world, false)
@@ -153,7 +153,7 @@ describe('maintenance mode', () => {
   }
 
   for (const loss of ['leave', 'killAgent'] as const) {
-    it(`gives a node time to return while the end waits for another (${loss})`, () => {
+    it(`gives a node time to return while maintenance off waits for another (${loss})`, () => {
       const world = maintained()
       world.leave('n2')
       turn(world, false)
@@ -190,7 +190,7 @@ describe('maintenance mode', () => {
     assert.match(turn(world, true).reason!, /n2 has no agent/)
   })
 
-  it('knows at once that its end waits for a missing node', () => {
+  it('reports immediately that maintenance off waits for a missing node', () => {
     const world = maintained()
     world.leave('n2')
     turn(world, false)
@@ -225,8 +225,8 @@ describe('maintenance mode', () => {
   })
 })
 
-describe('a node that stops what a lost state has left running', () => {
-  it('is fenced only when its reports end', () => {
+describe('a node that stops stray components after a loss of state', () => {
+  it('is fenced only when it stops sending reports', () => {
     const world = new AmfWorld(readModel(FILE), V0_2_LEVEL)
     world.join('n2')
     for (let reports = 0; reports < 3; reports++) {
@@ -327,7 +327,7 @@ describe('a node that may have a copy', () => {
     })
   }
 
-  it('is named with the remedy for whatever maintenance off can wait for', () => {
+  it('is named with a remedy whenever maintenance off waits for it', () => {
     const { state, catalog } = reported().manager
     for (const dn of [catalog!.clusterDn, 'safApp=web', GROUP])
       assert.match(explainAmf(state!, dn)!.join(' '), /n3 may have a copy.*Stop the copy by hand/)

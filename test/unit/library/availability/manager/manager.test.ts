@@ -33,12 +33,12 @@ function news(world: AmfWorld): readonly string[] {
 }
 
 describe('the availability manager', () => {
-  it('AMF-5: makes a unit active before another one is ready', () => {
+  it('AMF-5: assigns the active unit before the standby', () => {
     const world = started({ ...PAIR, work: ['w', 'v'] })
     assert.deepEqual(news(world).slice(2), ['u1/c p active', 'u1/c p active', 'u2/c p standby', 'u2/c p standby'])
   })
 
-  it('AMF-7: gives up a unit that does not start', () => {
+  it('AMF-7: stops retrying a unit that does not start', () => {
     const attempts = [
       'saAmfCompNumMaxInstantiateWithoutDelay=2',
       'saAmfCompNumMaxInstantiateWithDelay=1',
@@ -74,7 +74,7 @@ describe('the availability manager', () => {
     assert.equal(world.standbyUnits('w'), 'u1')
   })
 
-  it('AMF-11: waits until a lost node has stopped what it did', () => {
+  it('AMF-11: waits until a lost node has stopped its services', () => {
     const world = started(PAIR)
     world.cutOff('n1')
     world.run(4.5 * SECOND_MS)
@@ -83,7 +83,7 @@ describe('the availability manager', () => {
     assert.equal(world.activeUnits('w'), 'u2')
   })
 
-  it('AMF-12: lets a node that is back be ready, and not take over again', () => {
+  it('AMF-12: makes a returning node the standby, without failback', () => {
     const world = started(PAIR)
     world.cutOff('n1')
     world.run(6 * SECOND_MS)
@@ -142,7 +142,7 @@ describe('the availability manager', () => {
     assert.equal(administer(world, 'unlock', unitName('u9')), 'not_exist')
   })
 
-  it('AMF-15: lets two units change roles', () => {
+  it('AMF-15: swaps the roles of two units', () => {
     const world = started(PAIR)
     news(world)
     assert.equal(administer(world, 'swap', 'safSi=w,safApp=a'), undefined)
@@ -150,7 +150,7 @@ describe('the availability manager', () => {
     assert.deepEqual(news(world), ['u1/c p quiesced', 'u2/c p active', 'u1/c p standby'])
   })
 
-  it('lets the old unit stand by only when the new one is active, also if that was just getting ready', () => {
+  it('makes the old unit standby only after the new one is active, even if that was still becoming standby', () => {
     const world = new AmfWorld(amfModel(PAIR))
     const isSlow = (order: AmfOrder) => order.kind === 'assign' && order.component === component('u2')
     world.durationOf = order => (isSlow(order) ? SECOND_MS : 20)
@@ -162,7 +162,7 @@ describe('the availability manager', () => {
     assert.deepEqual(news(world), ['u1/c p quiesced', 'u2/c p standby', 'u2/c p active', 'u1/c p standby'])
   })
 
-  it('AMF-16: ends work for some time when what it needs is missing', () => {
+  it('AMF-16: suspends an instance whose dependency is missing beyond the tolerance time', () => {
     const world = started({
       group: 'saAmfSGRedundancyModel=noredundancy',
       units: ['n1', 'n2'],
@@ -196,7 +196,7 @@ describe('the availability manager', () => {
     assert.equal(world.activeUnits('w'), 'u2+u3')
   })
 
-  it('starts programs that know nothing of it only where they have work', () => {
+  it('starts non-SA-aware components only where they have an assignment', () => {
     const world = started({ ...PAIR, category: 'local' })
     assert.deepEqual(world.running, [component('u1')])
     assert.equal(administer(world, 'lock', unitName('u1')), undefined)
@@ -204,7 +204,7 @@ describe('the availability manager', () => {
     assert.deepEqual(news(world), ['u1/c instantiate', 'u1/c terminate', 'u2/c instantiate'])
   })
 
-  it('does nothing while a program may still be at work that cannot be ended', () => {
+  it('blocks a takeover while a component that cannot be stopped may still be active', () => {
     const hangs = ({ kind }: AmfOrder) => (kind === 'cleanup' ? 'hangs' : undefined)
     const world = started(PAIR, hangs)
     world.crash(component('u1'), 'component_failover')
@@ -216,7 +216,7 @@ describe('the availability manager', () => {
     assert.equal(world.activeUnits('w'), 'u2')
   })
 
-  it('leaves a unit alone that does not start, although another of its components fails later', () => {
+  it('does not retry a unit that failed to start, even if another of its components fails later', () => {
     const components = ['c', 'd'].map(name => ({ name, category: 'sa_aware' as const, types: [name] }))
     const units = ['u1', 'u2'].map((name, i) => ({ name, node: `n${i + 1}`, components }))
     const parts = ['c', 'd'].map(name => ({ name, type: name }))
@@ -246,7 +246,7 @@ describe('the availability manager', () => {
     assert.equal(world.standbyUnits('w'), 'u1')
   })
 
-  it('ends the components of a locked unit as soon as they have no work', () => {
+  it('stops the components of a locked unit as soon as they have no assignment', () => {
     const world = started({ ...PAIR, units: ['n1'] })
     assert.equal(administer(world, 'lock', unitName('u1')), undefined)
     assert.equal(administer(world, 'lock-instantiation', unitName('u1')), undefined)
@@ -254,7 +254,7 @@ describe('the availability manager', () => {
     assert.deepEqual(world.running, [])
   })
 
-  it('lets components that exchange their work stop the old one first', () => {
+  it('removes the old assignments first when components exchange them', () => {
     const instance = (unit: string) => `safRankedSu = ${unit} {\nsaAmfRank = 1\n}`
     const world = new AmfWorld(
       amfModel({
@@ -275,7 +275,7 @@ describe('the availability manager', () => {
     assert.deepEqual([world.activeUnits('w1'), world.activeUnits('w2')], ['u1', 'u2'])
   })
 
-  it('returns work by itself to the preferred unit, but not without end if that fails each time', () => {
+  it('fails back to the preferred unit automatically, but gives up after repeated failures', () => {
     const group = 'saAmfSGRedundancyModel=2n\nsaAmfSGAutoAdjust=true\nsaAmfSGAutoAdjustProb=60000'
     const world = started({ ...PAIR, group })
     world.run(10 * SECOND_MS)
@@ -295,7 +295,7 @@ describe('the availability manager', () => {
     assert.equal(world.activeUnits('w'), 'u1')
   })
 
-  it('gives the place of work that cannot be done to other work', () => {
+  it('assigns the unit of a blocked instance to another instance', () => {
     const world = started({
       group: 'saAmfSGRedundancyModel=noredundancy',
       units: ['n1', 'n2'],
@@ -312,7 +312,7 @@ describe('the availability manager', () => {
   })
 
   for (const recovery of ['application_restart', 'cluster_reset', 'node_switchover', 'node_failover']) {
-    it(`does not repeat ${recovery} for ever`, () => {
+    it(`does not repeat ${recovery} forever`, () => {
       const isBad = ({ component, kind }: AmfOrder) => component.includes('u1') && kind === 'assign'
       const world = started({ ...PAIR, component: `saAmfCompRecoveryOnError=${recovery}` }, order =>
         isBad(order) ? 'fails' : undefined,
@@ -325,7 +325,7 @@ describe('the availability manager', () => {
     })
   }
 
-  it('lets other units of a node hand over their work when it is left', () => {
+  it('lets the other units of a node hand over their assignments at a node switchover', () => {
     const world = started({
       ...PAIR,
       group: 'saAmfSGRedundancyModel=noredundancy',

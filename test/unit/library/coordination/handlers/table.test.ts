@@ -69,7 +69,7 @@ describe('the calls of locks', { timeout: 120_000 }, () => {
     assert.equal((await nodes.run(other.locks()))[0]!.holders[0]!.pid, 4711)
   })
 
-  it('promise no more than the time to live', async t => {
+  it('grant no lease longer than the TTL', async t => {
     const { nodes, a, other } = await served(t)
     const { handle, validMs } = await a.call('lock.acquire', { name: 'l', ttlMs: 1000 })
     assert.equal(validMs, 1000)
@@ -82,7 +82,7 @@ describe('the calls of locks', { timeout: 120_000 }, () => {
     await nodes.run(other.lock('l', { waitMs: 0 }))
   })
 
-  it('keep a lock that a short partition has ended for as long as they promised', async t => {
+  it('keep a lock that was lost in a short partition until its lease expires', async t => {
     const { nodes, a, other } = await served(t)
     const { handle, validMs } = await a.call('lock.acquire', { name: 'l' })
     nodes.cpg.reconfigure([[1], [2, 3]])
@@ -214,10 +214,10 @@ describe('the calls of maps, queues and channels', { timeout: 120_000 }, () => {
   })
 })
 
-describe('a demanding client', { timeout: 120_000 }, () => {
+describe('a client with a heavy load', { timeout: 120_000 }, () => {
   const value = new Uint8Array(600_000)
 
-  it('gets a long list in parts of one moment', async t => {
+  it('gets a long list in parts from one consistent view', async t => {
     const { nodes, a } = await served(t)
     for (const key of 'abc') await a.call('map.set', { map: 'm', key, value })
     const first = await a.call('map.entries', { map: 'm' })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { Claim } from '../../../../../src/library/coordination/lifecycle/claim.js'
 
-it('a claim that was lost says so, whenever its signal is first asked for', async () => {
+it('the signal of a lost claim is aborted, whenever it is first accessed', async () => {
   const reason = new Error('gone')
   const [early, late] = [new Claim(1, { ttlMs: 0 }, true), new Claim(2, { ttlMs: 0 }, true)]
   const { signal } = early

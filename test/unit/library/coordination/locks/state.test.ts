@@ -55,7 +55,7 @@ describe('a lock', () => {
     assert.deepEqual([5, 6].map(deadlineAfterSwitch), [0, 6000])
   })
 
-  it('has one holder, and others wait in their order', () => {
+  it('has one holder, and queues waiters in order', () => {
     const locks = new Table()
     assert.equal(locks.ask(1, 1, 'a'), 1)
     assert.equal(locks.ask(2, 1, 'a'), 'waiting')
@@ -69,7 +69,7 @@ describe('a lock', () => {
     assert.equal(locks.table.size, 0)
   })
 
-  it('is shared by those that say so, until another one waits', () => {
+  it('is granted to shared requests until an exclusive request waits', () => {
     const locks = new Table()
     const isShared = true
     locks.ask(1, 1, 'a', { isShared })
@@ -85,7 +85,7 @@ describe('a lock', () => {
     assert.equal(locks.of('a'), '1/2 2/2 | ')
   })
 
-  it('is shared or not as before after a restart from a snapshot', () => {
+  it('keeps its shared or exclusive mode after a restart from a snapshot', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a', { isShared: true })
     locks.ask(1, 2, 'b')
@@ -99,13 +99,13 @@ describe('a lock', () => {
     assert.equal(restored.table.holder(LockKind.LOCK, 'c'), undefined)
   })
 
-  it('of one name is another one than the election of that name', () => {
+  it('is independent of the election with the same name', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
     assert.equal(locks.ask(2, 1, 'a', { kind: LockKind.ELECTION }), 2)
   })
 
-  it('is given up by one that waits', () => {
+  it('lets a waiter cancel its request', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
     locks.ask(2, 1, 'a')
@@ -114,7 +114,7 @@ describe('a lock', () => {
     assert.equal(locks.of('a'), '1/1 | 3/1')
   })
 
-  it('is asked for once, however often the request comes', () => {
+  it('ignores duplicate requests', () => {
     const locks = new Table()
     const fence = locks.ask(1, 1, 'a')
     assert.equal(locks.ask(1, 1, 'a'), fence)
@@ -124,8 +124,8 @@ describe('a lock', () => {
   })
 })
 
-describe('fences', () => {
-  it('rise with every holder of any lock, with the time of day where it is ahead, and also if that goes back', () => {
+describe('fencing tokens', () => {
+  it('increase with every grant of any lock, follow the wall clock, and still increase if it goes back', () => {
     const locks = new Table()
     const fences = [
       locks.ask(1, 1, 'a', { clock: 1000 }),
@@ -138,7 +138,7 @@ describe('fences', () => {
 })
 
 describe('owners that leave', () => {
-  it('free their locks at once, and get none that become free', () => {
+  it('release their locks immediately, and are granted no others', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
     locks.ask(2, 1, 'a')
@@ -152,7 +152,7 @@ describe('owners that leave', () => {
 })
 
 describe('a time to live', () => {
-  it('takes the lock away when it has passed, unless it has begun again', () => {
+  it('releases the lock when it expires, unless it was renewed', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a', { ttlMs: 5 })
     const expire = expireCommand([locks.table.find(owner(1), 1)!], 0)
@@ -164,7 +164,7 @@ describe('a time to live', () => {
     assert.equal(locks.table.apply(renewCommand(1), owner(1)).state, 'gone')
   })
 
-  it('is none while one waits', () => {
+  it('does not run while the request waits', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
     locks.ask(2, 1, 'a', { ttlMs: 5 })
@@ -175,7 +175,7 @@ describe('a time to live', () => {
 })
 
 describe('a snapshot of the locks', () => {
-  it('has everything', () => {
+  it('contains the complete state', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a', { isShared: true, ttlMs: 5000, clock: 99 })
     locks.ask(2, 1, 'a', { pid: 99 })
@@ -192,7 +192,7 @@ describe('a snapshot of the locks', () => {
     assert.ok(Number(copy.ask(1, 9, 'b')) > Number(locks.table.find(owner(1), 1)!.fence))
   })
 
-  it('gives the same fences when an owner leaves', () => {
+  it('yields the same fencing tokens when an owner leaves', () => {
     const locks = new Table()
     locks.ask(2, 1, 'y')
     locks.ask(1, 1, 'x')
@@ -206,7 +206,7 @@ describe('a snapshot of the locks', () => {
     assert.deepEqual(statesOf(copy.table), statesOf(locks.table))
   })
 
-  it('of another version, or cut short, is refused and changes nothing', () => {
+  it('is rejected without effect if it is truncated or has another version', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
     const snapshot = locks.table.snapshot()
@@ -217,7 +217,7 @@ describe('a snapshot of the locks', () => {
 })
 
 describe('commands', () => {
-  it('that are none are refused, and change nothing', () => {
+  it('are rejected without effect if they are malformed', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
     const before = locks.table.snapshot()

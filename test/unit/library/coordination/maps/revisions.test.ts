@@ -221,7 +221,7 @@ describe('the history', () => {
     assert.deepEqual([maps.table.changesAfter('m', 0), maps.table.changesAfter('m', version)?.length], [undefined, 2])
   })
 
-  it('gives way to data at the size limit', () => {
+  it('is trimmed to make room for data at the size limit', () => {
     const maps = new TimedMaps()
     maps.set('a', 1)
     maps.table.stored.bytes = STATE_BYTES_MAX

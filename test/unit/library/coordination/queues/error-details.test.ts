@@ -8,7 +8,7 @@ import {
 const headingsOf = (error: unknown) => errorDetailsOf(error)?.replace(/\n +at .*/g, '')
 
 describe('the details of an error', () => {
-  it('have its causes, members, codes and place, but no other property', () => {
+  it('include its causes, members, codes and location, but no other property', () => {
     const refused = Object.assign(new Error('refused'), { code: 'ECONNREFUSED', password: 'secret' })
     const error = new TypeError('fetch failed', { cause: new AggregateError([refused, 'text', { token: 'secret' }]) })
     assert.deepEqual(headingsOf(error)?.split('\n'), [
@@ -30,7 +30,7 @@ describe('the details of an error', () => {
     assert.doesNotMatch(details, /\p{Surrogate}/u)
   })
 
-  it('survive cycles, getters that throw, and values that are no errors', () => {
+  it('tolerate cycles, getters that throw, and values that are not errors', () => {
     const error = Object.defineProperty(new Error('loop'), 'code', { get: () => assert.fail() })
     error.cause = error
     assert.equal(headingsOf(error), 'Error: loop')

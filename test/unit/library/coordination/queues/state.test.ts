@@ -45,7 +45,7 @@ class Queues {
 }
 
 describe('a queue', () => {
-  it('gives jobs to programs, both in their order', () => {
+  it('matches jobs to workers, both in FIFO order', () => {
     const queues = new Queues()
     assert.equal(queues.take(1, 1), 'waiting')
     queues.take(2, 1)
@@ -76,7 +76,7 @@ describe('a queue', () => {
     assert.equal(queues.content, '1 |  | ')
   })
 
-  it('has nothing left when all is done', () => {
+  it('keeps no state after all jobs are done', () => {
     const queues = new Queues()
     queues.put(1)
     queues.take(1, 1)
@@ -86,7 +86,7 @@ describe('a queue', () => {
     assert.deepEqual(queueNames(queues.table), [])
   })
 
-  it('gets jobs back in their place, with a count of attempts', () => {
+  it('requeues jobs at their original position, and counts the attempts', () => {
     const queues = new Queues()
     queues.put(1, 2, 3, 4, 5)
     for (const number of [1, 2, 3, 4]) queues.take(1, number)
@@ -100,7 +100,7 @@ describe('a queue', () => {
     assert.equal(queues.content, ' | 1:4 2:1 | ')
   })
 
-  it('gives the jobs of owners that leave to others, and never to one that leaves, too', () => {
+  it('redelivers the jobs of departing owners, but never to another departing owner', () => {
     const queues = new Queues()
     queues.put(1, 2)
     queues.take(1, 1)
@@ -111,7 +111,7 @@ describe('a queue', () => {
     assert.equal(queues.content, '2 | 3:1 | ')
   })
 
-  it('takes a job back when its time has passed, unless it has begun again', () => {
+  it('requeues a job when its TTL expires, unless it was renewed', () => {
     const queues = new Queues()
     queues.put(1)
     queues.take(1, 1, { ttlMs: 5 })
@@ -126,7 +126,7 @@ describe('a queue', () => {
 })
 
 describe('a snapshot of the queues', () => {
-  it('has everything, and is refused if it is damaged or of another version', () => {
+  it('contains the complete state, and is rejected if it is corrupt or has another version', () => {
     const queues = new Queues()
     queues.put(1, 2, 3, 4)
     queues.take(1, 1, { ttlMs: 9 })

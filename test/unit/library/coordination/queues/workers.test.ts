@@ -21,7 +21,7 @@ describe('the worker of a queue', () => {
   })
   after(() => cluster.close())
 
-  it('uses up no attempt of a job that is in flight at close, but one of a job that it has', async () => {
+  it('uses an attempt at close for a job that it holds, but not for one in flight', async () => {
     for (const value of ['seen', 'unseen']) await queueOn(1, 'close').put(value, { maxAttempts: 1 })
     const seen = await queueOn(2, 'close').take()
     const taking = assert.rejects(queueOn(2, 'close').take(), { name: 'ClosedError' })
@@ -78,7 +78,7 @@ describe('the worker of a queue', () => {
     assert.deepEqual(await queueOn(1, 'signal').deadLetters(), [])
   })
 
-  it('has time to restart before the job that it exited with reaches the next one', async () => {
+  it('has time to restart before the job that it held at exit is redelivered', async () => {
     await queueOn(1, 'poison').put('x', { maxAttempts: 3 })
     await queueOn(2, 'poison').take()
     const start = cluster.now()

@@ -41,7 +41,7 @@ async function serve(t: TestContext, kernel: ConstructorParameters<typeof Socket
   return { path, lines, list, mode: () => statSync(path).mode & 0o777 }
 }
 
-it('admits the same keys as the daemon, also without ACLs', async t => {
+it('admits the same keys as the daemon, even without ACLs', async t => {
   const { path, list, mode } = await serve(t, { setAccessList: unsupported })
   for (const key of ['uid.61001', 'config.uid.61001', 'gid.61002', 'config.gid.61002']) {
     list(key)

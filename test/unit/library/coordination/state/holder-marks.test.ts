@@ -39,7 +39,7 @@ function service(level = FEATURE_LEVEL, state: OwnedMachine<unknown> = new MapTa
   }
 }
 
-describe('a mark', () => {
+describe('a holder mark', () => {
   it('is replaced by the next of its name, unless both are shared', () => {
     const { place, write } = service()
     place('other', 'kept')

@@ -16,14 +16,14 @@ function clusterWith(map?: ListedNodesMap): Cluster {
 const turn = () => new Promise(resolve => setImmediate(resolve))
 
 describe('the nodes of the configuration', () => {
-  it('keep what programs share unless the file says no', async () => {
+  it('hold a replica of the coordination services unless the file disables it', async () => {
     const nodes = await ConfiguredNodes.of(
       clusterWith(new ListedNodesMap({ 1: undefined, 2: 'yes', 3: 'no', 10: 'no' })),
     )
     assert.deepEqual(nodes.lists, { nodes: [1, 2, 3, 10], voters: [1, 2] })
   })
 
-  it('are read again after a change, and are the same lists without one', async () => {
+  it('are reloaded after a change, and cached otherwise', async () => {
     const map = new ListedNodesMap({ 1: undefined, 2: undefined })
     const cluster = clusterWith(map)
     const nodes = await ConfiguredNodes.of(cluster)
@@ -37,7 +37,7 @@ describe('the nodes of the configuration', () => {
     assert.deepEqual(nodes.lists, { nodes: [1, 2, 3], voters: [1, 3] })
   })
 
-  it('are never half of one file and half of another', async () => {
+  it('never mix two versions of the file', async () => {
     const map = new ListedNodesMap({ 1: undefined, 2: undefined, 3: undefined, 4: undefined })
     let keys = 0
     map.beforeKey = () => {
@@ -47,7 +47,7 @@ describe('the nodes of the configuration', () => {
     assert.deepEqual(nodes.lists?.nodes, [4, 5, 6, 7])
   })
 
-  it('say when this node begins to vote', async () => {
+  it('notify listeners when this node becomes a voter', async () => {
     const map = new ListedNodesMap({ 1: 'no', 2: undefined })
     const nodes = await ConfiguredNodes.of(clusterWith(map))
     const acts: string[] = []
@@ -59,7 +59,7 @@ describe('the nodes of the configuration', () => {
     assert.deepEqual(acts, ['a', 'b', 'c'])
   })
 
-  it('may be described by a program', () => {
+  it('can be supplied programmatically', () => {
     const nodes = [
       { nodeId: 1, address: '10.0.0.1' },
       { nodeId: 2, address: '10.0.0.2', sharedState: false },

@@ -26,7 +26,7 @@ function idsWith(...more: readonly Keys[]) {
 }
 
 describe('the node ids of a member list', () => {
-  it('are guesses until the nodes have met', async () => {
+  it('are estimates until the nodes have formed a ring', async () => {
     assert.deepEqual(await idsWith(), { ids: [7, 0x0200000a, 0xfffffffd], isPartial: true })
     assert.deepEqual(await idsWith(seen(9, '10.0.0.22')), { ids: [7, 9, 0x0200000a], isPartial: true })
   })

@@ -38,7 +38,7 @@ const BYTES: Readonly<Record<string, readonly [unknown, readonly number[]]>> = {
 const NO_BYTES = [undefined, null, 5, true, 7n, {}, [1, 2], new Map(), () => 'x', Promise.resolve('x')]
 
 describe('a message', () => {
-  it('means its bytes, whatever form they come in', async () => {
+  it('is accepted in any binary representation', async () => {
     const { cpg, cluster } = alone()
     const got: number[][] = []
     const group = await settled(
@@ -53,7 +53,7 @@ describe('a message', () => {
     )
   })
 
-  it('of anything else is refused, and holds up nothing', async () => {
+  it('of another type is rejected, and blocks no other message', async () => {
     const { cpg, cluster } = alone()
     const got: string[] = []
     const group = await settled(
@@ -69,7 +69,7 @@ describe('a message', () => {
 })
 
 describe('a command of a replica', () => {
-  it('means its bytes, and anything else is refused', async () => {
+  it('is accepted as bytes, and rejected as any other type', async () => {
     const { cpg, cluster } = alone()
     const machine = { apply: (command: Uint8Array) => [...command], snapshot: () => '', restore: () => {} }
     const replica = await settled(cpg, replicate(cluster, 'r', machine))
@@ -79,7 +79,7 @@ describe('a command of a replica', () => {
   })
 })
 
-describe('a mistake in a call', () => {
+describe('an invalid argument', () => {
   const machine = { apply: () => 1, snapshot: () => '', restore: () => {} }
   const { cluster } = alone()
   const { cpg, cmap, stats, cfg, quorum, votequorum } = cluster
@@ -178,7 +178,7 @@ describe('a mistake in a call', () => {
   ]
 
   for (const [name, ...calls] of mistakes) {
-    it(`in '${name}' is refused with what came and what is wanted`, async () => {
+    it(`in '${name}' is rejected with the actual and the expected value`, async () => {
       for (const call of calls) await refused(name, call)
     })
   }

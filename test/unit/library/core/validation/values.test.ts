@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { BYTE_VALUES } from '../../../../../src/library/core/validation/values.js'
 
-describe('a value of bytes', () => {
-  it('does not change with that of the program, also if that is a Buffer', () => {
+describe('a binary value', () => {
+  it('is copied from the caller, even if it is a Buffer', () => {
     for (const copy of [BYTE_VALUES.encode, BYTE_VALUES.decode]) {
       const buffer = Buffer.from('x')
       const copied = copy(buffer)

@@ -58,7 +58,7 @@ describe('voters that follow the configuration', () => {
     assert.equal(await site.does(site.replicas.get(1)!.submit('a')), 1)
   })
 
-  it('begin without the lowest node, whose program uses the state all the same', async () => {
+  it('exclude a lowest node that is a non-voter, whose client can still use the state', async () => {
     const site = new ConfiguredSite({ 1: 'no', 2: undefined, 3: undefined, 4: undefined })
     await site.run(1, 2, 3, 4)
     await site.votes(1, 2, 3, 4)
@@ -67,7 +67,7 @@ describe('voters that follow the configuration', () => {
     assert.equal(await site.does(site.replicas.get(2)!.submit('b')), 2)
   })
 
-  it('are told why nothing begins, and how the file can help', async () => {
+  it('report why no state is created, and which setting helps', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined, 4: undefined, 5: undefined })
     const begins = async (message: RegExp) => {
       const replica = site.replicas.get(1)!
@@ -84,7 +84,7 @@ describe('voters that follow the configuration', () => {
     await site.votes(1, 1, 2)
   })
 
-  it('change with the file, when the new ones have the state', async () => {
+  it('change with the file, once the new voters have the state', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined })
     await site.run(1, 2, 3)
     // A voter that does not hold the state yet would be removed at once.
@@ -103,7 +103,7 @@ describe('voters that follow the configuration', () => {
     await site.votes(5, 1, 4, 5)
   })
 
-  it('stay while they are only down', async () => {
+  it('remain voters while they are down', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined })
     await site.run(1, 2, 3)
     await site.rests(3)
@@ -113,7 +113,7 @@ describe('voters that follow the configuration', () => {
     await site.votes(1, 1, 2)
   })
 
-  it('are those of the lowest replica while the files differ', async () => {
+  it('follow the file of the lowest replica while the files differ', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined, 4: undefined })
     await site.run(1, 2, 3, 4)
     const files = { 1: undefined, 2: undefined, 3: undefined, 4: 'no' } as const
@@ -123,7 +123,7 @@ describe('voters that follow the configuration', () => {
     await site.votes(2, 1, 2, 3)
   })
 
-  it('stay when the file names none', async () => {
+  it('are unchanged if the file names no voter', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined })
     await site.run(1, 2, 3)
     site.reload({ 1: 'no', 2: 'no', 3: 'no' })
@@ -132,7 +132,7 @@ describe('voters that follow the configuration', () => {
     await assert.rejects(none.run(1), { code: 'CS_ERR_INVALID_PARAM', message: /all nodes .* have shared_state: no/ })
   })
 
-  it('are those of a majority', async () => {
+  it('require a majority quorum', async () => {
     const site = new ConfiguredSite({ 1: undefined })
     await assert.rejects(site.start(1, [1], { ...FOLLOW, quorum: 0 }), /followConfiguration needs quorum 'majority'/)
   })
@@ -154,13 +154,13 @@ describe('the next list of voters', () => {
   const next = (wanted: readonly number[], voters: readonly number[], ...missing: readonly number[]) =>
     stepsTowards(wanted, voters, missing).map(list => list.join(' '))
 
-  it('has one node more as soon as that holds the state', () => {
+  it('adds a node as soon as it holds a replica', () => {
     assert.deepEqual(next([1, 2, 3, 4, 5], [1, 2, 3], 5), ['1 2 3 4'])
     assert.deepEqual(next([1, 2, 3, 4], [2, 3, 4]), ['1 2 3 4'])
     assert.deepEqual(next([1, 2, 3], [1, 2, 3], 3), [])
   })
 
-  it('loses nodes that are away first, then those that others replace', () => {
+  it('removes absent nodes first, then replaced ones', () => {
     assert.deepEqual(next([1, 2, 3], [1, 2, 3, 4, 5], 5), ['1 2 3 4', '1 2 3 5'])
     assert.deepEqual(next([1, 2, 4], [1, 2, 3], 4), [])
     assert.deepEqual(next([1, 2, 4], [1, 2, 3], 3, 4), ['1 2'])

@@ -41,11 +41,11 @@ describe('the decision about a primary component', () => {
     assert.deepEqual([isQuorate, history!.root], [true, 8])
   })
 
-  it('founds none from a client whose host may have a record', () => {
+  it('creates no primary from a client whose host may have a record', () => {
     assert.equal(decidePrimary([report(1, {}, { ...IN_MEMORY, mayHaveRecord: true })], 9).isQuorate, false)
   })
 
-  it('founds none from a new node beside one whose record was damaged, unless forced', () => {
+  it('creates no primary from a new node beside one with a damaged record, unless forced', () => {
     const damaged = report(1, {}, { mayHaveRecord: true })
     assert.equal(decidePrimary([damaged, report(2)], 9).isQuorate, false)
     assert.equal(decidePrimary([damaged, report(2, {}, { forcesRecovery: true })], 9).isQuorate, true)

@@ -6,7 +6,7 @@ import { emptyRecord, type PrimaryMessage } from '../../../../../src/library/rep
 import { PrimaryVoting } from '../../../../../src/library/replication/primary/voting.js'
 
 describe('the resignation of a process', () => {
-  it('stands for its node, until a process starts there or 10 s have passed', () => {
+  it('applies to its node until a process starts there or 10 s have passed', () => {
     for (const isRestarted of [false, true]) {
       const [server, agent] = [
         { nodeId: 1, pid: 1 },

@@ -109,7 +109,7 @@ async function start() {
 }
 
 describe('message queues of the SA Forum', () => {
-  it('carry messages in order, and tell what was delivered (MSG-1)', async () => {
+  it('deliver messages in order, and confirm the delivery (MSG-1)', async () => {
     const { a, run } = await start()
     const queue = await a.open('queue')
     const opening = msg.saMsgQueueOpenAsync(a.handle, 7n, 'other', QUEUE, msg.SA_MSG_QUEUE_CREATE)
@@ -134,7 +134,7 @@ describe('message queues of the SA Forum', () => {
     assert.equal((await run(msg.saMsgFinalize(a.handle))).rc, OK)
   })
 
-  it('are open in one program at a time (MSG-3)', async () => {
+  it('are open in one client at a time (MSG-3)', async () => {
     const { a, b, run } = await start()
     const queue = await a.open('queue')
     assert.equal(await b.reopen('queue'), ais.SA_AIS_ERR_BUSY)
@@ -145,7 +145,7 @@ describe('message queues of the SA Forum', () => {
     assert.equal(await a.reopen('queue'), OK)
   })
 
-  it('accept what fits into the area of its priority (MSG-4)', async () => {
+  it('accept a message only if it fits the capacity of its priority (MSG-4)', async () => {
     const { a } = await start()
     await a.open('short', { size: [1] })
     assert.deepEqual([await a.send('short', 'x', 1), await a.send('short', 'x')], [ais.SA_AIS_ERR_QUEUE_FULL, OK])
@@ -155,14 +155,14 @@ describe('message queues of the SA Forum', () => {
     assert.deepEqual([await a.send('queue', sixty), await a.send('queue', sixty)], [OK, ais.SA_AIS_ERR_QUEUE_FULL])
   })
 
-  it('give urgent messages first (MSG-5)', async () => {
+  it('deliver messages of higher priority first (MSG-5)', async () => {
     const { a, b } = await start()
     const queue = await a.open('queue')
     for (const [n, priority] of [3, 0, 2, 0].entries()) await b.send('queue', `${n}`, priority)
     assert.deepEqual([await a.get(queue), await a.get(queue), await a.get(queue), await a.get(queue)], [...'1320'])
   })
 
-  it('are seen by all nodes as they are, also where news comes late', async () => {
+  it('show their current state on all nodes, even on a lagging one', async () => {
     const { a, c, programs, run } = await start()
     await a.open('queue')
     const sending = msg.saMsgMessageSend(a.handle, 'queue', message('x'))
@@ -174,7 +174,7 @@ describe('message queues of the SA Forum', () => {
     assert.equal((await run(msg.saMsgQueueGroupTrack(c.handle, 'group', ais.SA_TRACK_CHANGES))).rc, OK)
   })
 
-  it('stay with their messages for the retention time (MSG-6)', async () => {
+  it('are kept with their messages for the retention time (MSG-6)', async () => {
     const { a, b, cpg, run } = await start()
     const first = await a.open('queue')
     await b.send('queue', 'kept')
@@ -191,7 +191,7 @@ describe('message queues of the SA Forum', () => {
     assert.equal(await a.reopen('queue'), ais.SA_AIS_ERR_NOT_EXIST)
   })
 
-  it('let a program stop waiting (MSG-7)', async () => {
+  it('let a client cancel a blocking receive (MSG-7)', async () => {
     const { a, cpg, run } = await start()
     const queue = await a.open('queue')
     const waiting = msg.saMsgMessageGet(queue)
@@ -214,7 +214,7 @@ describe('message queues of the SA Forum', () => {
     assert.deepEqual([(await run(getting)).rc, (await run(asking)).rc], [16, ais.SA_AIS_ERR_BAD_HANDLE])
   })
 
-  it('carry as much of a buffer as the program says, with all that belongs to a message (spec: ais 6.1)', async () => {
+  it('deliver the specified size of a buffer, with all message fields (spec: ais 6.1)', async () => {
     const { a, b, run } = await start()
     const queue = await a.open('queue')
     const sent = { ...message('12345', 2), senderName: 'b' }
@@ -224,7 +224,7 @@ describe('message queues of the SA Forum', () => {
     assert.deepEqual(got, { ...sent, size: 3, data: sent.data.subarray(0, 3) })
   })
 
-  it('give a message also to a program whose time is shorter than the way to the others', async () => {
+  it('deliver a queued message even if the timeout is shorter than a round trip', async () => {
     const { a, b, cpg, run } = await start()
     const queue = await a.open('queue')
     await b.send('queue', 'x')
@@ -235,7 +235,7 @@ describe('message queues of the SA Forum', () => {
     assert.equal(await a.get(queue), ais.SA_AIS_ERR_TIMEOUT)
   })
 
-  it('carry what a buffer had when the program sent it', async () => {
+  it('deliver the contents that a buffer had when it was sent', async () => {
     const { a, b, cpg, run } = await start()
     const queue = await b.open('queue')
     // A Buffer has a `slice` of its own.
@@ -253,7 +253,7 @@ describe('message queues of the SA Forum', () => {
     assert.deepEqual([await b.get(queue), await b.get(queue)], ['first', 'second'])
   })
 
-  it('carry replies to who waits for them (MSG-8)', async () => {
+  it('deliver replies to the waiting sender (MSG-8)', async () => {
     const { a, b, run } = await start()
     const queue = await b.open('queue')
     const ask = async (bufferSize?: number) => {
@@ -278,7 +278,7 @@ describe('message queues of the SA Forum', () => {
     assert.equal(tooLate, ais.SA_AIS_ERR_NOT_EXIST)
   })
 
-  it('have lost nothing when a node starts afresh (MSG-12)', async () => {
+  it('lose nothing when a node restarts without its state (MSG-12)', async () => {
     const { a, b, c, cpg, run, on } = await start()
     await b.open('queue')
     for (const words of ['1', '2']) await c.send('queue', words)
@@ -305,7 +305,7 @@ describe('message queues of the SA Forum', () => {
     assert.equal(await a.get(queue), '0123456789')
   })
 
-  it('tell their program of each message that comes while it does not wait', async () => {
+  it('notify their client of each message that arrives while it is not waiting', async () => {
     const { a, b, cpg, run } = await start()
     const queue = await a.open('queue', {}, msg.SA_MSG_QUEUE_RECEIVE_CALLBACK)
     const waiting = msg.saMsgMessageGet(queue)
@@ -315,7 +315,7 @@ describe('message queues of the SA Forum', () => {
     assert.deepEqual(await a.hear(), ['received', 'received'])
   })
 
-  it('cost a program no more for each message if it has many of them', async t => {
+  it('have a cost per message that does not grow with the number of open queues', async t => {
     const { a, b } = await start()
     for (let n = 0; n < 50; n++) await a.open(`${n}`)
     const looked = t.mock.method(MsgTable.prototype, 'queueById').mock
@@ -323,7 +323,7 @@ describe('message queues of the SA Forum', () => {
     assert.ok(looked.callCount() < 10, `${looked.callCount()}`)
   })
 
-  it('tell when they are full, and when they no longer are', async () => {
+  it('report when they become full, and when they have room again', async () => {
     const { a, b, run } = await start()
     const queue = await a.open('queue')
     const thresholds = { capacityReached: [50, 100, 100, 100], capacityAvailable: [10, 0, 0, 0] }
@@ -341,7 +341,7 @@ describe('message queues of the SA Forum', () => {
 })
 
 describe('a queue that was full', () => {
-  it('leaves nothing to be told of another one of its name', async () => {
+  it('causes no stale notification for a new queue of the same name', async () => {
     const { a, c, cpg, run } = await start()
     const full = await a.open('queue', { size: [1, 0, 0, 0], retentionTime: 0n })
     await a.send('queue', 'x')
@@ -357,7 +357,7 @@ describe('a queue that was full', () => {
 })
 
 describe('queue groups of the SA Forum', () => {
-  it('give each member its turn, and tell who follows them (MSG-2)', async () => {
+  it('deliver round-robin, and notify trackers (MSG-2)', async () => {
     const { a, run } = await start()
     const queues = new Map<string, bigint>()
     for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) queues.set(name, await a.open(name))
@@ -385,7 +385,7 @@ describe('queue groups of the SA Forum', () => {
     }
   })
 
-  it('carry a message to all members (MSG-9)', async () => {
+  it('broadcast a message to all members (MSG-9)', async () => {
     const { a, b, run } = await start()
     const queues = [await a.open('a'), await b.open('b')] as const
     await a.group('all', msg.SA_MSG_QUEUE_GROUP_BROADCAST, ['a', 'b'])
@@ -395,7 +395,7 @@ describe('queue groups of the SA Forum', () => {
     assert.equal(rc, ais.SA_AIS_ERR_NOT_SUPPORTED)
   })
 
-  it('carry messages to the emptiest queue of the same node (MSG-10)', async () => {
+  it('deliver to the emptiest queue on the same node (MSG-10)', async () => {
     const { a, b } = await start()
     const queues = [await a.open('a'), await a.open('b')] as const
     const far = await b.open('far', { size: [1000, 0, 0, 0] })
@@ -406,7 +406,7 @@ describe('queue groups of the SA Forum', () => {
     assert.equal(await b.get(far), ais.SA_AIS_ERR_TIMEOUT)
   })
 
-  it('tell programs of other nodes who comes and goes (MSG-11)', async () => {
+  it('notify clients on other nodes of membership changes (MSG-11)', async () => {
     const { a, b, cpg, run } = await start()
     const queue = await a.open('x')
     await a.open('y')
@@ -426,8 +426,8 @@ describe('queue groups of the SA Forum', () => {
   })
 })
 
-describe('a node that is cut off from the others', () => {
-  it('changes nothing, and has the same queues when it is back', async () => {
+describe('a partitioned node', () => {
+  it('changes nothing, and has the same queues after it rejoins', async () => {
     const { a, b, c, cpg, run } = await start()
     const [lost, kept] = [await a.open('lost'), await b.open('kept')]
     await a.send('lost', 'early')
@@ -451,7 +451,7 @@ describe('a node that is cut off from the others', () => {
 })
 
 describe('a message', () => {
-  it('is not sent after its program was told that its time has passed', async () => {
+  it('is not sent after its call has timed out', async () => {
     const { a, b, cpg, run } = await start()
     const queue = await b.open('queue')
     cpg.reconfigure([[1], [2, 3]])
@@ -468,9 +468,9 @@ const SPLITS = [[[1], [2, 3]], [[2], [1, 3]], [[3], [1, 2]], [[1], [2], [3]], [[
 const SEEDS = 4
 const CHANGES = 15
 
-describe('a ring that breaks and merges', () => {
+describe('a ring that partitions and merges', () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
-    it(`loses no message, and carries none twice (${seed})`, async () => {
+    it(`neither loses nor duplicates a message (${seed})`, async () => {
       const { a, b, c, cpg, run } = await start()
       const queue = await a.open('queue', { creationFlags: msg.SA_MSG_QUEUE_PERSISTENT, size: [2 ** 20, 0, 0, 0] })
       await run(msg.saMsgQueueClose(queue))
@@ -509,8 +509,8 @@ describe('a ring that breaks and merges', () => {
   }
 })
 
-describe('programs that come and go while the ring breaks', () => {
-  it('leave no queue, request or answer behind', async () => {
+describe('clients that connect and disconnect during partitions', () => {
+  it('leak no queue, request or reply', async () => {
     for (let seed = 1; seed <= 8; seed++) {
       const { programs, cpg, run, on } = await start()
       const random = randomFrom(seed)
@@ -555,7 +555,7 @@ describe('programs that come and go while the ring breaks', () => {
 })
 
 describe('the message service', () => {
-  it('refuses what cannot be', async () => {
+  it('rejects invalid calls', async () => {
     const { a, run } = await start()
     const open = async (attributes: typeof QUEUE | undefined, flags: number, timeout?: bigint) =>
       (await run(msg.saMsgQueueOpen(a.handle, 'queue', attributes, flags, timeout))).rc
@@ -578,7 +578,7 @@ describe('the message service', () => {
     assert.equal((await msg.saMsgMetadataSizeGet(a.handle)).rc, ais.SA_AIS_ERR_BAD_HANDLE)
   })
 
-  it('takes null for what a program leaves out, as in C', async () => {
+  it('accepts null for omitted arguments, as in C', async () => {
     const { a, b, programs, run } = await start()
     const nothing = null as never
     const queue = await a.open('queue')
@@ -599,7 +599,7 @@ describe('the message service', () => {
     assert.deepEqual(codes, [{ rc: ais.SA_AIS_ERR_INIT }, { rc: ais.SA_AIS_ERR_INIT }])
   })
 
-  it('tells its limits', async () => {
+  it('reports its limits', async () => {
     const { a } = await start()
     for (const policy of [0, 5, 1n, '1']) {
       const { rc } = await msg.saMsgQueueGroupCreate(a.handle, 'group', policy as never)

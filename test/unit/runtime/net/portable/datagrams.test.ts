@@ -24,7 +24,7 @@ function open(t: TestContext) {
 }
 
 describe('the datagrams of the portable daemon', () => {
-  it('are split from a run, and arrive in order with their source', async t => {
+  it('are split from a batch, and arrive in order with their source', async t => {
     const { fd, port, sender, arrived } = open(t)
     sender.slab.bytes.set([0, 1, 2, 3, 4, 5])
     assert.equal(sender.send(fd, 0, 1, 5, 2), 0)
@@ -64,7 +64,7 @@ describe('the datagrams of the portable daemon', () => {
     assert.deepEqual([socket.pending, socket.dropped], [fitting, 1])
   })
 
-  it('have a socket whose bind fails within the call', t => {
+  it('use a socket that reports a bind failure synchronously', t => {
     const second = new PortableSocket(4)
     t.after(() => second.close())
     assert.throws(() => second.bind(LOOPBACK, open(t).port), { name: 'SysError', code: 'EADDRINUSE' })

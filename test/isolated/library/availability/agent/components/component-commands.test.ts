@@ -66,7 +66,7 @@ function extendStartup(t: TestContext): void {
 
 after(() => rmSync(FOLDER, { recursive: true }))
 
-describe('a component that knows nothing of the manager', { timeout: 240_000 }, () => {
+describe('a non-SA-aware component', { timeout: 240_000 }, () => {
   const programs: { cleanUp(): Promise<void> }[] = []
   const ends: string[] = []
   const local = (component: Component) => {
@@ -78,7 +78,7 @@ describe('a component that knows nothing of the manager', { timeout: 240_000 }, 
     for (const program of programs.splice(0)) await program.cleanUp().catch(() => {})
     ends.length = 0
   })
-  it('finds its name, its variables and the attributes of its work in its environment', async () => {
+  it('gets its name, its variables and the attributes of its assignment in its environment', async () => {
     const component = componentWith(
       { Instantiate: 'env > environment.part; mv environment.part environment; exec sleep 1000' },
       'saAmfCompCmdEnv {\nLANG=C\n}',
@@ -90,7 +90,7 @@ describe('a component that knows nothing of the manager', { timeout: 240_000 }, 
     }
   })
 
-  it('may be a program, which runs until it gets SIGTERM', async () => {
+  it('may be a foreground process, which runs until SIGTERM', async () => {
     const program = local(componentWith({ Instantiate: 'echo $$ > program; exec sleep 1000' }))
     await program.instantiate([])
     const pid = await read('program')
@@ -99,21 +99,21 @@ describe('a component that knows nothing of the manager', { timeout: 240_000 }, 
     assert.deepEqual(ends, [])
   })
 
-  it('has failed when that program ends by itself', async () => {
+  it('fails when its process exits unexpectedly', async () => {
     await local(componentWith({ Instantiate: 'until [ -e crash ]; do sleep 0.01; done; exit 3' })).instantiate([])
     writeFileSync(join(FOLDER, 'crash'), '')
     await eventually(() => ends.length > 0)
     assert.match(ends.join('\n'), /^'\S+script\d+': exit code 3$/)
   })
 
-  it('has failed when that program exits with an error, even if it has left a child', async () => {
+  it('fails when its process exits with an error, even if a child remains', async () => {
     const program = local(componentWith({ Instantiate: 'sleep 1000 & exit 1' }))
     await program.instantiate([]).catch(({ message }) => ends.push(message))
     await eventually(() => ends.length > 0)
     assert.match(ends.join('\n'), /^'\S+script\d+': exit code 1$/)
   })
 
-  it('has not failed when a helper of its script ends, if it has a monitor', async () => {
+  it('does not fail when a helper of its script exits, if it has a monitor', async () => {
     const commands = { Instantiate: 'sleep 1000 & echo $! > $PIDFILE', Terminate: 'exit 0' }
     const start = (name: string, monitor = {}) =>
       new LocalProgram(DN, componentWith({ ...commands, ...monitor }), () => ends.push(name)).instantiate([
@@ -130,7 +130,7 @@ describe('a component that knows nothing of the manager', { timeout: 240_000 }, 
     assert.deepEqual(ends, ['plain', 'last'])
   })
 
-  it('may be what a script starts and another one ends', async () => {
+  it('may be controlled by a start script and a stop script', async () => {
     const program = local(
       componentWith({ Instantiate: 'sleep 1000 & echo $! > daemon', Terminate: 'kill $(cat daemon); echo > stopped' }),
     )
@@ -143,7 +143,7 @@ describe('a component that knows nothing of the manager', { timeout: 240_000 }, 
     assert.deepEqual(ends, [])
   })
 
-  it('has failed when nothing is left of what a script has started', async () => {
+  it('fails when all processes of its start script have exited', async () => {
     const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > lost', Terminate: 'exit 0' }))
     await program.instantiate([])
     process.kill(Number(await read('lost')), 'SIGKILL')
@@ -151,7 +151,7 @@ describe('a component that knows nothing of the manager', { timeout: 240_000 }, 
     assert.match(ends.join('\n'), /^'\S+script\d+': exit code 0$/)
   })
 
-  it('ends with all that a script has started when it is cleaned up', async () => {
+  it('has all processes of its start script terminated by a cleanup', async () => {
     const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > left', Terminate: 'exit 1' }))
     await program.instantiate([])
     const pid = await read('left')
@@ -168,7 +168,7 @@ describe('a component that knows nothing of the manager', { timeout: 240_000 }, 
     )
   })
 
-  it('says why a command does not work', async t => {
+  it('reports why a command failed', async t => {
     extendStartup(t)
     const start = (text: string, others = '') =>
       local(componentWith({ Instantiate: text, Terminate: 'exit 0' }, others)).instantiate([])
@@ -185,7 +185,7 @@ describe('a component that knows nothing of the manager', { timeout: 240_000 }, 
 })
 
 describe('a monitor of a component', { timeout: 240_000 }, () => {
-  it('runs as long as the component, and says by its end that this has failed', async () => {
+  it('runs as long as the component, and reports a failure by exiting', async () => {
     const failures: string[] = []
     const component = componentWith({
       Instantiate: 'exec sleep 1000',
@@ -206,7 +206,7 @@ describe('a monitor of a component', { timeout: 240_000 }, () => {
     await program.cleanUp()
   })
 
-  it('is started as often as the configuration says', async t => {
+  it('is started at most the configured number of times', async t => {
     extendStartup(t)
     const start = async (attempts: number) => {
       const component = componentWith(
@@ -224,8 +224,8 @@ describe('a monitor of a component', { timeout: 240_000 }, () => {
   })
 })
 
-describe('what one command starts and another one ends', () => {
-  it('is started once, however often that is asked for', async () => {
+describe('a component with start and stop commands', () => {
+  it('is started only once despite repeated requests', async () => {
     const component = componentWith({ Instantiate: 'echo >> starts; exec sleep 1000' })
     const started = new StartedByCommand(DN, component, ['instantiate', 'terminate'], () => {})
     await started.start()

@@ -28,7 +28,7 @@ async function pidIn(name: string): Promise<number> {
 describe('a process group', { timeout: 240_000 }, () => {
   after(() => rmSync(FOLDER, { recursive: true }))
 
-  it('says how its program has ended', async () => {
+  it('reports how its process exited', async () => {
     assert.equal(await start('exit 3').ended, 3)
     assert.equal(await start('kill -KILL $$').ended, 'ended by SIGKILL')
     const missing = new ProcessGroup({ path: '/nowhere/x', arguments: [], environment: {} })
@@ -36,7 +36,7 @@ describe('a process group', { timeout: 240_000 }, () => {
     assert.equal(missing.isAlive, false)
   })
 
-  it('ends with everything that its program has started', async () => {
+  it('terminates together with all child processes', async () => {
     const group = start(`sleep 1000 & echo $! > ${FOLDER}/inner; exit 0`)
     assert.equal(await group.ended, 0)
     const inner = await pidIn('inner')
@@ -45,14 +45,14 @@ describe('a process group', { timeout: 240_000 }, () => {
     assert.equal(isAlive(inner), false)
   })
 
-  it('says when something does not end in time', async () => {
+  it('reports a process that does not exit in time', async () => {
     const group = start(`trap "" TERM; echo $$ > ${FOLDER}/deaf; while :; do sleep 0.05; done`)
     await pidIn('deaf')
     assert.equal(await group.end('SIGTERM', 100), false)
     assert.equal(await group.end('SIGKILL', WAIT_MS), true)
   })
 
-  it('ends when the program that has started it is killed', async () => {
+  it('terminates when its parent process is killed', async () => {
     const owner = new Child(process.execPath, [OWNER, '/bin/sh', '-c', `echo $$ > ${FOLDER}/left; exec sleep 1000`])
     await owner.until(/started/)
     const left = await pidIn('left')

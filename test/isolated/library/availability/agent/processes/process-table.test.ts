@@ -19,7 +19,7 @@ Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
 `
 
 describe('a signal', () => {
-  it('goes to no group that a mistake has named', () => {
+  it('is never sent to process group 0 or 1', () => {
     for (const group of [0, 1]) assert.equal(signalGroup(group, 'SIGCONT'), false)
   })
 })
@@ -33,7 +33,7 @@ describe('a process group', { timeout: 240_000 }, () => {
   }
   afterEach(() => child?.stop())
 
-  it('is there while something of it runs, and not what its parent has forgotten', async () => {
+  it('exists while one of its processes runs, not counting zombies', async () => {
     const group = await start('exec sleep 1000')
     const life = new GroupLife(group)
     assert.equal(life.isThere, true)
@@ -43,7 +43,7 @@ describe('a process group', { timeout: 240_000 }, () => {
     assert.equal(life.isThere, false)
   })
 
-  it('is there also without its first process', async () => {
+  it('still exists after its leader has exited', async () => {
     const group = await start('sleep 1000 & exit 0')
     const life = new GroupLife(group)
     await eventually(() => readProcess(group)?.ends !== undefined)

@@ -59,7 +59,7 @@ describe('a process watch', { timeout: 240_000 }, () => {
     failed.length = 0
   })
 
-  it('tells the ends that are errors', async () => {
+  it('reports the exits that count as errors', async () => {
     for (const [outcome, end] of [
       [0, ZERO_EXIT],
       [1, NON_ZERO_EXIT],
@@ -79,14 +79,14 @@ describe('a process watch', { timeout: 240_000 }, () => {
     }
   })
 
-  it('takes an end for an error if nobody knows how it was', async () => {
+  it('treats an exit with an unknown status as an error', async () => {
     const { child, pid } = await start('echo ready; exec sleep 1000')
     watch(pid, ZERO_EXIT)
     assert.deepEqual(await failuresAfter(child), [pid])
     assert.equal(watches.has('c'), false)
   })
 
-  it('knows how a process has ended while its parent does not ask', async () => {
+  it('reads the exit status of a zombie process', async () => {
     // The shell has replaced itself by a program that does not wait for its child.
     const { pid, inner } = await start('sleep 1000 & echo ready $!; exec sleep 1000')
     assert.notEqual(inner, pid)
@@ -96,7 +96,7 @@ describe('a process watch', { timeout: 240_000 }, () => {
     assert.deepEqual(failed, [inner])
   })
 
-  it('finds descendants, as far as they are wanted', async () => {
+  it('finds descendants down to the requested depth', async () => {
     const { pid, inner } = await start('sleep 1000 & echo ready $!; wait; exec sleep 1000')
     for (const [depth, expected] of [
       [0, []],
@@ -112,7 +112,7 @@ describe('a process watch', { timeout: 240_000 }, () => {
     }
   })
 
-  it('ends for one process, for its descendants, or for some kinds of ends', async () => {
+  it('can be stopped for one process, for its descendants, or for some kinds of exit', async () => {
     const { child, pid } = await start('sleep 1000 & echo ready $!; wait')
     watch(pid, ALL, -1)
     watches.look()
@@ -129,7 +129,7 @@ describe('a process watch', { timeout: 240_000 }, () => {
     assert.deepEqual(failed, [])
   })
 
-  it('is refused for a process that is not there', () => {
+  it('is refused for a process that does not exist', () => {
     assert.equal(watch(2 ** 30, ALL), false)
   })
 })

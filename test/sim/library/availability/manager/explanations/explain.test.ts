@@ -35,7 +35,7 @@ function told(world: AmfWorld, dn: string): readonly string[] {
 }
 
 describe('an explanation', () => {
-  it('says who does what, and who is ready', () => {
+  it('names the active and standby units', () => {
     const world = started({ ...PAIR, units: ['n1', 'n2', 'n3'], work: ['w', 'v'] })
     assert.deepEqual(told(world, instance('w')), [
       'Instance w is active on unit u1 on node n1 (since 0).',
@@ -84,7 +84,7 @@ describe('an explanation', () => {
     ])
   })
 
-  it('says for whom others wait when a node is lost', () => {
+  it('names the lost node that a takeover waits for', () => {
     const world = started(PAIR)
     world.cutOff('n1')
     world.run(SECOND_MS)
@@ -98,7 +98,7 @@ describe('an explanation', () => {
     assert.equal(told(world, component('u1'))[0], `Component c of u1 does not work: node n1 ${lost}`)
   })
 
-  it('says how to unlock, from the innermost thing to the cluster', () => {
+  it('says how to unlock each level, from the innermost entity to the cluster', () => {
     for (const [name, words] of [
       [unit('u1'), 'Unit u1 does not work: it is locked (since 1).'],
       ['safSg=g,safApp=a', 'Unit u1 does not work: group g is locked (since 1).'],
@@ -123,7 +123,7 @@ describe('an explanation', () => {
     assert.match(told(world, instance('w'))[2]!, /corosync-amf unlock-instantiation w, then corosync-amf unlock w$/)
   })
 
-  it('says why a unit was given up, and how to go on', () => {
+  it('says why a unit is no longer restarted, and how to recover', () => {
     const fails = ({ kind, component: name }: AmfOrder) =>
       kind === 'instantiate' && name.includes('u1') ? 'fails' : undefined
     const dead = started(PAIR, fails)
@@ -149,7 +149,7 @@ describe('an explanation', () => {
     ])
   })
 
-  it('has the error of a unit that fails too often', () => {
+  it('includes the error of a unit that fails too often', () => {
     const world = started({ ...PAIR, group: `${PAIR.group}\nsaAmfSGAutoRepair = false` })
     const reason = 'exit code 3'
     world.submit({ do: 'error', component: component('u1'), recovery: 'component_failover', reason })
@@ -160,7 +160,7 @@ describe('an explanation', () => {
     ])
   })
 
-  it('says what another model changes', () => {
+  it('says what a new model changes', () => {
     const world = started(PAIR)
     const model = amfModel({ ...PAIR, component: 'saAmfCompInstantiationLevel = 1' })
     world.submit({ do: 'replace', model })
@@ -172,7 +172,7 @@ describe('an explanation', () => {
     assert.match(told(world, unit('u1'))[0]!, /^Unit u1 runs on node n1 and is \w+ for instance w/)
   })
 
-  it('leads to what an instance depends on', () => {
+  it('follows the dependencies of an instance', () => {
     const world = started({ ...PAIR, work: ['w', 'v'], instance: { w: 'safDepend = v {\n}' } })
     world.submit({ do: 'administer', operation: 'lock', name: instance('v') })
     world.run(SECOND_MS)
@@ -182,7 +182,7 @@ describe('an explanation', () => {
     ])
   })
 
-  it('is there for all that lasts', () => {
+  it('exists for every idle unit and unassigned instance in random histories', () => {
     for (let seed = TEST_SEED; seed < TEST_SEED + 4; seed++) {
       new AmfHistory(seed).run(world => {
         for (const { groups, instances } of overviewOfAmf(world.manager.state!).applications) {

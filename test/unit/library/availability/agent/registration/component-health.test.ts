@@ -18,7 +18,7 @@ describe('a health check', { timeout: 240_000 }, () => {
     failures.length = 0
   })
 
-  it('asks again and again', async () => {
+  it('runs periodically', async () => {
     let asked = 0
     start(5, async () => {
       asked++
@@ -27,13 +27,13 @@ describe('a health check', { timeout: 240_000 }, () => {
     assert.deepEqual(failures, [])
   })
 
-  it('tells each failure', async () => {
+  it('reports each failure', async () => {
     start(5, () => Promise.reject(new Error('the disk is full')))
     await eventually(() => failures.length >= 2)
     assert.equal(failures[0], 'the disk is full')
   })
 
-  it('tells when the component does not confirm its health in time, and when it denies it', async () => {
+  it('reports a missed or negative health confirmation', async () => {
     const { confirm } = start(40)
     confirm?.(false)
     assert.deepEqual(failures, ['says that it is not healthy'])
@@ -41,7 +41,7 @@ describe('a health check', { timeout: 240_000 }, () => {
     assert.equal(failures[1], 'has not confirmed its health within 40 ms')
   })
 
-  it('sees a confirmation that comes while this program is held up', async () => {
+  it('accepts a confirmation that arrives while the agent is stalled', async () => {
     // Both timers are due when the loop runs again, and the confirmation arrives after them.
     const arrival = new Promise(resolve => setTimeout(() => setImmediate(resolve), 1))
     const { confirm } = start(20)
@@ -52,7 +52,7 @@ describe('a health check', { timeout: 240_000 }, () => {
     assert.deepEqual(failures, [])
   })
 
-  it('is over when it is stopped', async () => {
+  it('no longer runs after it is stopped', async () => {
     let settle = (_: Error) => {}
     const watch = start(5, () => new Promise((_, reject) => (settle = reject)))
     const idle = settle

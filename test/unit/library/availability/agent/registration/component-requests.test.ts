@@ -32,7 +32,7 @@ describe('the agent of a node', { timeout: 240_000 }, () => {
     stage = undefined
   })
 
-  it('hangs up on programs that send no messages', async () => {
+  it('disconnects clients that send malformed data', async () => {
     const stage = await started()
     for (const bytes of [Buffer.from('GET / HTTP/1.1\r\n\r\n'), Buffer.from([4, 0, 0, 0, 1, 2, 3, 4])]) {
       const socket = connect(stage.socketOf(1))
@@ -43,7 +43,7 @@ describe('the agent of a node', { timeout: 240_000 }, () => {
     assert.equal(stage.agents[0]!.manager.state!.components.get(NAME)!.presence, 'instantiated')
   })
 
-  it('is found where it listens, unless another one is there', async () => {
+  it('listens on a private socket, and replaces a stale socket but not one in use', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'amf-stage-'))
     const path = join(folder, 'agent.sock')
     const listener = { asked: async () => ({}), disconnected: () => {} }
@@ -62,7 +62,7 @@ describe('the agent of a node', { timeout: 240_000 }, () => {
     rmSync(folder, { recursive: true })
   })
 
-  it('refuses requests that it does not know, or with wrong values', async () => {
+  it('rejects unknown requests and invalid values', async () => {
     const stage = await started()
     const socket = connect(stage.socketOf(1))
     const frames = new ComponentFrames<AgentMessage>()

@@ -360,7 +360,7 @@ describe('a planned move or restart', () => {
 describe('explain', () => {
   const explained = (side: ManagerSide): string => explainAmf(side.manager.state!, INSTANCE)!.join(' ')
 
-  it('names a way past a standby whose commands hang, and announces its fence once it has left', () => {
+  it('says how to bypass a standby whose commands hang, and announces its fencing once it has left', () => {
     const side = started(FENCED)
     report(side, UNKNOWN)
     assert.match(explained(side), /If its commands hang, stop corosync .* corosync-amf confirm-down n3/)

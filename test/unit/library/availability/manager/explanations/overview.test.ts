@@ -27,7 +27,7 @@ describe('the overview of availability', () => {
     return world
   }
 
-  it('has each thing with its states', () => {
+  it('lists each entity with its states', () => {
     const world = started()
     const { nodes, applications, isStarted, events } = overviewOfAmf(world.manager.state!)
     assert.equal(isStarted, true)
@@ -57,7 +57,7 @@ describe('the overview of availability', () => {
     assert.deepEqual(instanceOf(world), ['fully_assigned', 'u1', 'u2'])
   })
 
-  it('counts nobody as active who may have stopped', () => {
+  it('does not count a unit that may have stopped as active', () => {
     const world = started()
     world.cutOff('n1')
     assert.deepEqual(instanceOf(world), ['unassigned', '', 'u2'])
@@ -66,7 +66,7 @@ describe('the overview of availability', () => {
     assert.deepEqual(instanceOf(world), ['partially_assigned', 'u2', ''])
   })
 
-  it('follows a unit that shuts down', () => {
+  it('tracks a unit that shuts down', () => {
     const world = started()
     world.submit({ do: 'administer', operation: 'shutdown', name: u1 })
     const [unit] = unitsOf(world)
@@ -80,7 +80,7 @@ describe('the overview of availability', () => {
     assert.equal(unitsOf(world)[0]!.presence, 'uninstantiated')
   })
 
-  it('names what has failed for good', () => {
+  it('names permanently failed entities', () => {
     const world = new AmfWorld(amfModel(PAIR))
     world.outcomeOf = ({ kind }) => (kind === 'instantiate' ? 'fails' : undefined)
     world.join()

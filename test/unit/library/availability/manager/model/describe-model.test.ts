@@ -52,7 +52,7 @@ function problemsOf(description: unknown): readonly string[] {
 }
 
 describe('the description of a model', () => {
-  it('means the same as a short amf.conf', () => {
+  it('is equivalent to a short amf.conf', () => {
     const file = readAmfModel(`safAmfCluster = c {
 safAmfNode = n1 {
 }
@@ -85,7 +85,7 @@ b
     assert.deepEqual(describeModel(described.model), described, 'a whole model is a description, too')
   })
 
-  it('may say everything that a file may', () => {
+  it('supports every setting of the file format', () => {
     const [application] = SHOP.applications
     const [group] = application!.groups
     const described = describeModel({
@@ -105,7 +105,7 @@ b
     assert.deepEqual([site!.rank, site!.group, site!.parts.map(part => part.type)], [2, 'web', ['web', 'work']])
   })
 
-  it('says what is wrong with it', () => {
+  it('is rejected with the reason if it is invalid', () => {
     assert.deepEqual(problemsOf(undefined), ['the model is undefined'])
     assert.deepEqual(problemsOf({}), ['the model has no nodes', 'the model has no applications'])
     assert.deepEqual(problemsOf({ ...SHOP, nodes: ['n1', 'n1'] }), ["of the nodes, two are called 'n1'"])

@@ -18,7 +18,7 @@ describe('the applications in the manual', () => {
     })
   }
 
-  it('can be given again as the model that they result in', () => {
+  it('result in a model that is itself accepted as input', () => {
     const model = loadAmfModel(exampleOf(PAGE, 'agents') + exampleOf('docs/how-to/fencing.md', 'node'))
     assert.deepEqual(loadAmfModel(model), model)
   })

@@ -38,7 +38,7 @@ function swap(side: ManagerSide, to: string): AmfAnswer {
   return side.submit(1, { do: 'swap', name: 'safSi=web,safApp=web', to })
 }
 
-describe('a load', () => {
+describe('loading a model', () => {
   for (const [change, text, orders] of [
     ['timeouts', service({ ...ABC, a: 'monitor_interval = 7\nstop_timeout = 8\nstart_timeout = 9' }), ''],
     ['a health check', service({ ...ABC, a: 'monitor = /bin/true' }), ''],

@@ -10,7 +10,7 @@ describe('names of an availability model', () => {
   const catalog = new Catalog(amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n1', 'n2'], work: ['w', 'u2'] }))
   const names = new AmfNames(catalog)
 
-  it('may be short', () => {
+  it('may be abbreviated', () => {
     assert.deepEqual(names.match('w'), ['safSi=w,safApp=a'])
     assert.deepEqual(names.match('safSi=w'), ['safSi=w,safApp=a'])
     assert.deepEqual(names.match(' safsi = w , a'), ['safSi=w,safApp=a'])
@@ -19,7 +19,7 @@ describe('names of an availability model', () => {
     for (const text of ['', 'x', 'c,u3', 'u1,c', 'safSu=w', 'w,w']) assert.deepEqual(names.match(text), [], text)
   })
 
-  it('may fit several things', () => {
+  it('may match several entities', () => {
     assert.deepEqual(names.match('u2'), ['safSu=u2,safSg=g,safApp=a', 'safSi=u2,safApp=a'])
     assert.equal(names.match('safComp=c').length, 2)
   })

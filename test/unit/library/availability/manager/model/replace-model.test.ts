@@ -49,8 +49,8 @@ function started(groups: Readonly<Record<string, number>>): AmfWorld {
   return world
 }
 
-describe('another model for the availability manager', () => {
-  it('leaves alone what is the same, and starts what is new', () => {
+describe('replacing the availability model', () => {
+  it('keeps unchanged components running, and starts new ones', () => {
     const world = started({ old: 0 })
     assert.ok(world.submit({ do: 'replace', model: modelOf({ old: 0, new: 0 }) }).isDone)
     world.run(SECOND_MS)
@@ -63,7 +63,7 @@ describe('another model for the availability manager', () => {
     assert.equal(world.manager.state!.next, undefined)
   })
 
-  it('first ends what it does not have, or has otherwise', () => {
+  it('first stops the components that were removed or changed', () => {
     const world = started({ gone: 0, other: 0, same: 0 })
     world.submit({ do: 'administer', operation: 'lock', name: 'safSu=same-n2,safSg=same,safApp=a' })
     world.run(SECOND_MS)
@@ -92,7 +92,7 @@ describe('another model for the availability manager', () => {
     assert.ok(overviewOfAmf(world.manager.state!).events.some(({ text }) => text.includes('gone')))
   })
 
-  it('waits for a lost node that may still run something of the old one', () => {
+  it('waits for a lost node that may still run components of the old model', () => {
     const world = started({ g: 0 })
     world.cutOff('n1')
     world.submit({ do: 'replace', model: modelOf({ g: 1 }) })

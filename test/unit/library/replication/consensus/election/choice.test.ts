@@ -94,7 +94,7 @@ function choose(
 }
 
 describe('the choice of a log', () => {
-  it('is the latest term, then the longest log, then the lowest node', () => {
+  it('prefers the latest term, then the longest log, then the lowest node id', () => {
     assert.equal(choose({ 1: { log: [4, 90] }, 2: { log: [8, 5] }, 3: { log: [8, 6] } }), 'log of 3, held by 3')
     assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [8, 6] }, 3: { log: [8, 6] } }), 'log of 2, held by 2 3')
   })
@@ -103,7 +103,7 @@ describe('the choice of a log', () => {
     assert.equal(choose({ 2: { log: [4, 9], sure: true } }), 'waits for voters 1 3')
   })
 
-  it('needs the memory of a majority, or a replica that was never without one', () => {
+  it('needs a majority that has kept its state, or a replica that never lost the majority', () => {
     assert.equal(choose({ 1: { log: [4, 9] }, 2: {} }), 'waits for memory 2 3')
     assert.equal(choose({ 1: { log: [4, 9], sure: true }, 2: {} }), 'log of 1, held by 1')
   })
@@ -137,12 +137,12 @@ describe('the choice of a log', () => {
     assert.equal(choose({ 2: changing, 3: changing, 4: {} }), 'waits for memory 1 4')
   })
 
-  it('counts a replica that saw the state begin and never had it', () => {
+  it('counts a replica that witnessed the creation of the state but never held it', () => {
     assert.equal(choose({ 1: { log: [4, 1] }, 2: { sawBeginning: true } }), 'log of 1, held by 1')
     assert.equal(choose({ 1: { log: [4, 1] }, 2: { sawBeginning: true, stateId: [1, 1] } }), 'waits for memory 2 3')
   })
 
-  it('does without a term that only a witness knows, if too few took part in it', () => {
+  it('ignores a term that only a witness knows, if too few replicas took part in it', () => {
     const witness = { log: [8, 10], isWitness: true } as const
     assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [4, 8] }, 3: witness }), 'log of 1, held by 1')
     // 1 and 3 may have committed something.
@@ -152,7 +152,7 @@ describe('the choice of a log', () => {
     assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [4, 8] }, 3: changing }), 'waits for witness ')
   })
 
-  it('looks for each term that only witnesses know, one after the other', () => {
+  it('checks each term that only witnesses know, in turn', () => {
     const voters = [1, 2, 3, 4, 5]
     const row = (seq: number, isWitness = false) => ({ log: [seq, seq] as const, voters, isWitness })
     // 4 has nothing of the last term, but may have committed something with 1 and 5 in the one before.
@@ -163,13 +163,13 @@ describe('the choice of a log', () => {
     )
   })
 
-  it('waits for members that have not answered, but not for ever', () => {
+  it('waits a limited time for members that have not responded', () => {
     const rows = { 1: { log: [4, 9] }, 2: { log: [4, 9] } } as const
     assert.equal(choose(rows, { silent: [3] }), 'waits for answers 3')
     assert.equal(choose(rows, { silent: [3], isOverdue: true }), 'log of 1, held by 1 2')
   })
 
-  it('waits for answers as long as these may be all that is missing', () => {
+  it('keeps waiting while the missing responses could decide it', () => {
     assert.equal(choose({}, { silent: [1, 2] }), 'waits for answers 1 2')
     const first = { 1: { log: [4, 9] } } as const
     assert.equal(choose(first, { silent: [2], isOverdue: true }), 'waits for answers 2')
@@ -177,39 +177,39 @@ describe('the choice of a log', () => {
     assert.equal(choose({ ...first, 2: {}, 3: {} }, { isOverdue: true }), 'waits for memory 2 3')
   })
 
-  it('is a new state only with a majority of those that vote on it', () => {
+  it('creates a new state only with a majority of its voters', () => {
     const options = { without: [1], isOverdue: true }
     assert.equal(choose({ 2: {}, 3: {} }, options), 'a new state')
     assert.equal(choose({ 2: {}, 3: {} }, { ...options, voters: [1, 2] }), 'waits for voters 1')
   })
 
-  it('is a new state only when all nodes are there and have answered', () => {
+  it('creates a new state only when all nodes are present and have responded', () => {
     assert.equal(choose({ 1: {}, 2: {} }), 'waits for nodes 3')
     assert.equal(choose({ 1: {}, 2: {} }, { silent: [3], isOverdue: true }), 'waits for answers 3')
     assert.equal(choose({ 1: {}, 2: {}, 3: {} }), 'a new state')
   })
 
-  it('is nobody’s when two states began independently', () => {
+  it('selects no log if two states were created independently', () => {
     const rows = { 1: { log: [4, 9] }, 2: { log: [4, 9], stateId: [1, 1] }, 3: {} } as const
     assert.equal(choose(rows), 'waits for states 2')
     assert.equal(choose(rows, { isRecoveryForced: true }), 'log of 1, held by 1')
   })
 
-  it('is what there is, by order', () => {
+  it('selects an available log in a forced recovery', () => {
     assert.equal(choose({ 2: { log: [4, 9] }, 3: {} }, { isRecoveryForced: true }), 'log of 2, held by 2')
     assert.equal(choose({ 2: {} }, { isRecoveryForced: true }), 'a new state')
   })
 })
 
-describe('the term that opens', () => {
+describe('a new term', () => {
   const ring = { ...NO_TERM, seq: 8, nodeId: 1 }
   const seen = (era: number, seq: number) => ({ seen: { era, seq, nodeId: 1, round: 0 } })
 
-  it('is that of the ring', () => {
+  it('is derived from the ring id', () => {
     assert.deepEqual(nextTerm(ring, [seen(0, 4), seen(0, 0)]), ring)
   })
 
-  it('is of a later era when the numbers of rings count from the beginning again', () => {
+  it('has a later era after the ring sequence is reset', () => {
     assert.deepEqual(nextTerm(ring, [seen(0, 4), seen(0, 400)]), { ...ring, era: 1 })
     assert.deepEqual(nextTerm(ring, [seen(1, 4), seen(0, 400)]), { ...ring, era: 1 })
     assert.deepEqual(nextTerm(ring, [seen(1, 12)]), { ...ring, era: 2 })
