@@ -9,7 +9,7 @@ import { interopSkip, type Testbed, until } from '../support/testbed/testbed.js'
 /** Long enough that a stall on a busy machine does not split the ring. */
 const TIMERS = '  token: 3000\n  token_coefficient: 0\n'
 
-describe('a node of ours in a ring with two C daemons', { skip: interopSkip() }, () => {
+describe('a corosync-ts node in a ring with two C daemons', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let peers: Peer[]
 
@@ -28,7 +28,7 @@ describe('a node of ours in a ring with two C daemons', { skip: interopSkip() },
     ])
   })
 
-  it('stands in the list of corosync-cpgtool', async () => {
+  it('is listed by corosync-cpgtool', async () => {
     const group = 'listed'
     const listening = peers[1]!.listen({ group, count: 1, seconds: 120 })
     await until('our member in the list', WAIT_MS, async () => {
@@ -39,14 +39,14 @@ describe('a node of ours in a ring with two C daemons', { skip: interopSkip() },
     await listening
   })
 
-  it('is missed when killed, and taken back', async () => {
+  it('is removed when it is killed, and rejoins', async () => {
     await peers[1]!.kill()
     await converged([peers[0]!, peers[2]!], [1, 3], WAIT_MS)
     peers[1]!.start()
     await converged(peers, [1, 2, 3], WAIT_MS)
   })
 
-  it('leaves in order', async () => {
+  it('leaves cleanly', async () => {
     assert.equal(await peers[1]!.stop(), 0)
     await converged([peers[0]!, peers[2]!], [1, 3], WAIT_MS)
   })

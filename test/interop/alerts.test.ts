@@ -37,7 +37,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
     assert.ok(isOk && output.includes('26 rules found'), output)
   })
 
-  it('blame only the partitioned node, even beside a healthy cluster', async () => {
+  it('fire only for the partitioned node, even beside a healthy cluster', async () => {
     const whole = view('shop', 1, 1, 2, 3)
     const parted = { a: view('shop', 1, 1, 2), c: view('shop', 0, 3), other: view('mail', 1, 1, 2, 3) }
     await new AlertTimeline()
@@ -53,13 +53,13 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
       .verify()
   })
 
-  it('take a ring that never forms for lost quorum', async () => {
+  it('treat a ring that never forms as lost quorum', async () => {
     const forming = (seconds: number) => ({ a: `${view('shop', 1, 1, 2, 3)}corosync_ring_forming_seconds ${seconds}` })
     const timeline = new AlertTimeline().hold(5, forming(50)).expect()
     await timeline.hold(3, forming(120)).expect('CorosyncQuorumLost instance="a"').verify()
   })
 
-  it('do not take restarts, a counter reset or three failures for flapping, but four', async () => {
+  it('report flapping after four failures, but not after three, restarts or a counter reset', async () => {
     const timeline = new AlertTimeline().hold(20, link(0, 0))
     for (let n = 1; n <= 8; n++) timeline.hold(1, link(n, n))
     timeline
@@ -73,7 +73,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
       .verify()
   })
 
-  it('name a sick node or path once, however many nodes report it, and an avoided link', async () => {
+  it('name an unhealthy node or path once, however many nodes report it, and an avoided link', async () => {
     const a = `corosync_node_sick{node_id="1",reason="crash_loop"} 0
 corosync_node_sick{node_id="2",reason="crash_loop"} 1
 corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`

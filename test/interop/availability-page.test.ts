@@ -72,7 +72,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     }
   })
 
-  it('is linked from the status page, and takes names as text', async () => {
+  it('is linked from the status page, and renders names as text', async () => {
     await page.shows(/Applications that fail over/)
     await page.open(await page.evaluate(`document.getElementById('applications').href`))
     await page.shows(/Running, with standbys\./)
@@ -98,7 +98,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     isAnswering = true
   })
 
-  it('tells a failure while it happens, with the next step', async () => {
+  it('shows a failure in progress, with the next step', async () => {
     world = shopWorld()
     await page.shows(/web\s+active on tokyo \(web-1\)\s+ready: osaka \(web-2\)/)
     const component = shopComponent('web-1')
@@ -122,7 +122,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     if (folder !== undefined) writeFileSync(join(folder, 'availability.png'), await page.picture())
   })
 
-  it('fits on a phone, in the dark', async () => {
+  it('fits a phone screen in dark mode', async () => {
     const phone = await Chromium.start({ width: PHONE, height: 700, dark: true })
     try {
       await phone.open(`${address}/availability`)

@@ -207,7 +207,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.equal(await state(), 'failed')
     })
 
-    it('SAM takes a frozen daemon for a loss of quorum', async () => {
+    it('SAM treats a frozen daemon as a loss of quorum', async () => {
       await reload(/secauth: off/, 'secauth: off\ntoken: 300')
       const { run, send, next, program } = sam()
       await run(`initialize 0 ${RESTART | QUORUM};register;start`)

@@ -25,7 +25,7 @@ describe('a configuration module', { skip: interopSkip() }, () => {
     return join(folder, name)
   }
 
-  it('is refused if another user can change it, or any step on the way to it', async () => {
+  it('is refused if another user can change it or any component of its path', async () => {
     const [file, inner, link] = [write('a.js', ''), join(folder, 'inner'), join(folder, 'link.js')]
     mkdirSync(inner, 0o755)
     symlinkSync('../a.js', join(inner, 'b.js'))

@@ -212,7 +212,7 @@ describe('the package, installed from a git URL', () => {
     assert.match(await run('node', 'failover.test.mjs'), /pass 1/)
   })
 
-  it('runs a node from within a bundle, and says how to get the native engine there', async () => {
+  it('runs a node from a bundle, and explains how to enable the native engine there', async () => {
     // With and without the condition `module`.
     for (const options of [[], ['--conditions=node']]) {
       await bundle('nodes.mjs', 'bundled/nodes.mjs', 'esm', ...options)

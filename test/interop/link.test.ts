@@ -36,7 +36,7 @@ afterEach(async () => {
 })
 
 describe('an interface', { skip, timeout: 60_000 }, () => {
-  it('that goes down is noticed at once; nothing is sent; when it is back so is the traffic', async () => {
+  it('that goes down is detected at once, and traffic stops until it is up again', async () => {
     await a.open(unicastTransport(1, V4, PORT))
     await b.open(unicastTransport(2, V4, PORT))
     await assertTalk(a, b)
@@ -55,7 +55,7 @@ describe('an interface', { skip, timeout: 60_000 }, () => {
     await assertTalk(b, a)
   })
 
-  it('whose cable is out stays as it is', async () => {
+  it('that loses its carrier still counts as up', async () => {
     await a.open(unicastTransport(1, V4, PORT))
     await b.ip('link set eth0 down')
     const report = await a.do({ until: { state: 'down', ms: 600 } })
@@ -91,7 +91,7 @@ describe('an interface', { skip, timeout: 60_000 }, () => {
     await assertTalk(b, a)
   })
 
-  it('that is taken away and made anew works again', async () => {
+  it('that is deleted and recreated works again', async () => {
     await a.open(unicastTransport(1, V4, PORT))
     await b.open(unicastTransport(2, V4, PORT))
     await a.ip('link del eth0')
@@ -159,7 +159,7 @@ describe('IPv6', { skip, timeout: 60_000 }, () => {
     assert.equal(settled.started, true)
   })
 
-  it('takes our own full frames whole, where the frames of the C engine are cut', async () => {
+  it('carries our full-size frames unfragmented, but fragments those of the C engine', async () => {
     await a.open(unicastTransport(1, V6, PORT))
     await b.open(unicastTransport(2, V6, PORT))
     await assertTalk(a, b)
@@ -176,7 +176,7 @@ describe('IPv6', { skip, timeout: 60_000 }, () => {
   })
 })
 
-describe('frames larger than the interface takes', { skip, timeout: 60_000 }, () => {
+describe('frames larger than the interface MTU', { skip, timeout: 60_000 }, () => {
   it('are refused as segments once, and then sent singly', async () => {
     await a.open(unicastTransport(1, V4, PORT))
     await b.open(unicastTransport(2, V4, PORT))

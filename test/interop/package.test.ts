@@ -51,7 +51,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
   })
   after(() => testbed?.down())
 
-  it('has pages whose links lead somewhere', () => {
+  it('has no broken links in its pages', () => {
     const files = join(host.directory, 'files')
     const unpacked = spawnSync('dpkg-deb', ['--extract', deb, files], { encoding: 'utf8' })
     assert.equal(unpacked.status, 0, unpacked.stderr)
@@ -61,7 +61,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     for (const page of pages) assert.deepEqual(brokenLinks(documents, page), [], page)
   })
 
-  it('takes the place of the C engine, and leaves the configuration as it was', async () => {
+  it('replaces the C engine, and leaves the configuration unchanged', async () => {
     await install()
     assert.match(await succeeds('corosync', '-v'), /^Implementation: corosync-ts /m)
     assert.match(await succeeds('dpkg', '-s', 'corosync'), /^Status: install ok config-files$/m)
@@ -92,7 +92,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('sh', '-c', 'rm -r /var/lib/corosync/*services-*')
   })
 
-  it('has units that systemd takes', async () => {
+  it('has units that systemd accepts', async () => {
     for (const unit of [
       'corosync.service',
       'corosync-notifyd.service',
@@ -110,13 +110,13 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('sh', '-ec', script)
   })
 
-  it('tells modules and their lines in errors', async () => {
+  it('shows modules and line numbers in stack traces', async () => {
     const failing = `require('/usr/lib/corosync-ts/bin/start.cjs')(['cli/corosync'], ({ main }) =>
       main(null).catch(error => console.log(error.stack)))`
     assert.match(await succeeds('node', '-e', failing), /at parseCommandLine \(file:.*\/dist\/src\/.*\.js:\d+:\d+\)/)
   })
 
-  it('starts nothing where that is switched off, and says so', async () => {
+  it('starts nothing if startup is disabled, and reports that', async () => {
     await succeeds('sed', '-i', 's/^START=.*/START=no/', '/etc/default/corosync')
     assert.match(await succeeds('/etc/init.d/corosync', 'start'), /not started: \/etc\/default\/corosync says START=no/)
     assert.equal((await run('/etc/init.d/corosync', 'status')).code, 3)
@@ -127,7 +127,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.deepEqual({ code, stderr }, { code: 1, stderr: 'corosync-notifyd needs a running corosync\n' })
   })
 
-  it('runs a cluster of one node with the configuration that it brings', async () => {
+  it('runs a one-node cluster with the packaged configuration', async () => {
     await succeeds('cp', EXAMPLE, CONFIGURATION)
     await succeeds('sed', '-i', 's/^START=.*/START=yes/', '/etc/default/corosync')
     await succeeds('/etc/init.d/corosync', 'start')
@@ -216,7 +216,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('sh', '-c', 'rm -r /var/lib/corosync/*services-*')
   })
 
-  it('runs the coordination server if that is switched on, and stops it before the daemon', async () => {
+  it('runs the coordination server if it is enabled, and stops it before the daemon', async () => {
     await succeeds('sed', '-i', 's/^START_SERVICES=.*/START_SERVICES=yes/', '/etc/default/corosync')
     await succeeds('/etc/init.d/corosync', 'start')
     assert.equal(await succeeds('corosync-services', '--ready'), 'ready\n')
@@ -226,7 +226,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.match(await succeeds('cat', '/var/log/corosync/corosync-services.out'), /^(serves programs at .*\n){2}$/)
   })
 
-  it('leaves configuration, state and log alone', async () => {
+  it('preserves the configuration, state and log when it is removed', async () => {
     const files = (await succeeds('dpkg', '-L', 'corosync-ts')).trim().split('\n')
     const programs = files.filter(path => /^\/usr\/s?bin\/./.test(path))
     assert.ok(programs.length > 5, files.join(' '))
@@ -241,7 +241,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     }
   })
 
-  it('deletes them when it is purged, if the configuration is still the example', async () => {
+  it('deletes the configuration, state and log on purge, if the configuration is still the example', async () => {
     await succeeds(...DPKG, '--purge', 'corosync-ts')
     for (const path of [CONFIGURATION, '/etc/default/corosync', '/var/lib/corosync']) {
       assert.equal(await isThere(path), false, path)
@@ -259,7 +259,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.equal(await succeeds('dpkg-divert', '--list', CONFIGURATION), '')
   })
 
-  it('takes the configuration away from an earlier package without moving it', async () => {
+  it('keeps a configuration that an earlier package owned, through an upgrade and a purge', async () => {
     await installStandIn('corosync-ts', CONFIGURATION)
     await succeeds(...DPKG, '--unpack', '/corosync-ts.deb')
     assert.ok(await isThere(CONFIGURATION))
@@ -276,7 +276,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await purge('corosync-ts', 'corosync')
   })
 
-  it('creates none on Proxmox VE, and retires the example that an earlier package left there', async () => {
+  it('creates no configuration on Proxmox VE, and retires the example of an earlier package', async () => {
     await installStandIn('pve-cluster', '/etc/default/pve-cluster')
     await install()
     assert.equal(await isThere(CONFIGURATION), false)

@@ -8,7 +8,7 @@ import { startServerOn } from '../support/saforum/c-programs.js'
 import { ServiceCluster } from '../support/testbed/service-cluster.js'
 import { until } from '../support/testbed/testbed.js'
 
-it('a primary component survives a cut and a clean stop, and a restarted node needs a forced recovery', async t => {
+it('a primary component survives a partition and a clean stop; a restarted node needs a forced recovery', async t => {
   const cluster = await ServiceCluster.create(['ours', 'ours', 'ours'])
   t.after(() => cluster.down())
   useYkdFile(cluster)

@@ -60,7 +60,7 @@ afterEach(async () => {
 })
 
 describe('two rings', { skip, timeout: 60_000 }, () => {
-  it('lose nothing of what a node sends whose own interface is down, and form no new ring', async () => {
+  it('lose no messages from a node with one interface down, and form no new ring', async () => {
     await open([v4(0), v4(1)], 'passive')
     await assertTalk(a, b)
     for (const link of [1, 0]) {
@@ -74,7 +74,7 @@ describe('two rings', { skip, timeout: 60_000 }, () => {
     }
   })
 
-  it('that are both down leave the ring to its timeouts, and work when the first returns', async () => {
+  it('that are both down fall back to the Totem timeouts, and work when the first recovers', async () => {
     await open([v4(0), v4(1)], 'active')
     await assertTalk(a, b, { copies: 2 })
     for (const link of [0, 1]) await a.ip(`link set eth${link} down`)
@@ -86,7 +86,7 @@ describe('two rings', { skip, timeout: 60_000 }, () => {
     await assertTalk(a, b)
   })
 
-  it('of which one has its cable out: the node that hears less on it stops using it', async () => {
+  it('mark a ring without a carrier as faulty on the node that receives less on it', async () => {
     await open([v4(0), v4(1)], 'passive')
     await assertTalk(a, b)
     await assertTalk(b, a)
@@ -113,7 +113,7 @@ describe('one ring', { skip, timeout: 60_000 }, () => {
     })
   }
 
-  it('carries frames that are larger with their security than the interface takes', async () => {
+  it('carries frames that exceed the interface MTU with their security header', async () => {
     await open([v4(0)], 'none')
     // With salt, padding and digest, more than 1472 bytes.
     await assertTalk(a, b, { size: 1450 })
@@ -121,7 +121,7 @@ describe('one ring', { skip, timeout: 60_000 }, () => {
 })
 
 describe('two multicast rings', { skip, timeout: 60_000 }, () => {
-  it('keep their groups apart', async () => {
+  it('keep their multicast groups separate', async () => {
     const group = (ring: number) => ({ transport: 'udp' as const, group: `239.${192 + ring}.7.1` })
     await open([v4(0), v4(1)], 'active', group)
     await assertTalk(a, b, { copies: 2 })

@@ -70,7 +70,7 @@ describe('the rpm', { skip: interopSkip() }, () => {
     )
   })
 
-  it('does not replace corosync unless that is asked for', async () => {
+  it('replaces corosync only on request', async () => {
     const { code, stderr } = await copy.run('rpm', '--upgrade', rpm)
     assert.equal(code, 1)
     assert.match(stderr, /corosync conflicts with corosync-ts/)
@@ -83,7 +83,7 @@ describe('the rpm', { skip: interopSkip() }, () => {
     assert.equal(await copy.has(CONFIGURATION), false)
   })
 
-  it('has units that systemd takes, and that read /etc/sysconfig', async () => {
+  it('has units that systemd accepts, and that read /etc/sysconfig', async () => {
     for (const unit of ['corosync', 'corosync-notifyd', 'corosync-services']) {
       const path = `/usr/lib/systemd/system/${unit}.service`
       assert.equal(await copy.succeeds('systemd-analyze', 'verify', '--man=no', path), '')
@@ -91,7 +91,7 @@ describe('the rpm', { skip: interopSkip() }, () => {
     }
   })
 
-  it('runs a cluster of one node that logs where pcs says', async () => {
+  it('runs a one-node cluster that logs to the file that pcs configures', async () => {
     await copy.succeeds('cp', '/usr/lib/corosync-ts/conf/corosync.conf.example.one-node', CONFIGURATION)
     await copy.succeeds('sed', '-i', 's|/var/log/corosync/|/var/log/cluster/|', CONFIGURATION)
     await copy.succeeds('corosync')
@@ -104,7 +104,7 @@ describe('the rpm', { skip: interopSkip() }, () => {
     await copy.succeeds('corosync-cfgtool', '-H')
   })
 
-  it('gives way to corosync again, and leaves configuration and state', async () => {
+  it('can be replaced by corosync again, and preserves the configuration and state', async () => {
     await copy.succeeds(...DNF, 'install', '--allowerasing', '/corosync.rpm')
     assert.deepEqual(await installed(), ['corosync', 'nodejs', 'pacemaker', 'system'])
     assert.equal(await copy.has('/usr/lib/corosync-ts'), false)

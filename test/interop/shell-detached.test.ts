@@ -89,7 +89,7 @@ describe('a daemon that a wrapped command has started', { skip: interopSkip() },
     })
   }
 
-  it('is the only reason for which a loss during the cleanup replaces the exit status', async () => {
+  it('is required for a lock loss during the cleanup to override the exit status', async () => {
     const script = `${duringCleanup('none', 'kill -KILL $(pgrep -o -P $PPID)')}; exit 7`
     await site.fails(`$cs lock -k 60 none -- sh -c '${script}'`, 7, /background processes/)
   })

@@ -52,7 +52,7 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
     await Promise.all(clusters.map(cluster => cluster.close()))
   })
 
-  it('tells unknown from empty', async () => {
+  it('distinguishes unknown from empty', async () => {
     const port = await freePort()
     await start(1, port)
     await browser.open(urls[0]!)
@@ -63,7 +63,7 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
     await fits('empty')
   })
 
-  it('comes before the ring', async () => {
+  it('is shown before the ring', async () => {
     await node(2).lock('invoice/2041')
     for (const id of [1, 3]) await lockInSession(node(id), `worker-${id}`, 'billing', 'invoice/2041')
     await lockInSession(node(2), 'cron', '', 'backup')
@@ -100,7 +100,7 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
     await fits('hidden')
   })
 
-  it('shows long names and markup as text, and says what it leaves out', async () => {
+  it('shows long names and markup as text, and reports what it omits', async () => {
     for (const name of [MARKUP, 'W'.repeat(5000), '\u202eשלום 😀']) {
       await Promise.all([
         node(1).lock(name),
@@ -126,7 +126,7 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
     await fits('stale')
   })
 
-  it("is that of a daemon's coordination server, and stale while that is frozen or dead", async t => {
+  it("comes from a daemon's coordination server, and is stale while that is frozen or dead", async t => {
     const address = `127.0.0.1:${await freePort()}`
     const daemon = await SingleDaemon.start(`status-usage-${process.pid}-`, {
       more: `system {\nstatus_listen: ${address}\n}`,

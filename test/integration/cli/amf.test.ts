@@ -47,7 +47,7 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
 
   const run = (...args: readonly string[]) => daemon.call(amfTool, ...args)
 
-  it('says what is wrong with its arguments', async () => {
+  it('reports invalid arguments', async () => {
     const wrong = async (...args: readonly string[]) => {
       const { code, stderr } = await run(...args)
       assert.equal(code, 1)
@@ -64,14 +64,14 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     assert.match((await run('--help')).stdout, /^usage: corosync-amf/)
   })
 
-  it('says how to begin where nothing is managed', async () => {
+  it('explains how to enable the availability manager if it is disabled', async () => {
     assert.equal((await run('check')).code, 3)
     const { code, stderr } = await run()
     assert.equal(code, 1)
     assert.match(stderr, /this cluster manages no applications. Write 'amf \{ mode: enabled \}' into corosync.conf/)
   })
 
-  it('shows what runs where, explains it, and changes it', async () => {
+  it('shows, explains and changes the placement of services', async () => {
     await using availability = await cluster.availability({ node: 'n1', model: MODEL })
     const watching = new Child(process.execPath, [AMF, 'watch'], { env: daemon.environment })
     await watching.until(/Unit u1 is active for instance w/)
@@ -116,7 +116,7 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     assert.equal((await watching.ended).code, 0)
   })
 
-  it('says why an order cannot be carried out', async () => {
+  it('reports why an administrative command is refused', async () => {
     await using availability = await cluster.availability({ node: 'n1', model: MODEL })
     assert.equal(await availability.settled('a'), true)
     const refused = async (...args: readonly string[]) => {
@@ -192,7 +192,7 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     assert.equal((await run('swap', 'w')).code, 0)
   })
 
-  it('reports the result of a command whose name only explain finds ambiguous', async () => {
+  it('reports the result of a command on a name that is ambiguous only for explain', async () => {
     const { code, stdout } = await run('lock', 'c')
     assert.equal((await run('unlock', 'c')).code, 0)
     assert.equal(code, 0)

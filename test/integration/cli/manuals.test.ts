@@ -50,13 +50,13 @@ describe('--version', () => {
 })
 
 describe('the manual pages', () => {
-  it('are those of the programs, and of the configuration', () => {
+  it('cover every program and corosync.conf', () => {
     const names = pages.map(page => page.replace(/\.[158]$/, ''))
     for (const program of programs) assert.ok(names.includes(program), `${program} has no page in man/`)
     assert.ok(pages.includes('corosync.conf.5'))
   })
 
-  it('are there for every program that npm installs', () => {
+  it('exist for every program that npm installs', () => {
     const { bin } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { bin: Record<string, string> }
     for (const [name, path] of Object.entries(bin)) assert.equal(path, `bin/${name}`)
     assert.deepEqual(
@@ -77,7 +77,7 @@ describe('the manual pages', () => {
   })
 
   for (const program of programs) {
-    it(`${program} knows every option of the program`, () => {
+    it(`${program} documents every option of the program`, () => {
       const page = pages.find(name => name.replace(/\.[18]$/, '') === program)
       assert.ok(page)
       const text = readFileSync(join(ROOT, 'man', page), 'utf8')

@@ -66,13 +66,13 @@ describe('without a daemon', () => {
     })
   }
 
-  it('testcpg says that nobody is there', async () => {
+  it('testcpg reports that it cannot connect', async () => {
     const { exit, stderr } = await runTool(testcpg, ['x'])
     assert.equal(exit, '1')
     assert.match(stderr, /^cannot connect to .*\n$/)
   })
 
-  it('the programs that use groups say how they are used', async () => {
+  it('the CPG programs print their usage', async () => {
     for (const [name, program] of Object.entries({ cpgbench, cpgverify, evsbench, testcpg })) {
       for (const option of ['-h', '--help']) {
         const { exit, stdout } = await runTool(program, [option])
@@ -81,7 +81,7 @@ describe('without a daemon', () => {
     }
   })
 
-  it('refuses what is no time, no number, no option', async () => {
+  it('the programs reject invalid durations, counts and options', async () => {
     assert.deepEqual(await runTool(cpgbench, ['-t', '0']), {
       exit: '1',
       stdout: '',
@@ -109,7 +109,7 @@ describe('messages of cpgverify', () => {
     }
   })
 
-  it('are wrong when a byte has changed, or one is missing', () => {
+  it('fail verification if a byte is changed or missing', () => {
     const message = checkedMessage(0, 100)
     for (const at of [0, 4, 8, 107]) {
       const changed = message.slice()
@@ -121,11 +121,11 @@ describe('messages of cpgverify', () => {
   })
 })
 
-describe('the line of a round', () => {
+describe('the result line of a benchmark round', () => {
   const rounds = [...blocksOf('20-test-programs'), ...blocksOf('legacy-1.4-evsbench')].flatMap(({ stdout }) => [
     ...stdout.matchAll(/^ *(\d+) (Writes|messages received) +(\d+) .* runtime +([\d.]+) TP.*$/gm),
   ])
-  it('is that of the C programs', () => {
+  it('matches the output of the C programs', () => {
     assert.equal(rounds.length, 4)
     for (const [line, count, what, bytes, rate] of rounds) {
       assert.equal(roundLine(Number(count), what!, Number(bytes), Number(count) / Number(rate)), line)
@@ -155,7 +155,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     })
   }
 
-  it('objctl shows objects as files have them, and keys with their types', async () => {
+  it('objctl prints objects as in the configuration file, and checks the types of keys', async () => {
     const { stdout } = await runTool(objctl, ['totem'])
     const lines = stdout.split('\n')
     for (const line of ['totem.version=2', 'totem.interface.ringnumber=0', 'totem.interface.bindnetaddr=127.0.0.1']) {
@@ -174,7 +174,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     assert.deepEqual(keys['totem.interface.0.bindnetaddr'], { type: 'str', value: '127.0.0.1' })
   })
 
-  it('objctl leaves out what the daemon keeps for itself, unless asked', async () => {
+  it('objctl hides internal keys unless -a is given', async () => {
     const [some, all] = [await runTool(objctl, []), await runTool(objctl, ['-a'])]
     assert.doesNotMatch(some.stdout, /^internal_configuration/m)
     assert.match(all.stdout, /^internal_configuration\.service\.0\.name=/m)
@@ -189,7 +189,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     assert.equal((await runTool(objctl, ['sect'])).stdout, '')
   })
 
-  it('cmapctl loads files as editors save them, and warns of numbers that it reads in part', async () => {
+  it('cmapctl loads files as editors save them, and warns about partly parsed numbers', async () => {
     const file = join(daemon.folder, 'keys')
     const text = 'saved.wait u32 5s\n# remark\nsaved.name str Köln\n'
     const shown = 'saved.name (str) = Köln\nsaved.wait (u32) = 5\n'
@@ -217,7 +217,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     assert.match(((await status.json()) as { clearText: string }).clearText, reason)
   })
 
-  it('objctl says what it cannot do', async () => {
+  it('objctl reports operations that fail', async () => {
     const says = async (...args: string[]) => (await runTool(objctl, args)).stderr
     assert.equal(await says('-w', 'novalue'), `Can't find parent object of "novalue"\n`)
     assert.equal(await says('-c', 'bad=name.x'), 'Incorrect object name "bad=name", "=" not allowed.\n')
@@ -229,7 +229,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     assert.equal((await runTool(objctl, ['runtime.totem.pg'])).stdout, '')
   })
 
-  it('cpgtool keeps names apart that are no UTF-8', async () => {
+  it('cpgtool distinguishes names that are not valid UTF-8', async () => {
     const cluster = await connect()
     // The bytes fe and ff.
     for (const name of ['\udcfe', '\udcff']) await cluster.cpg.join(name)
@@ -247,7 +247,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     }
   })
 
-  it('a program goes by its own name, and keeps its arguments', async () => {
+  it('a program has its own process name, and keeps its arguments', async () => {
     const path = fileURLToPath(new URL('../../../../bin/testcpg', import.meta.url))
     const { pid, stdin } = spawn(path, ['-i', 'names'], { stdio: ['pipe', 'ignore', 'inherit'] })
     try {
@@ -260,13 +260,13 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     }
   })
 
-  it('cpgverify gets back what it sends', async () => {
+  it('cpgverify receives the messages that it sends', async () => {
     const { exit, stdout } = await runTool(cpgverify, ['-i', '5'])
     assert.equal(exit, '0')
     assert.match(stdout, /^(msg 'cpg_mcast_joined: This is message {12}\d'\nSIZE \d+ HASH: 0x[0-9a-f]+\n){5}$/)
   })
 
-  it('cpgbench goes through all sizes', async () => {
+  it('cpgbench measures every message size', async () => {
     const { exit, stdout } = await runTool(cpgbench, ['-t', '0.02'])
     const counts = [...stdout.matchAll(/^ *(\d+) messages received +(\d+) bytes per write/gm)]
     assert.deepEqual(
@@ -278,7 +278,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     assert.ok(counts.some(([, count]) => Number(count) > 0))
   })
 
-  it('evsbench tells of the configuration, and writes', async () => {
+  it('evsbench prints the configuration change and its write results', async () => {
     const { exit, stdout } = await runTool(evsbench, ['-t', '0.001'])
     const change =
       'CONFIGURATION CHANGE\n--------------------\nNew configuration\n7\nMembers Left:\nMembers Joined:\n7\n'
@@ -307,7 +307,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     }
   })
 
-  it('a load ends with a line when its daemon does', async () => {
+  it('cpgbench exits with a one-line error when the daemon stops', async () => {
     const loading = runTool(cpgbench, ['-t', '60'])
     await until('it to join', 10_000, async () =>
       (await runTool(cpgtool, ['-n'])).stdout.includes('cpg_bm') ? true : undefined,
@@ -330,7 +330,7 @@ describe('objctl on a node with the protocol of 1.x', {
   })
   after(() => daemon?.end())
 
-  it('has the names of 1.x', async () => {
+  it('uses the key names of 1.x', async () => {
     const { stdout } = await runTool(objctl, ['-a'])
     for (const line of [
       /^runtime\.totem\.pg\.mrp\.srp\.operational_entered=[1-9]/m,
@@ -344,7 +344,7 @@ describe('objctl on a node with the protocol of 1.x', {
     assert.doesNotMatch(stdout, /^stats\./m)
   })
 
-  it('finds objects by them, and leaves out the name of an inner one, as 1.4 does', async () => {
+  it('finds objects by their 1.x names, and omits the name of a nested object, as 1.4 does', async () => {
     const members = await runTool(objctl, ['runtime.totem.pg.mrp.srp.members'])
     assert.match(members.stdout, /^runtime\.totem\.pg\.mrp\.srp\.7\.ip=r\(0\) ip\(127\.0\.0\.1\) $/m)
     assert.ok(members.stdout.split('\n').every(line => line === '' || line.startsWith('runtime.totem.pg.mrp.srp.7.')))

@@ -151,7 +151,7 @@ describe('names of addresses', { skip: isSupportedPlatform() ? false : 'needs th
     assert.equal(readFileSync(asked, 'utf8'), '')
   })
 
-  it('are given up together when a name server is silent', { timeout: 50_000 }, async () => {
+  it('time out together when a name server does not respond', { timeout: 50_000 }, async () => {
     getent('exec sleep 60')
     assert.deepEqual(await hostNames(['10.0.0.1', '10.0.0.2', '10.0.0.3'], 2000), new Map())
     assert.equal(readFileSync(asked, 'utf8').split('\n').length, 4)

@@ -57,7 +57,7 @@ async function start(t: TestContext, nodes = 1) {
 }
 
 describe('the repair commands', { timeout: 120_000 }, () => {
-  it('show, retry and remove jobs, and say why they cannot', async t => {
+  it('show, retry and remove jobs, and report why an operation fails', async t => {
     const { node, admin, json, poison } = await start(t)
     const [first, second] = [await poison('q'), await poison('q'), await poison('q')]
     const delayed = await node.queue('q').put({ a: 1 }, { delayMs: 60_000 })
@@ -158,7 +158,7 @@ describe('the repair commands', { timeout: 120_000 }, () => {
     assert.match(`${authors}`, /^,,(admin,){5}user \d+ on node 1$/)
   })
 
-  it('have their own help, while one word is still a name', async t => {
+  it('have their own help, and a single word is still parsed as a name', async t => {
     const { node, local } = await start(t)
     const commands = (await local('--help')).out.match(/(?<=services )(job|session|key|node|credential) [a-z-]+/g)!
     for (const command of commands)

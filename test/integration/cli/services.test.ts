@@ -63,7 +63,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     return (await answer.text()).split('\n').filter(line => line.startsWith('corosync_shared_'))
   }
 
-  it('says what is wrong with its arguments', async () => {
+  it('reports invalid arguments', async () => {
     const wrong = async (...args: readonly string[]) => {
       const { code, stderr } = await run(...args)
       assert.equal(code, 1)
@@ -96,7 +96,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.match((await run('--help')).stdout, /^usage: corosync-services/)
   })
 
-  it('says who has what, and who waits', async () => {
+  it('lists holders and waiters', async () => {
     assert.equal((await run()).stdout, 'nothing is shared\n')
     const lock = await cluster.lock('printer')
     const waiting = cluster.lock('printer')
@@ -163,7 +163,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     await lock.release()
   })
 
-  it('tells the daemon how much is shared, while it keeps that', async () => {
+  it('reports usage metrics to the daemon while it holds a replica', async () => {
     const lock = await cluster.lock('printer')
     const wanted = [
       'corosync_shared_locks 1',
@@ -254,7 +254,7 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
     )
   })
 
-  it('lets a client report a state in memory that a restart has lost', async t => {
+  it('lets a client report that a restart has lost the in-memory state', async t => {
     const { cluster, serve } = await host(t, 'memory')
     const first = await serve('--memory-only')
     const events: StateLostEvent[] = []
@@ -291,7 +291,7 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
 describe('corosync-services --force-recovery', {
   skip: !isSupportedPlatform() && 'the daemon does not run here',
 }, () => {
-  it('lets programs go on without a node that never comes', async () => {
+  it('lets clients continue without a node that never starts', async () => {
     const prefix = `corosync-services-begin-${process.pid}-`
     const other = '}\nnode {\nnodeid: 8\nring0_addr: 127.0.0.2'
     const daemon = await SingleDaemon.start(prefix, { node: other })

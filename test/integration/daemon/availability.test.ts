@@ -92,7 +92,7 @@ describe('a daemon with applications', { skip, timeout: 300_000 }, () => {
       env: { COROSYNC_AMF_CONFIG_FILE: MODEL, COROSYNC_SERVICES_SOCKET: '', COROSYNC_AMF_SOCKET: SOCKET },
     })
 
-  it('starts them again when their agent was killed, and ends them before it leaves the ring', async () => {
+  it('restarts them after their agent is killed, and stops them before it leaves the ring', async () => {
     const daemon = await start()
     try {
       const first = await nextStart(0)
@@ -121,7 +121,7 @@ describe('a daemon with applications', { skip, timeout: 300_000 }, () => {
     }
   })
 
-  it('shows them on a page', async () => {
+  it('shows them on a web page', async () => {
     const port = await freePort()
     const daemon = await start(`system {\nstatus_listen: 127.0.0.1:${port}\n}\n`)
     const report = async () => {
@@ -141,7 +141,7 @@ describe('a daemon with applications', { skip, timeout: 300_000 }, () => {
     }
   })
 
-  it('takes them along when it is killed', async () => {
+  it('leaves none of them running when it is killed', async () => {
     const before = started().length
     const daemon = await start()
     const pid = await nextStart(before)

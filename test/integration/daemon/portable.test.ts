@@ -64,7 +64,7 @@ async function createSite(t: TestContext) {
 }
 
 describe('the daemon on the portable engine', { concurrency: 2 }, () => {
-  it('must be chosen on Linux', onLinux, async t => {
+  it('must be selected explicitly on Linux', onLinux, async t => {
     const site = await createSite(t)
     const broken = { NODE_OPTIONS: otherSystem(site.folder, 'linux') }
     for (const { code, text } of [await site.check(broken), await site.run('corosync', site.args, broken)]) {
@@ -93,7 +93,7 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
     if (isSupportedPlatform()) assert.match((await site.check(NATIVE)).text, /ipc_group has no effect/)
   })
 
-  it('refuses what cannot work', async t => {
+  it('refuses unsupported settings', async t => {
     const site = await createSite(t)
     assert.match((await site.check({ COROSYNC_IPC_DIR: '/long'.repeat(20) })).text, /too long for a socket/)
     for (const [settings, reason] of [

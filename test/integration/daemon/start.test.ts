@@ -96,8 +96,8 @@ async function refused(
   return { code, text: child.stderr }
 }
 
-describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
-  it('says who it is, what it speaks and what it does not do, holds its pid file and becomes ready', async () => {
+describe('a starting daemon', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+  it('logs its version, features and protocol, locks its pid file and becomes ready', async () => {
     const path = configuration()
     const notify = new UnixReceiver(join(folder, 'notify'))
     const daemon = run(['-f', '-c', path], { env: { NOTIFY_SOCKET: join(folder, 'notify') } })
@@ -122,7 +122,7 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
     assert.equal(existsSync(join(folder, 'pid')), false)
   })
 
-  it('tells the service manager that it lives, for as long as its executive does', async () => {
+  it('sends heartbeats to the service manager while its executive runs', async () => {
     const notify = new UnixReceiver(join(folder, 'notify'))
     const env = { NOTIFY_SOCKET: join(folder, 'notify'), WATCHDOG_USEC: '100000' }
     const daemon = run(['-f', '-c', configuration()], { env, script: 'stall' })
@@ -133,7 +133,7 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
     notify.close()
   })
 
-  it('reads the file that the environment names, and rather the one of -c', async () => {
+  it('reads the file named in the environment, unless -c overrides it', async () => {
     const path = configuration()
     const env = { COROSYNC_MAIN_CONFIG_FILE: path }
     const daemon = run(['-f'], { env })
@@ -145,7 +145,7 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
     assert.match(text, /^Can't read file \/nonexistent\/corosync\.conf: No such file or directory\n/)
   })
 
-  it('where the current directory cannot be known needs absolute names, and says so in one line', async () => {
+  it('requires absolute paths if the working directory is deleted, and reports that in one line', async () => {
     const path = configuration()
     const lost = join(folder, 'lost')
     const fromLost = (program: string, ...args: string[]) => {
@@ -173,7 +173,7 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
     assert.match(logging.stderr, /^parse error in config: Can't open logfile 'log' for reason: No such file/)
   })
 
-  it('beside another one is refused', async () => {
+  it('exits if another daemon is running', async () => {
     const path = configuration()
     const first = run(['-f', '-c', path])
     await first.until(/Service engine loaded/)
@@ -189,7 +189,7 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
     await next.until(/Service engine loaded/)
   })
 
-  it('writes to its log file, though the state directory became the current one', async () => {
+  it('writes to its log file after changing to the state directory', async () => {
     const daemon = run(['-f', '-c', configuration({ logging: 'to_logfile: yes\nlogfile: log' })])
     await daemon.until(/Service engine loaded/)
     const lines = readFileSync(join(folder, 'log'), 'utf8').split('\n')
@@ -197,8 +197,8 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
   })
 })
 
-describe('a start that cannot be', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
-  it('because of the grammar ends with 8 and the place', async () => {
+describe('a daemon that fails to start', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+  it('exits with 8 for a syntax error, and reports its location', async () => {
     const path = join(folder, 'bad.conf')
     writeFileSync(path, 'totem {\n junk\n}\n')
     const { code, text } = await refused(['-c', path])
@@ -208,7 +208,7 @@ describe('a start that cannot be', { skip: isSupportedPlatform() ? false : 'need
       text,
     )
   })
-  it('because of a value ends with 8, in the format of the log', async () => {
+  it('exits with 8 for an invalid value, and reports it in the log format', async () => {
     const { code, text } = await refused(['-c', configuration({ totem: 'token: 10' })])
     assert.equal(code, 8)
     assert.match(
@@ -221,12 +221,12 @@ describe('a start that cannot be', { skip: isSupportedPlatform() ? false : 'need
     )
     assert.match(text, /exiting with status 8 at start\.js:\d+\.\n$/)
   })
-  it('because of the logging section ends with 7', async () => {
+  it('exits with 7 for an invalid logging section', async () => {
     const { code, text } = await refused(['-c', configuration({ logging: 'timestamp: sometimes' })])
     assert.equal(code, 7)
     assert.match(text, /^parse error in config: unknown value for timestamp\.\n/)
   })
-  it('because of the log file ends with 7', async () => {
+  it('exits with 7 for an unusable log file', async () => {
     const { code, text } = await refused(['-c', configuration({ logging: 'logfile: /nonexistent/x' })])
     assert.equal(code, 7)
     assert.match(
@@ -234,7 +234,7 @@ describe('a start that cannot be', { skip: isSupportedPlatform() ? false : 'need
       /^parse error in config: Can't open logfile '\/nonexistent\/x' for reason: No such file or directory \(2\)\.\n/,
     )
   })
-  it('because there is no state directory ends with 16', async () => {
+  it('exits with 16 if the state directory is missing', async () => {
     const { code, text } = await refused(['-c', configuration({ system: 'state_dir: /nonexistent' })])
     assert.equal(code, 16)
     assert.match(
@@ -242,7 +242,7 @@ describe('a start that cannot be', { skip: isSupportedPlatform() ? false : 'need
       /error {3}\[MAIN {2}\] Cannot chdir to state directory \/nonexistent\. No such file or directory\n/,
     )
   })
-  it('because the state directory is not writable ends with 16, and says what to set', async () => {
+  it('exits with 16 if the state directory is not writable, and names the setting', async () => {
     const locked = join(folder, 'locked')
     mkdirSync(locked)
     chmodSync(locked, 0o555)
@@ -255,7 +255,7 @@ describe('a start that cannot be', { skip: isSupportedPlatform() ? false : 'need
       /Cannot write to state directory \S+\. Permission denied\. Set system\.state_dir to choose another one\.\n/,
     )
   })
-  it('because of the lock file ends with 17', async () => {
+  it('exits with 17 for an unusable lock file', async () => {
     const { code, text } = await refused(['-c', configuration(), '-l', '/nonexistent/pid'])
     assert.equal(code, 17)
     assert.match(
@@ -263,20 +263,20 @@ describe('a start that cannot be', { skip: isSupportedPlatform() ? false : 'need
       /Corosync Executive couldn't create lock file\. path=\/nonexistent\/pid reason=No such file or directory\n/,
     )
   })
-  it('because of a valid value that it cannot follow ends with 8 and names the key', async () => {
+  it('exits with 8 for a value that it cannot apply, and names the key', async () => {
     const { code, text } = await refused(['-c', configuration({ system: 'priority: high' })])
     assert.equal(code, 8)
     assert.match(text, /error {3}\[MAIN {2}\] Priority value high is invalid\n.*: system\.priority\n/)
   })
-  it('because of a priority that is none ends with 8', async () => {
+  it('exits with 8 for an invalid priority in -P', async () => {
     const { code, text } = await refused(['-c', configuration(), '-P', 'foo'])
     assert.equal(code, 8)
     assert.match(text, /error {3}\[MAIN {2}\] Priority value foo is invalid\n/)
   })
 })
 
-describe('an ordinary user', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
-  it('holds the lock in the state directory, and is told', async () => {
+describe('a daemon of an unprivileged user', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+  it('falls back to a lock file in the state directory, and logs that', async () => {
     chmodSync(folder, 0o755)
     if (isRoot) chownSync(join(folder, 'state'), NOBODY, NOBODY)
     const path = configuration()
@@ -297,7 +297,7 @@ describe('an ordinary user', { skip: isSupportedPlatform() ? false : 'needs the 
 describe('a start in the background', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
   const logged = 'to_logfile: yes\nlogfile: log'
 
-  it('exits with 0, and goes on in a session of its own', async () => {
+  it('exits with 0, and the daemon continues in its own session', async () => {
     const parent = run(['-c', configuration({ logging: logged })])
     assert.equal((await parent.ended).code, 0)
     assert.match(parent.stderr, /Corosync Cluster Engine 3\.1\.7 starting up/)
@@ -316,7 +316,7 @@ describe('a start in the background', { skip: isSupportedPlatform() ? false : 'n
     await eventually('the background process to exit', () => !existsSync(join(folder, 'pid')))
   })
 
-  it('that cannot be is refused before, with the status of the reason', async () => {
+  it('exits with the status of a configuration error before it detaches', async () => {
     const parent = run(['-c', configuration({ system: 'priority: high' })], { program: COROSYNC })
     assert.equal((await parent.ended).code, 8)
   })

@@ -39,15 +39,15 @@ function withoutStalls(text: string): string {
   return text.replace(/^.*(was not scheduled|The executive is running again).*\n/gm, '')
 }
 
-describe('a daemon that runs', () => {
-  it('writes what its executive says, and tells the service manager when it is ready', async () => {
+describe('a running daemon', () => {
+  it('logs the messages of its executive, and notifies the service manager when it is ready', async () => {
     const daemon = start('obey')
     await daemon.until(/READY=1/)
     assert.equal(withoutStalls(daemon.stderr), 'notice  [SERV  ] Service engine loaded: test [2]\n')
     assert.equal(readFileSync(join(folder, 'pid'), 'utf8'), `${daemon.process.pid}\n`)
   })
 
-  it('does nothing about USR2 and PIPE', async () => {
+  it('ignores SIGUSR2 and SIGPIPE', async () => {
     const daemon = start('obey')
     await daemon.until(/READY=1/)
     daemon.kill('SIGUSR2')
@@ -59,7 +59,7 @@ describe('a daemon that runs', () => {
 
 describe('a signal', { timeout: 120_000 }, () => {
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1'] as const) {
-    it(`${signal} ends it in order, with status 0 and without its pid file`, async () => {
+    it(`${signal} stops the daemon cleanly with status 0, and removes its pid file`, async () => {
       const daemon = start('obey')
       await daemon.until(/READY=1/)
       const before = daemon.stderr.length
@@ -75,7 +75,7 @@ describe('a signal', { timeout: 120_000 }, () => {
     })
   }
 
-  it('that comes twice is said once', async () => {
+  it('that arrives twice is logged once', async () => {
     const daemon = start('obey')
     await daemon.until(/READY=1/)
     daemon.kill('SIGTERM')
@@ -84,7 +84,7 @@ describe('a signal', { timeout: 120_000 }, () => {
     assert.equal(daemon.stderr.match(/shut down by a signal/g)?.length, 1)
   })
 
-  it('that the executive does not follow ends the process all the same, in bounded time, with a flight record', async () => {
+  it('that the executive ignores still stops the process in bounded time, with a flight record', async () => {
     const daemon = start('ignore the wish to leave')
     await daemon.until(/READY=1/)
     daemon.kill('SIGTERM')
@@ -96,8 +96,8 @@ describe('a signal', { timeout: 120_000 }, () => {
   })
 })
 
-describe('an executive that ends by itself', () => {
-  it('with an exception leaves a flight record, and the status 15', async () => {
+describe('an executive that exits unexpectedly', () => {
+  it('with an exception causes a flight record and exit status 15', async () => {
     const daemon = start('throw')
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /crit {4}\[MAIN {2}\] The executive died: scripted failure\n/)
@@ -114,14 +114,14 @@ describe('an executive that ends by itself', () => {
     assert.equal(existsSync(join(folder, 'pid')), true)
   })
 
-  it('by process.exit in its thread is noticed, too', async () => {
+  it('through process.exit in its thread is detected', async () => {
     const daemon = start('exit')
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /The executive died: thread exit code 3\n/)
     assert.equal(flightRecord().reason, 'The executive died: thread exit code 3')
   })
 
-  it('with a reason gives that as status', async () => {
+  it('with a fatal error sets the exit status of that error', async () => {
     const daemon = start('fatal')
     assert.equal((await daemon.ended).code, 21)
     assert.match(daemon.stderr, /error {3}\[MAIN {2}\] Unable to store new ring id\n/)
@@ -129,15 +129,15 @@ describe('an executive that ends by itself', () => {
   })
 })
 
-describe('a main thread that ends by itself', { timeout: 120_000 }, () => {
-  it('with an exception says so, records it, stops the executive and exits with 15', async () => {
+describe('a main thread that exits unexpectedly', { timeout: 120_000 }, () => {
+  it('with an exception logs and records it, stops the executive and exits with 15', async () => {
     const daemon = start('main throws')
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /crit {4}\[MAIN {2}\] The main thread failed: scripted failure on main\n/)
     assert.match((flightRecord().error as { message: string }).message, /scripted failure on main/)
   })
 
-  it('with a rejection that nobody handles does the same', async () => {
+  it('with an unhandled rejection treats it as an exception', async () => {
     const daemon = start('main rejects')
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /The main thread failed: scripted rejection on main\n/)
@@ -149,15 +149,15 @@ describe('a main thread that ends by itself', { timeout: 120_000 }, () => {
     assert.equal(end.code, 5)
   })
 
-  it('while the executive hears nothing does not wait for it for long', async () => {
+  it('waits only a bounded time for an unresponsive executive', async () => {
     const daemon = start('main throws, executive deaf')
     const end = await daemon.ended
     assert.equal(end.code, 15)
   })
 })
 
-describe('an executive that stands still', () => {
-  it('is logged, and logged again when it goes on', async () => {
+describe('a stalled executive', () => {
+  it('is logged, and logged again when it resumes', async () => {
     const daemon = start('stall')
     await daemon.until(/was not scheduled/)
     daemon.kill('SIGWINCH')
@@ -172,7 +172,7 @@ describe('an executive that stands still', () => {
 })
 
 describe('a flight record that cannot be written', () => {
-  it('is said, and changes nothing else', async () => {
+  it('is logged, and has no other effect', async () => {
     child = new Child(process.execPath, [program, 'throw', join(folder, 'missing')])
     assert.equal((await child.ended).code, 15)
     assert.match(child.stderr, /Flight record could not be written: ENOENT/)

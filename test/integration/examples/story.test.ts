@@ -38,7 +38,7 @@ function portOf(story: Child): string {
 // On other systems, 127.0.0.2 and 127.0.0.3 are not local addresses, and there is no /proc to find leftover processes.
 const elsewhere = process.platform === 'linux' ? false : 'needs Linux'
 
-describe('the story of three nodes', { skip: elsewhere }, () => {
+describe('the three-node demo', { skip: elsewhere }, () => {
   it('fits one screen, in plain text, and leaves no process or file', async t => {
     const project = editedExample(t, FILES)
     const story = new Child(process.execPath, [join(project, 'story.js')], { env: { ...process.env, TMPDIR: project } })
@@ -58,7 +58,7 @@ describe('the story of three nodes', { skip: elsewhere }, () => {
     }
   })
 
-  it('takes its nodes along when it is interrupted', async t => {
+  it('stops its nodes when it is interrupted', async t => {
     // The story waits for a line that never comes, so it kills no node itself.
     const project = editedExample(t, { ...FILES, 'story-node.js': { 'holds the lock': 'waits' } })
     const story = new Child(process.execPath, [join(project, 'story.js')], { env: { ...process.env, TMPDIR: project } })
@@ -81,7 +81,7 @@ describe('the key-value store of the examples', () => {
     assert.ok(source.split('\n').length < 90)
   })
 
-  it('answers on its own', async () => {
+  it('serves commands on a single node', async () => {
     const port = String(await freePort())
     const kv = new Child(process.execPath, [KV, '1', port, '127.0.0.1'], {
       input: 'set a 1\nset b two words\nget a\nlist\ndelete a\nlist\nwhat\n',

@@ -105,7 +105,7 @@ describe('embedded nodes in memory only', { timeout: 280_000 }, () => {
     await assert.rejects(waiting, /enough/)
   })
 
-  it('fail calls and give up locks as soon as close() is called', async t => {
+  it('fail calls and release locks as soon as close() is called', async t => {
     const { startAll } = await site(t, 2)
     const nodes = await startAll({ memoryOnly: true })
     const [one] = nodes as [Cluster]
@@ -181,7 +181,7 @@ describe('embedded nodes with a state directory', { timeout: 280_000 }, () => {
     assert.equal(await node.map('carts').get('bob'), undefined)
   })
 
-  it('warn about a missing one only when a service is used', async t => {
+  it('warn about a missing directory only when a service is used', async t => {
     const { start, warnings } = await site(t, 2)
     const [node, user] = await Promise.all([start(1), start(2, { memoryOnly: true })])
     await user.ready(WAIT)
@@ -194,7 +194,7 @@ describe('embedded nodes with a state directory', { timeout: 280_000 }, () => {
     assert.match(warnings[0]!, /in memory only: startNode has no stateDir/)
   })
 
-  it('keep any cluster name inside it', () => {
+  it('keep their files inside it for any cluster name', () => {
     assert.equal(nodeDirectoryPath('/s', '../a b', 7), '/s/services-..%2fa%20b-7')
     assert.match(nodeDirectoryPath('/s', 'ä'.repeat(100), 7), /^\/s\/services-[0-9a-f]{64}-7$/)
   })

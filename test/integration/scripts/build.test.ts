@@ -82,13 +82,13 @@ describe('the build', () => {
     assert.match(read('dist/src/kept.js'), /kept = 2/)
   })
 
-  it('compiles again what somebody removed from dist/', () => {
+  it('recompiles files that were deleted from dist/', () => {
     rmSync(path('dist/src'), { recursive: true })
     compiles()
     assert.match(read('dist/src/kept.js'), /kept = 2/)
   })
 
-  it('does not trust what a killed build has left', () => {
+  it('does not trust the output of a killed build', () => {
     write('dist/src/kept.js', 'half of a fi')
     write('dist/.unfinished', '')
     rmSync(path('dist/.built'))

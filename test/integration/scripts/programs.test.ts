@@ -72,7 +72,7 @@ describe('the programs', () => {
     assert.deepEqual(run(join(root, 'bin/corosync'), ...args), run(join(ROOT, 'bin/corosync'), ...args))
   })
 
-  it('tell positions in errors as those of the modules', () => {
+  it('map positions in stack traces to the original modules', () => {
     const file = join(folder, 'bin/failing.cjs')
     writeFileSync(
       file,
@@ -84,7 +84,7 @@ describe('the programs', () => {
     assert.match(readFileSync(fileURLToPath(path), 'utf8').split('\n')[Number(line) - 1]!, /args\.length/)
   })
 
-  it('tell errors of any shape', () => {
+  it('format stack traces for errors of any shape', () => {
     const file = join(folder, 'bin/odd.cjs')
     writeFileSync(
       file,
@@ -108,7 +108,7 @@ describe('the programs', () => {
     ])
   })
 
-  it('do not run compiled code of another text', () => {
+  it('ignore a code cache that was built from different source', () => {
     const root = installation('changed')
     mkdirSync(join(root, 'dist/exports'))
     const program = (word: string, mark: string) =>
@@ -121,7 +121,7 @@ describe('the programs', () => {
     assert.equal(run(join(root, 'bin/told')).stdout, 'behind\n')
   })
 
-  it('say how to build them, run from their modules, and with code that is damaged', () => {
+  it('print build instructions if unbuilt, and run without bundles or with a damaged code cache', () => {
     const program = join(folder, 'bin/corosync-keygen')
     const unbuilt = run(program, '-h')
     assert.equal(unbuilt.status, 1)

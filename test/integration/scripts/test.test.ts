@@ -61,7 +61,7 @@ describe('the names of tests', () => {
       assert.deepEqual(found(name), ['integration/log/rotation', 'isolated/log/file'])
   })
 
-  it('may be tiers, which have every test once', () => {
+  it('may be tiers, which contain each test exactly once', () => {
     assert.deepEqual(found('slow'), ['integration/log/rotation', 'sim/seeds'])
     assert.deepEqual(['fast', 'slow', 'interop'].flatMap(found).sort(), TESTS.toSorted())
   })
@@ -72,7 +72,7 @@ describe('the names of tests', () => {
     assert.throws(() => found('fast'), /test\/other\/lost.test.ts is in no tier/)
   })
 
-  it('find interoperation tests only where nothing else has the name', () => {
+  it('match interoperation tests only if no other test matches', () => {
     assert.deepEqual(found('client'), ['unit/client/start'])
     assert.deepEqual(found('interop/client'), ['interop/client'])
   })
@@ -82,13 +82,13 @@ describe('the names of tests', () => {
     assert.deepEqual(found('src/sim/prng.ts'), ['unit/sim/clock'])
   })
 
-  it('are answered by similar ones when there is no such test', () => {
+  it('produce suggestions if no test matches', () => {
     assert.deepEqual(found('totem/abzent'), [])
     assert.equal(scripts.namesLike(folder, 'totem/abzent')[0], 'test/unit/totem/absent')
   })
 })
 
-describe('a pattern that no test has in its name', () => {
+describe('a name pattern that matches no test', () => {
   it('is an error', () => {
     // The runner refuses to run within itself, which it knows by this variable.
     const { NODE_TEST_CONTEXT: _, ...env } = process.env
@@ -179,7 +179,7 @@ describe('a skipped interoperation test where CI=true', () => {
     assert.deepEqual(run(reason), { status: 0, last: `skipped: 2 # ${reason}`, stderr: '' })
   })
 
-  it('is a failure when that peer is there, or when a variable names something else', () => {
+  it('is a failure if that peer is installed, or if a variable names something else', () => {
     assert.equal(run('COROSYNC_LEGACY_14 is not set', { COROSYNC_LEGACY_14: '/opt/corosync' }).status, 1)
     assert.equal(run('COROSYNC_PACKAGED is not set').status, 1)
   })

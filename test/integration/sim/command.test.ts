@@ -22,7 +22,7 @@ function command(...args: string[]) {
 }
 
 describe('corosync-sim run', () => {
-  it('runs seeds, keeps the count, and goes on from there', async () => {
+  it('runs seeds, saves its progress, and resumes', async () => {
     const state = join(folder, 'deep', 'state.json')
     const small = ['--nodes', '2', '--faults', 'crash', '--jobs', '2', '--resume', state]
     const first = command('run', '--seeds', '1..2', ...small)
@@ -36,7 +36,7 @@ describe('corosync-sim run', () => {
     assert.deepEqual([record!.seeds, record!.next, record!.failures], [3, 4, []])
   })
 
-  it('holds votequorum against its model, keeps the count, and goes on from there', async () => {
+  it('checks votequorum against its model, saves its progress, and resumes', async () => {
     const state = join(folder, 'votequorum.json')
     const first = await simulate('votequorum', '--histories', '40', '--scenarios', '1', '--resume', state)
     assert.equal(first.status, 0, first.stderr)
@@ -48,7 +48,7 @@ describe('corosync-sim run', () => {
     assert.deepEqual([nextHistory, nextScenario], [61, 3])
   })
 
-  it('refuses a state file of another command, a damaged one and a place where none can be', async () => {
+  it('refuses a state file that is from another command, damaged, or at an unusable path', async () => {
     const file = join(folder, 'refused.json')
     const refusals: [string, RegExp][] = [
       ['{"version":1,"campaigns":{}}', /refused\.json holds the progress of another command of corosync-sim$/m],
@@ -73,7 +73,7 @@ describe('corosync-sim run', () => {
     assert.deepEqual([status, /refused\.json/.test(stderr)], [2, true], stderr)
   })
 
-  it('runs histories of replicas, keeps the count, and tells one of them', async () => {
+  it('runs replica histories, saves its progress, and prints one history', async () => {
     const state = join(folder, 'replicas.json')
     const first = await simulate('replicas', '--histories', '2', '--resume', state)
     assert.equal(first.status, 0, first.stderr)
@@ -85,7 +85,7 @@ describe('corosync-sim run', () => {
     for (const line of lines) assert.match(story.stdout, line)
   })
 
-  it('says what is wrong with the command line, and exits 2', async () => {
+  it('reports an invalid command line, and exits with 2', async () => {
     for (const args of [
       ['run', '--seeds', '5'],
       ['run', '--seeds', '9..3'],
@@ -145,7 +145,7 @@ describe('corosync-sim fuzz', () => {
 })
 
 describe('corosync-sim replay', () => {
-  it('tells the story of a seed', async () => {
+  it('prints the events of a seed', async () => {
     const { status, stdout } = await simulate('replay', '3', '--nodes', '3', '--faults', 'crash')
     assert.equal(status, 0)
     assert.match(stdout, /^seed 3: /)
@@ -158,13 +158,13 @@ describe('corosync-sim replay', () => {
     assert.match(stdout, /seed 3 passed\n$/)
   })
 
-  it('says who declares whom failed, and why', async () => {
+  it('shows which node declares which other node failed, and why', async () => {
     const { stdout } = await simulate('replay', '3', '--nodes', '3', '--faults', 'partition')
     assert.match(stdout, /node \d+ +loses the token: none for \d+ ms/)
     assert.match(stdout, /node \d+ +declares \d+( \d+)? failed: no consensus/)
   })
 
-  it('tells more on request', async () => {
+  it('prints more detail on request', async () => {
     const lines = async (...more: string[]) =>
       (await simulate('replay', '3', '--nodes', '1', '--faults', 'crash', ...more)).stdout
     const detailed = await lines('--log', '--packets')
@@ -201,7 +201,7 @@ describe('a campaign', () => {
     worker,
   }
 
-  it('prints a line per failure, remembers it and reports it once', async () => {
+  it('prints one line per failure, saves it, and reports it only once', async () => {
     const lines: string[] = []
     assert.equal(await runCampaign(options, line => lines.push(line)), 1)
     assert.deepEqual(lines, ['seed 13 D2 at 1.0 s: something'])
@@ -211,7 +211,7 @@ describe('a campaign', () => {
     assert.equal(lines.length, 1)
   })
 
-  it('says so when a worker dies', async () => {
+  it('reports a worker that dies', async () => {
     const lines: string[] = []
     const status = await runCampaign({ ...options, firstSeed: 661, lastSeed: 670, resume: undefined }, line =>
       lines.push(line),
@@ -220,7 +220,7 @@ describe('a campaign', () => {
     assert.deepEqual(lines, ['campaign stopped: the worker on seeds 661..670 ended (3)'])
   })
 
-  it('does not start what there is no time for', async t => {
+  it('starts no seeds beyond its time limit', async t => {
     const state = join(folder, 'short.json')
     let now = Date.now()
     t.mock.method(Date, 'now', () => (now += 1000))

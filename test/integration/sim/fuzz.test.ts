@@ -26,7 +26,7 @@ import { wireOfHost } from '../../../src/sim/wire.js'
 const PACKETS = 25_000
 
 describe(`${PACKETS} forged packets`, () => {
-  it('of every type leave the members in agreement, and nothing behind', () => {
+  it('of every type leave the members in agreement, and leak nothing', () => {
     const options = { seed: 1, packets: PACKETS, nodes: 3, minutes: 10 }
     const { summary, failures } = fuzz(
       options,
@@ -53,7 +53,7 @@ describe(`${PACKETS} forged packets`, () => {
   })
 
   for (const generation of LEGACY_NAMES) {
-    it(`fewer of them leave the members of a ring of ${generation} in agreement, too`, () => {
+    it(`in a shorter run leave the members of a ${generation} ring in agreement`, () => {
       const packets = 5000
       const { failure, summary } = new FuzzSession({ seed: 2, packets, generation }).run()
       assert.equal(failure, undefined)
@@ -63,7 +63,7 @@ describe(`${PACKETS} forged packets`, () => {
     })
   }
 
-  it('are the same ones again with the same seed', () => {
+  it('are identical for the same seed', () => {
     const run = () => new FuzzSession({ seed: 7, packets: 500 }).run().summary
     const first = run()
     assert.ok(first.events > 1000)
@@ -140,7 +140,7 @@ function traceOf(
 
 describe('garbage', () => {
   for (const generation of [undefined, ...LEGACY_NAMES]) {
-    it(`changes nothing: a ring of ${generation ?? 3} does to the last datagram what it does without`, () => {
+    it(`does not change any datagram that a ring of version ${generation ?? 3} sends`, () => {
       const calm = traceOf(false, generation)
       const attacked = traceOf(true, generation)
       assert.ok(attacked.fired > 7000, `${attacked.fired}`)
@@ -171,8 +171,8 @@ function firstFailure(wire: (plan: RingPlan, host: number) => WireGeneration, te
   return failure?.text ?? 'nothing'
 }
 
-describe('a node that', () => {
-  it('throws at a count is found', () => {
+describe('the fuzzer detects a node that', () => {
+  it('throws on an oversized list length', () => {
     const wire = broken(real => ({
       readToken(buf, off, len, into) {
         const accepted = real.readToken(buf, off, len, into)
@@ -183,14 +183,14 @@ describe('a node that', () => {
     assert.match(firstFailure(wire, ['garbage']), /^RangeError: a list of that length/)
   })
 
-  it('goes on reading a commit token that is too short is found', () => {
+  it('reads past the end of a truncated commit token', () => {
     const wire = broken(real => ({
       readCommitToken: (buf, off, len, into) => real.readCommitToken(buf, off, len, into) || len >= 41,
     }))
     assert.match(firstFailure(wire, ['garbage']), /^T8 .* made of memb_commit_token/)
   })
 
-  it('takes messages without a sender is found', () => {
+  it('accepts messages without a sender', () => {
     const wire = broken(real => ({
       readMergeDetect(buf, off, len, into) {
         if (real.readMergeDetect(buf, off, len, into)) return true
@@ -201,7 +201,7 @@ describe('a node that', () => {
     assert.match(firstFailure(wire, ['garbage']), /^T8 .* garbage made of memb_merge_detect/)
   })
 
-  it('turns a datagram round where it lies is found', () => {
+  it('byte-swaps a received datagram in place', () => {
     const wire = broken(real => ({
       open(buf, off, len) {
         const type = real.open(buf, off, len)
@@ -212,7 +212,7 @@ describe('a node that', () => {
     assert.match(firstFailure(wire, ['outsider']), /wrote into a datagram/)
   })
 
-  it('never comes back from an attack is found', () => {
+  it('never recovers from an attack', () => {
     let wounds = 0
     const wire = broken(real => ({
       readJoin(buf, off, len, into) {
@@ -224,7 +224,7 @@ describe('a node that', () => {
     assert.match(firstFailure(wire, ['outsider']), /^L1 not settled/)
   })
 
-  it('holds on to what it was sent is found', () => {
+  it('leaks the data that it receives', () => {
     const kept: Uint8Array[] = []
     let opened = 0
     const wire = broken(real => ({

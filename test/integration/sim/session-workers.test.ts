@@ -107,7 +107,7 @@ describe('a session without a connection', () => {
       }))
   }
 
-  it('costs no attempt of a job that is granted before the others know', () =>
+  it('uses no attempt of a job that is granted before the disconnect is known', () =>
     play(async scene => {
       await scene.work()
       const { process } = scene.server.keeper!
@@ -132,7 +132,7 @@ describe('a session without a connection', () => {
       assert.equal(await scene.stateOf(id), 'dead after 1')
     }))
 
-  it('gets jobs when it resumes, which a late report of its old server cannot take back', () =>
+  it('gets jobs when it resumes, which a late report of its old server cannot revoke', () =>
     play(async scene => {
       await scene.work()
       scene.site.network.reset(() => true)
@@ -168,14 +168,14 @@ it('a worker that stops while its server dies postpones its job through the next
   }))
 
 describe('a worker whose event loop is blocked', () => {
-  it('loses its job, and learns the cause and the remedy', () =>
+  it('loses its job, and is notified of the cause and the remedy', () =>
     play(async scene => {
       const job = await scene.block()
       await scene.scheduler.sleep(2 * LEASE_MS)
       assert.match(await scene.finish(job), /OwnershipLostError.*blocks the event loop.*maxBlockedMs/)
     }))
 
-  it('keeps it with a thread, while each server restarts', () =>
+  it('keeps its job with a renewal thread, while each server restarts', () =>
     play(async scene => {
       const job = await scene.block()
       for (const host of scene.deployment.hosts) {
@@ -186,7 +186,7 @@ describe('a worker whose event loop is blocked', () => {
       assert.equal(await scene.finish(job), 'done')
     }, MAX_BLOCKED_MS))
 
-  it('loses it in spite of the thread if it hangs', () =>
+  it('loses its job despite the renewal thread if it hangs', () =>
     play(async scene => {
       const job = await scene.block()
       await scene.scheduler.sleep(MAX_BLOCKED_MS)
@@ -196,7 +196,7 @@ describe('a worker whose event loop is blocked', () => {
       assert.match(await scene.finish(job), /OwnershipLostError/)
     }, MAX_BLOCKED_MS))
 
-  it('counts only the renewals of the thread that are confirmed, from their sending', () =>
+  it('counts only confirmed renewals of the thread, from the time they were sent', () =>
     play(async scene => {
       const { network } = scene.site
       const { host } = scene.worker.process

@@ -61,7 +61,7 @@ describe('a client that loses its lock in an outage', () => {
       await assert.rejects(client.map('m').set('n', 2), { name: 'ResultUnknownError', message: /lock 'a' was lost/ })
     }))
 
-  it('sends what it writes in reaction to the loss', () =>
+  it('sends the writes that it makes in reaction to the loss', () =>
     play(async ({ client, cut }) => {
       const [{ signal }] = [await client.lock('a'), await client.lock('b')]
       cut(25_000)

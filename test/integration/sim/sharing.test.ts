@@ -19,8 +19,8 @@ const EVENTS = [
   ...['remaining times', 'expired entries', 'redeliveries', 'backoffs', 'repeated puts', 'dead letters'],
 ]
 
-describe('programs that share things', () => {
-  it('keep what they were promised while nodes die and rings break', async () => {
+describe('clients of the coordination services', () => {
+  it('keep their guarantees during node crashes and partitions', async () => {
     // In a campaign worker, because the test runner's hooks make promises several times slower.
     const worker = fork(CAMPAIGN, ['work', '1', `${HISTORIES}`, '1'], { execArgv: [] })
     const results: { counts: Record<string, number>; fault?: string }[] = []
@@ -34,10 +34,10 @@ describe('programs that share things', () => {
 
   const allServices: Focus = { services: ['locks', 'maps', 'queues'], faults: ['partition', 'kill'] }
 
-  it('use all services at once on a ring that breaks and merges', () =>
+  it('use all services at once on a ring that partitions and merges', () =>
     new SharingHistory(1, undefined, { ...allServices, kind: 'embedded' }).run())
 
-  it('do so through servers, with the same history for the same seed', async () => {
+  it('use all services through servers, with the same history for the same seed', async () => {
     const storyOf = async (): Promise<readonly string[]> => {
       const lines: string[] = []
       await new SharingHistory(1, line => lines.push(line), { ...allServices, kind: 'server', isDurable: true }).run()

@@ -34,7 +34,7 @@ function forgetful(scenario: Scenario): string | undefined {
 }
 
 describe('a cluster of nodes that forget their ring sequence numbers', () => {
-  it('is shrunk to one node that starts twice, from many that suffer everything', () => {
+  it('is shrunk from many nodes and faults to one node that restarts', () => {
     const scenario = generateScenario(BROKEN_SEED, { nodes: [3, 6], engine: 'node' })
     assert.ok(scenario.faults.length >= 6, `${scenario.faults.length} faults`)
     assert.equal(forgetful(scenario), 'C3')
@@ -84,7 +84,7 @@ function file(name: string, content: unknown): string {
 }
 
 describe('corosync-sim shrink', () => {
-  it('writes a smaller scenario, which replay and shrink take again, and stops when its time is up', async () => {
+  it('writes a smaller scenario that replay and shrink accept, and stops at its time limit', async () => {
     const scenario = unsettled()
     const out = join(folder, 'small.json')
     const shrunk = command('shrink', '--scenario', file('large.json', scenario), '--out', out)
@@ -110,12 +110,12 @@ describe('corosync-sim shrink', () => {
     assert.match(again.stderr, /out of time after \d+ tries/)
   })
 
-  it('says so when there is nothing to shrink', async () => {
+  it('reports that there is nothing to shrink', async () => {
     const { status, stdout } = await simulate('shrink', '3', '--nodes', '2', '--faults', 'crash')
     assert.deepEqual([status, stdout], [0, 'seed 3 passed: nothing to shrink\n'])
   })
 
-  it('says what is wrong with the command line or the file, and exits 2', async () => {
+  it('reports an invalid command line or file, and exits with 2', async () => {
     const good = file('good.json', unsettled())
     const bad = file('bad.json', { ...unsettled(), faults: [{ atMs: 3 }] })
     const cases: [args: string[], message: RegExp][] = [

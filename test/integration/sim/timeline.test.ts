@@ -70,7 +70,7 @@ describe('the phases of a lane', () => {
       }
     })
 
-    it(`hold every installation and every packet (seed ${seed})`, () => {
+    it(`contain every ring installation and every packet (seed ${seed})`, () => {
       const { data, result } = drawn(seed)
       const phases = data.phases.flat()
       // A bare ring has no services to synchronise.
@@ -89,7 +89,7 @@ describe('the phases of a lane', () => {
     })
   }
 
-  it('tell the states from each other, and what is being formed from what is installed', () => {
+  it('distinguish the states, and a forming ring from an installed ring', () => {
     const formed = { nodeId: 1, seq: 8 }
     const data = collected([
       [1, 1, STARTED],
@@ -138,7 +138,7 @@ describe('colours', () => {
     assert.deepEqual(draw(5).data, drawn(5).data)
   })
 
-  it('tell rings apart in which nodes stand at the same time', () => {
+  it('differ for rings that exist at the same time', () => {
     for (const seed of SEEDS) {
       const { data } = drawn(seed)
       const times = data.phases.flat().map(({ from }) => from)
@@ -152,7 +152,7 @@ describe('colours', () => {
     }
   })
 
-  it('are repeated only when there are no more', () => {
+  it('are reused only when the palette is exhausted', () => {
     const table = new RingTable()
     const rings = Array.from({ length: PALETTE_SIZE + 1 }, (_, i) => table.indexOf({ nodeId: i + 1, seq: 4 }))
     for (const ring of rings) table.install(ring, [ring + 1, 99], rings.slice(0, ring))
@@ -165,7 +165,7 @@ describe('colours', () => {
 describe('faults', () => {
   const partition = { kind: 'partition', sides: [[1], [0]], forMs: 50 } as const
 
-  it('last as long as they are not taken back', () => {
+  it('last until they are reverted', () => {
     const data = collected([
       [10, 0, { kind: 'fault', fault: partition }],
       [20, 0, { kind: 'fault', fault: { kind: 'cut', from: 1, to: 0, forMs: 5 } }],
@@ -182,7 +182,7 @@ describe('faults', () => {
     assert.match(data.faults[0]!.label, /^partition \{2\} \| \{1\}/)
   })
 
-  it('of every kind say whom they concern', () => {
+  it('of every kind name the affected nodes', () => {
     const faults: [Fault, FaultSpan['lanes'], number][] = [
       [{ kind: 'latency', from: 0, to: 1, extraMs: 5, forMs: 20 }, [0, 1], 20],
       [{ kind: 'bandwidth', hosts: [1], bytesPerMs: 100, queueBytes: 1000, forMs: 20 }, [1], 20],
@@ -225,7 +225,7 @@ describe('faults', () => {
     )
   })
 
-  it('show a stopped node for as long as it really stood still', () => {
+  it('show a stopped node for the actual duration of its stall', () => {
     const data = collected([
       [1, 1, STARTED],
       [2, 0, { kind: 'fault', fault: { kind: 'pause', host: 0, forMs: 100, inputFirst: true } }],
@@ -246,7 +246,7 @@ describe('faults', () => {
 })
 
 describe('a long run', () => {
-  it('keeps so many lines, phases, notes and faults, and says what is missing', () => {
+  it('limits its lines, phases, notes and faults, and reports what is omitted', () => {
     const events: [number, number, SimEventBody][] = [[0, 1, STARTED]]
     const formed = { nodeId: 1, seq: 8 }
     for (let i = 1; i <= PHASES_MAX; i++) {
@@ -303,7 +303,7 @@ describe('a long run', () => {
 describe('the HTML file', () => {
   const evil = '</script><script>alert(1)</script><!-- <img src=x onerror=alert(2)> " \' & \u2028'
 
-  it('holds every text as data, whatever it says', () => {
+  it('embeds any text as data', () => {
     const data: TimelineData = {
       ...collected([
         [1, 1, { kind: 'text', text: evil }],
@@ -322,18 +322,18 @@ describe('the HTML file', () => {
     assert.deepEqual(JSON.parse(json), JSON.parse(JSON.stringify(data)))
   })
 
-  it('asks for nothing from outside', () => {
+  it('loads no external resources', () => {
     const html = timelineHtml(collected([[1, 0, END]]), '')
     assert.match(html, /Content-Security-Policy" content="default-src 'none'/)
     assert.ok(!/https?:|src=|@import|url\((?!#)/.test(html.replace('default-src', '')))
   })
 
-  it('escapes what stands in the markup, and shortens times to nanoseconds', () => {
+  it('escapes text in the markup, and rounds times to nanoseconds', () => {
     assert.equal(escapeHtml(`<a b="c" d='e'>&`), '&#60;a b=&#34;c&#34; d=&#39;e&#39;&#62;&#38;')
     assert.equal(jsonForHtml([1.23456789, 7, '1.23456789<']), '[1.234568,7,"1.23456789\\u003c"]')
   })
 
-  it('refuses a script that would end its element', () => {
+  it('refuses a script that would close its own element', () => {
     assert.throws(() => timelineHtml(collected([[1, 0, END]]), 'const a = "</script>"'), /end its own element/)
   })
 })

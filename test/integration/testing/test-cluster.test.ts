@@ -111,7 +111,7 @@ describe('the clock of a test cluster', () => {
     assert.deepEqual([cluster.now() - began, held.signal.aborted, cluster.node(1).ring], [20_002, false, ring])
   })
 
-  it('need not move for a call to be committed, wherever the token rests', async t => {
+  it('need not advance for a call to be committed, wherever the token is held', async t => {
     const cluster = await start(t)
     for (const idleMs of [0, 100, 1000, 3000]) {
       for (const node of cluster.nodes) {
@@ -123,7 +123,7 @@ describe('the clock of a test cluster', () => {
     }
   })
 
-  it('moves although the application never rests, and within a promise that it waits for', async t => {
+  it('advances even if the application is never idle, and within a promise that it waits for', async t => {
     const cluster = await start(t, { nodes: 1 })
     const until = cluster.now() + 2000
     const load = async (): Promise<number> => {
@@ -151,15 +151,15 @@ describe('the clock of a test cluster', () => {
   })
 })
 
-describe('a mistake with a test cluster', () => {
-  it('in its options is named', async () => {
+describe('misuse of a test cluster', () => {
+  it('in its options is reported', async () => {
     const create = (options: unknown): Promise<unknown> => createTestCluster(options as TestClusterOptions)
     await assert.rejects(create(3), /must be an object, not 3/)
     await assert.rejects(create({ nodes: 17 }), /nodes must be a whole number from 1 to 16, not 17/)
     await assert.rejects(create({ node: 3 }), { name: 'TypeError', message: /'node'.*'nodes'/ })
   })
 
-  it('in a call is named, and changes nothing', async t => {
+  it('in a call is reported, and changes nothing', async t => {
     const cluster = await start(t)
     const began = cluster.now()
     const mistakes: [Promise<unknown>, RegExp][] = [

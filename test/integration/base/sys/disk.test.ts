@@ -65,14 +65,14 @@ describe('disk I/O', () => {
     assert.deepEqual(run(MODULE, `${hang}; await disk.stat('.'); ${urgent}`), [0, 'preloaded true\n'])
   })
 
-  it('lets no call starve behind a steady load of small ones', () => {
+  it('does not starve any call under a steady load of small calls', () => {
     const load =
       "let n = 0; const load = async () => { while (++n < 500) await disk.stat('.') }; load(); load(); load()"
     const other = "await new Disk('other').stat('.'); console.log(n < 100); n = 500"
     assert.deepEqual(run(BUNDLE, `${load}; ${other}`), [0, 'preloaded true\n'])
   })
 
-  it('lets the event loop turn during a chain or a burst of calls whose replies are already there', () => {
+  it('yields to the event loop during a chain or burst of calls whose replies are ready', () => {
     const count = 'let turns = 0; const count = () => { turns++; setImmediate(count).unref() }'
     const work = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4)'
     const chain = `for (let i = 0; i < 10; i++) { const call = disk.stat('.'); ${work}; await call }`

@@ -79,7 +79,7 @@ describe('the copy of the credentials in the locks', { timeout: 60_000 }, () => 
     await client.call('map.increment', { map: 'm', key: 'k' })
   })
 
-  it('is updated by the repetition of a revocation that has failed halfway', async t => {
+  it('is updated when a partly failed revocation is retried', async t => {
     const { site, admin, locks, stallMaps } = await withLockSession(t)
     t.mock.method(CredentialSources.prototype, 'repairCopy', async () => {})
     t.mock.method(locks(1), 'relay', () => Promise.reject(new Error('broken')), { times: 1 })
@@ -101,7 +101,7 @@ describe('the copy of the credentials in the locks', { timeout: 60_000 }, () => 
     assert.notEqual(locks(3).credentials.json, json)
   })
 
-  it('is dropped by a recovery, and made again from the maps', async t => {
+  it('is dropped by a recovery, and rebuilt from the maps', async t => {
     const { site, admin, locks } = await withLockSession(t)
     await site.run(admin.call('credential.revoke', { name: 'app' }))
     const { json } = locks(1).credentials

@@ -58,7 +58,7 @@ describe('every call', () => {
     assert.deepEqual(Object.keys(ACCESS_RULES).sort(), Object.values(PERMITTED).flat().sort())
   })
 
-  it('reaches its handler only with its role, and never with no, a wrong or a revoked credential', async t => {
+  it('reaches its handler only with its role, never with a missing, wrong or revoked credential', async t => {
     const site = await ListeningCluster.start(t)
     const reached: string[] = []
     const table: CallTable = Object.fromEntries(
@@ -159,7 +159,7 @@ describe('a credential with a prefix', () => {
 describe('a revocation', () => {
   const localRead = { map: 'm', key: 'k', local: true }
 
-  it('holds on every server, including one that is partitioned and restarts', async t => {
+  it('applies on every server, including one that is partitioned and restarts', async t => {
     const site = await ListeningCluster.start(t, 3)
     const { cluster, secrets } = site
     const table = { ...LISTENER_CALLS, repair: () => ({}) }
@@ -194,7 +194,7 @@ describe('a revocation', () => {
     await assert.rejects(site.run(site.connect(secrets.app, 3)), { code: 'CS_ERR_ACCESS' })
   })
 
-  it('is ruled out by one read for clients that connect together, unless a credential is unknown', async t => {
+  it('is checked with one read for clients that connect together, unless a credential is unknown', async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
     await site.connect(site.secrets.app)
@@ -205,7 +205,7 @@ describe('a revocation', () => {
     assert.equal(mock.callCount(), 1)
   })
 
-  it('is assumed possible if the list is unreadable', async t => {
+  it('is assumed possible, and calls fail, if the credential list is unreadable', async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
     const client = await site.connect(site.secrets.app)

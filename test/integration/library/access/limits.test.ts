@@ -87,7 +87,7 @@ describe('sessions', { timeout: 60_000 }, () => {
     })
   }
 
-  it('share a limit of tickets, in which other owners do not count', () => {
+  it('share a ticket limit that excludes owners without a session', () => {
     const book = new TicketBook()
     const owner = { nodeId: 0, pid: 1 }
     const check = (): void => book.checkRoom({ nodeId: 0, pid: 2 }, 'jobs', () => 1)
@@ -109,7 +109,7 @@ describe('sessions', { timeout: 60_000 }, () => {
 })
 
 describe('a client on the network', { timeout: 60_000 }, () => {
-  it('has limited names, and cannot recover the availability manager', async t => {
+  it('has a limit on name length, and cannot recover the availability manager', async t => {
     const { site, client } = await connected(t)
     const name = 'é'.repeat(NAME_BYTES_MAX / 2)
     await client.call('election.leader', { name })
@@ -135,7 +135,7 @@ describe('a client on the network', { timeout: 60_000 }, () => {
     })
   })
 
-  it('gains no room by reconnecting', async () => {
+  it('cannot reset its limit of executing calls by reconnecting', async () => {
     const context = new ClusterContext()
     const started: string[] = []
     const ends: (() => void)[] = []

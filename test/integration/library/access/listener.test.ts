@@ -148,7 +148,7 @@ describe('a listener', () => {
     await site.logged(/no longer covers \*\.three\.test, old\.test, 127\.0\.0\.1\. /)
   })
 
-  it('follows its files, keeps them while they are invalid, and warns before the certificate expires', async t => {
+  it('reloads its files, ignores invalid ones, and warns before the certificate expires', async t => {
     const site = await ListeningCluster.start(t)
     const secretsDir = join(site.folder, 'current')
     symlinkSync(site.secrets.listen.secretsDir, secretsDir)

@@ -26,7 +26,7 @@ export function holderBehaviour(stores: StoreCluster): void {
     assert.equal(await client.map('held').get('n'), 3)
   })
 
-  it('repeat their writes in order after a former holder has placed its mark late', () =>
+  it('retry their writes in order after the mark of a former holder arrives late', () =>
     stores.on(1).lock('late', async lock => {
       const map = lock.map('late')
       await map.increment('n')
@@ -65,7 +65,7 @@ export function holderBehaviour(stores: StoreCluster): void {
     assert.equal(await client.map('pending').get('n'), 2)
   })
 
-  it('cannot write over the next holder after a partition', async () => {
+  it('cannot overwrite the data of the next holder after a partition', async () => {
     const map = (await stores.on(1).lock('cut')).map('cut')
     await map.set('by', 1)
     await stores.partition(1)
@@ -112,7 +112,7 @@ export function signalBehaviour(stores: StoreCluster): void {
     await channel.close()
   })
 
-  it('end a write that was sent with an unknown result, and a stream with the reason', async () => {
+  it('fail an in-flight write with an unknown result, and a stream with the abort reason', async () => {
     const controller = new AbortController()
     const { signal } = controller
     const leaders = await stores.on(1).followLeader('signal', { signal })

@@ -37,7 +37,7 @@ async function countStored(length: number, write: (i: number) => Promise<unknown
 }
 
 describe('the memory of the smallest node', { timeout: 120_000 }, () => {
-  it('limits requests on all nodes, until it returns with more', t => {
+  it('limits requests on all nodes, until that node restarts with more memory', t => {
     const memories = [4096, 4096, 128]
     return onSmallVolumes({ sizes: THREE, memories }, async ({ cluster }) => {
       const node = cluster.node(1)
@@ -145,7 +145,7 @@ describe('the memory of the smallest node', { timeout: 120_000 }, () => {
       await replica.submitForSessions({ kind: 'resume', id: 1, epoch: 1, credentialId: '' })
     }))
 
-  it('gives way to a quota, with a warning', () =>
+  it('is overridden by a quota, with a warning', () =>
     onSmallVolumes({ sizes: ONE, memories: [128], quotas: [64 * MIB] }, async ({ cluster, lines }) => {
       await cluster.node(1).map('m').set('k', 1)
       assert.equal(spaceOf(cluster.node(1)).services.get('maps')!.dataLimit!.bytes, 64 * MIB)
@@ -163,7 +163,7 @@ describe('the quota', { timeout: 120_000 }, () => {
       assert.equal(await fill(i => on(i).map(`${i}`).set('k', 1)), Math.floor(20_000 / (132 + 132)))
     }))
 
-  it('reports the new count before the switch, and then opens a state above it', t => {
+  it('warns about the size at level 6 before the switch, and then loads a state that exceeds it', t => {
     process.env[HOLD_VARIABLE] = '5'
     t.after(() => delete process.env[HOLD_VARIABLE])
     return onSmallVolumes({ sizes: ONE, quotas: [20_000] }, async ({ cluster, lines }) => {

@@ -82,7 +82,7 @@ describe('after a power cut of all nodes', { timeout: 280_000 }, () => {
     assert.ok(lock.fence > last && lead.term > last)
   })
 
-  it('the downtime counts against every retention time, and what had an owner is released', async t => {
+  it('the downtime counts against every retention time, and owned resources are released', async t => {
     const { first, cutPower } = await threeNodes(t)
     const channel = await first.channel('news')
     const [checkpoints, events, messages] = [ckptStateOf(first), evtStateOf(first), msgStateOf(first)]

@@ -20,15 +20,15 @@ const maps = () => threePrograms(cluster => cluster.map('m').entries())
 const queues = () => threePrograms(cluster => cluster.queue('q').info())
 
 describe('a node', () => {
-  it('does not mind a group whose name is that of no service', async () => {
+  it('ignores a group whose name matches no service', async () => {
     const { a } = await locks()
     for (const name of ['constructor', 'toString', '__proto__', 'other'])
       assert.equal(await serviceReplica(a, name), undefined)
   })
 })
 
-describe('what a program follows', () => {
-  it('ends without an error when the program closes the cluster', async () => {
+describe('a watch', () => {
+  it('ends without an error when the client closes the cluster', async () => {
     const { a, run } = await maps()
     const changes = await run(a.map('m').watch())
     await run(a.close())
@@ -37,7 +37,7 @@ describe('what a program follows', () => {
 })
 
 describe('a lock', () => {
-  it('is held by nobody after a program has given up with an error of the library', async () => {
+  it('is not granted to a request that was aborted with a library error as the reason', async () => {
     const { a, b, c, cpg, run } = await locks()
     const held = await run(a.lock('x'))
     const control = new AbortController()
@@ -55,7 +55,7 @@ describe('a lock', () => {
     )
   })
 
-  it('is lost by a program that got it in the moment in which its node was cut off', async t => {
+  it('is lost if it was granted just as its node was partitioned', async t => {
     skipIdleTime(t)
     const { a, b, cpg, run } = await locks()
     const asked = a.lock('x')
@@ -77,7 +77,7 @@ describe('a lock', () => {
     assert.ok(got === undefined || got.signal.aborted, 'two programs hold the lock, and the first one is not told')
   })
 
-  it('is waited for without end if the time is null', async () => {
+  it('is awaited indefinitely if the timeout is null', async () => {
     const { a, b, cpg, run } = await locks()
     const held = await run(a.lock('x'))
     const waiting = b.lock('x', { waitMs: null } as never)
@@ -88,7 +88,7 @@ describe('a lock', () => {
     await run(waiting)
   })
 
-  it('can be had again as soon as its program hears that the replica has ended', async () => {
+  it('can be acquired again as soon as the client is notified that its replica has failed', async () => {
     const { a, b, cpg, run } = await locks()
     const { holder } = LockTable.prototype
     let table: LockTable | undefined
@@ -119,7 +119,7 @@ describe('a lock', () => {
     )
   })
 
-  it('is free when its program starts again under its old process id', async () => {
+  it('is released when its holder restarts with the same process id', async () => {
     const { a, b, cpg, run } = await locks()
     const old = await run(a.lock('x'))
     cpg.crash(cpg.nodes.get(1)!)
@@ -135,7 +135,7 @@ describe('a lock', () => {
 })
 
 describe('a map', () => {
-  it('stays equal on all nodes if a program watches it in the wrong format', async () => {
+  it('stays consistent on all nodes if a client watches it in the wrong format', async () => {
     const { a, b, cpg, run } = await maps()
     await run(b.map('m').watch())
     const bytes = a.map('m', { bytes: true })
@@ -147,7 +147,7 @@ describe('a map', () => {
     assert.deepEqual([...(await run(b.map('m', { bytes: true }).entries())).keys()], [])
   })
 
-  it('has keys that begin with a byte order mark', async () => {
+  it('supports keys that begin with a byte order mark', async () => {
     const { a, run } = await maps()
     const map = a.map<number>('m')
     await run(map.set('\uFEFFid', 1))
@@ -159,7 +159,7 @@ describe('a map', () => {
     assert.equal(await run(updated), 2)
   })
 
-  it('gets a value as it was when the program gave it', async () => {
+  it('stores a value as it was at the time of the call', async () => {
     const { a, run } = await maps()
     const value = { n: 1 }
     const setting = a.map<typeof value>('m').compareAndSet('x', undefined, value)
@@ -168,7 +168,7 @@ describe('a map', () => {
     assert.deepEqual(await run(a.map('m').get('x')), { n: 1 })
   })
 
-  it('refuses a promise as a value, and a key that is no text', async () => {
+  it('refuses a promise as a value, and a key that is not a string', async () => {
     const { a, run } = await maps()
     await assert.rejects(a.map('m').delete(5 as never), /key must be text/)
     await run(a.map('m').set('x', 1))
@@ -178,7 +178,7 @@ describe('a map', () => {
 })
 
 describe('a queue', () => {
-  it('gets back a job whose loop has failed', async () => {
+  it('redelivers a job whose consumer loop has thrown', async () => {
     const { a, b, cpg, run } = await queues()
     await run(a.queue('q').put(1))
     const working = (async () => {
@@ -191,7 +191,7 @@ describe('a queue', () => {
 })
 
 describe('a channel', () => {
-  it('forgets a subscription that has failed', async () => {
+  it('removes a subscription that has failed', async () => {
     const { a, b, c, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
     await run(Promise.all([a, b, c].map(async each => (await each.channel('n')).clear())))
     // Its map of retained events cannot start, as a second replica of one process. A missing majority does the same.
@@ -203,7 +203,7 @@ describe('a channel', () => {
     await quiesce(cpg)
   })
 
-  it('that has lost its place on the ring says so, and can be opened again', async () => {
+  it('reports the loss of its group membership, and can be reopened', async () => {
     const { a, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
     const channel = await run(a.channel('x'))
     const events = await run(channel.subscribe())
@@ -222,7 +222,7 @@ describe('a channel', () => {
     await assert.rejects(run(next.subscribe()), { code: 'CS_ERR_BAD_HANDLE' })
   })
 
-  it('brings an event as it was when the program published it', async () => {
+  it('delivers an event as it was at the time of publishing', async () => {
     const { a, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
     const channel = await run(a.channel<{ n: number }>('n'))
     const events = await run(channel.subscribe())
@@ -235,7 +235,7 @@ describe('a channel', () => {
     for await (const event of events) assert.deepEqual(event.value, { n: 1 })
   })
 
-  it('ends a subscription that leaves too much unread, before the memory is full', async () => {
+  it('closes a subscription with too many unread events before memory runs out', async () => {
     const { a, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
     const channel = await run(a.channel('x', { bytes: true }))
     const [slow, quick] = [await run(channel.subscribe()), await run(channel.subscribe())]
@@ -254,7 +254,7 @@ describe('a channel', () => {
     }, /too many events were left unread/)
   })
 
-  it('brings all retained events to a program that reads them, however many there are', async t => {
+  it('delivers any number of retained events to a client that reads them', async t => {
     const { a, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
     const service = new ChannelReplica(a).service
     const channel = new EventChannel(service, 'x', JSON_VALUES as ValueFormat<number>, await run(service.open('x')))
@@ -293,7 +293,7 @@ describe('a channel', () => {
     assert.deepEqual(seen.slice(-3), [0, 1, 2])
   })
 
-  it('can be opened while the last one closes', async () => {
+  it('can be opened while its previous handle is closing', async () => {
     const { a, run } = await threePrograms(cluster => cluster.channel('n'))
     const first = await run(a.channel('x'))
     const closing = first.close()
@@ -304,7 +304,7 @@ describe('a channel', () => {
     await run(third.publish(1))
   })
 
-  it('brings events to a subscriber beside one that cannot read them', async () => {
+  it('delivers events to a subscriber even if another one cannot decode them', async () => {
     const { a, b, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
     const uncaught: unknown[] = []
     const listeners = process.listeners('uncaughtException')

@@ -37,7 +37,7 @@ async function read(group: Group<SafeGroupEvent>, messages: number): Promise<Saf
 }
 
 describe('a group with safe delivery', () => {
-  it('has one order for all members', async () => {
+  it('delivers in the same order to all members', async () => {
     const reading = groups.map(group => read(group, 3 * MESSAGES))
     for (const [i, group] of groups.entries())
       for (let n = 0; n < MESSAGES; n++) await group.send(Buffer.from(`${i}.${n}`))
@@ -49,7 +49,7 @@ describe('a group with safe delivery', () => {
     assert.deepEqual(orders[2], orders[0])
   })
 
-  it('says when a ring ends, and who comes along', async () => {
+  it('reports the end of a ring, and the nodes that move to the next ring', async () => {
     const reading = groups.slice(0, 2).map(group => read(group, 0))
     await clusters[2]!.close()
     for (const events of await Promise.all(reading)) {
@@ -61,7 +61,7 @@ describe('a group with safe delivery', () => {
     }
   })
 
-  it('has no other delivery than these two', async () => {
+  it('rejects a delivery mode other than agreed or safe', async () => {
     const options = { delivery: 'fast' } as unknown as { delivery: 'safe' }
     await assert.rejects(clusters[0]!.cpg.join('other', options), /delivery.*'agreed' or 'safe'/)
   })

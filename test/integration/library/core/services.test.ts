@@ -25,7 +25,7 @@ async function alone(votequorum: boolean): Promise<NodeDescription> {
 }
 
 for (const engine of ['native', 'dgram'] as const) {
-  describe(`the services of a node in the program, engine ${engine}`, () => {
+  describe(`the services of an embedded node, engine ${engine}`, () => {
     let cluster: Cluster
 
     before(async () => {
@@ -35,7 +35,7 @@ for (const engine of ['native', 'dgram'] as const) {
 
     for (const [name, check] of Object.entries(serviceChecks)) it(`pass the check of ${name}`, () => check(cluster))
 
-    it('know the name of the cluster and who it is', async () => {
+    it('report the cluster name and the local node', async () => {
       assert.deepEqual(await cluster.cmap.get('totem.cluster_name'), { type: 'str', value: 'embedded' })
       assert.equal(await cluster.cfg.localNodeId(), 1)
       // node:dgram leaves the state of links to the system.
@@ -58,7 +58,7 @@ for (const engine of ['native', 'dgram'] as const) {
       assert.deepEqual(await cluster.cpg.groups(), [])
     })
 
-    it('answer calls that are made together in their order', async () => {
+    it('answer concurrent calls in order', async () => {
       const { cmap } = cluster
       const calls: Promise<unknown>[] = [cmap.set('test.order', { type: 'u32', value: 0 })]
       for (let n = 0; n < 100; n++) calls.push(cmap.inc('test.order'))
@@ -68,8 +68,8 @@ for (const engine of ['native', 'dgram'] as const) {
     })
   })
 
-  describe(`a node in the program without a provider of quorum, engine ${engine}`, () => {
-    it('has no service of votes, and ends what it had begun when it ends', async () => {
+  describe(`an embedded node without a quorum provider, engine ${engine}`, () => {
+    it('has no votequorum service, and ends its trackers when it closes', async () => {
       const cluster = await startNode({ config: await alone(false), engine })
       assert.equal(await cluster.quorum.hasProvider(), false)
       assert.equal(await cluster.quorum.isQuorate(), true)
@@ -83,8 +83,8 @@ for (const engine of ['native', 'dgram'] as const) {
   })
 }
 
-describe('a node in the program that is asked to end', () => {
-  it('asks the program first, and says why it has ended', async () => {
+describe('an embedded node that receives a shutdown request', () => {
+  it('shuts down and emits the end event', async () => {
     const cluster = await startNode({ config: await alone(true), engine: 'native' })
     const changes = await cluster.cmap.track('test.nothing')
     const tracking = assert.rejects(changes[Symbol.asyncIterator]().next(), ConnectionLostError)

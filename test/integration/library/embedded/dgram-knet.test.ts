@@ -74,7 +74,7 @@ describe('knet on the portable engine', () => {
     assert.deepEqual(a.driver.transport.linkStatus().ringStatus(), [{ name: '0 127.0.0.1', status: 'n3' }])
   })
 
-  it('rejects a peer with another key, and says so', async t => {
+  it('rejects and reports a peer with a different key', async t => {
     const { a, b } = await pair(t, {}, { crypto: cryptoWith(2) })
     await eventually(() => a.driver.transport.refusals().length > 0 && b.driver.stats.receivedDatagrams > 5)
     assert.equal(a.driver.transport.refusals()[0]?.listedAs, 2)

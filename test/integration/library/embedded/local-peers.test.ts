@@ -132,7 +132,7 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
     await assert.rejects(peers.setNodes(list(1)), { name: 'ClosedError' })
   })
 
-  it('are fixed on an old wire', async t => {
+  it('cannot be changed with a legacy wire protocol', async t => {
     const config = { nodeId: 1, port: await freePort(), nodes: list(1), totem: { wire: '2.4', secauth: 'off' } }
     const { peers } = await start(t, 'native udpu', config)
     await assert.rejects(peers.setNodes(list(1, 2)), /totem.wire is 2.4; it must be 3/)

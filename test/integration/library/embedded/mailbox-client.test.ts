@@ -125,7 +125,7 @@ const sizes = fc.array(
 )
 
 describe('a channel', () => {
-  it('brings every event to the user, whoever looks first', () => {
+  it('delivers every event to the client, whichever side polls first', () => {
     fc.assert(
       fc.property(sizes, fc.infiniteStream(fc.boolean()), (lengths, coin) => {
         const { service, members, events, settle } = channel()
@@ -143,7 +143,7 @@ describe('a channel', () => {
     )
   })
 
-  it('brings every message to the service, whoever looks first and however often it has no room', async () => {
+  it('delivers every message to the service, in any polling order and despite backpressure', async () => {
     await fc.assert(
       fc.asyncProperty(sizes, fc.infiniteStream(fc.boolean()), async (lengths, coin) => {
         const { service, members, client, settle } = channel()
@@ -165,7 +165,7 @@ describe('a channel', () => {
     )
   })
 
-  it('does not wake the user for a quiet message that is accepted, and settles it with the next event', async () => {
+  it('does not wake the client for an accepted quiet message, and settles it with the next event', async () => {
     const { service, members, client, settle, isUserRung } = channel()
     settle()
     const sent = client.mcast(pattern(100, 1), true)
@@ -179,7 +179,7 @@ describe('a channel', () => {
     assert.equal(await sent, CsError.OK)
   })
 
-  it('tells a hasty message that it leaves at once, and only then', async () => {
+  it('calls the callback of a message only if the message is sent in the current token visit', async () => {
     const { service, members, client, settle } = channel()
     const told: string[] = []
     const send = (name: string) => client.mcast(pattern(100, 1), true, () => told.push(name))
@@ -202,7 +202,7 @@ describe('a channel', () => {
     assert.deepEqual(told, ['first', 'second'])
   })
 
-  it('wakes the executive once for requests that are made together', async () => {
+  it('wakes the executive once for concurrent requests', async () => {
     const { service, client, settle, rings } = channel()
     const before = rings()
     const sent: Promise<CsErrorCode>[] = []
@@ -218,7 +218,7 @@ describe('a channel', () => {
     assert.equal(rings(), before + 1, 'nothing to tell')
   })
 
-  it('wakes the user for a quiet message that is refused', async () => {
+  it('wakes the client for a quiet message that is refused', async () => {
     const { service, client, settle } = channel()
     service.accepts = () => CsError.NO_MEMORY
     const sent = client.mcast(pattern(100, 1), true)
@@ -226,7 +226,7 @@ describe('a channel', () => {
     assert.equal(await sent, CsError.NO_MEMORY)
   })
 
-  it('tells each request its own result', async () => {
+  it('returns the matching result for each request', async () => {
     const { service, client, settle } = channel()
     let n = 0
     service.accepts = () => (++n % 3 === 0 ? CsError.INVALID_PARAM : CsError.OK)
@@ -236,7 +236,7 @@ describe('a channel', () => {
     assert.deepEqual(await results, [OK, OK, INVALID_PARAM, OK, OK, INVALID_PARAM, OK, OK, INVALID_PARAM])
   })
 
-  it('begins a large message again when a piece is interrupted', async () => {
+  it('restarts a large message when a fragment is interrupted', async () => {
     const { service, client, settle } = channel()
     const results: CsErrorCode[] = []
     let n = 0
@@ -254,7 +254,7 @@ describe('a channel', () => {
   })
 
   for (const piece of [1, 2, 3]) {
-    it(`gives up a large message whose piece ${piece} is refused`, async () => {
+    it(`aborts a large message whose fragment ${piece} is refused`, async () => {
       const { service, client, settle } = channel()
       let n = 0
       service.accepts = () => (n++ === piece ? CsError.NOT_EXIST : CsError.OK)
@@ -268,7 +268,7 @@ describe('a channel', () => {
     })
   }
 
-  it('gives each safe message its own answer, however many are answered at once', async () => {
+  it('returns the matching result for each safe message when acknowledgements are batched', async () => {
     const answer = fc.record({
       messages: fc.integer({ min: 1, max: 4 }),
       unknown: fc.array(fc.integer({ min: 1, max: 0xffffffff }), { maxLength: 3 }),
@@ -325,7 +325,7 @@ describe('a channel', () => {
     assert.equal(events.length, 8100)
   })
 
-  it('closes the connection when the user is done with it', () => {
+  it('closes the connection when the client closes it', () => {
     const { service, members, client, settle } = channel()
     client.close(CsError.BAD_HANDLE)
     settle()

@@ -63,7 +63,7 @@ describe('an encryption setting that would have no effect', () => {
     ['totem.key', 'key', {}, { totem: ENCRYPTED }],
   ]
   for (const [i, [path, setting, fields, options]] of cases.entries()) {
-    it(`is refused with its right place: ${path} (${i})`, async () => {
+    it(`is refused, naming the correct location: ${path} (${i})`, async () => {
       const lines = (await refusalOf(fields, options)).split('\n')
       assert.equal(lines[lines.indexOf(`${path} has no effect`) + 2], `    help: move it to config.totem.${setting}`)
     })
@@ -100,7 +100,7 @@ describe('an encryption setting that would have no effect', () => {
     }
   })
 
-  it('is named before the error that it causes', async () => {
+  it('is reported before the error that it causes', async () => {
     assert.match(await refusalOf({ transport: 'knet', totem: { secauth: 'on', key } }), /^config\.transport has no/)
     const totem = { transport: 'knet', secauth: 'on', keyfile: join(folder, 'missing') }
     assert.match(await refusalOf({ key, totem }), /^config\.key has no effect.*Could not open/s)
@@ -159,7 +159,7 @@ describe('an encryption setting that would have no effect', () => {
   })
 })
 
-describe('fields that have nothing to do with the encryption of the ring', () => {
+describe('fields that are unrelated to ring encryption', () => {
   it('cause at most a warning if no encryption setting takes their value', async () => {
     assert.equal(await warningsOf({ transport: 'http' }, { transport: 'stdio' }), '')
     for (const fields of [

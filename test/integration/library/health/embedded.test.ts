@@ -118,7 +118,7 @@ describe('the health of an embedded node', { concurrency: true }, () => {
     )
   })
 
-  it('is served at status_listen until the node closes, and says if the port is taken', async t => {
+  it('is served at status_listen until the node closes, and reports a port that is in use', async t => {
     const { start, stateDir, description } = await site(t, 1, 'native')
     const port = await freePort()
     const config = join(stateDir, 'corosync.conf')

@@ -17,7 +17,7 @@ async function start(t: TestContext) {
 }
 
 describe('the readiness of a node', () => {
-  it('is lost only on the small side of a partition, and returns with the state', async t => {
+  it('is lost only on the minority side of a partition, and returns with the state', async t => {
     const cluster = await start(t)
     await cluster.node(1).map('m').set('k', 1)
     await cluster.partition([3])

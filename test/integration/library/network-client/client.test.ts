@@ -129,7 +129,7 @@ describe('connect', () => {
 })
 
 describe('a session', () => {
-  it('learns at once that grants are paused, which a ready node reports', async () => {
+  it('is notified at once that grants are paused, which a ready node reports', async () => {
     const node = await start()
     await eventually(async () => /^corosync_lock_grant_pause_seconds [1-9].*/m.test(await node.health.metrics()))
     await eventually(async () => (await node.health.readiness()).isOk)
@@ -153,7 +153,7 @@ describe('a session', () => {
     assert.deepEqual([counts?.lock_waiters, name, holderCount, waiters[0]?.hasSession], [1, 'l', 0, true])
   })
 
-  it('follows the servers and the CA in its credential file', async () => {
+  it('picks up changes to the servers and the CA in its credential file', async () => {
     const credentialFile = join(folder, 'changing.json')
     const write = (servers: unknown, ca: string): void =>
       writeFileSync(credentialFile, JSON.stringify({ token: secrets.app.token, servers, ca }))

@@ -121,7 +121,7 @@ describe('the SA Forum calls', () => {
     await assert.rejects(start(t).connect(1).send('saAmfInitialize', { version }), /no access to amf/)
   })
 
-  it('keep apart names that are not UTF-8', () => {
+  it('distinguish names that are not valid UTF-8', () => {
     const all = [[0xff], [0xfe], [0xef, 0xbf, 0xbd], [0xf4, 0x8f, 0xbb, 0xbf], [0xed, 0xb3, 0xbf]]
     const names = all.map(bytes => Buffer.from(saNameOf(Uint8Array.from(bytes))).toString())
     assert.equal(new Set(names).size, all.length)
@@ -370,7 +370,7 @@ describe('a connection with SA Forum calls', () => {
     assert.equal((await startTimer()).rc, sa.SA_AIS_OK)
   })
 
-  it('learns from its dispatch that callbacks beyond the limit were dropped', async t => {
+  it('is notified at dispatch that callbacks beyond the limit were dropped', async t => {
     const warning = t.mock.method(process, 'emitWarning', () => {})
     const session = new SaSession()
     session.client = new SaClient(start(t).cluster, 42, FIRST_CONNECTION)

@@ -80,7 +80,7 @@ describe('retention times', { timeout: 215_000 }, () => {
     assert.deepEqual([await present(cluster.node(3)), await firstEvent()], [[], 'new'])
   })
 
-  it('begin when the process that had the handles is gone, not at the last command before', async t => {
+  it('start when the process with the handles is gone, not at the preceding command', async t => {
     const cluster = await createTestCluster({ nodes: 3 })
     t.after(() => cluster.close())
     await syncAll(cluster.nodes)

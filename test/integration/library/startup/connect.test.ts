@@ -25,7 +25,7 @@ const skip = isSupportedPlatform() ? false : 'needs the binding'
 const prefix = `corosync-connect-${process.pid}-`
 
 describe('a client whose daemon is killed', { skip }, () => {
-  it('is told so by every message that has no answer', async () => {
+  it('fails every pending call with ConnectionLostError', async () => {
     const running = await SingleDaemon.start(`${prefix}killed-`)
     const daemon = running.child
     try {
@@ -76,7 +76,7 @@ describe('a client of a daemon', { skip }, () => {
 
   for (const [name, check] of Object.entries(serviceChecks)) it(`passes the check of ${name}`, () => check(cluster))
 
-  it('sees the members of a group come and go, and what they say', async () => {
+  it('receives the joins, leaves and messages of group members', async () => {
     const group = await cluster.cpg.join('g')
     assert.deepEqual(group.members, [group.self])
     assert.deepEqual(await cluster.cpg.members('g'), [group.self])
@@ -95,7 +95,7 @@ describe('a client of a daemon', { skip }, () => {
     await again.leave()
   })
 
-  it('can wait for each event until every node has it', async () => {
+  it('receives events with safe delivery', async () => {
     const group = await cluster.cpg.join('careful', { delivery: 'safe' })
     const sizes = [1, 3_000_000, 2]
     for (const size of sizes) await group.send(new Uint8Array(size))
@@ -111,7 +111,7 @@ describe('a client of a daemon', { skip }, () => {
     await group.leave()
   })
 
-  it('hears when every node has its messages, also if it reads no events', async () => {
+  it('gets acknowledgements of its safe messages, even if it reads no events', async () => {
     for (const delivery of ['agreed', 'safe'] as const) {
       const group = await cluster.cpg.join('answered', { delivery: delivery as 'safe' })
       // The first send checks whether the daemon supports safe sends; the following ones keep their order.
@@ -125,7 +125,7 @@ describe('a client of a daemon', { skip }, () => {
     }
   })
 
-  it('carries messages in pieces between others, in order', async () => {
+  it('delivers fragmented messages in order with other messages', async () => {
     const group = await cluster.cpg.join('pieces')
     const sizes = [1, 3_000_000, 2, 1_047_552, 1_047_553, 3]
     const sending = Promise.all(sizes.map(size => group.send(new Uint8Array(size).fill(size & 0xff))))
@@ -138,7 +138,7 @@ describe('a client of a daemon', { skip }, () => {
     await group.leave()
   })
 
-  it('is not slow when it takes each message at once, however long that is', async () => {
+  it('is not treated as a slow consumer if it reads each message at once, whatever its size', async () => {
     const limited = await connect({ prefix, maxQueuedBytes: 100_000 })
     const taken: number[] = []
     const ends: (Error | undefined)[] = []
@@ -153,7 +153,7 @@ describe('a client of a daemon', { skip }, () => {
     await limited.close()
   })
 
-  it('loses its membership when it leaves more than one message too many', async () => {
+  it('loses its membership when its unread data exceeds the limit by more than one message', async () => {
     const limited = await connect({ prefix, maxQueuedBytes: 100_000 })
     const group = await limited.cpg.join('slow')
     const sending = (async () => {
@@ -185,7 +185,7 @@ describe('a client of a daemon', { skip }, () => {
     await replica.close()
   })
 
-  it('has its members see that it has gone when it closes', async () => {
+  it('leaves its groups and rejects further calls when it closes', async () => {
     const other = await connect({ prefix })
     const group = await other.cpg.join('closing')
     const ended = (async () => {
@@ -208,7 +208,7 @@ describe('a client of a daemon', { skip }, () => {
     })
   })
 
-  it('is told when the daemon ends, last of all', async () => {
+  it('gets ConnectionLostError when the daemon exits', async () => {
     const group: Group = await cluster.cpg.join('last')
     const ended = once(cluster, 'end')
     const iteration = assert.rejects(async () => {

@@ -77,13 +77,13 @@ async function messages(group: Group, count: number): Promise<Uint8Array[]> {
 
 describe('a recorded node', () => {
   for (const engine of ['native', 'dgram'] as const) {
-    it(`can be judged afterwards, engine ${engine}`, async () => {
+    it(`writes a recording that passes the checks, engine ${engine}`, async () => {
       const { status, report } = await recordedAlone(engine)
       assert.equal(status, 0, report)
       assert.match(report, /^engines of node 1\n {2}B1 +no invention +kept +[1-9]/)
     })
   }
-  it('does not start where it cannot be recorded', async () => {
+  it('does not start if the recording cannot be written', async () => {
     const config = describeNodes(1, await freePort())(1)
     await assert.rejects(startNode({ config, record: join(directory, 'none', 'trace') }), EngineError)
   })
@@ -188,7 +188,7 @@ describe('a cluster over knet', () => {
     }
   }
 
-  it('can be in programs, too, and its packets encrypted', async () => {
+  it('works with embedded nodes and encryption', async () => {
     const describeNode = await describeKnet()
     const clusters = await Promise.all([1, 2].map(nodeId => start({ config: describeNode(nodeId), engine: 'native' })))
     await ringOf(clusters)
@@ -199,8 +199,8 @@ describe('a cluster over knet', () => {
   })
 })
 
-describe('a node in a program', () => {
-  it('keeps a replicated state machine, and takes it over to a node that comes later', async () => {
+describe('an embedded node', () => {
+  it('runs a replicated state machine, and transfers its state to a node that joins later', async () => {
     const describeNode = describeNodes(2, await freePort())
     const machine = () => {
       let total = 0
@@ -226,7 +226,7 @@ describe('a node in a program', () => {
     await Promise.all([one.close(), two.close()])
   })
 
-  it('is configured by a file like a daemon, and keeps its ring id where that says', async () => {
+  it('reads a configuration file like a daemon, and stores its ring id in the configured directory', async () => {
     const port = await freePort()
     const file = join(directory, 'corosync.conf')
     writeFileSync(
@@ -247,7 +247,7 @@ describe('a node in a program', () => {
     await again.close()
   })
 
-  it('logs when it is asked to, and only then', async () => {
+  it('logs only if logging is enabled', async () => {
     const describeNode = describeNodes(1, await freePort())
     const lines: string[] = []
     const cluster = await start({
@@ -273,7 +273,7 @@ describe('a node in a program', () => {
     assert.deepEqual(await warnings('error'), [])
   })
 
-  it('says what is wrong with its configuration, and where', async () => {
+  it('reports a configuration error with its location', async () => {
     await assert.rejects(startNode({ config: join(directory, 'missing.conf') }), (error: unknown) => {
       assert.ok(error instanceof ConfigurationError)
       assert.match(error.message, /missing\.conf/)
@@ -290,7 +290,7 @@ describe('a node in a program', () => {
   })
 
   for (const engine of ['native', 'dgram'] as const) {
-    it(`fails to start, with the reason, when it cannot keep its ring id (${engine})`, async () => {
+    it(`fails to start, with the reason, if it cannot store its ring id (${engine})`, async () => {
       const describeNode = describeNodes(1, await freePort())
       const stateDir = join(directory, 'nowhere')
       await assert.rejects(
@@ -301,7 +301,7 @@ describe('a node in a program', () => {
   }
 })
 
-describe('a program that ends', () => {
+describe('a process with an embedded node', () => {
   /** Longer than `eventually` waits, so a node that disappears in that time has left cleanly, not timed out. */
   const TOKEN_MS = 1.5 * WAIT_MS
 
@@ -317,7 +317,7 @@ describe('a program that ends', () => {
     ['exit', 7],
     ['throw', 1],
   ] as const) {
-    it(`by '${how}' takes its node off the ring before the token is missed`, async () => {
+    it(`leaves the ring before the token timeout when it exits by '${how}'`, async () => {
       const { one, child } = await other(how)
       try {
         await child.until(/on the ring/)
@@ -336,7 +336,7 @@ describe('a program that ends', () => {
     ['wait', 'SIGINT', 'dgram', 'SIGINT'],
     ['handle', 'SIGTERM', 'native', 9],
   ] as const) {
-    it(`by ${signal} ends with ${expected}, and its node has left (${how}, ${engine})`, async () => {
+    it(`leaves the ring on ${signal}, and exits with ${expected} (${how}, ${engine})`, async () => {
       const { one, child } = await other(how, engine)
       try {
         await child.until(/ready/)
@@ -351,7 +351,7 @@ describe('a program that ends', () => {
     })
   }
 
-  it('by a library that ends it only where no other listener is there ends, too', async () => {
+  it('exits on a signal that a library re-raises only if there is no other listener', async () => {
     const { one, child } = await other('polite', 'dgram')
     try {
       await child.until(/ready/)
@@ -364,7 +364,7 @@ describe('a program that ends', () => {
   })
 
   for (const engine of ['native', 'dgram']) {
-    it(`by closing its cluster has nothing left to do (${engine})`, async () => {
+    it(`exits by itself after closing its cluster (${engine})`, async () => {
       const { one, group, child } = await other('close', engine)
       try {
         const ended = await child.ended
@@ -378,7 +378,7 @@ describe('a program that ends', () => {
     })
   }
 
-  it('or rather works hard for longer than the token may take does not leave the ring', async () => {
+  it('stays in the ring while it is busy for longer than the token timeout', async () => {
     const { one, child } = await other('busy', 'native', 3000)
     try {
       const rings: number[] = []
@@ -396,11 +396,11 @@ describe('a program that ends', () => {
   })
 })
 
-describe('what a node has opened', () => {
+describe('the resources of a node', () => {
   const descriptors = () => readdirSync('/proc/self/fd').length
   const skip = process.platform === 'linux' ? false : 'counts descriptors in /proc'
 
-  it('is closed when it does not start, and the error names the cause', { skip }, async () => {
+  it('are released if it fails to start, and the error names the cause', { skip }, async () => {
     const port = await freePort()
     const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
     const failing = (['native', 'dgram'] as const).flatMap((engine): StartOptions[] => [
@@ -427,7 +427,7 @@ describe('what a node has opened', () => {
   })
 
   for (const engine of ['native', 'dgram'] as const) {
-    it(`is free again when the thread that started it is terminated (${engine})`, async () => {
+    it(`are released when the thread that started it is terminated (${engine})`, async () => {
       const config = describeNodes(1, await freePort())(1)
       const library = import.meta.resolve('corosync-ts')
       const program = `const { parentPort, workerData } = require('node:worker_threads')
@@ -444,7 +444,7 @@ describe('what a node has opened', () => {
   }
 })
 
-describe('the time until the others continue', () => {
+describe('continueAfterMs', () => {
   const describeThree = async (more: Partial<NodeDescription>): Promise<NodeDescription> => {
     const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
     return { nodeId: 1, nodes, port: await freePort(), ...more }
@@ -461,7 +461,7 @@ describe('the time until the others continue', () => {
     })
   }
 
-  it('excludes the settings that it makes', async () => {
+  it('cannot be combined with the settings that it derives', async () => {
     for (const more of [{ token: 500 }, { totem: { consensus: 900 } }, { totem: { token_coefficient: 0 } }]) {
       const config = await describeThree({ continueAfterMs: 1000, ...more })
       await assert.rejects(startNode({ config }), { code: 'CS_ERR_INVALID_PARAM', message: /continueAfterMs/ })
@@ -469,8 +469,8 @@ describe('the time until the others continue', () => {
   })
 })
 
-describe('a program that joins and leaves again and again', () => {
-  it('resolves every leave, and uses the memory of channels again', async () => {
+describe('a client that joins and leaves repeatedly', () => {
+  it('resolves every leave, and reuses the memory of channels', async () => {
     const cluster = await start({ config: describeNodes(1, await freePort())(1), engine: 'native' })
     // Take a baseline, because buffers of earlier tests may still be allocated.
     const before = process.memoryUsage().arrayBuffers

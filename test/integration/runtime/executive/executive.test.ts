@@ -46,7 +46,7 @@ async function run(change: Partial<ExecutiveSetup> = {}): Promise<Running> {
 }
 
 describe('an executive', () => {
-  it('forms a ring, beats, leaves when it is asked to, and is gone then', async () => {
+  it('forms a ring, sends heartbeats, and leaves and exits on request', async () => {
     const { executive, lines, synchronized, ended } = await run()
     await synchronized
     const beat = Atomics.load(executive.heartbeat, 0)
@@ -60,7 +60,7 @@ describe('an executive', () => {
     executive.leave()
   })
 
-  it('is woken and stops while the main thread waits, blocking', async t => {
+  it('is woken and stops while the main thread is blocked', async t => {
     const { executive, synchronized, ended } = await run()
     await synchronized
     const wakeUps = t.mock.method(native(), 'write')
@@ -74,13 +74,13 @@ describe('an executive', () => {
     assert.equal((await ended).kind, 'left')
   })
 
-  it('stops while it starts', async () => {
+  it('can be stopped during startup', async () => {
     const { executive, ended } = await run()
     executive.leave()
     assert.equal((await ended).kind, 'left')
   })
 
-  it('says with which status a daemon has to end when the ring cannot be reached', async () => {
+  it('reports a fatal error with an exit status if its address is unusable', async () => {
     const { ended } = await run({ transport: unicastTransport(1, ['192.0.2.1'], await freePort()) })
     const end = await ended
     assert.ok(end.kind === 'fatal')
@@ -88,14 +88,14 @@ describe('an executive', () => {
     assert.match(end.message, /192\.0\.2\.1/)
   })
 
-  it('says so when the ring id cannot be kept', async () => {
+  it('reports that the ring id cannot be stored', async () => {
     const { ended } = await run({ stateDir: '/proc/nowhere' })
     const end = await ended
     assert.ok(end.kind === 'fatal')
     assert.equal(end.code, 21)
   })
 
-  it('is reported dead, with the error, when something inside breaks', async () => {
+  it('is reported dead, with the error, after an internal failure', async () => {
     const { executive, ended } = await run({ totem: undefined as never })
     const end = await ended
     assert.ok(end.kind === 'died')
@@ -103,7 +103,7 @@ describe('an executive', () => {
     assert.equal(executive.stopNow(0), true)
   })
 
-  it('sends only lines that somebody wants', async () => {
+  it('sends only the log messages that pass the filter', async () => {
     const { executive, lines, synchronized, ended } = await run({ logFilter: { otherwise: -1, ranks: { QUORUM: 8 } } })
     await synchronized
     executive.leave()

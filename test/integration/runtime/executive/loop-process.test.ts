@@ -34,11 +34,11 @@ async function assertEnds(how: string, expected: number): Promise<void> {
 }
 
 describe('a process whose worker waits in the loop', () => {
-  it('ends by process.exit', async () => {
+  it('exits on process.exit', async () => {
     await assertEnds('exit', 7)
   })
 
-  it('ends by an exception on the main thread', async () => {
+  it('exits on an exception in the main thread', async () => {
     const { code, err } = await ending('throw')
     assert.equal(code, 1)
     assert.match(err, /main is broken/)
@@ -48,11 +48,11 @@ describe('a process whose worker waits in the loop', () => {
     await assertEnds('terminate', 8)
   })
 
-  it('ends by an exit handler that stops the loop, wakes it and waits', async () => {
+  it('exits with an exit handler that stops the loop, wakes it and waits', async () => {
     await assertEnds('handler', 9)
   })
 
-  it('ends by itself when the loop is asked to stop, and its timers ran meanwhile', async () => {
+  it('runs its timers, and exits when the loop is stopped', async () => {
     const { code, out, err } = await ending('stop')
     assert.equal(code, 0, err)
     assert.equal(out, 'a timer fired in the worker\nstopped\n')
@@ -60,7 +60,7 @@ describe('a process whose worker waits in the loop', () => {
 })
 
 describe('a loop that is never idle', () => {
-  it('lets the timers of Node fire all the same', async () => {
+  it('still lets Node.js timers fire', async () => {
     const loop = new RingLoop({
       transport: unicastTransport(1, ['127.0.0.1'], await freePort()),
       ringId: new MemoryRingId(),
@@ -83,7 +83,7 @@ describe('a loop that is never idle', () => {
 })
 
 describe('a signal during a wait', () => {
-  it('counts as no event', async () => {
+  it('is not reported as an event', async () => {
     const loop = new RingLoop({
       transport: unicastTransport(1, ['127.0.0.1'], await freePort()),
       ringId: new MemoryRingId(),

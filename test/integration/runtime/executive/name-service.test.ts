@@ -50,7 +50,7 @@ describe('name lookups', () => {
   })
 
   scenario(
-    'wait for a slow resolver, and say so',
+    'wait for a slow resolver, and report the delay',
     `
     mock.timers.enable({ apis: ['setTimeout'] })
     const lines = []

@@ -110,7 +110,7 @@ async function echoServer(options: Partial<Parameters<typeof EchoProcess.start>[
 }
 
 for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTransport[]) {
-  describe(`a program's connection over ${transport}`, () => {
+  describe(`a client connection over ${transport}`, () => {
     const sharedService = uniqueService()
     let shared: EchoProcess
     before(async () => {
@@ -131,7 +131,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       return { server, client: await connected(service, listener), listener }
     }
 
-    it('carries requests and answers of every size, around the end of the ring as well', async () => {
+    it('carries requests and responses of every size, even when the ring buffer wraps', async () => {
       const { client } = await sharedClient()
       // As an ordinary user datagrams are shorter than what was agreed.
       const longest = client.maxMessage - 24
@@ -141,20 +141,20 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       for (let length = 0; length < 200; length++) await echoes(client, length, length)
     })
 
-    it('answers calls that are made together in their order', async () => {
+    it('answers concurrent calls in order', async () => {
       const { client } = await sharedClient()
       const lengths = Array.from({ length: 300 }, (_, i) => (i * 37) % 1000)
       await Promise.all(lengths.map((length, i) => echoes(client, length, i)))
     })
 
-    it('refuses what is too long', async () => {
+    it('refuses an oversized request', async () => {
       const { client } = await sharedClient()
       const { head, body } = echo(client.maxMessage - 15, 0)
       await fails(client.request(head, body), Errno.EMSGSIZE)
       await echoes(client, 10, 1)
     })
 
-    it('tells events in order, more than fit at once', async () => {
+    it('delivers events in order, even if they exceed the buffer', async () => {
       const { client, listener } = await sharedClient()
       await client.request(message(Ask.EVENTS, 5000, 1000))
       await eventually('all events', () => listener.events.length >= 5000)
@@ -164,7 +164,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       )
     })
 
-    it('tells events that came before an answer before it', async () => {
+    it('delivers earlier events before a response', async () => {
       const { client, listener } = await sharedClient()
       for (let n = 1; n <= 50; n++) {
         await client.request(message(Ask.EVENTS, 3, 10))
@@ -172,7 +172,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       }
     })
 
-    it('lets a listener ask in the middle of an event', async () => {
+    it('lets a listener send a request while it handles an event', async () => {
       const { client, listener } = await sharedClient()
       const asked: Promise<void>[] = []
       listener.onEvent = number => asked.push(echoes(client, number % 100, number))
@@ -185,7 +185,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       )
     })
 
-    it('posts what has no answer, and lets the rest of the program run meanwhile', async () => {
+    it('posts one-way messages without blocking the event loop', async () => {
       const { client } = await sharedClient()
       let turns = 0
       const timer = setInterval(() => turns++, 1)
@@ -207,7 +207,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       await Promise.all(posts)
     })
 
-    it('waits while flow control is on, as far as it concerns the request', async () => {
+    it('waits while the flow control level applies to the request', async () => {
       const { server, client } = await pair()
       await client.request(message(Ask.COUNT))
       server.say('rate off2')
@@ -229,7 +229,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       assert.equal(word(await client.request(message(Ask.COUNT)), 24), posted)
     })
 
-    it('waits while there is no room, and keeps the order', async () => {
+    it('waits while the buffer is full, and keeps the order', async () => {
       const { server, client, listener } = await pair()
       await client.request(message(Ask.COUNT))
       server.say('busy')
@@ -247,7 +247,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       assert.deepEqual(listener.lostBy, [])
     })
 
-    it('says that the server has ended the connection, once, to everybody who waits', async () => {
+    it('reports a close by the server once, and to every pending call', async () => {
       const { client, listener } = await sharedClient()
       const end = client.request(message(Ask.END))
       const behind = client.request(message(Ask.COUNT))
@@ -279,7 +279,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       }
     })
 
-    it('rejects what waits when the program closes it, and is not lost then', async () => {
+    it('rejects pending calls when the client closes it, and reports no connection loss', async () => {
       const { server, client, listener } = await pair()
       server.process.kill('SIGSTOP')
       await eventually('the server to stop', () => isStopped(server.process.pid!))
@@ -293,7 +293,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       assert.deepEqual(listener.lostBy, [])
     })
 
-    it('serves many connections of one program, one after the other and at once', async () => {
+    it('supports many sequential and concurrent connections of one process', async () => {
       const { client } = await sharedClient()
       const open: IpcClient[] = [client]
       for (let n = 0; n < 30; n++) {
@@ -307,8 +307,8 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
   })
 }
 
-describe('finding a server', () => {
-  it('takes a prefix, and a directory of the file system', async () => {
+describe('connecting to a server', () => {
+  it('supports a prefix and a socket directory', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'ipc-client-'))
     try {
       const { service } = { service: uniqueService() }
@@ -325,10 +325,10 @@ describe('finding a server', () => {
 
   for (const [errno, name] of [
     [Errno.EAGAIN, 'is not ready'],
-    [Errno.EACCES, 'does not want this user'],
+    [Errno.EACCES, 'denies access to this user'],
     [Errno.ENOSYS, 'has no such service'],
   ] as const) {
-    it(`is told when it ${name}`, async () => {
+    it(`fails with the cause if the server ${name}`, async () => {
       const service = uniqueService()
       await echoServer({ service, admit: -errno })
       await fails(connected(service, new Listener()), errno)
@@ -336,7 +336,7 @@ describe('finding a server', () => {
   }
 })
 
-describe('a server that does not keep to the protocol', () => {
+describe('the handshake with a misbehaving server', () => {
   const directory = mkdtempSync(join(tmpdir(), 'ipc-client-'))
   let server: Server
   let answer: (socket: Socket) => void = () => {}
@@ -374,26 +374,26 @@ describe('a server that does not keep to the protocol', () => {
   const refused = (errno: number, handshakeTimeoutMs = WAIT_MS) =>
     fails(IpcClient.connect('odd', { directory, handshakeTimeoutMs }, new Listener()), errno)
 
-  it('and never answers', async () => {
+  it('fails if the server never responds', async () => {
     answer = () => {}
     await refused(Errno.ETIMEDOUT, 100)
   })
 
-  it('and closes without an answer, or in the middle of it', async () => {
+  it('fails if the server closes before or during its response', async () => {
     answer = socket => socket.destroy()
     await refused(Errno.ENOTCONN)
     answer = socket => socket.end(response(() => {}).subarray(0, 5000))
     await refused(Errno.ENOTCONN)
   })
 
-  it('and answers nonsense, or too much', async () => {
+  it('fails if the response is invalid or too long', async () => {
     answer = socket => socket.write(new Uint8Array(ConnectionResponse.bytes))
     await refused(Errno.EBADMSG)
     answer = socket => socket.write(new Uint8Array(ConnectionResponse.bytes + 1))
     await refused(Errno.EBADMSG)
   })
 
-  it('and offers what does not exist', async () => {
+  it('fails if the server offers an unsupported transport, an invalid size or missing files', async () => {
     answer = socket =>
       socket.write(
         response(fields => {
@@ -426,7 +426,7 @@ describe('a server that does not keep to the protocol', () => {
     await refused(Errno.ENOENT)
   })
 
-  it('and says the right thing in two halves is understood', async () => {
+  it('succeeds if a valid response arrives in two parts', async () => {
     answer = socket => {
       const whole = response(() => {})
       socket.write(whole.subarray(0, 4000))
@@ -437,8 +437,8 @@ describe('a server that does not keep to the protocol', () => {
   })
 })
 
-describe('a ring that is broken', () => {
-  it('ends the connection', async () => {
+describe('a corrupt ring buffer', () => {
+  it('closes the connection', async () => {
     const loop = new ServerLoop()
     const service = uniqueService()
     const directory = mkdtempSync(join(tmpdir(), 'ipc-client-'))

@@ -8,7 +8,7 @@ function bytes(length: number, seed: number): Uint8Array {
 }
 
 describe('a queue of events', () => {
-  it('gives back what was put in, in order, whatever the sizes', () => {
+  it('returns events of any size in order', () => {
     const lengths = fc.oneof(fc.nat(100), fc.nat(200_000))
     const step = fc.oneof(fc.constant('take' as const), lengths, fc.tuple(lengths, lengths))
     fc.assert(
@@ -44,7 +44,7 @@ describe('a queue of events', () => {
     )
   })
 
-  it('lets go of memory as it is read, and of all of it when cleared', () => {
+  it('frees memory as it is read, and all memory when it is cleared', () => {
     const queue = new EventQueue()
     const event = bytes(1000, 0)
     for (let i = 0; i < 1000; i++) queue.push(event, 0, 24, event, 24, 976)
@@ -61,7 +61,7 @@ describe('a queue of events', () => {
     queue.clear()
   })
 
-  it('gives the memory of a long queue back to the system', () => {
+  it('returns the memory of a long queue to the system', () => {
     const queue = new EventQueue()
     const event = bytes(300_000, 0)
     const rss = () => process.memoryUsage.rss() / 2 ** 20

@@ -43,7 +43,7 @@ const STEPS: readonly { readonly when: string; run(client: RawClient, cut: () =>
     },
   },
   {
-    when: 'between a request and its byte',
+    when: 'between a request and its wake-up byte',
     run: (client, cut) => {
       client.put(ECHO, new Uint8Array(5000))
       cut()
@@ -70,14 +70,14 @@ const STEPS: readonly { readonly when: string; run(client: RawClient, cut: () =>
 ]
 
 const LIES: readonly (readonly [string, ChunkLies, RegExp])[] = [
-  ['a chunk with another mark', { magic: 0xa110ced0 }, /a chunk without a valid marker/],
-  ['a message of no bytes', { length: 0 }, /a message with an invalid length/],
+  ['a chunk with a wrong marker', { magic: 0xa110ced0 }, /a chunk without a valid marker/],
+  ['a message of zero length', { length: 0 }, /a message with an invalid length/],
   ['a message shorter than its header', { length: 15 }, /a message with an invalid length/],
-  ['a message longer than was agreed', { length: (1 << 20) + 1 }, /a message with an invalid length/],
+  ['a message above the negotiated size', { length: (1 << 20) + 1 }, /a message with an invalid length/],
   ['a message of two gigabytes', { length: 0x7fffffff }, /a message with an invalid length/],
   ['a message of four gigabytes', { length: 0xffffffff }, /a message with an invalid length/],
-  ['a header that says more than there is', { size: 17 }, /a header that does not match the message length/],
-  ['a header that says less than a header', { size: 15 }, /a header that does not match the message length/],
+  ['a header whose size exceeds the message', { size: 17 }, /a header that does not match the message length/],
+  ['a header whose size is below the header length', { size: 15 }, /a header that does not match the message length/],
   ['a header with a size below zero', { size: -1 }, /a header that does not match the message length/],
 ]
 
@@ -137,7 +137,7 @@ describe('the IPC server', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  describe('survives a program that cuts', () => {
+  describe('survives a client that truncates', () => {
     let cutOff = 0
     for (const ring of RINGS) {
       for (const file of FILES) {
@@ -158,14 +158,14 @@ describe('the IPC server', () => {
       }
     }
 
-    it('and says so where it touched what was gone', () => {
+    it('its files, and logs each access to truncated memory', () => {
       // Each ring's header and data, in the steps in which the server reads or writes there. No event is sent in three
       // of four steps, and the first 4096 bytes of data hold what the others use.
       assert.ok(cutOff >= 20, `${cutOff}`)
     })
   })
 
-  describe('ends the connection of a program that writes', () => {
+  describe('disconnects a client that writes', () => {
     for (const [what, lies, reason] of LIES) {
       it(what, async () => {
         const client = await connect()
@@ -187,7 +187,7 @@ describe('the IPC server', () => {
       })
     }
 
-    it('a number of messages that are not there', async () => {
+    it('a message count that exceeds the messages in the ring', async () => {
       const client = await connect()
       client.put(SILENT)
       client.request.setHeaderWord(RingHeader.semaphore, 1000)
@@ -197,7 +197,7 @@ describe('the IPC server', () => {
     })
   })
 
-  it('does not look at what it wrote itself', async () => {
+  it('ignores changes by a client to the header fields that the server owns', async () => {
     const client = await connect()
     const { request, response } = client
     for (const ring of [request, response]) ring.setHeaderWord(RingHeader.wordSize, 1)
@@ -206,7 +206,7 @@ describe('the IPC server', () => {
     assert.equal((await client.ask(ECHO, Buffer.from('abc'))).toString('latin1', 24), 'abc')
   })
 
-  it('ends a connection when asked to by the number for that', async () => {
+  it('closes a connection on a disconnect request', async () => {
     const client = await connect()
     const logged = server.logs.length
     client.put(DISCONNECT_ID)
@@ -215,7 +215,7 @@ describe('the IPC server', () => {
     assert.equal(server.logs.length, logged)
   })
 
-  it('ends the connection of a program that leaves too many events unread, and keeps none of them', async () => {
+  it('disconnects a client that leaves too many events unread, and frees them', async () => {
     const client = await connect()
     client.put(EVENTS, events(12, 1_000_000))
     client.ring()
@@ -232,7 +232,7 @@ describe('the IPC server', () => {
       })
     }
 
-    it('first words that are too short, or say something else', async () => {
+    it('a truncated or invalid handshake', async () => {
       const other = connectionRequest(1 << 20)
       other.writeInt32LE(0, 0)
       for (const words of [connectionRequest(1 << 20).subarray(0, 23), other]) {
@@ -244,21 +244,21 @@ describe('the IPC server', () => {
     })
   })
 
-  it('grants the largest messages', async () => {
+  it('grants the maximum message size', async () => {
     const client = await RawClient.connect(ADDRESS, MAX_IPC_MESSAGE_BYTES)
     clients.push(client)
     assert.equal(client.handshake.maxMessage, MAX_IPC_MESSAGE_BYTES)
     assert.equal((await client.ask(ECHO, Buffer.from('abc'))).toString('latin1', 24), 'abc')
   })
 
-  it('grants no less than its own first answer needs', async () => {
+  it('grants at least the message size of its handshake response', async () => {
     const client = await RawClient.connect(ADDRESS, 0)
     clients.push(client)
     assert.equal(client.handshake.maxMessage, 12328)
     assert.equal((await client.ask(ECHO, Buffer.from('abc'))).toString('latin1', 24), 'abc')
   })
 
-  it('lets the oldest of those go that say nothing, when there are too many', async () => {
+  it('drops the oldest silent connections when there are too many', async () => {
     const silent: RawStream[] = []
     for (let i = 0; i < HANDSHAKES_MAX; i++) {
       // A complete handshake shows that the server has emptied its listen backlog, which holds 128 connections.
@@ -271,7 +271,7 @@ describe('the IPC server', () => {
     assert.ok(silent.slice(1).every(raw => !raw.closed))
   })
 
-  it('removes nothing in a directory that a program put in the place of its own', async () => {
+  it('removes nothing from a directory that a client has substituted for its own', async () => {
     const client = await connect()
     const own = dirname(client.handshake.request)
     const others = join(directory, 'others')
@@ -287,7 +287,7 @@ describe('the IPC server', () => {
     for (const path of [own, others, moved]) rmSync(path, { recursive: true, force: true })
   })
 
-  it('does not mind files that are gone', async () => {
+  it('tolerates deleted files', async () => {
     const client = await connect()
     rmSync(dirname(client.handshake.request), { recursive: true })
     assert.equal((await client.ask(ECHO, Buffer.from('abc'))).toString('latin1', 24), 'abc')

@@ -27,8 +27,8 @@ function taken(reader: RingReader): Uint8Array {
   return bytes
 }
 
-describe('a ring of bytes', () => {
-  it('carries kind, words and bytes', () => {
+describe('a ring buffer', () => {
+  it('carries the kind, header words and payload of a message', () => {
     const { writer, reader } = ring()
     assert.equal(reader.peek(), false)
     assert.equal(writer.empty, true)
@@ -42,7 +42,7 @@ describe('a ring of bytes', () => {
     assert.equal(writer.empty, true)
   })
 
-  it('shows the same message until it is consumed', () => {
+  it('returns the same message until it is consumed', () => {
     const { writer, reader } = ring()
     writer.write(1, 0, 0, 0, pattern(5, 1), 0, 5, 0)
     writer.write(2, 0, 0, 0, pattern(5, 2), 0, 5, 0)
@@ -54,7 +54,7 @@ describe('a ring of bytes', () => {
     assert.equal(reader.kind, 2)
   })
 
-  it('carries messages without bytes', () => {
+  it('carries messages with an empty payload', () => {
     const { writer, reader } = ring()
     assert.equal(writer.write(3, 0, 0, 0, new Uint8Array(0), 0, 0, 0), 0)
     assert.ok(reader.peek())
@@ -62,7 +62,7 @@ describe('a ring of bytes', () => {
     assert.equal(reader.len, 0)
   })
 
-  it('refuses when it is full and takes again what fits after a read', () => {
+  it('refuses writes when it is full, and accepts them again after a read', () => {
     const { writer, reader } = ring()
     const bytes = pattern(200, 1)
     let written = 0
@@ -74,7 +74,7 @@ describe('a ring of bytes', () => {
     assert.equal(writer.write(1, written, 0, 0, bytes, 0, 200, 0), -1)
   })
 
-  it('passes a message longer than itself while the reader takes chunks', () => {
+  it('carries a message above its capacity while the reader consumes chunks', () => {
     const { writer, reader } = ring()
     const bytes = pattern(10_000, 5)
     let from = 0
@@ -93,7 +93,7 @@ describe('a ring of bytes', () => {
     assert.deepEqual(taken(reader), bytes)
   })
 
-  it('reports a ring whose bytes make no sense', () => {
+  it('reports corrupt contents', () => {
     const memory = new ArrayBuffer(ringBytes(MIN_RING_BYTES))
     const writer = new RingWriter(memory, 0, MIN_RING_BYTES)
     writer.write(1, 0, 0, 0, pattern(50, 1), 0, 50, 0)
@@ -101,13 +101,13 @@ describe('a ring of bytes', () => {
     assert.throws(() => new RingReader(memory, 0, MIN_RING_BYTES, MAX_MESSAGE).peek(), /ring buffer/)
   })
 
-  it('takes powers of two only', () => {
+  it('requires a size that is a power of two', () => {
     assert.throws(() => ringBytes(1000), RangeError)
     assert.throws(() => ringBytes(512), RangeError)
   })
 })
 
-describe('a ring of bytes under any order of writes and reads', () => {
+describe('a ring buffer under any order of writes and reads', () => {
   const message = fc.record({
     kind: fc.integer({ min: 1, max: 255 }),
     length: fc.oneof(
@@ -121,7 +121,7 @@ describe('a ring of bytes under any order of writes and reads', () => {
     fc.integer({ min: 0, max: 200 }).map(n => 0xffff_ffff - 7 - n * 8),
   )
 
-  it('gives back every message, whole and in order', () => {
+  it('returns every message intact and in order', () => {
     fc.assert(
       fc.property(
         fc.array(message, { maxLength: 40 }),
@@ -161,8 +161,8 @@ describe('a ring of bytes under any order of writes and reads', () => {
   })
 })
 
-describe('a ring of bytes between two threads', () => {
-  it('keeps every message', async () => {
+describe('a ring buffer between two threads', () => {
+  it('loses no message', async () => {
     const dataBytes = 4096
     const memory = new SharedArrayBuffer(ringBytes(dataBytes))
     const count = 5000

@@ -47,14 +47,14 @@ describe('the directories of connections', () => {
     assert.equal(readdirSync(dirname(header())).length, 6)
   })
 
-  it('are removed when it was killed', async () => {
+  it('are removed after their daemon is killed', async () => {
     await kill()
     assert.equal(readdirSync(directory).length, 1)
     assert.equal(removeStaleDirectories(directory), 1)
     assert.deepEqual(readdirSync(directory), [])
   })
 
-  it('are removed by the next daemon, which says so', async () => {
+  it('are removed by the next daemon, which logs that', async () => {
     await kill()
     const next = await EchoProcess.start({ service: `ipc-stale-${process.pid}-${++sequence}`, directory })
     assert.deepEqual(readdirSync(directory), [])
@@ -62,7 +62,7 @@ describe('the directories of connections', () => {
     await next.stop()
   })
 
-  it('stay when their mark is of another container, of another process, or missing', async () => {
+  it('are kept if their marker is missing, or names another container or process', async () => {
     await kill()
     const path = header()
     const bytes = readFileSync(path)
@@ -77,7 +77,7 @@ describe('the directories of connections', () => {
     assert.equal(readdirSync(dirname(path)).length, 6)
   })
 
-  it('stay when something else is in the place of the header, or beside the rings', async () => {
+  it('are kept if the header was replaced, or if they contain other files', async () => {
     await kill()
     const path = header()
     const foreign = join(dirname(path), 'precious')
@@ -89,7 +89,7 @@ describe('the directories of connections', () => {
     assert.equal(removeStaleDirectories(directory), 0)
   })
 
-  it('are removed when the program has emptied them, but not while a server may be about to fill them', async () => {
+  it('are removed once the client has emptied them, unless a server may still be creating them', async () => {
     const own = dirname(header())
     for (const file of readdirSync(own)) rmSync(join(own, file))
     const minuteAgo = Date.now() / 1000 - 60
@@ -103,7 +103,7 @@ describe('the directories of connections', () => {
     assert.deepEqual(readdirSync(directory), [])
   })
 
-  it('of other servers stay', async () => {
+  it('of other servers are kept', async () => {
     const other = join(directory, 'qb-999999-1-10-abcdef')
     mkdirSync(other)
     writeFileSync(join(other, 'qb-request-cmap-header'), Buffer.alloc(RingHeader.bytes))

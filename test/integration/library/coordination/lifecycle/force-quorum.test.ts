@@ -11,8 +11,8 @@ import { CoordinationServers } from '../../../../support/coordination/shared-hos
 import { fakeCluster, quiesce, settled, skipIdleTime } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
-describe('locks of which a node is missing', () => {
-  it('begin by order, and not without a need', async t => {
+describe('locks with a missing node', () => {
+  it('become available after a forced recovery, which is skipped if it is not needed', async t => {
     skipIdleTime(t)
     const cpg = new FakeCpg()
     const [a, b] = [1, 2].map(id => fakeCluster(cpg, id).cluster) as [Cluster, Cluster]
@@ -25,7 +25,7 @@ describe('locks of which a node is missing', () => {
     assert.equal(await settled(cpg, begin(b)), false)
   })
 
-  it('say what can be done', async () => {
+  it('fail with an error that names the remedy', async () => {
     const fixture = new Fixture('locks')
     const [host] = fixture.hosts
     await fixture.stage.run(async () => {
@@ -36,7 +36,7 @@ describe('locks of which a node is missing', () => {
     })
   })
 
-  it('begin by order to a host', async t => {
+  it('become available after a forced recovery through a coordination server', async t => {
     skipIdleTime(t)
     const cpg = new FakeCpg()
     const shared = new CoordinationServers(cpg)
@@ -67,7 +67,7 @@ describe('a forced recovery while other replicas have not answered', () => {
     return forceReplicaQuorum({ algorithm, timers: { pause } } as never)
   }
 
-  it('is not made for an answer that is only late', async () => {
+  it('is skipped if a reply is merely late', async () => {
     assert.deepEqual([await forceWithAnswerAfter(2000), await forceWithAnswerAfter(8000)], [false, true])
   })
 })

@@ -78,7 +78,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     await assert.rejects(held.renew(), /longer than 1000 ms/)
   })
 
-  it('are lost on a partitioned node, which knows no leader until it is back', async () => {
+  it('are lost on a partitioned node, which reports no leader until it rejoins', async () => {
     const [a, b, c] = clients()
     const lost = await a.lock('split')
     const next = b.lock('split')

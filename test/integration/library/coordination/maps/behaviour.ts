@@ -212,7 +212,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     }
   })
 
-  it('take a time to live of up to ten years, and round it up', async () => {
+  it('accept a time to live of up to ten years, and round it up', async () => {
     const map = stores.on(1).map<number>('decade')
     const ttlMs = 3650 * 86_400_000 - 0.5
     await map.set('a', 1, { ttlMs })

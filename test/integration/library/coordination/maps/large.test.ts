@@ -26,7 +26,7 @@ async function changesOf(watch: MapTracking<unknown>): Promise<readonly EntryCha
 }
 
 describe('deletes of many entries', () => {
-  it('equal single deletes, however far the background work has come', async () => {
+  it('are equivalent to single deletes at every stage of the background work', async () => {
     let state = 1
     const random = (bound: number): number => {
       state = (state * 48_271) % 2_147_483_647

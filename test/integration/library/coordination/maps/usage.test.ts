@@ -18,7 +18,7 @@ function next<Event>(events: AsyncIterable<Event>): Promise<IteratorResult<Event
   return events[Symbol.asyncIterator]().next()
 }
 
-describe('a mistaken call', () => {
+describe('an invalid call', () => {
   it('with surplus arguments has no effect in strict mode, unless they come from forEach', async () => {
     const map = mapOn(1, 'surplus')
     await map.set('a', 1)

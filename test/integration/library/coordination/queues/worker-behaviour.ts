@@ -53,7 +53,7 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.match(stores.log.join('\n'), /'hanging' failed in attempt 1 of job .* the worker was stopped/)
   })
 
-  it('use no attempt for a job that a stop or its holder postpones', async () => {
+  it('count no attempt for a job that a stop or its holder postpones', async () => {
     const jobs = stores.on(1).queue<string>('deployed')
     const worker = jobs.work(job => once(job.signal, 'abort'))
     const id = await jobs.put('x', { maxAttempts: 1 })
@@ -69,7 +69,7 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.doesNotMatch(stores.log.join('\n'), /'deployed'/)
   })
 
-  it('acknowledge no job that its handler has tried to hand back, or cannot have run', async () => {
+  it('acknowledge no job that its handler has tried to release, or cannot have run', async () => {
     const jobs = stores.on(1).queue<boolean>('refused')
     await using _ = jobs.work(
       job => void (job.value ? job.postpone(Number.NaN) : job.fail('jam', { delayMs: -1 })).catch(() => {}),

@@ -112,7 +112,7 @@ for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
       })
     })
 
-    it('is exact since a backup that the wrong node has taken and restored', () => {
+    it('is exact after a backup and restore by the node with the wrong clock', () => {
       const fixture = new DeadlineFixture()
       const [a, b] = fixture.hosts
       a.clockStartMs += errorMs
@@ -183,7 +183,7 @@ describe('a downtime', () => {
 })
 
 describe('a new replica whose peers do not reply', () => {
-  it('learns from a peer that has seen the time start earlier, at level 4', async t => {
+  it('gets the service time from a peer that saw it start earlier, at level 4', async t => {
     process.env[HOLD_VARIABLE] = '4'
     t.after(() => delete process.env[HOLD_VARIABLE])
     // One of these falls between the start of the time and the first reply of its sender.

@@ -43,7 +43,7 @@ describe('the keeper of a durable lock service', () => {
     assert.equal(gate.state.ceiling, gate.state.reserved)
   })
 
-  it('does not take a new state for a recovered one while its first ceiling is being flushed', async t => {
+  it('does not mistake a new state for a recovered one while its first ceiling is being flushed', async t => {
     const { flush } = ReplicaDriver.prototype
     const retried = new Set<unknown>()
     t.mock.method(ReplicaDriver.prototype, 'flush', async function (this: ReplicaDriver<unknown>) {

@@ -108,7 +108,7 @@ describe('a holder whose renewal is committed late', () => {
 })
 
 describe('a heartbeat that is committed late', () => {
-  it('ends a lease after it was sent', () => {
+  it('extends the lease from the time at which it was sent', () => {
     const fixture = new Fixture('locks')
     const [a] = fixture.hosts
     const { deployment, setup } = fixture.stage
@@ -165,8 +165,8 @@ describe('a holder whose replica is already blocked', () => {
   })
 })
 
-describe('a reading that waits for a blocked replica', () => {
-  it('is not taken for the time now', () => {
+describe('a clock reading that is queued for a blocked replica', () => {
+  it('is not mistaken for the current time', () => {
     const fixture = new Fixture('maps')
     const [a, , c] = fixture.hosts
     const { deployment } = fixture.stage
@@ -186,7 +186,7 @@ describe('a reading that waits for a blocked replica', () => {
   })
 })
 
-describe('a stamp that starts the service time late', () => {
+describe('a timestamp that starts the service time late', () => {
   /** Blocks the clients as soon as one has made a stamp, and resolves with its host. */
   async function blockAtStamp(t: TestContext, { hosts, stage }: Fixture): Promise<Host> {
     let sender: Host | undefined

@@ -53,7 +53,7 @@ for (const kind of ['embedded', 'daemon', 'server'] as const) {
       })
     })
 
-    it('delays the writes of the others by no timer', () => {
+    it('does not make the writes of other nodes wait for a timer', () => {
       const fixture = new Removals('maps', kind)
       const [, b] = fixture.hosts
       const write = () => fixture.on(b, cluster => cluster.map('m').increment('n'))
@@ -165,7 +165,7 @@ describe('a removed node', () => {
     })
   })
 
-  it('gives up at once if its lease has ended in a pause', () => {
+  it('loses its lock at once if its lease has expired during a pause', () => {
     const fixture = new Removals('locks')
     return fixture.play(async () => {
       const { lock } = await fixture.lock(fixture.hosts[0])
@@ -174,7 +174,7 @@ describe('a removed node', () => {
     })
   })
 
-  it('renews no lease that has ended before it has caught up', () => {
+  it('does not renew an expired lease before it has caught up', () => {
     const fixture = new Removals('locks')
     const [a, b, c] = fixture.hosts
     return fixture.play(async () => {

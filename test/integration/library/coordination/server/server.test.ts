@@ -38,8 +38,8 @@ async function threeHosts(t: TestContext) {
 }
 
 // A failed test leaves connections open, and they keep the process.
-describe('the host of shared services', { timeout: 280_000 }, () => {
-  it('charges no attempt for a job that is in flight to a client that closes', async t => {
+describe('the coordination server', { timeout: 280_000 }, () => {
+  it('counts no attempt for a job that is in flight to a client that closes', async t => {
     const { program, run } = await threeHosts(t)
     const [worker, queue] = [program(1), program(2).queue('q')]
     await run(Promise.all([worker.queue('q'), queue, program(3).queue('q')].map(each => each.info())))
@@ -50,7 +50,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     assert.equal((await run(queue.take({ waitMs: 0 }))).attempts, 1)
   })
 
-  it('keeps what programs share while none runs', async t => {
+  it('keeps the state while no client is connected', async t => {
     const { program, run } = await threeHosts(t)
     const first = program(1)
     await run(first.map('orders').set('4711', { count: 1 }))
@@ -61,7 +61,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     await run(later.close())
   })
 
-  it('gives a lock to the next program when one ends, and keeps those of others', async t => {
+  it('grants a lock to the next client when its holder exits, and keeps other locks', async t => {
     const { program, run } = await threeHosts(t)
     // Two clients on one machine are separate owners.
     const [a, b, c] = [program(1), program(1), program(2)]
@@ -97,7 +97,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     await run(Promise.all([a.close(), b.close()]))
   })
 
-  it('passes errors on as they are', async t => {
+  it('forwards errors unchanged', async t => {
     skipIdleTime(t)
     const { cpg, program, run } = await threeHosts(t)
     const a = program(1)
@@ -113,7 +113,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     await run(a.close())
   })
 
-  it('tells programs when it ends, and takes its socket away', async t => {
+  it('notifies its clients and removes its socket when it closes', async t => {
     const { cpg, hosts, pathOf, program, run } = await threeHosts(t)
     const a = program(1)
     const held = await run(a.lock('printer'))
@@ -126,7 +126,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     await run(a.close())
   })
 
-  it('is followed by the next one for a program that asks again as soon as it has lost its lock', async t => {
+  it('is replaced in time for a client that retries as soon as it has lost its lock', async t => {
     const { hosts, options, pathOf, program, run } = await threeHosts(t)
     const a = program(1)
     const held = await run(a.lock('printer'))
@@ -150,7 +150,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     await run(a.close())
   })
 
-  it('takes the place of one that was killed, and of nothing else', async t => {
+  it('replaces the socket of a killed server, but not a live socket or another file', async t => {
     const { hosts, log, pathOf, run } = await threeHosts(t)
     const options = { mode: 0o600, replicaOf: async () => undefined, log: (line: string) => log.push(line) }
     await assert.rejects(run(new CoordinationServer({ ...options, path: pathOf(1) }).listen()), { code: 'EADDRINUSE' })
@@ -165,7 +165,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     assert.equal(readFileSync(pathOf(5), 'utf8'), 'mine')
   })
 
-  it('leaves the socket of the next host alone when it ends', async t => {
+  it('does not remove the socket of its successor when it closes', async t => {
     const { options, pathOf, run } = await threeHosts(t)
     const [old, next] = [1, 2].map(() => new CoordinationServer({ ...options[0]!, path: pathOf(4) }))
     await run(old!.listen())
@@ -176,7 +176,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     assert.ok(statSync(pathOf(4)).isSocket())
   })
 
-  it('leaves its place to one that is too busy to answer', async t => {
+  it('does not replace a server that is too busy to respond', async t => {
     const { options, pathOf, run } = await threeHosts(t)
     const busy = createServer(socket => socket.destroy())
     await run(new Promise<void>(resolve => busy.listen({ path: pathOf(4), backlog: 1 }, resolve)))
@@ -187,7 +187,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     })
   })
 
-  it('says why a program cannot work with it', async t => {
+  it('reports why a client is incompatible', async t => {
     const { pathOf, program, run } = await threeHosts(t)
     const frames: ServerFrame[] = []
     const other = createServer(socket => {
@@ -214,7 +214,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     assert.match(await run(answer), /version 9, but the server uses version 1/)
   })
 
-  it('disconnects a program that sends something else, and serves the others', async t => {
+  it('disconnects a client that sends invalid data, and serves the others', async t => {
     const { log, pathOf, program, run } = await threeHosts(t)
     const ended = (bytes: Uint8Array) =>
       new Promise<void>(resolve => {
@@ -236,7 +236,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     await run(a.close())
   })
 
-  it('serves others while one program asks for more than can be done', async t => {
+  it('serves other clients while one client overloads it', async t => {
     const { pathOf } = await threeHosts(t)
     const submitted: { connection: number; commit: () => void }[] = []
     const stalled = {
@@ -288,7 +288,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     }
   })
 
-  it('is left when a program closes its cluster early, and is not asked afterwards', async t => {
+  it('gets no more requests from a client that closes its cluster while connecting', async t => {
     const { program, run } = await threeHosts(t)
     const [a, b] = [program(1), program(1)]
     const early = assert.rejects(a.lock('printer'), /closed/)
@@ -299,7 +299,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     await run(b.close())
   })
 
-  it('frees locks of a program that tried again at once after it was refused', async t => {
+  it('releases the locks of a client that retried immediately after a refusal', async t => {
     const { options, pathOf, program, run } = await threeHosts(t)
     let isReady = false
     const { calls: _, ...older } = options[0]!
@@ -325,7 +325,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     await run(Promise.all([a.close(), b.close()]))
   })
 
-  it('tells its programs from those of another host on its machine', async t => {
+  it('distinguishes its clients from those of another server on the same machine', async t => {
     const { options, pathOf, program, run } = await threeHosts(t)
     const other = new CoordinationServer({ ...options[0]!, path: pathOf(4) })
     await other.listen()
@@ -338,7 +338,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     await run(Promise.all(programs.map(cluster => cluster.close())))
   })
 
-  it('leaves no listeners behind in programs when it ends', async t => {
+  it('leaks no listeners in its clients when it closes', async t => {
     const { options, pathOf, program, run } = await threeHosts(t)
     const a = program(1)
     a.context.serverSocket = pathOf(4)
@@ -354,7 +354,7 @@ describe('the host of shared services', { timeout: 280_000 }, () => {
     await run(a.close())
   })
 
-  it('tries once a second to begin a service, however often it is asked', async t => {
+  it('tries to start a service at most once a second, regardless of the request rate', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     let attempts = 0
     const create = () => {

@@ -52,7 +52,7 @@ describe('an unknown option', () => {
     assert.match(warnings().slice(2).join(), /^Unknown option 'color\\x0a' .* nearest valid option is '\w+'; [^\n]*$/)
   })
 
-  it('is noticed in a Map or a promise, which have no fields', () => {
+  it('is detected in a Map or a promise, which have no fields', () => {
     for (const options of [new Map([['ttlMs', 1]]), Promise.resolve({ ttlMs: 1 })]) {
       assert.throws(() => checkOptions<object>(options, checks, 'lock', STRICT), /must be a plain object/)
     }

@@ -159,7 +159,7 @@ describe('a damaged directory', () => {
     assert.ok([4032, 4096, 4160].every(end => ends.has(end)))
   })
 
-  it('misses its last log file, although the one before looks like the last after a crash', async () => {
+  it('reports a missing last log file, even if the previous file looks like the last after a crash', async () => {
     const files = (await written(['c'])).files.restarted()
     ;(await resume(files)).writer.append('d')
     await settle()
@@ -199,7 +199,7 @@ describe('a damaged directory', () => {
     }
   })
 
-  it('is set aside by a service, wherever that crashes, and reports it until it has a state', async t => {
+  it('is set aside despite a crash at any point, and is reported until the service has a state', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { contents } = (await written(['c'])).files
     const options = { replacesDamaged: true, self: { ...SELF, incarnation: 4 } }
@@ -383,7 +383,7 @@ describe('a directory of version 1', () => {
     ['killed', 'abcd'],
     ['unsynced', 'cd'],
   ] as const) {
-    it(`is migrated, wherever that crashes: ${name}`, async () => {
+    it(`is migrated despite a crash at any point: ${name}`, async () => {
       const files = new SimulatedFiles(sample(name))
       const first = await resume(files)
       assert.equal(first.commands.join('').replace(/[^a-d]/g, ''), commands)

@@ -111,7 +111,7 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
     while (!(await isFree(path))) t.signal.throwIfAborted()
   })
 
-  it('ends with a thread', async t => {
+  it('is released when the thread that holds it exits', async t => {
     const path = longPath()
     const thread = new Worker(BUNDLED, { argv: ['now', path], stdout: true })
     t.after(() => thread.terminate())

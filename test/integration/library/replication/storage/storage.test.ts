@@ -81,7 +81,7 @@ describe('the files of a replica', () => {
     assert.deepEqual([sizes, await files.list()], [[FREE_STEP_BYTES + 1, FREE_STEP_BYTES + 1, 1], ['copy']])
   })
 
-  it('have what was written, and are used by one replica at a time', async t => {
+  it('contain what was written, and are used by one replica at a time', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     const { writer } = await open(new DirectoryFiles(path))
@@ -114,7 +114,7 @@ describe('the files of a replica', () => {
     await last.writer.directory.close()
   })
 
-  it('tell apart the logs of two cores, one after the other', async () => {
+  it('keep the logs of two successive cores separate', async () => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)
     writer.begin().append('a', 'b')
@@ -136,7 +136,7 @@ describe('the files of a replica', () => {
     assert.deepEqual((await open(new SimulatedFiles(files.contents))).commands, ['c'])
   })
 
-  it('have all that was said to be on disk, whenever the power fails', async () => {
+  it('keep all data that was reported as durable, whenever the power fails', async () => {
     for (let call = 1, isDone = false; !isDone; call++) {
       const files = new SimulatedFiles()
       files.failsAt = { call, isForEver: true }
@@ -154,7 +154,7 @@ describe('the files of a replica', () => {
     }
   })
 
-  it('are written again when the disk has failed, and the program is told', async t => {
+  it('are rewritten after a disk failure, and the application is notified', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     let failures = 0
     for (let call = 1, isDone = false; !isDone; call++) {
@@ -178,7 +178,7 @@ describe('the files of a replica', () => {
     assert.ok(failures > 20, `${failures} failures`)
   })
 
-  it('begin with a newer state when the log has grown, and commands go on meanwhile', async t => {
+  it('are compacted when the log has grown, while commands continue', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     const { writer } = await open(new DirectoryFiles(path), { isSynced: false })
@@ -268,7 +268,7 @@ describe('the files of a replica', () => {
     })
   })
 
-  it('stay few, however often the replica starts', async () => {
+  it('do not accumulate over restarts', async () => {
     const files = new SimulatedFiles()
     for (let start = 0; start < 40; start++) {
       const { writer, found } = await open(files)
@@ -324,7 +324,7 @@ describe('the files of a replica', () => {
     assert.deepEqual([writer.storedLength, writer.troubles.at(-1)], [2, 'none'])
   })
 
-  it('are written again when the directory is removed, unless another replica has taken its place', async t => {
+  it('are rewritten when the directory is removed, unless another replica has replaced it', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const top = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(top, { recursive: true }))
@@ -359,7 +359,7 @@ describe('the files of a replica', () => {
     await next.directory.close()
   })
 
-  it('leave a restored directory alone that has taken their path', async t => {
+  it('do not overwrite a restored directory at their path', async t => {
     const top = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(top, { recursive: true }))
     const image = { history: Uint8Array.of(1), state: Uint8Array.of(2, 3) }
@@ -401,7 +401,7 @@ describe('the files of a replica', () => {
     await directory.close()
   })
 
-  it('are refused when they belong to something else', async () => {
+  it('are refused if they belong to another state, another node or a later release', async () => {
     const files = new SimulatedFiles()
     await open(files)
     const again = () => new SimulatedFiles(files.contents)
@@ -446,7 +446,7 @@ async function closeAll(cpg: FakeCpg, all: readonly { readonly replica: Replica<
 
 describe('replicas with a directory', () => {
   for (const fsync of [true, false]) {
-    it(`continue after all have ended, ${fsync ? 'also when one does not come back' : 'when all come back'}`, async t => {
+    it(`continue after all have stopped, ${fsync ? 'even if one does not restart' : 'if all restart'}`, async t => {
       const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
       t.after(() => rmSync(path, { recursive: true }))
       const { cpg, all } = await replicas(path, [1, 2, 3], fsync)
@@ -476,7 +476,7 @@ describe('replicas with a directory', () => {
     })
   }
 
-  it('refuse one that does not wait for its disk as they do', async t => {
+  it('refuse a replica that does not use fsync as they do', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     const { cpg, all, clusters } = await replicas(path, [1, 2, 3], true)
@@ -518,7 +518,7 @@ describe('replicas with a directory', () => {
     await closeAll(cpg, all)
   })
 
-  it('say why a directory cannot be used', async () => {
+  it('report why a directory is unusable', async () => {
     const { cluster } = fakeCluster(new FakeCpg(), 1)
     const open = (options: ReplicaOptions) => replicate(cluster, 'diary', new Diary(), options)
     await assert.rejects(open({ quorum: 'majority', directory: '/dev/null/a' }), {

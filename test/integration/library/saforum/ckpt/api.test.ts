@@ -148,7 +148,7 @@ class Service {
 
 // Run concurrently, so that the tests do not wait for each other's deadlines.
 describe('checkpoints of the SA Forum', { concurrency: true }, () => {
-  it('are opened with a callback, and have a default section if they have one only (CKPT-1)', async () => {
+  it('open asynchronously, and have a default section if maxSections is 1 (CKPT-1)', async () => {
     const opened: unknown[] = []
     const service = await Service.start({
       saCkptCheckpointOpenCallback: (invocation, handle, error) => opened.push(invocation, handle, error),
@@ -171,7 +171,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     assert.equal(await service.read(checkpoint), text)
   })
 
-  it('lose a section when its time has come (CKPT-2)', async () => {
+  it('delete a section when it expires (CKPT-2)', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     await service.create(checkpoint, 'a', 'x')
@@ -184,7 +184,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     assert.equal(await service.read(checkpoint, 'a'), ais.SA_AIS_ERR_NOT_EXIST)
   })
 
-  it('go on without their name, beside a new one that has it (CKPT-3)', async () => {
+  it('stay usable after an unlink, alongside a new checkpoint of the same name (CKPT-3)', async () => {
     const service = await Service.start()
     const old = await service.open()
     await service.create(old, 'a', 'old')
@@ -199,7 +199,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     assert.deepEqual([await service.read(old, 'a'), await service.read(next, 'a')], [ais.SA_AIS_ERR_BAD_HANDLE, 'new'])
   })
 
-  it('are changed by those who may, and have each section once (CKPT-4)', async () => {
+  it('enforce the open flags, and reject a duplicate section (CKPT-4)', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     const reader = await service.open({}, { flags: READ })
@@ -212,7 +212,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     assert.equal(await service.read(writer, 'a'), ais.SA_AIS_ERR_ACCESS)
   })
 
-  it('take large vectors again and again, and list their sections (CKPT-5)', async () => {
+  it('accept repeated writes of large vectors, and list their sections (CKPT-5)', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     for (const id of ['a', 'b']) await service.create(checkpoint, id)
@@ -230,7 +230,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     for (let n = 0; n < 5; n++) assert.deepEqual(await sectionsOf(service, checkpoint), ['a', 'b'])
   })
 
-  it('take a vector as a whole, or not at all (CKPT-6)', async () => {
+  it('write a vector atomically (CKPT-6)', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     for (const id of ['a', 'b']) await service.create(checkpoint, id, 'old')
@@ -252,7 +252,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     })
   })
 
-  it('stay for their retention when nobody has them open (CKPT-7)', async () => {
+  it('are kept for their retention time after the last close (CKPT-7)', async () => {
     const service = await Service.start()
     const empty = await service.stateSize()
     const first = await service.open()
@@ -266,7 +266,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     assert.equal((await service.reopen()).rc, ais.SA_AIS_ERR_NOT_EXIST)
   })
 
-  it('are the same with another retention, and others with other limits (CKPT-8)', async () => {
+  it('can be reopened with a different retention time, but not with different limits (CKPT-8)', async () => {
     const service = await Service.start()
     await service.open({ retentionDuration: 5000n * MS })
     const again = await service.open({ retentionDuration: 9000n * MS })
@@ -276,7 +276,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     assert.equal(await service.rc(other), ais.SA_AIS_ERR_EXIST)
   })
 
-  it('are there for a node that joins later, and end at their time (CKPT-9)', async () => {
+  it('are available to a node that joins later, and expire on time (CKPT-9)', async () => {
     const service = await Service.start()
     const { cpg } = service.programs
     cpg.crash(cpg.nodes.get(3)!)
@@ -302,7 +302,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     await eventually(async () => (await service.stateSize()) === empty)
   })
 
-  it('are closed by the death of a node (CKPT-10)', async () => {
+  it('are closed when a node fails (CKPT-10)', async () => {
     const service = await Service.start()
     const { cpg } = service.programs
     const empty = await service.stateSize()
@@ -326,7 +326,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     await eventually(async () => (await service.stateSize()) === empty)
   })
 
-  it('are changed by the side with the quorum, and the other one has that when it is back (CKPT-11)', async () => {
+  it('are writable on the quorate side, and the other side catches up after the merge (CKPT-11)', async () => {
     const service = await Service.start()
     const { cpg } = service.programs
     const [alone, other] = [await service.open(), await service.open({}, { handle: service.handles[1]! })]
@@ -391,7 +391,7 @@ async function sectionsOf(
 }
 
 describe('sections', () => {
-  it('are chosen by their expiration, and left out if they are deleted meanwhile', async () => {
+  it('are filtered by expiration time, and skipped if they are deleted during the iteration', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     const [soon, later] = [inMs(1_000_000), inMs(2_000_000)]
@@ -443,7 +443,7 @@ describe('sections', () => {
     assert.equal(await read(11, 1), ais.SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('are read into buffers of the program, as in C', async () => {
+  it('are read into buffers of the caller, as in C', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     for (const id of ['a', 'b']) await service.create(checkpoint, id, `${id}2345`)
@@ -464,7 +464,7 @@ describe('sections', () => {
     assert.equal(await service.rc(saCkptCheckpointRead(checkpoint, [wrong])), ais.SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('get as much of a buffer as the program says', async () => {
+  it('store only the given number of bytes from a buffer', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     const [id, buffer] = [bytesOf('a'), bytesOf('123456')]
@@ -480,7 +480,7 @@ describe('sections', () => {
     assert.equal(await service.rc(saCkptSectionOverwrite(checkpoint, id, buffer, 7)), ais.SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('are refused as too large before they are looked for', async () => {
+  it('are checked for size before they are looked up', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     const overwrite = (size: number) =>
@@ -491,7 +491,7 @@ describe('sections', () => {
 })
 
 describe('an active replica', () => {
-  it('stays with its node while a program there has the checkpoint open', async () => {
+  it('stays on its node while a client there has the checkpoint open', async () => {
     const table = new CheckpointTable({ began: () => {}, ended: () => {} })
     const creationFlags = SA_CKPT_WR_ACTIVE_REPLICA | SA_CKPT_CHECKPOINT_COLLOCATED
     const attributes = { ...ATTRIBUTES, creationFlags }
@@ -507,8 +507,8 @@ describe('an active replica', () => {
   })
 })
 
-describe('a program', () => {
-  it('reads what it has written without waiting, and may use its buffers again at once', async () => {
+describe('a client', () => {
+  it('reads its own writes without awaiting them, and can reuse its buffers at once', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     const { sectionId } = await service.run(
@@ -526,7 +526,7 @@ describe('a program', () => {
 })
 
 describe('a handle of the checkpoint service', () => {
-  it('closes what belongs to it, and nothing else', async () => {
+  it('closes only its own resources', async () => {
     const service = await Service.start()
     const empty = await service.stateSize()
     const second = await service.run(initialize(service.programs.a))
@@ -544,7 +544,7 @@ describe('a handle of the checkpoint service', () => {
     await eventually(async () => (await service.stateSize()) === empty)
   })
 
-  it('of a node that was cut off has its checkpoints open again, and not those that it has closed', async () => {
+  it('reopens its checkpoints after a partition, except those that it has closed', async () => {
     const service = await Service.start()
     const { cpg } = service.programs
     const empty = await service.stateSize()
@@ -568,7 +568,7 @@ describe('a handle of the checkpoint service', () => {
     await eventually(async () => (await service.stateSize()) === empty)
   })
 
-  it('leaves nothing open behind, however the ring breaks while programs open and close', async () => {
+  it('leaks no open checkpoint if the ring partitions while clients open and close', async () => {
     for (let seed = 1; seed <= SEEDS; seed++) {
       const random = randomFrom(seed)
       const service = await Service.start()
@@ -605,7 +605,7 @@ describe('a handle of the checkpoint service', () => {
     }
   })
 
-  it('refuses what cannot be', async () => {
+  it('rejects invalid arguments', async () => {
     assert.equal((await saCkptInitialize({}, undefined)).rc, ais.SA_AIS_ERR_INVALID_PARAM)
     assert.equal((await saCkptInitialize({}, null as never)).rc, ais.SA_AIS_ERR_INVALID_PARAM)
     const other = await saCkptInitialize({}, { ...VERSION, majorVersion: 3 })

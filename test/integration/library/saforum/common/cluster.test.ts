@@ -13,8 +13,8 @@ const skip = isSupportedPlatform() ? false : 'needs the binding'
 
 const PROGRAM = fileURLToPath(new URL('../../../../support/saforum/sa-queue-process.js', import.meta.url))
 
-describe('a program on services of the SA Forum', { skip }, () => {
-  it('finds its persistent queue again when it has finalized the service, and ends when it is done', async t => {
+describe('a client of the SA Forum services', { skip }, () => {
+  it('reopens its persistent queue after finalizing the service, and exits when it is done', async t => {
     const prefix = `corosync-sa-queue-${process.pid}-`
     const daemon = await SingleDaemon.start(prefix)
     t.after(() => daemon.end())
@@ -25,7 +25,7 @@ describe('a program on services of the SA Forum', { skip }, () => {
     assert.equal(child.stdout, 'open 1, finalize 1\n'.repeat(2))
   })
 
-  it('can initialize one again after the daemon was restarted, before it has finalized all others', async t => {
+  it('can reinitialize a service after a daemon restart, before it has finalized the others', async t => {
     const prefix = `corosync-sa-${process.pid}-`
     const { COROSYNC_IPC_PREFIX: before } = process.env
     process.env.COROSYNC_IPC_PREFIX = prefix

@@ -54,7 +54,7 @@ class Channels {
 }
 
 describe('event channels', () => {
-  it('are created by those who may, and stay when the last one closes them', () => {
+  it('are created only with the create flag, and persist after the last close', () => {
     const channels = new Channels()
     assert.equal(channels.open('a', 1, { canCreate: false }), 0)
     const channel = channels.open('a', 2, { clock: 70 })
@@ -69,7 +69,7 @@ describe('event channels', () => {
     assert.ok(channels.open('b', 4) > channel)
   })
 
-  it('live on without a name for those that use them, and lose what is retained', () => {
+  it('stay usable through open handles after an unlink, and lose their retained events', () => {
     const channels = new Channels()
     const old = channels.open('a', 1)
     channels.publish(old, 'x', 9n)
@@ -84,7 +84,7 @@ describe('event channels', () => {
     assert.deepEqual(channels.told, ['+x', '-x', '+y', '-y', 'closed 1:1'])
   })
 
-  it('meet again after their users were declared gone, also without a name', () => {
+  it('can be reopened by clients that were declared gone, even after an unlink', () => {
     const channels = new Channels()
     const channel = channels.open('a', 1)
     channels.open('a', 1, { node: 2 })
@@ -117,7 +117,7 @@ describe('retained events', () => {
     assert.equal(channels.retained(channel), '')
   })
 
-  it('have ids that say their node, rise, and outlive the programs of the node', () => {
+  it('have increasing ids that identify their node and outlive its clients', () => {
     const channels = new Channels()
     const channel = channels.open('a', 1)
     assert.equal(channels.publish(channel, 'x'), (1n << 32n) + 1001n)
@@ -128,7 +128,7 @@ describe('retained events', () => {
     assert.equal(next.publish(channel, 'y', 0n, 2 ** 32 - 1), ((2n ** 32n - 1n) << 32n) + 1001n)
   })
 
-  it('cost the same however many there are', () => {
+  it('have a cost that does not grow with their number', () => {
     const time = (count: number) => {
       const channels = new Channels()
       const channel = channels.open('a', 1)
@@ -152,7 +152,7 @@ describe('retained events', () => {
 })
 
 describe('the state of event channels', () => {
-  it('continues from a snapshot as if it had always been there', () => {
+  it('behaves identically after a restore from a snapshot', () => {
     const channels = new Channels()
     const a = channels.open('a', 1)
     channels.publish(a, 'gone', 9n)
@@ -177,7 +177,7 @@ describe('the state of event channels', () => {
     assert.deepEqual(copy.table.snapshot(), channels.table.snapshot())
   })
 
-  it('is the same whenever a node gets it from another one', () => {
+  it('is identical after a state transfer at any point', () => {
     const prng = new Prng(1, 'event channels')
     const channels = new Channels()
     let copy = new Channels()
@@ -209,7 +209,7 @@ describe('the state of event channels', () => {
     assert.ok(ids.length > 100 && channels.events.length > 300)
   })
 
-  it('tells what is new and what has gone when it is replaced', () => {
+  it('reports added and removed events when a snapshot replaces it', () => {
     const [old, current] = [new Channels(), new Channels()]
     const channel = current.open('a', 1)
     for (const text of ['x', 'y']) current.publish(channel, text, 9n)
@@ -225,7 +225,7 @@ describe('the state of event channels', () => {
     assert.equal([...old.table.retained(channel)][0], x)
   })
 
-  it('does not change for what is no command, or no snapshot', () => {
+  it('is unchanged by an invalid command or snapshot', () => {
     const channels = new Channels()
     const channel = channels.open('a', 1)
     channels.publish(channel, 'x', 9n)
@@ -258,7 +258,7 @@ describe('the filters of a subscription', () => {
       patterns.map(bytes),
     )
 
-  it('must all match, each the pattern in its place (EVT-9)', () => {
+  it('must each match the pattern at the same position (EVT-9)', () => {
     const filters = [
       [PREFIX, 'a'],
       [EXACT, 'b'],
@@ -268,7 +268,7 @@ describe('the filters of a subscription', () => {
     assert.equal(matches(filters, ['ax', 'b', 'c']), true)
   })
 
-  it('compare whole bytes, also a NUL, and an empty pattern where there is none', () => {
+  it('compare all bytes including NUL, and treat a missing pattern as empty', () => {
     assert.equal(matches([], []), true)
     assert.equal(matches([], ['a']), true)
     for (const type of [PREFIX, SUFFIX, EXACT]) {
@@ -291,7 +291,7 @@ describe('the queue of a slow subscriber', () => {
     )
   const read = (queue: DeliveryQueue<string>, count = queue.length) => Array.from({ length: count }, () => queue.take())
 
-  it('loses the least urgent events, says so once, and gives the urgent ones first (EVT-10)', () => {
+  it('drops the lowest-priority events, reports the loss once, and delivers by priority (EVT-10)', () => {
     const queue = new DeliveryQueue<string>(20, 10)
     assert.equal(fill(queue, 100, 3).length, 80)
     assert.deepEqual(fill(queue, 5, 1), ['3.19', '3.18', '3.17', '3.16', '3.15'])
@@ -304,7 +304,7 @@ describe('the queue of a slow subscriber', () => {
     assert.equal(queue.take(), undefined)
   })
 
-  it('takes events again when enough was read, and then tells of the next loss', () => {
+  it('accepts events again once enough are read, and then reports the next loss', () => {
     const queue = new DeliveryQueue<string>(4, 2)
     fill(queue, 5, 2)
     read(queue, 3)
@@ -314,7 +314,7 @@ describe('the queue of a slow subscriber', () => {
     assert.equal(read(queue)[0], 'lost')
   })
 
-  it('is changed by what happens to subscriptions', () => {
+  it('updates or removes queued events when subscriptions change', () => {
     const queue = new DeliveryQueue<string>(4, 2)
     fill(queue, 3, 2)
     queue.review(item => (item === '2.1' ? undefined : `${item}!`))
@@ -323,7 +323,7 @@ describe('the queue of a slow subscriber', () => {
 })
 
 describe('reserved event ids', () => {
-  it('need level 5, are given to no other event, and keep the copies of older clients in step', () => {
+  it('need level 5, are assigned to no other event, and keep the copies of older clients consistent', () => {
     const [channels, older] = [new Channels(), new Channels()]
     const channel = channels.open('a', 1)
     older.open('a', 1)

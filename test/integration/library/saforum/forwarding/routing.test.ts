@@ -350,7 +350,7 @@ describe('a client whose coordination server restarts', () => {
   )
 
   it(
-    'learns that its subscriptions are lost',
+    'is notified that its subscriptions are lost',
     scenario('sa events', 'thin', async restart => {
       const { evtHandle, eventHandle } = await subscribe(() => {})
       const dispatching = sa.saEvtDispatch(evtHandle, sa.SA_DISPATCH_BLOCKING)

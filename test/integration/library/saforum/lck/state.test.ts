@@ -67,7 +67,7 @@ function numbersFrom(seed: number): (below: number) => number {
 }
 
 describe('a resource', () => {
-  it('exists from the first program that creates it to the last one that closes it', () => {
+  it('exists from its creation until the last client closes it', () => {
     const { table } = new Locks()
     const open = (isCreating: boolean, number: number) =>
       table.apply(openLckCommand({ number, name: 'r', connection: 1, isCreating, hasCallback: false }), owner(1))
@@ -96,7 +96,7 @@ describe('a resource', () => {
     assert.equal(locks.unlock(2, 1), 'absent')
   })
 
-  it('refuses what cannot be, or must not wait', () => {
+  it('refuses invalid requests, and blocked requests that must not wait', () => {
     const locks = new Locks()
     const [a, b] = [locks.open(1, 'r'), locks.open(2, 'r')]
     assert.equal(locks.lock(1, a, 1, EX), 'granted')
@@ -121,7 +121,7 @@ describe('a resource', () => {
 })
 
 describe('a holder', () => {
-  it('is told who waits for it, if both want that', () => {
+  it('is notified of a waiter if both have enabled notification', () => {
     const locks = new Locks()
     const [a, b, c] = [locks.open(1, 'r', { hasCallback: true }), locks.open(2, 'r'), locks.open(3, 'r')]
     locks.lock(1, a, 10)
@@ -136,7 +136,7 @@ describe('a holder', () => {
     assert.deepEqual(locks.news(), [])
   })
 
-  it('can find out later', () => {
+  it('can list its waiters later', () => {
     const locks = new Locks()
     const [a, b] = [locks.open(1, 'r', { hasCallback: true }), locks.open(2, 'r')]
     locks.lock(1, a, 10, EX)
@@ -149,7 +149,7 @@ describe('a holder', () => {
 })
 
 describe('a deadlock', () => {
-  it('is refused to the request that would close it', () => {
+  it('is prevented by refusing the request that would complete the cycle', () => {
     const locks = new Locks()
     const opens = [1, 2, 3].map(node => ['x', 'y', 'z'].map(name => locks.open(node, name)))
     for (const [index, node] of [1, 2, 3].entries()) locks.lock(node, opens[index]![index]!, 1, EX)
@@ -160,7 +160,7 @@ describe('a deadlock', () => {
     assert.equal(locks.lock(3, opens[2]![0]!, 2), 'waiting')
   })
 
-  it('is seen between two readers that want to write, also if they are told', () => {
+  it('is detected between two readers that upgrade, even with waiter callbacks', () => {
     const locks = new Locks()
     const [a, b] = [1, 2].map(node => locks.open(node, 'r', { hasCallback: true })) as [number, number]
     locks.lock(1, a, 1)
@@ -169,7 +169,7 @@ describe('a deadlock', () => {
     assert.equal(locks.lock(1, a, 2, EX), 'deadlock')
   })
 
-  it('with itself is one for a program that is not told who waits', () => {
+  it('of a client with itself is reported only if it has no waiter callback', () => {
     for (const hasCallback of [false, true]) {
       const locks = new Locks()
       const [a, b] = [locks.open(1, 'r', { hasCallback }), locks.open(1, 'r', { hasCallback })]
@@ -181,8 +181,8 @@ describe('a deadlock', () => {
   })
 })
 
-describe('the search for deadlocks', () => {
-  it('finds what a walk along all paths finds', () => {
+describe('deadlock detection', () => {
+  it('agrees with an exhaustive search', () => {
     const names = ['x', 'y', 'z']
     const verdicts = new Map<string, number>()
     for (let seed = 1; seed <= 60; seed++) {
@@ -223,8 +223,8 @@ function reaches(locks: Locks, names: readonly string[], from: number, to: numbe
     .some(next => next === to || reaches(locks, names, next, to, seen))
 }
 
-describe('a program that dies', () => {
-  it('leaves the locks behind that shall outlive it, until they are purged', () => {
+describe('a client that crashes', () => {
+  it('leaves its orphan locks held until they are purged', () => {
     const locks = new Locks()
     const [a, b] = [locks.open(1, 'r'), locks.open(1, 's')]
     locks.lock(1, a, 1, ORPHAN)
@@ -250,7 +250,7 @@ describe('a program that dies', () => {
 })
 
 describe('the locks', () => {
-  it('refuse what is no command', () => {
+  it('reject an invalid command', () => {
     const { table } = new Locks()
     const command = openLckCommand({ number: 1, name: 'r', connection: 1, isCreating: true, hasCallback: false })
     const before = table.snapshot()
@@ -263,7 +263,7 @@ describe('the locks', () => {
     assert.deepEqual(table.snapshot(), before)
   })
 
-  it('go on in the same way from a snapshot, whatever happens', () => {
+  it('behave identically after a restore from a snapshot, for any commands', () => {
     for (let seed = 1; seed <= 40; seed++) {
       const pick = numbersFrom(seed)
       const [one, two] = [new Locks(), new Locks()]
@@ -300,7 +300,7 @@ describe('the locks', () => {
     }
   })
 
-  it('cost a program with many resources the same however many others wait', () => {
+  it('do not slow down a client with many resources as other waiters increase', () => {
     const microseconds = (waiting: number) => {
       const locks = new Locks(2 * waiting)
       locks.lock(1, locks.open(1, 'hot'), 0, EX)
@@ -320,7 +320,7 @@ describe('the locks', () => {
     assert.ok(many < 10 * few + 100, `${many} and ${few} microseconds`)
   })
 
-  it('cost the same however many there are', () => {
+  it('have a cost that does not grow with their number', () => {
     const microseconds = (count: number) => {
       const locks = new Locks(2 * count + 1)
       const begin = process.cpuUsage()

@@ -83,7 +83,7 @@ class Messages {
 }
 
 describe('a message queue', () => {
-  it('gives the most urgent message first, and those of a priority in their order', () => {
+  it('delivers messages by priority, and in order within a priority', () => {
     const messages = new Messages()
     const q = messages.open(1, 'q')
     for (const [value, priority] of [3, 0, 2, 0].entries()) messages.send(2, 'q', value, { priority })
@@ -93,7 +93,7 @@ describe('a message queue', () => {
     )
   })
 
-  it('gives a message that does not fit in the queue to a program that waits', () => {
+  it('delivers a message that does not fit in the queue to a waiting client', () => {
     const messages = new Messages()
     const q = messages.open(1, 'q', { sizes: [10, 0, 0, 0] })
     assert.equal(messages.get(1, q, { mayWait: true }), 'waiting')
@@ -106,7 +106,7 @@ describe('a message queue', () => {
     assert.equal(messages.get(1, q), '9')
   })
 
-  it('is full of empty messages at some time', () => {
+  it('limits the number of empty messages', () => {
     const messages = new Messages()
     messages.open(1, 'q', { sizes: [2, 0, 0, 0] })
     assert.deepEqual(
@@ -115,7 +115,7 @@ describe('a message queue', () => {
     )
   })
 
-  it('gets messages back in their place if their program has died before it had them', () => {
+  it('requeues messages in their original position if the client dies before receiving them', () => {
     const messages = new Messages()
     const q = messages.open(1, 'q')
     for (const value of [1, 2, 3, 4]) messages.send(2, 'q', value)
@@ -130,7 +130,7 @@ describe('a message queue', () => {
     assert.equal(messages.get(1, q), 'lost')
   })
 
-  it('tells its program of messages that come back, which may have found it empty', () => {
+  it('notifies its client of requeued messages', () => {
     const messages = new Messages()
     const q = messages.open(1, 'q')
     for (const value of [1, 2, 3]) messages.send(2, 'q', value)
@@ -143,7 +143,7 @@ describe('a message queue', () => {
     assert.equal(messages.content, 'q:2,3')
   })
 
-  it('answers a request that comes twice as before, until its owner has the answer', () => {
+  it('deduplicates a repeated request until its sender has confirmed the reply', () => {
     const messages = new Messages()
     messages.open(1, 'q')
     const content = { type: 0, version: 0, priority: 0, senderName: 'me', data: Uint8Array.of(1) }
@@ -152,7 +152,7 @@ describe('a message queue', () => {
     assert.equal(messages.content, 'q:1,1')
   })
 
-  it('lives as long as it should after it was closed', () => {
+  it('is kept for its retention time after it is closed', () => {
     const messages = new Messages()
     const { table } = messages
     messages.close(1, messages.open(1, 'none', { retention: 0n }))
@@ -171,7 +171,7 @@ describe('a message queue', () => {
     assert.equal(messages.content, 'kept:')
   })
 
-  it('can be used without its name, which is free for another one', () => {
+  it('stays usable after an unlink, which frees its name for another queue', () => {
     const messages = new Messages()
     const old = messages.open(1, 'q')
     messages.send(1, 'q', 1)
@@ -185,7 +185,7 @@ describe('a message queue', () => {
     assert.equal(messages.content, 'q:')
   })
 
-  it('refuses what is too large or too much', () => {
+  it('enforces its size and count limits', () => {
     const messages = new Messages()
     const attributes = { isPersistent: false, sizes: SIZES, retention: 0n }
     const open = (name: string, sizes = SIZES) =>
@@ -224,7 +224,7 @@ describe('a message queue', () => {
 })
 
 describe('a group of message queues', () => {
-  it('gives each member its turn, also after one has gone or is full', () => {
+  it('sends round-robin, even after a member is removed or full', () => {
     const messages = new Messages()
     messages.group('round robin', { a: 1, b: 1, c: 1 })
     for (const value of [1, 2, 3, 4]) messages.send(1, 'group', value)
@@ -246,7 +246,7 @@ describe('a group of message queues', () => {
     assert.equal(messages.content, 'a:1,3,5 b:4,6 c:2')
   })
 
-  it('has nothing to send to without members', () => {
+  it('refuses a message if it has no members', () => {
     const messages = new Messages()
     messages.group('broadcast', {})
     assert.equal(messages.send(1, 'group', 1), 'unavailable')
@@ -302,7 +302,7 @@ describe('a snapshot of the message service', () => {
     assert.deepEqual(later[0], later[1])
   })
 
-  it('is refused if it is damaged or of another version, as is what is no command', () => {
+  it('is refused if it is damaged or of another version, as is an invalid command', () => {
     const { messages } = busy()
     const snapshot = messages.table.snapshot().slice()
     assert.throws(() => messages.table.restore(Uint8Array.from([2, ...snapshot.subarray(1)])), /version 2, not 1/)

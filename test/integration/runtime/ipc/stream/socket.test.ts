@@ -142,7 +142,7 @@ for (const engine of ENGINES) {
       assert.deepEqual(events, upTo(6000))
     })
 
-    it('holds a sender back while the ring is busy, and loses nothing', async () => {
+    it('applies backpressure while the ring is busy, and loses nothing', async () => {
       const rig = await start()
       const { client } = await open()
       rig.isBusy = true
@@ -253,7 +253,7 @@ for (const engine of ENGINES) {
       }
     })
 
-    it('accepts a token once, and takes no user from the client', async () => {
+    it('accepts a token once, and does not trust a user id from the client', async () => {
       const rig = await start()
       const { token } = await new RawStream(path).greet()
       for (const error of [CsError.OK, CsError.BAD_HANDLE])
@@ -338,7 +338,7 @@ for (const engine of ENGINES) {
       await assert.rejects(start(), /is not a socket/)
     })
 
-    it('survives arbitrary bytes, and keeps nothing of their senders', async () => {
+    it('survives arbitrary bytes, and keeps no state for their senders', async () => {
       const rig = await start()
       const { client } = await open()
       const descriptors = rig.loop.size
@@ -378,12 +378,12 @@ describe('a client of the stream socket', () => {
     await once(keep(server).listen(path), 'listening')
   }
 
-  it('gives up on a daemon that does not answer', async () => {
+  it('times out if the daemon does not respond', async () => {
     await fakeDaemon(() => {})
     await assert.rejects(open({ handshakeTimeoutMs: 10 }), { errno: Errno.ETIMEDOUT })
   })
 
-  it('reads what arrives with the replies, and holds multicasts at level 2', async () => {
+  it('reads data that arrives with the replies, and delays multicasts at flow control level 2', async () => {
     const sockets: Socket[] = []
     await fakeDaemon((socket, role) => {
       sockets.push(socket)
@@ -397,7 +397,7 @@ describe('a client of the stream socket', () => {
     await posted
   })
 
-  it('names what is wrong with the path', async () => {
+  it('reports why a path is unusable', async () => {
     await assert.rejects(open({ prefix: 'x'.repeat(90) }), /bytes too long/)
     await assert.rejects(open({ prefix: 'a/b' }), /has a slash/)
     process.env.COROSYNC_IPC_DIR = 'run'

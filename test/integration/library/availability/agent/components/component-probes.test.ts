@@ -96,7 +96,7 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
     [0, 'its stop command'],
     [1, 'SIGTERM'],
   ] as const) {
-    it(`ends a server that its monitor never finds with ${first}, after a start with exit code ${code}`, async t => {
+    it(`uses ${first} to stop a server that its monitor never finds, after a start with exit code ${code}`, async t => {
       const server = `(trap 'echo >saved; exit' TERM; touch up; while :; do sleep 0.05; done) >/dev/null 2>&1`
       const start = `${server} & until [ -e up ]; do sleep 0.02; done; exit ${code}`
       const { node, dn, count } = standby(t, { start, monitor: 'false', stop: '[ -e saved ] || echo >stopped-first' })
@@ -154,7 +154,7 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
     assert.match(`${await probe()}`, /stop': exit code 1$/)
   })
 
-  it('reports a copy until three failures in a row, of which an unclear result is none', async t => {
+  it('reports a copy until three consecutive monitor failures, not counting unclear results', async t => {
     // The run that follows a stop is not counted.
     const monitor = 'rm stops && exit; echo >>probes; case $(wc -l <probes) in 1) ;; 4) kill -9 $$;; *) exit 1;; esac'
     const { probe, hasCopy, count } = standby(t, { monitor, level: V0_2_LEVEL })
@@ -201,7 +201,7 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
     assert.equal(hasCopy(), false)
   })
 
-  it('stops the finding of a periodic plain monitor only after the active component', async t => {
+  it('stops a copy found by a periodic plain monitor only after the active component', async t => {
     const { probe, lock, hasCopy, touch, count } = standby(t, { monitor: 'test -e copy', stop: 'rm copy' })
     await probe()
     touch('copy')
@@ -214,7 +214,7 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
     assert.equal(count('stops'), 1)
   })
 
-  it('needs a stopped code to end a copy that an earlier agent of this boot has found', async t => {
+  it('needs a stopped code to clear a copy that an earlier agent of this boot has found', async t => {
     for (const bootId of [BOOT_ID, 'earlier']) {
       const edit = (text: string): string => text.replace('monitor_interval', 'monitor_stopped_codes = 3\n$&')
       const { side, node, dn, probe } = standby(t, { monitor: 'false', edit })
@@ -224,7 +224,7 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
     }
   })
 
-  it('reports no earlier finding on an address once a new probe is due', t => {
+  it('reports no stale probe result for an address once a new probe is due', t => {
     const { side, node } = standby(t, {
       edit: text => text.replace(DISK, 'component = ip {\naddress = 192.0.2.1/24\n}'),
     })
@@ -237,7 +237,7 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
     [V0_2_LEVEL, { isRetry: true }, {}],
     [FEATURE_LEVEL, {}, { isRepair: true }],
   ] as const) {
-    it(`excuses a failed stop and monitor after its own start only for a repair, at level ${level}`, async t => {
+    it(`ignores a failed stop and monitor after its own start only for a repair, at level ${level}`, async t => {
       const { node, dn, touch } = standby(t, { level })
       const order = { component: dn, kind: 'cleanup', work: [] } as const
       await node.perform({ ...order, number: 1, kind: 'instantiate' })

@@ -76,7 +76,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     }
   })
 
-  it('is not adopted after a restart by hand, and its monitor then excuses no failed stop', async () => {
+  it('is not adopted after a manual restart, and its monitor then cannot override a failed stop', async () => {
     for (const works of [false, true]) {
       const { dn, units, cleanups, held } = leftBehind('monitor = /bin/false', false, works)
       const { cleanup } = cleanups.heldRecords()[0]!
@@ -91,7 +91,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     }
   })
 
-  it('gets its deleted record back, but only while its process runs', async t => {
+  it('has its deleted run record restored, but only while its process runs', async t => {
     const { dn, cleanups, held } = leftBehind('')
     const child = spawn('/bin/sleep', ['1000'], { detached: true, stdio: 'ignore' })
     t.after(() => child.kill())
@@ -128,7 +128,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     }
   })
 
-  it('gets its deleted address back, unless another node has it', async () => {
+  it('has its deleted address restored, unless another node has it', async () => {
     const { dn, component } = leftBehind('monitor = /bin/false').units[0]!.components[0]!
     const adopt = async (isFree: boolean) => {
       const change = mock.fn()
@@ -141,7 +141,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     await Promise.all([true, false].map(adopt))
   })
 
-  it('is not reported before the fitness shows an address that was moved here', async () => {
+  it('is not confirmed until the node has reported an address that was moved to it', async () => {
     const { held, units } = leftBehind('monitor = /bin/true')
     Object.assign(units[0]!.components[0]!.component, { address: { ip: '192.0.2.1' } })
     const confirm = (isKnown: boolean) =>

@@ -108,7 +108,7 @@ describe('a component with scripts', { timeout: 240_000 }, () => {
     cpg.reconfigure([[1, 2, 3]])
   })
 
-  it('is logged once if that fails, and starts again after a later attempt', async t => {
+  it('has a failed stop logged once, and restarts after a later attempt', async t => {
     const { cpg, is, until, has, lines, folder, log } = fixture(t, {
       ...ADDRESS,
       instantiate: 'touch address; echo >> starts',
@@ -127,7 +127,7 @@ describe('a component with scripts', { timeout: 240_000 }, () => {
     assert.ok(has('address'))
   })
 
-  it('blocks its work after a failed stop, until it is repaired', async t => {
+  it('stays blocked after a failed stop, until it is repaired', async t => {
     const { is, until, order, folder, lines } = fixture(t, ADDRESS)
     await is('instantiated')
     writeFileSync(join(folder, 'stuck'), '')

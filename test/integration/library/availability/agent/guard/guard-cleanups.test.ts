@@ -85,7 +85,7 @@ describe('a foreground program', { timeout: 240_000 }, () => {
 })
 
 describe('the cleanups of a guard', { timeout: 240_000 }, () => {
-  it('reverse the starts, and run once', async () => {
+  it('run once, in reverse start order', async () => {
     const cleanups = new GuardCleanups()
     cleanups.keep('address', stopWith('echo address >> order'))
     cleanups.keep('server', stopWith('sleep 0.2; echo server >> order'))
@@ -94,7 +94,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
     assert.equal(readFileSync(join(FOLDER, 'order'), 'latin1'), 'server\naddress\n')
   })
 
-  it('excuse a failed stop command only if no start was attempted', async () => {
+  it('ignore a failed stop command only if no start was attempted', async () => {
     for (const [path, isExcused] of [
       ['/bin/false', false],
       ['/missing', true],
@@ -116,7 +116,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
     assert.match((await run(hanging))!, /has not ended within 20 ms$/)
   })
 
-  it('let a monitor judge a failed stop command', async () => {
+  it('use the monitor to check whether a component still runs after a failed stop command', async () => {
     const checked = (state: Cleanup['state'], code: number) =>
       run(stopWith('echo busy; exit 1', { state, monitor: { ...shell(`exit ${code}`), stoppedCodes: [7] } }))
     assert.deepEqual([await checked('running', 7), await checked('unknown', 1)], [undefined, undefined])
@@ -294,7 +294,7 @@ describe('the records of running components', { timeout: 240_000 }, () => {
     assert.match(warnings.join('\n'), /^it ignores \S+n1\+4\.json, which it cannot read: .*$/)
   })
 
-  it('let the next agent excuse a failed stop only after a successful one', async () => {
+  it('let the next agent ignore a failed stop only after a successful one', async () => {
     const cleanups = new GuardCleanups()
     const cleanup = stopWith('rm address', { file: join(FOLDER, 'n3+1.json') })
     const repeat = () => run(readLeftovers(FOLDER, 'n3+', assert.fail)[0]!.cleanup)
@@ -329,7 +329,7 @@ describe('the records of running components', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a run record that its folder does not take', () => {
+describe('a run record that cannot be written to its folder', () => {
   it('is found in a fallback folder, until the component has stopped', t => {
     const folder = join(FOLDER, 'no-folder')
     writeFileSync(folder, '')
@@ -356,7 +356,7 @@ describe('a run record that its folder does not take', () => {
     assert.equal(findRecordFile(file), undefined)
   })
 
-  it('prevents the start if no folder takes it', async t => {
+  it('prevents the start if no folder is writable', async t => {
     // No folder belongs to this user.
     t.mock.method(process as { geteuid(): number }, 'geteuid', () => -1)
     const cleanups = new GuardCleanups()

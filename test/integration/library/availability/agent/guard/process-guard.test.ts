@@ -42,10 +42,10 @@ async function startOwner(name: string, env: Readonly<Record<string, string>>) {
   return { owner, started, guard }
 }
 
-describe('the guard of a program', { timeout: 240_000 }, () => {
+describe('the guard of a process', { timeout: 240_000 }, () => {
   after(() => rmSync(FOLDER, { recursive: true }))
 
-  it('ends what a program has started that was stopped', async () => {
+  it('kills the children of a frozen process', async () => {
     const { owner, started, guard } = await startOwner('stopped', { LEASE_MS: '200' })
     owner.kill('SIGUSR2')
     await eventually(() => readProcess(owner.process.pid!)?.isStopped && !isAlive(started))
@@ -58,7 +58,7 @@ describe('the guard of a program', { timeout: 240_000 }, () => {
     await eventually(async () => !(await isGuarded(guard)))
   })
 
-  it('runs the commands that end the rest, and is there until then', async () => {
+  it('runs the cleanup commands after the process is killed, and exits only afterwards', async () => {
     const env = { LAST_COMMAND: `until [ -e ${fileOf('go')} ]; do sleep 0.01; done; echo done > ${fileOf('last')}` }
     const { owner, started, guard } = await startOwner('commands', env)
     owner.kill('SIGKILL')
@@ -85,7 +85,7 @@ describe('the guard of a program', { timeout: 240_000 }, () => {
     assert.equal(await run(), 0)
   })
 
-  it('kills a program that hangs', async () => {
+  it('kills a process that hangs', async () => {
     const { owner, started } = await startOwner('hangs', { AWAKE_MS: '200' })
     owner.kill('SIGUSR2')
     assert.equal((await owner.ended).signal, 'SIGKILL')
