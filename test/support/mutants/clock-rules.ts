@@ -39,10 +39,10 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
     'only replica with a running clock returns': [
       ['a stale stamp is a clock', set('observed-stamps-are-no-clock', 'true')],
     ],
-    'has seen the time start earlier': [
+    'saw it start earlier': [
       ['each replica trusts its own start', skip('unanswered-replicas-share-clocks')],
     ],
-    'since a backup': [['stamps carry their own clock', skip('stamps-carry-median-clock')]],
+    'after a backup': [['stamps carry their own clock', skip('stamps-carry-median-clock')]],
     'the only node that has reported': [['the founder is trusted', skip('single-report-is-no-reference')]],
     'the last writer of an older release': [['the last writer is trusted', set('last-writer-is-no-reference', '$1')]],
   }),
@@ -53,7 +53,7 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
     'ignores the wall clock': [['the time of day moves a running clock', skip('running-time-ignores-wall-clock')]],
   }),
   ...caughtIn('integration/library/backup/counter-floors', {
-    'gain no lead': [
+    'do not drift ahead': [
       ['a restart adds a minute', set('restart-adds-no-margin', 'MARGIN')],
       ['a restart skips many tokens', set('room-grows-with-uptime', 'MARGIN')],
     ],

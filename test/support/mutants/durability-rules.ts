@@ -83,7 +83,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ],
       ['the latest promise has one copy', skip('record-has-two-copies')],
     ],
-    'misses its last log file': [
+    'a missing last log file': [
       [
         'a missing log file is skipped',
         [
@@ -93,7 +93,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ],
     ],
     'repairs one bad copy of the promise': [['a bad copy stays', skip('repair-bad-copy')]],
-    'is set aside by a service': [
+    'is set aside despite a crash': [
       ['a crash while files are set aside hides the damage', skip('damage-outlasts-crash')],
       ['a replaced directory looks new', rewrite('replacement-is-marked', 'await create(files, identity, EMPTY)')],
       ['any image ends the damage', force('only-another-log-resolves', true)],
@@ -121,7 +121,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('integration/library/replication/storage/lock', {
-    'ends with a thread': [['the socket of a running holder is removed', skip('listener-keeps-lock')]],
+    'thread that holds it': [['the socket of a running holder is removed', skip('listener-keeps-lock')]],
     'of a holder without a socket': [['a holder without a socket is overlooked', skip('holder-without-socket')]],
   }),
   ...caughtIn('integration/library/replication/storage/storage', {
@@ -131,21 +131,21 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['new files are not synced', skip('sync-new-file')],
       ['an image is listed before its name is on disk', skip('list-image-after-its-name')],
     ],
-    'tell apart the logs of two cores': [
+    'the logs of two successive cores': [
       ['entries count before their image is listed', skip('report-only-listed-log')],
     ],
-    'are written again when the disk has failed': [['a disk error is final', skip('rewrite-after-disk-error')]],
+    'are rewritten after a disk failure': [['a disk error is final', skip('rewrite-after-disk-error')]],
     'are used by one replica at a time': [['other processes may use the directory', skip('directory-lock')]],
-    'unless another replica has taken its place': [
+    'unless another replica has replaced it': [
       ['a replica reclaims the files of another', skip('spare-other-replica')],
     ],
-    'leave a restored directory alone': [
+    'not overwrite a restored directory': [
       ['a replica writes to whatever has its path', skip('write-only-locked-directory')],
     ],
     'can be restored into an empty directory only': [
       ['an image overwrites a directory', skip('image-needs-empty-directory')],
     ],
-    'are refused when they belong to something else': [
+    'are refused if they belong to another state': [
       ['a copy of the directory of another node is accepted', skip('refuse-copied-directory')],
       ['files of a later release are read', skip('refuse-newer-block')],
     ],
@@ -183,7 +183,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'its views like copies': [['a view sees later changes', skip('views-keep-old-records')]],
   }),
   ...caughtIn('integration/library/coordination/maps/large', {
-    'equal single deletes': [
+    'equivalent to single deletes': [
       ['ephemeral entries are visible until they are freed', skip('departure-hides-entries')],
       ['a snapshot includes a cleared map', set('clear-hides-entries', 'true')],
       ['freeing a deleted entry drops the key of its successor', skip('new-key-frees-hidden-entry')],
@@ -412,26 +412,26 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'aborts before the next grant': [
       ['a holder counts its time to live from the reply', set('holder-expires-first', 'afterLongDelay($1, ttlMs, $3)')],
     ],
-    'ends a lease after it was sent': [
+    'extends the lease from the time': [
       ['the lease runs from the reply', rewrite('lease-runs-from-sending', 'this.confirm(this.#timers.now())')],
     ],
     'does not vote for a state that lacks them': [['an overflow forgets nothing', skip('overflow-forgets')]],
-    'is not taken for the time now': [['a late reading counts', force('late-reading-is-repeated', true)]],
+    'mistaken for the current time': [['a late reading counts', force('late-reading-is-repeated', true)]],
   }),
   ...caughtIn('unit/library/coordination/replica/time-keeper', {
     'does not shorten the first deadlines': [['a first start is corrected', skip('first-start-is-not-corrected')]],
     'that another replica uses': [['a used time is corrected', skip('used-time-is-not-corrected')]],
   }),
   ...caughtIn('integration/library/availability/agent/guard/guard-cleanups', {
-    'reverse the starts': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
-    'excuse a failed stop command': [
+    'reverse start order': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
+    'ignore a failed stop command': [
       ['a stop command always succeeds', force('stop-may-find-nothing', true)],
       ['a failed start excuses a failed stop', skip('spawned-start-counts')],
     ],
     'whatever a health check says': [
       ['a health check excuses a failed stop', set('health-check-proves-no-stop', 'component.monitor')],
     ],
-    'let a monitor judge': [
+    'use the monitor': [
       [
         'the monitor is not asked',
         set('monitor-judges-failed-stop', 'await confirmStop({ ...facts, monitor: undefined })'),
@@ -454,7 +454,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('integration/library/availability/agent/components/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
-    'blocks its work': [['a retry excuses a failed stop', set('retry-is-no-repair', '$it || isRetry')]],
+    'stays blocked': [['a retry excuses a failed stop', set('retry-is-no-repair', '$it || isRetry')]],
     'gets a longer stop timeout': [['a stop may outlast the takeover wait', skip('takeover-wait-grows-first')]],
     'has started when its monitor': [['a start does not wait for the monitor', force('start-waits-for-monitor', true)]],
   }),

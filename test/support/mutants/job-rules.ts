@@ -19,7 +19,7 @@ export const JOB_MUTATIONS: readonly TestedMutation[] = [
     ],
     'a late report': [['an earlier connection returns a job', force('disconnect-needs-current-epoch', true)]],
     'if it hangs': [['the thread renews for ever', force('thread-gives-up-on-hung-process', false)]],
-    'only the renewals of the thread': [
+    'counts only confirmed renewals': [
       ['the thread counts an unconfirmed renewal', rewrite('thread-awaits-confirmation', 'try { $it } catch {}')],
       ['the thread counts a renewal from its reply', set('thread-lease-from-sending', 'this.#now')],
     ],

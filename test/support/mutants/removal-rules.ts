@@ -8,8 +8,8 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('integration/library/coordination/replica/short-removals', {
     'keeps a lock until': [['a removal ends ownership', skip('removal-keeps-ownership')]],
     'keeps its place': [['a waiter is evicted at once', set('removed-owner-gets-a-lease', '0')]],
-    'gives up at once': [['a pause extends the lease in a minority', force('minority-ends-grace', true)]],
-    'renews no lease': [['an evicted holder renews its lease', skip('heartbeat-after-removal-reads-log')]],
+    'loses its lock at once': [['a pause extends the lease in a minority', force('minority-ends-grace', true)]],
+    'renew an expired lease': [['an evicted holder renews its lease', skip('heartbeat-after-removal-reads-log')]],
     'beside busy replicas': [['a return always waits for the log', force('return-within-lease-needs-no-log', false)]],
     'before a minority': [['voters without quorum renew leases', skip('follower-heartbeat-needs-quorum')]],
     'is fenced only when': [
