@@ -42,7 +42,7 @@ export class GenerationLog {
     line.write(
       now,
       `Ignoring packets from ${from}, which uses the protocol of corosync ${sender}. To join that ring, set ` +
-      `"wire: ${wire}" in the totem section, with the transport and encryption of that node, and restart.`,
+        `"wire: ${wire}" in the totem section, with the transport and encryption of that node, and restart.`,
     )
   }
 

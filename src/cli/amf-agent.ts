@@ -142,7 +142,8 @@ async function openInModel(
     if (isFirst) say('notice', words)
     await cleaning
     await cleanUpUnknownHolds(cluster, leftovers, async () => AmfManager.contextOf(await service.sync())).catch(
-      ({ message }: Error) => leftovers.warn(`cannot check for components left running by maintenance mode: ${message}`),
+      ({ message }: Error) =>
+        leftovers.warn(`cannot check for components left running by maintenance mode: ${message}`),
     )
     // A model loaded later may include this node.
     await wait()

@@ -138,8 +138,10 @@ export function valueWarning(key: string, value: MapValue, text: string): string
   const isFloat = value.type === 'flt' || value.type === 'dbl'
   if ((isFloat ? FLOAT : /^[+-]?\d+$/).test(text.trim())) return undefined
   const form = isFloat ? 'with a point and without a unit' : 'decimal and without a unit'
-  return `Warning: ${key} was set to ${valueText(value)}, because only the start of "${text}" was parsed. Write the ` +
+  return (
+    `Warning: ${key} was set to ${valueText(value)}, because only the start of "${text}" was parsed. Write the ` +
     `number ${form}.`
+  )
 }
 
 /** The number that a text begins with, as scanf reads it; undefined when there is none. */

@@ -94,7 +94,8 @@ export class AvailabilityAgent {
   /** Requests the agent's view of all applications, for the availability page. */
   report(): Promise<object> {
     return new Promise((resolve, reject) => {
-      if (this.#child?.connected !== true) throw new Error('the agent of this node is not running; see the log for the cause')
+      if (this.#child?.connected !== true)
+        throw new Error('the agent of this node is not running; see the log for the cause')
       const timer = setTimeout(() => reject(new Error('the agent of this node is not responding')), REPORT_MS)
       this.#waiting.push(report => {
         clearTimeout(timer)

@@ -77,7 +77,8 @@ export function* overviewLines(overview: SharedOverview, name: string | undefine
     if (more > 0) yield `${kind}: ${more} more`
   }
   if (!excerpt.isComplete) yield 'For the full list, use --json or give the name of one item.'
-  if (isEmptyOverview(overview)) yield name === undefined ? 'there is no shared state' : `there is no shared item named '${name}'`
+  if (isEmptyOverview(overview))
+    yield name === undefined ? 'there is no shared state' : `there is no shared item named '${name}'`
 }
 
 /** Warnings about services whose state is stale or unknown, one line per reason. */

@@ -65,6 +65,6 @@ async function endSession({ operands: [id], settings }: AdminRequest): Promise<A
   const seconds = Math.ceil((session.leaseMs + LEASE_MARGIN_MS) / 1000)
   return adminOutput('session-end', session, [
     `ended the session ${id} of '${session.label}'; its locks and jobs are released when its lease expires, in ` +
-    `about ${seconds} s`,
+      `about ${seconds} s`,
   ])
 }

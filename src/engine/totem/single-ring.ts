@@ -523,7 +523,10 @@ export class SingleRing {
     }
 
     const { state } = membership
-    this.#invariant(log.isRecovering === (state === 'recovery'), 'the message log is in recovery mode exactly while the ring is recovering')
+    this.#invariant(
+      log.isRecovering === (state === 'recovery'),
+      'the message log is in recovery mode exactly while the ring is recovering',
+    )
     history.beginVisit(token)
     repeats.tokenAccepted(token)
     this.#rollCall.tokenCame()
@@ -546,7 +549,10 @@ export class SingleRing {
       }
     }
     this.#upper.tokenReceived()
-    this.#invariant(membership.state === state, 'the upper layer does not change the membership state during a token visit')
+    this.#invariant(
+      membership.state === state,
+      'the upper layer does not change the membership state during a token visit',
+    )
 
     const multicasts = this.#ordering.exchange(token, membership.ring)
     this.#updateAru(token)

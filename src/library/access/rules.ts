@@ -74,7 +74,8 @@ export function reasonToDeny(
     return `the service ${describeValue(name)} is not available over the network`
   }
   if (typeof name !== 'string') return `its argument '${scope}' must be text, not ${describeValue(name)}`
-  if (Buffer.byteLength(name) > NAME_BYTES_MAX) return `over the network, a name may have at most ${NAME_BYTES_MAX} bytes`
+  if (Buffer.byteLength(name) > NAME_BYTES_MAX)
+    return `over the network, a name may have at most ${NAME_BYTES_MAX} bytes`
   if (mayUseName(credential, name)) return undefined
   if (name.startsWith(INTERNAL_NAME_PREFIX)) return `names that start with '${INTERNAL_NAME_PREFIX}' are internal`
   return `the name ${describeValue(name)} does not start with '${credential.prefix}'`

@@ -374,7 +374,9 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     if (own === undefined || (own.reason === 'nodedown' && this.#member.rejoins)) return
     // A live process sees its own `procdown` only if it was expelled from a full group when a C node joined.
     const isExpelled = own.reason === 'procdown' && !this.#left
-    this.#finish(isExpelled ? callError(CsError.NO_RESOURCES, `membership of '${this.name}'`, MEMBERS_LIMIT) : undefined)
+    this.#finish(
+      isExpelled ? callError(CsError.NO_RESOURCES, `membership of '${this.name}'`, MEMBERS_LIMIT) : undefined,
+    )
   }
 
   /** Reads the next event from the connection, and skips a duplicate of the first ring event. */

@@ -149,8 +149,7 @@ export class RejoiningMember implements MemberConnection, Resumable {
 
   #joinError(code: CsErrorCode): Error {
     if (code === CsError.EXIST) return new AlreadyJoinedError(this.#name, process.pid)
-    const limit =
-      code === CsError.NOT_SUPPORTED ? 'the restarted daemon does not support safe delivery' : undefined
+    const limit = code === CsError.NOT_SUPPORTED ? 'the restarted daemon does not support safe delivery' : undefined
     return callError(code, `rejoining '${this.#name}'`, limit)
   }
 

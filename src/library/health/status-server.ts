@@ -178,7 +178,11 @@ export class StatusServer {
     const now = performance.now()
     if (now - this.#refusedAt > REFUSALS_APART_MS) {
       const maxConnections = this.#maxConnections
-      this.#options.log('warning', 'MAIN', `The status page refuses connections: it has reached its limit of ${maxConnections}`)
+      this.#options.log(
+        'warning',
+        'MAIN',
+        `The status page refuses connections: it has reached its limit of ${maxConnections}`,
+      )
     }
     this.#refusedAt = now
   }

@@ -147,7 +147,7 @@ export class ClientConnection {
           this.#stateLost(
             service,
             `The state of the service '${service}' has been reset since this client last used it: it was ` +
-            'restored or lost.',
+              'restored or lost.',
           )
       },
       expired: () =>

@@ -220,7 +220,8 @@ async function chooseStorage(
   if (folder !== undefined) storage.host = new HostStorage(cluster, folder, marker)
   if (memoryOnly === true) {
     storage.useMemory()
-    const advice = 'The services will not start with an empty state while it exists. To discard it, move that folder away ' +
+    const advice =
+      'The services will not start with an empty state while it exists. To discard it, move that folder away ' +
       'and restart.'
     if (marker !== undefined) context.alert('warning', `memoryOnly ignores the stored state in ${folder}. ${advice}`)
   } else if (stateDir === '') {

@@ -127,7 +127,8 @@ export class SupervisorConnection {
       process.on(event, () => queueMicrotask(() => connection.#listenersChanged()))
     }
     const { terms } = await connection.#request({ call: 'hello' })
-    if (terms === undefined) throw new ClusterError(CsError.MESSAGE_ERROR, 'the supervisor runs an incompatible version')
+    if (terms === undefined)
+      throw new ClusterError(CsError.MESSAGE_ERROR, 'the supervisor runs an incompatible version')
     connection.#terms = terms
     connection.#data = terms.data
     return connection

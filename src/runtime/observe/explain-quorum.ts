@@ -149,7 +149,7 @@ function whatWouldHelp(facts: QuorumFacts): string[] {
     const lower = `corosync-quorumtool -e ${Math.max(1, total)} lowers the expected votes`
     lines.push(
       `only if the absent nodes are off, and stay off until they can join: ${lower}; otherwise both partitions ` +
-      'might become quorate',
+        'might become quorate',
     )
   }
   return lines

@@ -138,7 +138,8 @@ export class CommittedChecker {
 
   #begin(copy: CommittedCopy, origin: string): void {
     const holder = [...this.#copies].find(other => this.#has(other))
-    if (holder !== undefined) this.#fail('R4', copy, `starts a new history, although ${holder.name} has the previous one`)
+    if (holder !== undefined)
+      this.#fail('R4', copy, `starts a new history, although ${holder.name} has the previous one`)
     if (this.isDurable && this.histories > 0)
       this.#fail('R4', copy, 'starts a new history, although disks have the previous one')
     this.#checkCalls()

@@ -77,7 +77,8 @@ export function checkRegular(
     model.fail('C3', process, `${where} after ring sequence ${highest.toString(16)}`)
   }
   for (const member of move.members) {
-    if (!members.includes(member)) model.fail('C4', process, `${where}: ${member} came from the same ring and is not a member`)
+    if (!members.includes(member))
+      model.fail('C4', process, `${where}: ${member} came from the same ring and is not a member`)
   }
   if (move.from !== null) {
     if (!move.members.includes(process.nodeId)) {
@@ -85,7 +86,11 @@ export function checkRegular(
     }
     for (const other of move.installers) {
       if (!move.members.includes(other.nodeId)) {
-        model.fail('C4', process, `${where}: ${other.nodeId} came from the same ring and is not in the transitional configuration`)
+        model.fail(
+          'C4',
+          process,
+          `${where}: ${other.nodeId} came from the same ring and is not in the transitional configuration`,
+        )
       }
     }
     checkMovedTogether(model, process, move)

@@ -64,7 +64,11 @@ function checkHoles(model: TraceModel, process: Process, view: ProcessOnRing, in
   for (let skipped = Math.max(view.last + 1, hole); skipped < index; skipped++) {
     const origin = ring.senders[skipped]!.nodeId
     if (members.includes(origin)) {
-      model.fail('D6', process, `skipped index ${skipped} of ${ring.name}, whose sender ${origin} is in the transitional configuration`)
+      model.fail(
+        'D6',
+        process,
+        `skipped index ${skipped} of ${ring.name}, whose sender ${origin} is in the transitional configuration`,
+      )
     }
   }
   if (view.last >= hole) return

@@ -280,7 +280,8 @@ export class GroupChecker {
     }
     if (counter === highest) this.#fail('B2', receiver, `${what} delivered twice`)
     else if (counter < highest) this.#fail('B6', receiver, `${what} after message ${highest}`)
-    else if (expected !== ANY && counter !== expected) this.#fail('D2', receiver, `${what} where ${expected} was expected`)
+    else if (expected !== ANY && counter !== expected)
+      this.#fail('D2', receiver, `${what} where ${expected} was expected`)
     return counter
   }
 

@@ -39,7 +39,8 @@ export function checkHalfMessages(model: TraceModel, process: Process, node: Sim
     model.fail('L4', process, `keeps partial messages of ${heldOrigins} senders, but the ring has ${members} members`)
   }
   const most = PHASES * members * ASSEMBLY_SIZE_MAX
-  if (heldBytes > most) model.fail('L4', process, `holds ${heldBytes} bytes for partial messages, above the limit of ${most}`)
+  if (heldBytes > most)
+    model.fail('L4', process, `holds ${heldBytes} bytes for partial messages, above the limit of ${most}`)
 }
 
 /** Checks that an idle node holds no frames. */

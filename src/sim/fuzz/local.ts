@@ -63,7 +63,8 @@ export class LocalReferee implements Referee {
       if (seen?.passing !== undefined) this.#fail('C4', host, 'two transitional configurations in a row')
       if (seen !== undefined) {
         const strange = change.members.filter(member => !seen.members.includes(member))
-        if (strange.length > 0) this.#fail('C4', host, `the transitional configuration includes ${strange.join(' ')} of another ring`)
+        if (strange.length > 0)
+          this.#fail('C4', host, `the transitional configuration includes ${strange.join(' ')} of another ring`)
         seen.passing = change
       } else {
         this.#seen.set(host, this.#blank(change))

@@ -321,7 +321,9 @@ class EngineChecker {
     const counts = this.#counts
     const settled = this.#checker.model.processes.filter(({ alive, view }) => alive && view !== null).length
     const unsettled = this.#readers.length - settled
-    const unseenPackets = [[counts.unseenDeliveries, 'deliveries: no recording shows the packet being numbered']] as const
+    const unseenPackets = [
+      [counts.unseenDeliveries, 'deliveries: no recording shows the packet being numbered'],
+    ] as const
     const unseenSurvivors = [[counts.unseenSurvivors, 'peers without a recording of that time']] as const
     const packetEvents = counts.deliveries + counts.numberings
     const seenDeliveries = counts.deliveries - counts.unseenDeliveries

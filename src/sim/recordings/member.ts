@@ -377,8 +377,12 @@ class GroupChecker {
       verdictOn('C1', counts.configurations, 'configurations'),
       verdictOn('C2', lonely ? 0 : counts.configurations, 'configurations'),
       verdictOn('C3', counts.configurations, 'configurations'),
-      verdictOn('D1', counts.own, 'own messages', [[counts.ownUnchecked, 'own messages of members whose recording is truncated']]),
-      verdictOn('D2', counts.together, 'pairs of members in a ring', [[counts.apart, 'pairs that were separated in a ring']]),
+      verdictOn('D1', counts.own, 'own messages', [
+        [counts.ownUnchecked, 'own messages of members whose recording is truncated'],
+      ]),
+      verdictOn('D2', counts.together, 'pairs of members in a ring', [
+        [counts.apart, 'pairs that were separated in a ring'],
+      ]),
       verdictOn('D4', counts.common, 'pairs of deliveries'),
       verdictOn('S2', counts.memberships, 'membership events'),
     ]

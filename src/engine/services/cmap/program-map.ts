@@ -66,7 +66,11 @@ export class ProgramLiveMap implements ProgramMap {
   #logFull(key: string): void {
     if (this.#fullLogged) return
     this.#fullLogged = true
-    this.#log('warning', 'CMAP', `Cannot add ${key}: the configuration map has reached its limit of ${PROGRAM_KEYS_MAX} keys`)
+    this.#log(
+      'warning',
+      'CMAP',
+      `Cannot add ${key}: the configuration map has reached its limit of ${PROGRAM_KEYS_MAX} keys`,
+    )
   }
 
   adjust(key: string, step: number): CsErrorCode {

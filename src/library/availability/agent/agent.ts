@@ -227,7 +227,7 @@ export class AmfAgent {
     if (!this.#isActive) {
       this.warn(
         'shutdown is delayed until this node has a majority again or its lease expires, because the other ' +
-        'nodes treat a stop without a handover as a failure',
+          'nodes treat a stop without a handover as a failure',
       )
     }
     await this.#whileJoined(this.#commit({ do: 'withdraw' }))

@@ -85,7 +85,8 @@ export function holdsAddresses(context: ManagerContext, { components }: CatalogU
 /** Returns the reason if the report is refused. */
 export function applyFitness(context: ManagerContext, report: FitnessReport, owner: AmfOwner): string | undefined {
   const unit = context.catalog.units.get(report.unit)
-  if (unit === undefined || !isSameOwner(owner, context.node(unit).owner)) return "this process is not the agent of the unit's node"
+  if (unit === undefined || !isSameOwner(owner, context.node(unit).owner))
+    return "this process is not the agent of the unit's node"
   if (report.addresses && !isDeepStrictEqual(report.addresses, addressesOfUnit(unit)))
     return 'the report is out of date'
   const problem = report.link ?? (hasActiveRole(context, unit) ? undefined : report.check)

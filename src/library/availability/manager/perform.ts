@@ -51,7 +51,9 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
       context.copies.reported(command, owner)
       return DONE
     case 'alive':
-      return new NodeAgents(context).alive(command, owner) ? DONE : amfRefused('this process is not the agent of any node')
+      return new NodeAgents(context).alive(command, owner)
+        ? DONE
+        : amfRefused('this process is not the agent of any node')
     case 'absent':
     case 'withdraw':
       new NodeAgents(context)[command.do](owner)
@@ -112,7 +114,8 @@ function fenced(context: ManagerContext, { number, isDone, reason = '' }: AmfCom
 function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
   const node = context.state.nodes.get(nodeDn)
   if (node === undefined) return { ...amfRefused(`there is no ${nodeDn}`), refusal: 'not_exist' }
-  if (node.owner !== undefined) return { ...amfRefused('the node is up, and its agent is running'), refusal: 'bad_operation' }
+  if (node.owner !== undefined)
+    return { ...amfRefused('the node is up, and its agent is running'), refusal: 'bad_operation' }
   const mayHaveCopy = context.copies.awaitsNode(nodeDn)
   const isInDoubt = mayHaveCopy || isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
   if (!isInDoubt) return { ...amfRefused('the node is already known to be down'), refusal: 'no_op' }

@@ -398,7 +398,8 @@ export function writeAmfState(state: AmfState): string {
 
 export function readAmfState(text: string): AmfState {
   const { version, ...state } = readPlainText(text) as AmfState & { readonly version: unknown }
-  if (version !== VERSION) throw new RangeError(`the state has format version ${version}, but this release reads version ${VERSION}`)
+  if (version !== VERSION)
+    throw new RangeError(`the state has format version ${version}, but this release reads version ${VERSION}`)
   // rule: restore-whole-state
   return state
 }

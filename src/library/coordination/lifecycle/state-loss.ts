@@ -36,7 +36,10 @@ export class StateLossReporter {
     this.#previous = undefined
     if (!previous.isUsed || current.stateId === previous.stateId || traitsOf(this.#service).isTransient) return
     const cause = previous.isDurable ? 'it was replaced' : 'it was in memory only, and its replicas have restarted'
-    this.report(`The state of the service '${this.#service}' has been reset since this process last used it: ${cause}.`, false)
+    this.report(
+      `The state of the service '${this.#service}' has been reset since this process last used it: ${cause}.`,
+      false,
+    )
   }
 
   report(message: string, isLogged: boolean): void {

@@ -13,7 +13,9 @@ export function encodeLeaderValue(name: string, value: unknown, strictness: Stri
 
 export function checkedLeaderValue(bytes: Uint8Array): Uint8Array {
   if (bytes.length > LEADER_VALUE_BYTES_MAX)
-    throw new ArgumentError(`a leader's value may have at most ${LEADER_VALUE_BYTES_MAX} bytes as JSON, not ${bytes.length}`)
+    throw new ArgumentError(
+      `a leader's value may have at most ${LEADER_VALUE_BYTES_MAX} bytes as JSON, not ${bytes.length}`,
+    )
   if (tryDecode(bytes) === undefined) throw new ArgumentError("a leader's value must be JSON text")
   return bytes
 }

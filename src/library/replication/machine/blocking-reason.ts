@@ -101,7 +101,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
       return absent.length > 0 ? `${fact}: check the disks, or ${remedy}` : fact
     }
     case 'nodes':
-      return `no replica here has a state, and ${list} may have one: ${remedy}${isConfigurable ? `, or take ${them} out of the nodelist` : ''}`
+      return `no replica here has a state (normal at a first start), and ${list} may have one: ${remedy}${isConfigurable ? `, or take ${them} out of the nodelist` : ''}`
     case 'unread':
       return (
         `${list} ${has} a state directory that has not been read: start the coordination server ` +

@@ -119,7 +119,8 @@ export class RingEnvelope {
     this.#generations.unreadable(now, buf, off, len, from, guess)
     if (!this.#mayName(now, from)) return
     if (keyed) log('warning', 'TOTEM', `Received message has invalid digest... ignoring. from=${from}`)
-    else log('warning', 'TOTEM', `message from ${from} uses wire protocol ${guess}, but this ring uses ${wire}; ignoring`)
+    else
+      log('warning', 'TOTEM', `message from ${from} uses wire protocol ${guess}, but this ring uses ${wire}; ignoring`)
   }
 
   #mayName(now: number, from: string): boolean {

@@ -80,7 +80,10 @@ async function open(path: string, service: string, options: IpcClientOptions): P
 
 /** Leaves the bytes after the reply in the socket. */
 async function greet(socket: Socket, hello: Hello, timeoutMs: number): Promise<HelloReply> {
-  const timer = setTimeout(() => socket.destroy(new IpcError(Errno.ETIMEDOUT, 'the daemon is not responding')), timeoutMs)
+  const timer = setTimeout(
+    () => socket.destroy(new IpcError(Errno.ETIMEDOUT, 'the daemon is not responding')),
+    timeoutMs,
+  )
   const bytes = await new Promise<Uint8Array>((resolve, reject) => {
     const read = (): void => {
       const reply: Uint8Array | null = socket.read(ReplyLayout.bytes)

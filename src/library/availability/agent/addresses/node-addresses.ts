@@ -163,8 +163,7 @@ export class NodeAddresses {
   #exited(reason: string): void {
     this.#keeper = undefined
     if (this.#timer === undefined) return
-    if (this.#silentTicks >= 0)
-      this.#warn(`restarting the address keeper, which exited or was too slow: ${reason}`)
+    if (this.#silentTicks >= 0) this.#warn(`restarting the address keeper, which exited or was too slow: ${reason}`)
     else {
       this.#silentTicks = -RESTART_TICKS
       for (const key of Object.keys(this.#watched)) this.#noteLink(key, `the address keeper cannot start: ${reason}`)

@@ -296,7 +296,8 @@ export class ComponentProbes {
       // Plain commands may reach the active node, so they wait until none is active, and none can become active.
       // rule: periodic-finding-spares-active
       const mayReachActive = isPlain && state.stops === 0 && copy.mayBeActiveElsewhere
-      if (mayReachActive && copy.isNew) access.warn(`found ${subject}. This copy will be stopped once no other node runs the component`)
+      if (mayReachActive && copy.isNew)
+        access.warn(`found ${subject}. This copy will be stopped once no other node runs the component`)
       if (!isManaged || !access.mayReport || mayReachActive || hostClock() < state.stopAt) return false
     }
     if (state.stops === 0) access.warn(`stopping ${subject}`)

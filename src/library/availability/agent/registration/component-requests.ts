@@ -152,7 +152,8 @@ export class ComponentRequests {
   #register(program: ConnectedProgram, { component: name, proxy }: Asked<'register' | 'unregister'>): ComponentReply {
     const { registry, manager } = this.#host
     const component = this.#componentOf(name, CsError.INVALID_PARAM)
-    if (registry.programOf(name) !== undefined) throw refusal(CsError.EXIST, `the component '${name}' is already registered`)
+    if (registry.programOf(name) !== undefined)
+      throw refusal(CsError.EXIST, `the component '${name}' is already registered`)
     if (proxy !== undefined) {
       const isProxy =
         registry.programOf(proxy) === program && registry.isActiveFor(proxy, component.proxyInstance ?? '')
