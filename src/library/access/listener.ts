@@ -49,6 +49,11 @@ const KEEP_ALIVE_MS = 30_000
 const BACKLOG = 8192
 /** Assumed where the limit cannot be read. It is that of macOS. */
 const USUAL_DESCRIPTORS = 10_240
+/** The bounds on connections where neither file descriptors nor memory set a lower one. */
+const NETWORK_CONNECTIONS_MAX = 32_768
+const UNAUTHENTICATED_MAX = 4096
+/** A connection has this long to start TLS, and as long again to authenticate. */
+const HANDSHAKE_MS = 5000
 
 interface NetworkLimits {
   readonly connectionsMax: number
@@ -80,9 +85,9 @@ function networkLimits(cluster: Cluster): NetworkLimits {
   const { connections } = memoryOf(cluster).own
   const quarter = Math.ceil(descriptors / 4)
   return {
-    connectionsMax: Math.min(32_768, 2 * quarter, connections),
-    unauthenticatedMax: Math.min(4096, quarter, connections),
-    handshakeMs: 5000,
+    connectionsMax: Math.min(NETWORK_CONNECTIONS_MAX, 2 * quarter, connections),
+    unauthenticatedMax: Math.min(UNAUTHENTICATED_MAX, quarter, connections),
+    handshakeMs: HANDSHAKE_MS,
   }
 }
 

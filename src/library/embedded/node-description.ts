@@ -49,6 +49,8 @@ export interface NodeDescription {
   readonly quorum?: Readonly<Record<string, string | number>>
 }
 
+/** The token timeout of a description that sets neither `token` nor `continueAfterMs`. */
+const EMBEDDED_TOKEN_MS = 1000
 /** The ratio from which the C engine derives its default consensus timeout. */
 const CONSENSUS_PER_TOKEN = 1.2
 /** The minimum of `continueAfterMs`. Below it, a busy host causes spurious token losses. */
@@ -86,7 +88,7 @@ export function configurationText(description: NodeDescription): string {
 
 /** The timeouts that decide how long a dead node stalls the others: they wait for the token, then for consensus. */
 function timers({ token, continueAfterMs, totem }: NodeDescription): Record<string, string | number> {
-  if (continueAfterMs === undefined || continueAfterMs === null) return { token: token ?? 1000 }
+  if (continueAfterMs === undefined || continueAfterMs === null) return { token: token ?? EMBEDDED_TOKEN_MS }
   const others = [token, totem?.token, totem?.token_coefficient, totem?.consensus]
   if (others.some(other => other !== undefined && other !== null)) {
     throw new ClusterError(

@@ -13,6 +13,7 @@ export const MONITOR_KEYS = {
 
 export type MonitorSettings = Pick<Component, keyof typeof MONITOR_KEYS>
 
+export const DEFAULT_MONITOR_FAILURES = 1
 const STOPPED_CODE_MAX = 123
 export const STOPPED_CODES_HELP = `list exit codes from 1 to ${STOPPED_CODE_MAX}, such as 3 7; 0 means running, and higher codes mean a timeout, a missing command or a signal`
 const PROBE_VALUES = new Map(Object.entries({ yes: true, no: false, true: true, false: false, 1: true, 0: false }))

@@ -18,6 +18,7 @@ import type { JobClaim, Jobs } from './service.js'
 
 /** Every replica holds a record for each running job and each request. */
 const CONCURRENCY_MAX = 10_000
+const DEFAULT_CONCURRENCY = 1
 /** The pause after a request for a job has failed. */
 const RETRY_MS = 1000
 /** How long a stop waits for the release of aborted jobs, which needs a majority. */
@@ -167,7 +168,7 @@ export class QueueWorker {
       if (running + this.#requests.size === 0 && !this.#isAborting) this.#finish()
       return
     }
-    const wanted = Math.min(running + 1, (this.#options.concurrency ?? 1) - running)
+    const wanted = Math.min(running + 1, (this.#options.concurrency ?? DEFAULT_CONCURRENCY) - running)
     while (this.#pause === undefined && this.#requests.size < wanted) this.#request()
   }
 

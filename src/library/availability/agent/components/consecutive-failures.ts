@@ -3,6 +3,7 @@
 // recovery to recommend to the manager.
 
 import type { Component, ErrorRecovery } from '../../../../engine/config/amf/model.js'
+import { DEFAULT_MONITOR_FAILURES } from '../../../../engine/config/amf/monitor-keys.js'
 import { type Catalog, unitDnOf } from '../../manager/model/catalog.js'
 
 interface FailureSeries {
@@ -38,7 +39,7 @@ export class ConsecutiveFailures {
 }
 
 /** The longest time for which the component can hang before a check fails. */
-function detectionMs({ monitor, monitorFailures = 1, healthchecks }: Component): number {
+function detectionMs({ monitor, monitorFailures = DEFAULT_MONITOR_FAILURES, healthchecks }: Component): number {
   const checks = healthchecks.map(({ periodMs, maxDurationMs }) => periodMs + maxDurationMs)
   return Math.max(monitor === undefined ? 0 : monitorFailures * (monitor.intervalMs + monitor.timeoutMs), ...checks)
 }

@@ -3,6 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../../engine/config/amf/model.js'
+import { DEFAULT_MONITOR_FAILURES } from '../../../../engine/config/amf/monitor-keys.js'
 import { hostClock } from '../processes/host-clock.js'
 import { startLongTimer } from '../processes/long-timer.js'
 import { guardKeyOf, monitorOf, runMonitor, startTimeoutError } from './component-commands.js'
@@ -88,7 +89,7 @@ export class PolledProgram implements ComponentProgram {
 
   /** Counts a failure of the monitor. Returns false once the component has failed. */
   #tolerates(run: Run, failure: string): boolean {
-    const { monitorFailures = 1 } = this.#component
+    const { monitorFailures = DEFAULT_MONITOR_FAILURES } = this.#component
     if (++run.failures >= monitorFailures) return false
     this.#warn(`${this.#dn} has monitor failure ${run.failures} of ${monitorFailures} (monitor_failures): ${failure}`)
     return true
