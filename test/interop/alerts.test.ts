@@ -307,7 +307,7 @@ async function fillDisk(site: Site, timeline: AlertTimeline): Promise<void> {
   const full = await site
     .wait([1], '/metrics', /^corosync_replica_disk_error\{name="maps"\} 1$/m)
     .finally(() => clearInterval(write))
-  await site.wait([1], '/readyz', /^503\n.*maps.*: this node cannot write the state to disk: .*ENOSPC/s)
+  await site.wait([1], '/readyz', /^503\n.*(maps.*|all services): this node cannot write the state to disk: .*ENOSPC/s)
   assert.equal(await site.get(1, '/livez'), '200\nok\n')
   timeline.hold(3, { ...full, ...(await site.wait([2, 3], '/metrics', /^corosync_ready 1$/m)) })
   timeline.expect('CorosyncReplicaDiskError instance="n1"')

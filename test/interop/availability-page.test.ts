@@ -44,7 +44,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
       port,
       snapshot: async () => snapshot,
       availability: async () => {
-        if (!isAnswering) throw new Error('the agent of this node does not answer')
+        if (!isAnswering) throw new Error('the agent of this node is not responding')
         return availabilityReport({ manager: world.manager, isActive })
       },
     })

@@ -57,7 +57,7 @@ for (const kinds of daemonRings(['ours', 'ours'])) {
         assert.match(why.stdout, /^\S+ \S+ {2}Node 2 stopped without leaving.*\n {2}members 1, before 1 2\n/)
         assert.match(
           why.stderr,
-          /^corosync-explain: the daemon does not answer; these are the last records that it wrote, until /,
+          /^corosync-explain: the daemon is not responding; these are the last records that it wrote, until /,
         )
         for (const node of cluster.nodes) cluster.start(node)
         await cluster.settled()

@@ -42,7 +42,7 @@ if (process.platform === 'linux') {
         assert.equal((await story.ended).code, 0, story.stdout + story.stderr)
         const [, lost, next] = /Node (\d) has .* The node is killed\.\n.*Node (\d) welcomes/.exec(story.stdout) ?? []
         assert.notEqual(next, lost, story.stdout)
-        assert.match(story.stdout, /Nobody is forgotten/)
+        assert.match(story.stdout, /No visit was lost/)
         await eventually(() => leftOver(port).length === 0)
       } finally {
         await story.stop()

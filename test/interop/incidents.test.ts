@@ -81,7 +81,7 @@ describe('corosync-explain membership', { skip: interopSkip() }, () => {
     cluster.testbed.oneWayCut(1, 2)
     await says(1, /^node 2 still sends, but receives nothing from this node: the network is cut in that direction/)
     // A link of knet that fails one way is down both ways. Which of the two is lost depends on which notices first.
-    const pair = /lost to a cut in the network; (nodes 1 and 2|packets of node [12] do not reach node [12])/
+    const pair = /lost in a network partition; (nodes 1 and 2|packets of node [12] do not reach node [12])/
     for (const node of [2, 3]) await says(node, pair)
     cluster.heal()
     await cluster.settled()

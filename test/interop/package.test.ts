@@ -221,7 +221,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('/etc/init.d/corosync', 'start')
     assert.equal(await succeeds('corosync-services', '--ready'), 'ready\n')
     await succeeds('/etc/init.d/corosync', 'restart')
-    assert.equal(await succeeds('corosync-services'), 'nothing is shared\nstorage: on disk\n')
+    assert.equal(await succeeds('corosync-services'), 'there is no shared state\nstorage: on disk\n')
     // A server that loses its daemon logs an error.
     assert.match(await succeeds('cat', '/var/log/corosync/corosync-services.out'), /^(serves programs at .*\n){2}$/)
   })

@@ -98,7 +98,7 @@ describe('a recorded ring of two C daemons, a node in a program, and our daemon'
     assert.match(stdout, /without a recording of the engine: node 1, 2\n/)
     assert.match(
       stdout,
-      /B1 +no invention +kept +\d+ deliveries; not judged: \d+ deliveries: the packet was numbered out/,
+      /B1 +no invention +kept +\d+ deliveries; not judged: \d+ deliveries: no recording shows the packet/,
     )
     assert.match(stdout, /D2 +virtual synchrony +kept +[1-9]\d* companions; not judged: [1-9]/)
     assert.match(stdout, /^members of group recorded: 1:\d+, 2:\d+, 2:\d+, 3:\d+/m)

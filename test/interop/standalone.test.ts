@@ -166,7 +166,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     assert.equal((await nodes.get(4)!.ended).code, 1)
     assert.match(nodes.get(4)!.stderr, /corosync-services node add 4 HOST/)
     assert.doesNotMatch(nodes.get(4)!.stderr, /addNode/)
-    assert.match(await tool('node'), /nothing named 'node'/)
+    assert.match(await tool('node'), /no shared item named 'node'/)
   })
 
   it('take a backup without the availability manager, which a cluster of one restores', async () => {
@@ -186,7 +186,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     await Promise.all([2, 3].map(id => nodes.get(id)!.stop()))
     await eventually(() => !isAlive(pid))
     const [quorum, list] = await Promise.all([site.run('explain quorum'), tool('node list')])
-    assert.match(quorum, /^Only a part with a majority.*need 2 of the 3 voters/s)
+    assert.match(quorum, /^Only a partition with a majority.*need 2 of the 3 voters/s)
     assert.match(list, /^3 .* absent$/m)
     await tool('--ready --timeout 0', 2)
     assert.match(await tool('--force-recovery', 1), /exactly one --server/)

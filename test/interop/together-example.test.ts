@@ -73,7 +73,7 @@ describe('programs that work together', { skip: elsewhere }, () => {
       ['a\n', 'b\n', 'c\n'].map(line => line.repeat(12)),
     )
     await until(programs, /^36$/m)
-    await until(programs, /prints [abc] with fence \d+/)
+    await until(programs, /prints [abc] with fencing token \d+/)
     await until(programs, /was not free within 3000 ms: process \d+ on node \d/)
   })
 

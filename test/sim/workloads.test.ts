@@ -42,7 +42,7 @@ function cutOff(slow: SlowPlan): number {
   for (let seed = 1; seed <= 3; seed++) {
     const result = runScenario(withSlow(seed, slow), {
       story: (_now, _node, text) => {
-        if (text.endsWith('was cut off')) count++
+        if (text.endsWith('was disconnected')) count++
       },
     })
     assert.deepEqual(result.violations, [], formatFailure(result))

@@ -125,7 +125,10 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
       return stderr
     }
     assert.match(await refused('lock', 'u4'), /there is no 'u4' for lock/)
-    assert.match(await refused('repair', 'u2'), /^repair u2: nothing of it was given up$/m)
+    assert.match(
+      await refused('repair', 'u2'),
+      /^repair u2: there is nothing to repair: it has no disabled unit or node$/m,
+    )
     assert.match(await refused('swap', 'w', 'n2'), /^swap w: u3 is not ready to take over/m)
   })
 

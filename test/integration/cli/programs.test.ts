@@ -193,7 +193,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     const file = join(daemon.folder, 'keys')
     const text = 'saved.wait u32 5s\n# remark\nsaved.name str Köln\n'
     const shown = 'saved.name (str) = Köln\nsaved.wait (u32) = 5\n'
-    const warning = /^Warning: saved\.wait is now 5, the beginning of "5s"\. .*\n$/
+    const warning = /^Warning: saved\.wait was set to 5, because only the start of "5s" was parsed\. .*\n$/
     const saved = [text, `\ufeff${text}`, text.replaceAll('\n', '\r'), text.replaceAll(' ', '\u00a0')]
     for (const bytes of [...saved.map(each => Buffer.from(each)), Buffer.from(`\ufeff${text}`, 'utf16le')]) {
       writeFileSync(file, bytes)
@@ -208,7 +208,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
   })
 
   it('explain, the log and the status page say that packets are not encrypted although secauth is yes', async () => {
-    const reason = /Packets travel in the clear: totem\.secauth is "yes"/
+    const reason = /Packets are sent unencrypted: totem\.secauth is "yes"/
     assert.match((await runTool(explain, [])).stdout, reason)
     const { security } = JSON.parse((await runTool(explain, ['--json'])).stdout)
     assert.match(security.summary, reason)

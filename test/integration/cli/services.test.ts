@@ -88,7 +88,10 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     )
     assert.equal(await wrong('--timeout=1'), 'corosync-services: --timeout needs --ready')
     assert.match((await wrong('--ready', '--timeout=soon'))!, /--timeout must be a number of seconds .* not 'soon'/)
-    assert.match((await wrong('serve', '--memory-only', '--state-dir=/x'))!, /--state-dir contradicts --memory-only/)
+    assert.match(
+      (await wrong('serve', '--memory-only', '--state-dir=/x'))!,
+      /--state-dir cannot be combined with --memory-only/,
+    )
     const nowhere = join(daemon.folder, 'none/x')
     const { code, stderr } = await daemon.run(SERVICES, 'serve', '--socket', nowhere)
     assert.equal(code, 1)
@@ -97,7 +100,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
   })
 
   it('lists holders and waiters', async () => {
-    assert.equal((await run()).stdout, 'nothing is shared\n')
+    assert.equal((await run()).stdout, 'there is no shared state\n')
     const lock = await cluster.lock('printer')
     const waiting = cluster.lock('printer')
     const queue = cluster.queue<number>('bills')
@@ -141,9 +144,9 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.match((await run('job', 'show', 'bills', `${dead}`)).stdout, /no\\x0acustomer/)
     assert.match((await run('news')).stdout, /^channel news: .*\n$/)
     assert.equal((await run('serve', '--help')).code, 0)
-    assert.equal((await run('--', 'serve')).stdout, "nothing named 'serve' is shared\n")
+    assert.equal((await run('--', 'serve')).stdout, "there is no shared item named 'serve'\n")
     const misspelt = await run('sevre')
-    assert.deepEqual([misspelt.code, misspelt.stdout], [0, "nothing named 'sevre' is shared\n"])
+    assert.deepEqual([misspelt.code, misspelt.stdout], [0, "there is no shared item named 'sevre'\n"])
     assert.match(misspelt.stderr, /'sevre' was taken as a name to list; did you mean the command 'serve'\?/)
     const { schema, locks, queues } = JSON.parse((await run('--json')).stdout)
     assert.equal(schema, 'corosync-services/1')

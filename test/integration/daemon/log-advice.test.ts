@@ -53,7 +53,7 @@ describe('packets of another generation', { skip }, () => {
       t.after(() => socket.close())
       await once(socket, 'listening')
       for (const { bytes } of securedDatagrams(capture).slice(0, 20)) socket.send(bytes, port, '127.0.0.1')
-      await child.until(new RegExp(`Packets from ${SENDER} .* set "wire: ${wire}"`))
+      await child.until(new RegExp(`Ignoring packets from ${SENDER}, .* set "wire: ${wire}"`))
     })
   }
 })

@@ -217,7 +217,7 @@ describe('a campaign', () => {
       lines.push(line),
     )
     assert.equal(status, 1)
-    assert.deepEqual(lines, ['campaign stopped: the worker on seeds 661..670 ended (3)'])
+    assert.deepEqual(lines, ['campaign stopped: the worker for seeds 661..670 exited (3)'])
   })
 
   it('starts no seeds beyond its time limit', async t => {

@@ -45,7 +45,7 @@ describe('corosync-blackbox', () => {
     assert.match(stdout, /\ncrit {4}Jan 01 00:00:00\.000 daemon\(0\):8: last words\n$/)
     assert.match(
       stderr,
-      /\ncorosync-blackbox: the daemon does not answer; these are the last records that it wrote, until 1970-01-01 00:00:00\n$/,
+      /\ncorosync-blackbox: the daemon is not responding; these are the last records that it wrote, until 1970-01-01 00:00:00\n$/,
     )
   })
 

@@ -106,7 +106,7 @@ describe('a component may be running', () => {
     const cleanups = new ComponentCleanups(line => warnings.push(line))
     fs.mkdirSync(join(folder, 'n1+1.json'))
     assert.equal(cleanups.adopt(['n1']), false)
-    assert.match(warnings.join(), /it waits.*n1\+1\.json: EISDIR/)
+    assert.match(warnings.join(), /waiting, because.*n1\+1\.json: EISDIR/)
     fs.rmdirSync(join(folder, 'n1+1.json'))
     assert.equal(cleanups.adopt(['n1']), true)
   })

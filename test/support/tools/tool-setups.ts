@@ -191,15 +191,15 @@ export const CMAPCTL: ToolSetup = {
         },
       },
       { command: /\/tmp\//, verdict: block => ({ command: block.command.replace('/tmp/', '/run/') }) },
-      halfRead('te.junk i32 12abc', 'te.junk is now 12, the beginning of "12abc"'),
-      halfRead('te.hex u32 0x10', 'te.hex is now 0, the beginning of "0x10"'),
+      halfRead('te.junk i32 12abc', 'te.junk was set to 12, because only the start of "12abc"'),
+      halfRead('te.hex u32 0x10', 'te.hex was set to 0, because only the start of "0x10"'),
     ],
   },
 }
 
 /** The C program says nothing where only the beginning of a text is a number. */
 function halfRead(set: string, warning: string): Rule {
-  const stderr = `Warning: ${warning}. Write the number decimal and without a unit.\n`
+  const stderr = `Warning: ${warning} was parsed. Write the number decimal and without a unit.\n`
   return { command: `corosync-cmapctl -s ${set}`, verdict: (_, run) => (run.ours ? { stderr } : {}) }
 }
 

@@ -62,7 +62,7 @@ describe('a number that is not read to its end', () => {
     ] as const) {
       assert.match(
         warning(type, text) ?? '',
-        new RegExp(`^Warning: my\\.key is now ${value}, the beginning of "${text}"`),
+        new RegExp(`^Warning: my\\.key was set to ${value}, because only the start of "${text}"`),
       )
     }
   })
@@ -85,7 +85,7 @@ describe('a number that is not read to its end', () => {
 describe('a switch of the daemon', () => {
   it('has a warning for a word that does not count', () => {
     const warning = (key: string, value: string) => valueWarning(key, { type: 'str', value }, value)
-    const line = 'Warning: totem.block_unlisted_ips: "off" is ignored, because only yes and no count.'
+    const line = 'Warning: totem.block_unlisted_ips: "off" is ignored, because only yes and no are recognised.'
     assert.equal(warning('totem.block_unlisted_ips', 'off'), line)
     assert.equal(warning('totem.block_unlisted_ips', 'no'), undefined)
     assert.equal(warning('my.switch', 'off'), undefined)

@@ -41,7 +41,7 @@ describe('a program that meets a limit', () => {
   it('hears the length of names and values', async () => {
     const { cmap, cpg, cfg, votequorum } = cluster
     const long = 'k'.repeat(300)
-    const lengths = 'names of keys have 3 to 255 bytes, not'
+    const lengths = 'a key name must have 3 to 255 bytes, not'
     assert.equal(
       await refusal(cmap.set(long, { type: 'u8', value: 1 })),
       `'${long}' is not a valid key: CS_ERR_NAME_TOO_LONG: ${lengths} 300`,
@@ -56,23 +56,26 @@ describe('a program that meets a limit', () => {
     ] as const)
       assert.equal(
         await refusal(cmap.set('a.key', value)),
-        'set a.key: CS_ERR_INVALID_PARAM: values have at most 16384 bytes, not 20000',
+        'set a.key: CS_ERR_INVALID_PARAM: a value may have at most 16384 bytes, not 20000',
       )
-    assert.match(await refusal(cmap.set('a.key', { type: 'str', value: 'a\0' })), /: texts must not contain NUL$/)
+    assert.match(await refusal(cmap.set('a.key', { type: 'str', value: 'a\0' })), /: a string must not contain NUL$/)
     assert.match(
       await refusal(cmap.set('a.key', { type: 'u8', value: 256 })),
       /: 256 is out of range for the type 'u8'$/,
     )
     for (const call of [cpg.join('g'.repeat(129)), cpg.members('g'.repeat(129))])
-      assert.match(await refusal(call), /: CS_ERR_NAME_TOO_LONG: names of groups have at most 128 bytes, not 129$/)
-    assert.match(await refusal(cfg.kill(1, 'r'.repeat(300))), /: the reason has at most 255 bytes, not 300$/)
-    assert.match(await refusal(votequorum.device.register('d'.repeat(300))), /: names of devices have 1 to 254 bytes$/)
+      assert.match(await refusal(call), /: CS_ERR_NAME_TOO_LONG: a group name may have at most 128 bytes, not 129$/)
+    assert.match(await refusal(cfg.kill(1, 'r'.repeat(300))), /: the reason may have at most 255 bytes, not 300$/)
+    assert.match(
+      await refusal(votequorum.device.register('d'.repeat(300))),
+      /: a device name must have 1 to 254 bytes$/,
+    )
   })
 
   it('reads it from corosync-cmapctl, too, where the name of the error does not say it', async () => {
     const set = (key: string, value: string) => setKey(cluster.cmap, key, { type: 'str', value })
     await assert.rejects(set('a.key', 'v'.repeat(20_000)), {
-      message: 'Failed to set key a.key. Error CS_ERR_INVALID_PARAM: values have at most 16384 bytes, not 20000',
+      message: 'Failed to set key a.key. Error CS_ERR_INVALID_PARAM: a value may have at most 16384 bytes, not 20000',
     })
     await assert.rejects(set('ab', 'v'), { message: 'Failed to set key ab. Error CS_ERR_NAME_TOO_LONG' })
   })
@@ -83,7 +86,7 @@ describe('a program that meets a limit', () => {
     for (let i = keys; i < PROGRAM_KEYS_MAX; i++) await cluster.cmap.set(`full.${i}`, { type: 'u8', value: 1 })
     assert.equal(
       await refusal(cluster.cmap.set('one.more', { type: 'u8', value: 1 })),
-      `set one.more: CS_ERR_NO_MEMORY: the map has ${PROGRAM_KEYS_MAX} keys, its limit`,
+      `set one.more: CS_ERR_NO_MEMORY: the map has reached its limit of ${PROGRAM_KEYS_MAX} keys`,
     )
   })
 
@@ -91,7 +94,7 @@ describe('a program that meets a limit', () => {
     for (let i = 0; i < CMAP_HANDLES_MAX; i++) await cluster.stats.track('stats.some.key')
     assert.match(
       await refusal(cluster.stats.track('stats.some.key')),
-      new RegExp(`: CS_ERR_NO_RESOURCES: this program has ${CMAP_HANDLES_MAX} trackers, its limit$`),
+      new RegExp(`: CS_ERR_NO_RESOURCES: this client has reached its limit of ${CMAP_HANDLES_MAX} trackers$`),
     )
   })
 
@@ -134,7 +137,7 @@ describe('a program that meets a limit', () => {
     link?.worked()
     assert.equal(
       await refusal(ended),
-      "the end of 'crowd': CS_ERR_NO_RESOURCES: the group has 128 members, its limit while a node of C corosync is in the ring",
+      "membership of 'crowd': CS_ERR_NO_RESOURCES: the group has 128 members, its limit while a node of C corosync is in the ring",
     )
     await beside.close()
   })

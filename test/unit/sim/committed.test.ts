@@ -89,7 +89,7 @@ describe('a committed history', () => {
       committed.ended(one)
       if (isLost) committed.ended(two)
       stage.told(three, 'begin again')
-      assert.equal(stage.found, isLost ? '' : 'R4 replica 3 begins a new history, and 2 has the last one')
+      assert.equal(stage.found, isLost ? '' : 'R4 replica 3 starts a new history, although 2 has the previous one')
       assert.equal(committed.histories, 2)
     }
   })
@@ -100,7 +100,7 @@ describe('a committed history', () => {
     stage.told(one, 'begin')
     committed.ended(one)
     stage.told(two, 'begin again')
-    assert.equal(stage.found, 'R4 replica 2 begins a new history, and disks have the last one')
+    assert.equal(stage.found, 'R4 replica 2 starts a new history, although disks have the previous one')
   })
 
   it('is everywhere in the end, unless all wait (R4)', () => {

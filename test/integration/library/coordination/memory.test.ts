@@ -149,7 +149,7 @@ describe('the memory of the smallest node', { timeout: 120_000 }, () => {
     onSmallVolumes({ sizes: ONE, memories: [128], quotas: [64 * MIB] }, async ({ cluster, lines }) => {
       await cluster.node(1).map('m').set('k', 1)
       assert.equal(spaceOf(cluster.node(1)).services.get('maps')!.dataLimit!.bytes, 64 * MIB)
-      assert.match(lines.join(), /has the memory for 16777216 bytes of data, but the quota is 67108864/)
+      assert.match(lines.join(), /has enough memory for 16777216 bytes of data, but the quota is 67108864/)
     }))
 })
 

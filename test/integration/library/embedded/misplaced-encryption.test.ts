@@ -24,7 +24,7 @@ async function warningsOf(fields: object, options: object = {}): Promise<string>
   const warnings: string[] = []
   const cluster = await startNode({
     config: { nodeId: 4, nodes: [NODE], port: await freePort(), ...fields },
-    log: ({ message }) => void (/in force|in the clear/.test(message) && warnings.push(message)),
+    log: ({ message }) => void (/in force|sent unencrypted/.test(message) && warnings.push(message)),
     engine: 'dgram',
     ...options,
   })
@@ -148,8 +148,11 @@ describe('an encryption setting that would have no effect', () => {
   })
 
   it('is a warning if the name is ambiguous, or the key is unused', async () => {
-    assert.match(await warningsOf({ tls: { key, cert: 'x' } }), /^config\.tls is not a setting.*in the clear[^\n]*$/)
-    assert.match(await warningsOf({ totem: { key } }), /in the clear, although config\.totem has a key/)
+    assert.match(
+      await warningsOf({ tls: { key, cert: 'x' } }),
+      /^config\.tls is not a setting.*sent unencrypted[^\n]*$/,
+    )
+    assert.match(await warningsOf({ totem: { key } }), /sent unencrypted, although config\.totem has a key/)
   })
 
   it('is a warning of Node.js if the program has no log', async t => {
@@ -170,7 +173,7 @@ describe('fields that are unrelated to ring encryption', () => {
       { cryptoHash: 'argon2' },
       { crypto: { currency: 'none of these' } },
     ]) {
-      assert.match(await warningsOf(fields), /^config\.\w+ is not a setting.*in the clear[^\n]*$/)
+      assert.match(await warningsOf(fields), /^config\.\w+ is not a setting.*sent unencrypted[^\n]*$/)
     }
   })
 

@@ -62,7 +62,7 @@ describe('the health of an embedded node', { concurrency: true }, () => {
       const { start } = await site(t, 2, engine)
       const one = await start(1)
       assert.equal(await one.get('/livez'), '200 ok\n')
-      await untilMatch(() => one.get('/readyz'), /^503 the ring has no majority without node 2\n.*locks, maps/)
+      await untilMatch(() => one.get('/readyz'), /^503 the ring has no majority without node 2\nall services: /)
 
       const two = await start(2)
       for (const { get } of [one, two]) await untilMatch(() => get('/readyz'), /^200 ok\n$/)

@@ -76,7 +76,7 @@ it('writes that an old directory has lost are reported, and can be restored', { 
   await start(1)
   const [{ message }] = await once(nodes.get(1)!, 'stateLost')
   assert.match(message, /'maps'.*committed writes that the other nodes lack.*backup first.*--stopped-node/)
-  assert.match((await nodes.get(1)!.health.readiness()).reasons.join(), /maps.*committed writes/)
+  assert.match((await nodes.get(1)!.health.readiness()).reasons.join(), /(maps|all services).*committed writes/)
   assert.deepEqual(losses.sort(), ['reader maps', 'writer maps'])
   await Promise.all(clients.map(client => client.close()))
   await stop(1, 2, 3)

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { REPLICATED_SERVICES } from '../../../../src/base/service-traits.js'
 import { DEAD_STALL_MS, Health } from '../../../../src/library/health/api.js'
 import { standingOf } from '../../../../src/library/health/standing.js'
 import type { ReplicaReading, RingStanding } from '../../../../src/runtime/observe/metrics.js'
@@ -52,6 +53,15 @@ describe('readiness', () => {
     const behind = (name: string) => ({ name, isDurable: true, notReadyReason: 'behind' })
     const { health } = node({}, [behind('locks'), { name: 'maps', isDurable: true }, behind('queues')])
     assert.deepEqual((await health.readiness()).reasons, ['locks, queues: behind'])
+  })
+
+  it('does not list the built-in services if all of them have the same reason', async () => {
+    const names = [...REPLICATED_SERVICES, 'replica:cart']
+    const replicas = names.map(name => ({ name, isDurable: true, notReadyReason: 'behind' }))
+    const { health } = node({}, replicas)
+    assert.deepEqual((await health.readiness()).reasons, ['all services, replica:cart: behind'])
+    replicas[0]!.notReadyReason = 'starting'
+    assert.match((await health.readiness()).reasons.join('; '), /^locks: starting; maps, queues/)
   })
 
   it('fails if a shutdown begins during the check', async () => {

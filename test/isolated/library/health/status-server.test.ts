@@ -232,7 +232,7 @@ describe('idle connections to the status page', { timeout: 60_000 }, () => {
     for (let i = 0; i < 3; i++) await once((await open()).resume(), 'close')
     assert.ok(sockets.slice(0, STATUS_CONNECTIONS_MAX).every(socket => !socket.closed))
     assert.deepEqual(lines.slice(1), [
-      `The status page refuses connections: it has ${STATUS_CONNECTIONS_MAX}, its limit`,
+      `The status page refuses connections: it has reached its limit of ${STATUS_CONNECTIONS_MAX}`,
     ])
     await Promise.all(sockets.slice(0, STATUS_CONNECTIONS_MAX).map(socket => once(socket.resume(), 'close')))
     assert.equal((await fetch(`http://127.0.0.1:${port}/metrics`)).status, 200)

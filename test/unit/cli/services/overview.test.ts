@@ -118,7 +118,7 @@ describe('the overview of the coordination services', { timeout: 300_000 }, () =
     const { list, program } = await threeHosts(t)
     const cluster = program(1)
     const { mock } = t.mock.method(cluster.context, 'feature')
-    assert.deepEqual([...overviewLines(await list(cluster), undefined)], ['nothing is shared'])
+    assert.deepEqual([...overviewLines(await list(cluster), undefined)], ['there is no shared state'])
     assert.equal(mock.callCount(), 0)
   })
 

@@ -52,7 +52,7 @@ describe('the availability manager in corosync.conf', () => {
     assert.equal(load(`${MAIN}amf {\nmode: disabled\n}\n`, {}).availability, undefined)
     const { availability, warnings } = load(`${MAIN}amf {\nmode: on\n}\n`, {})
     assert.equal(availability, undefined)
-    assert.match(warnings.join(), /amf\.mode: "on" is ignored, because only enabled and disabled count/)
+    assert.match(warnings.join(), /amf\.mode: "on" is ignored, because only enabled and disabled are recognised/)
   })
 
   it('finds its applications where a variable says, or in the usual places', () => {

@@ -353,7 +353,7 @@ describe('an old file', () => {
         files: ['ringid_1'],
       })
       assert.deepEqual([transport, legacyWire!.security], ['iba', undefined])
-      assert.ok(warnings.some(({ message }) => /in the clear.*transport iba ignores/.test(message)))
+      assert.ok(warnings.some(({ message }) => /sent unencrypted.*transport iba ignores/.test(message)))
     }
   })
 

@@ -95,7 +95,7 @@ describe('shared_state', () => {
 
   it('is yes or no', () => {
     assert.deepEqual(warnings(undefined, 'No'), [
-      'nodelist.node.1.shared_state: "No" is ignored, because only yes and no count.',
+      'nodelist.node.1.shared_state: "No" is ignored, because only yes and no are recognised.',
     ])
   })
 

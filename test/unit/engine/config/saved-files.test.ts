@@ -167,7 +167,7 @@ describe('a switch with a word that does not count', () => {
       const { warnings, blockUnlistedIps, totem } = configured(text(line!))
       assert.equal(warnings.length, 1)
       assert.ok(warnings[0]?.message.startsWith(`${key}: "`))
-      assert.match(warnings[0]?.message ?? '', /only yes and no count/)
+      assert.match(warnings[0]?.message ?? '', /only yes and no are recognised/)
       assert.deepEqual([blockUnlistedIps, totem.cancelTokenHoldOnRetransmit], [true, false])
     }
     assert.deepEqual(configured(text('block_unlisted_ips: no')).warnings, [])

@@ -22,7 +22,7 @@ describe('secauth in a file with a nodelist', () => {
     for (const word of ['yes', 'On', 'ON', 'true', '1', '"on"', 'on;', 'on   # comment', 'on\u00a0', 'enabled']) {
       const { crypto, said } = security(`secauth: ${word}`)
       assert.equal(crypto, 'none', word)
-      assert.match(said ?? '', /^Packets travel in the clear: totem\.secauth is .*only the word on switches/, word)
+      assert.match(said ?? '', /^Packets are sent unencrypted: totem\.secauth is .*only the value "on" enables/, word)
     }
     assert.match(security('secauth: on # all').said ?? '', /comment is part of the value/)
     assert.deepEqual(security('secauth: on', KEY), { crypto: 'aes256/sha256', said: undefined })
@@ -136,7 +136,7 @@ describe('a program that embeds the engine', () => {
         nodes: [{ nodeId: 1, address: '127.0.0.1' }],
         totem: { transport: 'knet', secauth },
       }
-      await assert.rejects(startNode({ config }), { message: /totem\.secauth is "\w+", and only the word on/ })
+      await assert.rejects(startNode({ config }), { message: /totem\.secauth is "\w+", but only the value "on"/ })
     }
   })
 })
@@ -144,7 +144,7 @@ describe('a program that embeds the engine', () => {
 describe('the reason for packets in the clear', () => {
   it('is the same for the map of a running daemon', () => {
     const map = new Map([['secauth', 'yes']])
-    assert.match(whyClearText(name => map.get(name)) ?? '', /in the clear/)
+    assert.match(whyClearText(name => map.get(name)) ?? '', /sent unencrypted/)
     map.set('secauth', 'on')
     assert.equal(
       whyClearText(name => map.get(name)),

@@ -329,7 +329,7 @@ describe('partial messages', () => {
     const joiner = world.client(2, 20, 'g')
     inFlight(world, CpgPartial.LAST, 'ending')
     assert.equal(parts(joiner), '3 ending')
-    assert.match(world.nodes[1]!.logged.join(), /warning CPG Process 20 misses.*group=g sender=1.10/)
+    assert.match(world.nodes[1]!.logged.join(), /warning CPG Process 20 missed.*group=g sender=1.10/)
   })
 
   it('are kept up to a bound, which a sender that has left does not use', () => {

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { reportWhenBroken, throwWhenBroken } from '../../../../src/engine/totem/invariant.js'
 import { type Member, RingNetwork } from '../../../support/engine/ring-network.js'
 
-const TEXT = 'the layer above does not end the ring during a visit'
+const TEXT = 'the upper layer does not change the membership state during a token visit'
 
 /** A ring of one whose upper layer does at every token what it must not do. */
 function misuse(network: RingNetwork): Member {

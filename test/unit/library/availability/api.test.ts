@@ -57,7 +57,10 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     const availability = await ask(cluster.availability({ model: MODEL }))
     await assert.rejects(ask(availability.lock('u3')), /there is no 'u3' for lock, which applies to .* u1 or u2 or w$/)
     await assert.rejects(ask(availability.swap('g')), /there is no 'g' for swap, which applies to w$/)
-    await assert.rejects(ask(availability.restart('c')), /'c' may be safAmfCluster=c or safComp=c,safSu=u1/)
+    await assert.rejects(
+      ask(availability.restart('c')),
+      /'c' is ambiguous: specify safAmfCluster=c or safComp=c,safSu=u1/,
+    )
     await assert.rejects(ask(availability.unlockInstantiation('u1')), { code: 'CS_ERR_BAD_OPERATION' })
   })
 
@@ -143,7 +146,9 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     const opening = clusters.map(cluster => cluster.availability({ node: 'n1', model: MODEL }))
     const agents = await settled(cpg, Promise.all(opening))
     const owner = () => settled(cpg, agents[0]!.manager()).then(({ state }) => state!.nodes.get('safAmfNode=n1')!.owner)
-    await runUntil(cpg, () => lines.some(line => /waits, because process \d+ on node \d is the agent of/.test(line)))
+    await runUntil(cpg, () =>
+      lines.some(line => /waiting to join, because process \d+ on node \d is the agent of/.test(line)),
+    )
     const first = (await owner())!.nodeId
     await settled(cpg, agents[first - 1]!.close())
     while ((await owner())?.nodeId !== 3 - first) await turn(cpg)

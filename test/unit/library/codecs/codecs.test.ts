@@ -27,7 +27,7 @@ describe('declarative codecs', () => {
     const command = variantOf({ stop: [1, empty] }, unknownCommand)
     assert.throws(() => decodeWith(command, words(2)), rangeError('unknown command: 2'))
     const snapshot = versioned(1, 'the locks', empty)
-    assert.throws(() => decodeWith(snapshot, words(2)), rangeError('the locks are of version 2, not 1'))
+    assert.throws(() => decodeWith(snapshot, words(2)), rangeError('the locks have format version 2, not 1'))
   })
 
   it('reject truncated input, trailing bytes and an impossible count', () => {

@@ -30,6 +30,6 @@ describe('removeSlowNodes', () => {
 
   it('is refused as text, and beside the key', async () => {
     await assert.rejects(startNode({ config: { ...CONFIG, removeSlowNodes: 'no' as never } }), /config.removeSlowNodes/)
-    await assert.rejects(startNode({ config: { ...CONFIG, totem: { remove_slow_nodes: 'no' } } }), /leave that out/)
+    await assert.rejects(startNode({ config: { ...CONFIG, totem: { remove_slow_nodes: 'no' } } }), /omit that key/)
   })
 })

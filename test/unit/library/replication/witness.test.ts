@@ -110,7 +110,7 @@ describe('a witness', () => {
         await site.start(2, ALL, { ...options, directory: join(directory, '2') }),
       ]
       const third = await site.witness(3, ALL)
-      await assert.rejects(site.does(third.active()), /waits for disks: a witness has none/)
+      await assert.rejects(site.does(third.active()), /is durable: a witness has no disk/)
       await site.does(one.active())
       assert.equal(await site.does(one.submit('a')), 1)
       for (const replica of [one, two]) await site.does(replica.close())

@@ -84,7 +84,7 @@ describe('nodes that stay apart', () => {
     fixture.members = [1, 2]
     fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.3', nodeId: 7, listedAs: 3 }]
     const [line = '', ...more] = fixture.pass(LATER)
-    assert.match(line, /Node 3 \(n3\) calls itself node 7, which the nodelist of this node does not have/)
+    assert.match(line, /Node 3 \(n3\) identifies as node 7, which is not in the nodelist of this node/)
     assert.deepEqual(more, [])
   })
 

@@ -35,13 +35,13 @@ function quorum(total: number, more: Partial<VoteFacts> = {}): QuorumFacts {
 describe('quorum', () => {
   it('is explained by votes, and by how many may be lost', () => {
     const { summary, details } = explainQuorum(quorum(4))
-    assert.equal(summary, 'This part is quorate: 4 of 5 expected votes are here, 3 are needed.')
+    assert.equal(summary, 'This partition is quorate: 4 of 5 expected votes are here, 3 are needed.')
     assert.ok(details.includes('1 more vote may be lost without losing quorum'))
   })
 
   it('that is missing says whom to start', () => {
     const { summary, details } = explainQuorum(quorum(2))
-    assert.match(summary, /^This part is not quorate/)
+    assert.match(summary, /^This partition is not quorate/)
     assert.ok(details.includes('start or reconnect node 3 (n3), node 4 (n4), node 5 (n5)'))
   })
 
@@ -129,12 +129,15 @@ describe('quorum with a tie-breaker', () => {
       /half of the expected votes \(2\) is enough with node 1 \(n1\), unless 3 or more nodes leave at once/,
     )
     const pair = part([1, 2], { quorate: true, expected: 2 })
-    assert.match(pair, /^no vote may be lost, unless this part keeps the tie-breaker$/m)
+    assert.match(pair, /^no vote may be lost, unless this partition keeps the tie-breaker$/m)
   })
 
   it('is due to that node where half is here', () => {
     const half = part([1, 2], { quorate: true })
-    assert.match(half, /^This part is quorate: 2 of 4 .* here, and this part has the tie-breaker: node 1 \(n1\)\.$/m)
+    assert.match(
+      half,
+      /^This partition is quorate: 2 of 4 .* here, and this partition has the tie-breaker: node 1 \(n1\)\.$/m,
+    )
     assert.match(half, /^no vote may be lost: losing one more ends quorum$/m)
     assert.doesNotMatch(half, /are needed/)
   })

@@ -340,7 +340,7 @@ describe('a node that is lost to a cut', () => {
   }
 
   it('has the broken pair named, or the direction', () => {
-    const lost = 'node 3 was lost to a cut in the network; '
+    const lost = 'node 3 was lost in a network partition; '
     assert.equal(sentence([3, 2], [2, 3]), `${lost}nodes 2 and 3 do not reach each other`)
     assert.equal(sentence([2, 3]), `${lost}packets of node 2 do not reach node 3`)
   })
@@ -348,7 +348,7 @@ describe('a node that is lost to a cut', () => {
   it('has further pairs counted', () => {
     assert.match(
       sentence([2, 3], [4, 3], [5, 3], [6, 3], [7, 3]),
-      /node 5 do not reach node 3; 2 more pairs of nodes are cut$/,
+      /node 5 do not reach node 3; 2 more pairs of nodes are disconnected$/,
     )
   })
 })

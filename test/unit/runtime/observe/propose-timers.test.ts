@@ -54,7 +54,7 @@ describe('proposed timers', () => {
       "warning: after a host fails, the others have no ring for 49500 ms (token + consensus); only 10500 ms of the watchdog's 60 s remain, so healthy hosts may be rebooted",
       'warning: a partitioned node reports its old quorum for as long, so its watchdog may fire only 109500 ms after the cut',
       'bounds of the token timeout:',
-      '  at least   1600 ms  the minimum for 32 nodes, however quiet the measured moment was',
+      '  at least   1600 ms  the minimum for 32 nodes, regardless of the measured load',
       '  at least    120 ms  20 rotations of 6.00 ms',
       '  at least    128 ms  20 rotations through 32 nodes, with a round trip of 0.20 ms for each',
       "  at most   20454 ms  token + consensus may take 75% of the watchdog's 60 s (--watchdog)",

@@ -215,9 +215,12 @@ describe('nothing is held against a recording that lacks', () => {
       `${trace(2, `${A2}, N 1.8 1`)}{"t":12.5,"event":"numb`,
     )
     assert.equal(status, 0, output)
-    assert.match(output, /trace-\d+:1: cut off in the middle of a line after 3 events, in ring 1\.8/)
-    assert.match(output, /B1 .* kept +1 deliveries; not judged: 2 deliveries: the packet was numbered out of sight/)
-    assert.match(output, /C5 .* not judged +1 companions without a recording of that time/)
+    assert.match(output, /trace-\d+:1: truncated in the middle of a line after 3 events, in ring 1\.8/)
+    assert.match(
+      output,
+      /B1 .* kept +1 deliveries; not judged: 2 deliveries: no recording shows the packet being numbered/,
+    )
+    assert.match(output, /C5 .* not judged +1 peers without a recording of that time/)
   })
 
   it('a piece: it is judged again from the next configuration on', () => {
@@ -234,7 +237,7 @@ describe('nothing is held against a recording that lacks', () => {
     const { status, output } = checked(trace(1, story(1)), trace(2, story(2)))
     assert.equal(status, 0, output)
     assert.match(output, /without a recording of the engine: node 3/)
-    assert.match(output, /B1 .* not judged +4 deliveries: the packet was numbered out of sight/)
+    assert.match(output, /B1 .* not judged +4 deliveries: no recording shows the packet being numbered/)
     // Two receivers must still agree on the packet's content.
     const other = story(2).replace('D 1.8 2 3', 'D 1.8 2 3 66')
     assert.match(checked(trace(1, story(1)), trace(2, other)).output, /violation of D4 at node [12]/)
@@ -277,6 +280,6 @@ describe('what is no recording', () => {
     )
     const { status, output } = checked(whole, whole)
     assert.equal(status, 2)
-    assert.match(output, /trace-\d+:1 and .*trace-\d+:1 are recordings of the same life of node 1/)
+    assert.match(output, /trace-\d+:1 and .*trace-\d+:1 are recordings of the same run of node 1/)
   })
 })

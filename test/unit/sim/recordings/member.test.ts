@@ -227,7 +227,7 @@ describe('a violation is found:', () => {
     [
       'damage',
       'B5',
-      /not as it was sent/,
+      /differs from what was sent/,
       { node: 1, lines: ['S 0', both, ...deliveries(1, 0)] },
       { node: 2, lines: [both, 'D 1 10 0 800 bad'] },
     ],

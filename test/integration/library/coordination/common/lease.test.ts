@@ -80,7 +80,7 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
     await nodes.run(lock.renew())
     await nodes.advance(2 * LEASE_MS)
     assert.deepEqual(times, {})
-    assert.deepEqual(nodes.log, ["The replica 'corosync-ts locks' has fallen behind, and catches up."])
+    assert.deepEqual(nodes.log, ["The replica 'corosync-ts locks' has fallen behind, and is catching up."])
     await nodes.run(lock.release())
     await nodes.advance(100)
     assert.deepEqual(Object.keys(times), ['granted'])

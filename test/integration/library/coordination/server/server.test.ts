@@ -201,7 +201,7 @@ describe('the coordination server', { timeout: 280_000 }, () => {
     const a = program(1)
     a.context.serverSocket = pathOf(4)
     frames.push({ kind: 'welcome', self: { nodeId: 1, pid: 2 ** 31 }, snapshot: new Uint8Array([9, 0, 0, 0]) })
-    await assert.rejects(run(a.lock('printer')), /the locks are of version 9, not 1/)
+    await assert.rejects(run(a.lock('printer')), /the lock state has format version 9, not 1/)
     await run(a.close())
     const answer = new Promise<string>(resolve => {
       const socket = connect(pathOf(1), () => socket.write(encodeFrame({ kind: 'open', version: 9, service: 'locks' })))

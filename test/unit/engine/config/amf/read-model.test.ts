@@ -206,18 +206,24 @@ describe('amf.conf', () => {
 
   it('has no names that point nowhere, circles, or components that do not fit', () => {
     const wrong: readonly (readonly [string, RegExp])[] = [
-      [file().replace('saAmfSUHostedByNode = left', 'saAmfSUHostedByNode = right'), /names no safAmfNode: 'right'/],
-      [file({ instances: instance('shop', 'saAmfSIProtectedbySG=others') }), /names no safSg: 'others'/],
-      [file({ instances: instance('shop', 'safRankedSu = three {\nsaAmfRank=1\n}') }), /names no safSu: 'three'/],
-      [file({ instances: instance('shop', 'safDepend = bank {\n}') }), /names no safSi: 'bank'/],
-      [file().replace('saAmfCSTypeName = store', 'saAmfCSTypeName = disk'), /takes the type 'disk'/],
+      [
+        file().replace('saAmfSUHostedByNode = left', 'saAmfSUHostedByNode = right'),
+        /refers to an unknown safAmfNode: 'right'/,
+      ],
+      [file({ instances: instance('shop', 'saAmfSIProtectedbySG=others') }), /refers to an unknown safSg: 'others'/],
+      [
+        file({ instances: instance('shop', 'safRankedSu = three {\nsaAmfRank=1\n}') }),
+        /refers to an unknown safSu: 'three'/,
+      ],
+      [file({ instances: instance('shop', 'safDepend = bank {\n}') }), /refers to an unknown safSi: 'bank'/],
+      [file().replace('saAmfCSTypeName = store', 'saAmfCSTypeName = disk'), /supports the type 'disk'/],
       [
         file({ instances: instance('a', 'safDepend = b {\n}') + instance('b', 'safDepend = a {\n}') }),
         /dependency cycle: a, b, a$/,
       ],
       [
         file().replace('saAmfCompCategory = sa_aware', 'saAmfCompCategory=proxied\nsaAmfCompProxyCsi=speak'),
-        /saAmfCompProxyCsi of safComp = web names no safCsi: 'speak'/,
+        /saAmfCompProxyCsi of safComp = web refers to an unknown safCsi: 'speak'/,
       ],
       [file().replace('=nplusm', '=nway'), /x_active_or_y_standby, which does not fit nway/],
       [file().replace('clccli_path=/opt/site', ''), /saAmfCompInstantiateCmd is a relative path: 'start'/],

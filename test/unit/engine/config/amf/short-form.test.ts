@@ -63,7 +63,7 @@ describe('the short form', () => {
       [file('run ='), /^error 4: run is empty$/],
       [file('run = /a\nsystemd = a'), /^error 5: component = c has both run and systemd$/],
       [file('start = /a'), /^error 4: start needs stop$/],
-      [file('rum = /a'), /does not say what to start\nerror 4: unknown key: 'rum'$/],
+      [file('rum = /a'), /does not specify what to start\nerror 4: unknown key: 'rum'$/],
       [file('ocf = IPaddr2'), /^error 4: 'IPaddr2' is not the name of a resource agent$/],
       [file('ocf = a:b ip = 1'), /^error 4: parameter 1 of ocf is not NAME=VALUE$/],
       [file('run = /a\nstop_timeout = 5s'), /^error 5: stop_timeout is not a whole number/],

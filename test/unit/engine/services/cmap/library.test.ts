@@ -155,7 +155,9 @@ describe('keys of programs', () => {
     logged.length = 0
     for (let i = 0; i < PROGRAM_KEYS_MAX; i++) map.set(`a.${i}`, { type: 'u8', value: 1 })
     for (let i = 0; i < 2; i++) assert.equal(program.set('b.new', TYPE.u8, Uint8Array.of(1)), CsError.NO_MEMORY)
-    assert.deepEqual(logged, ['warning CMAP Cannot add b.new: the configuration map has 16384 keys, its limit'])
+    assert.deepEqual(logged, [
+      'warning CMAP Cannot add b.new: the configuration map has reached its limit of 16384 keys',
+    ])
     assert.equal(program.set('a.0', TYPE.u8, Uint8Array.of(2)), OK)
     assert.equal(map.set('runtime.new', { type: 'u8', value: 1 }), OK, 'the engine has room')
     assert.equal(program.delete('a.0'), OK)

@@ -137,11 +137,11 @@ describe('votes that somebody changes', () => {
     ask(program, VotequorumRequest.setExpected, { value: 5 })
     cluster.rest()
     const { pid } = program
-    assert.deepEqual(one(), [`Expected votes changed from 3 to 5 by program ${pid} of node 1`])
+    assert.deepEqual(one(), [`Expected votes changed from 3 to 5 by process ${pid} on node 1`])
     assert.deepEqual(two(), ['Expected votes changed from 3 to 5 by node 1'])
     ask(program, VotequorumRequest.setVotes, { nodeId: 3, value: 2 })
     cluster.rest()
-    assert.deepEqual(one(), [`Votes of node 3 changed from 1 to 2 by program ${pid} of node 1`])
+    assert.deepEqual(one(), [`Votes of node 3 changed from 1 to 2 by process ${pid} on node 1`])
     assert.deepEqual(two(), ['Votes of node 3 changed from 1 to 2 by node 1'])
     // The same again is no change, and what is refused is none.
     ask(program, VotequorumRequest.setExpected, { value: 5 })

@@ -89,11 +89,14 @@ describe('an agent whose node is removed as slow', { timeout: 240_000 }, () => {
     t.mock.method(agent, 'submit', () => new Promise(() => {}))
     const closed = t.mock.fn()
     agent.close().then(closed)
-    assert.match(warn.mock.calls[0]!.arguments[0], /shutdown waits until this node has a majority again/)
+    assert.match(warn.mock.calls[0]!.arguments[0], /shutdown is delayed until this node has a majority again/)
     const lease = begin.mock.calls[0]!.this as NodeLease
     lease.begin(hostClock() - 1_000_000)
     await until(() => closed.mock.callCount())
-    assert.match(warn.mock.calls[1]!.arguments[0], /stops all its components. Commits are blocked: .* nodes 2 3/)
+    assert.match(
+      warn.mock.calls[1]!.arguments[0],
+      /all components are being stopped. Commits are blocked: .* nodes 2 3/,
+    )
   })
 })
 

@@ -62,9 +62,9 @@ describe('the agent of a node', () => {
     const { manager, submit, lost } = managerOf()
     submit(JOIN)
     manager.left([{ nodeId: 1, pid: 10 }])
-    assert.match(submit({ ...JOIN, isUnsure: true }, 1, 11).reason!, /may still run/)
+    assert.match(submit({ ...JOIN, isUnsure: true }, 1, 11).reason!, /may still be running/)
     // An agent on another host cannot know whether the old components still run.
-    assert.match(submit(JOIN, 2, 11).reason!, /may still run/)
+    assert.match(submit(JOIN, 2, 11).reason!, /may still be running/)
     assert.equal(submit(JOIN, 1, 11).isDone, true)
     manager.left([{ nodeId: 1, pid: 11 }])
     submit({ do: 'time', number: lost()!.number })

@@ -13,7 +13,7 @@ describe('a value that is not JSON', { timeout: 120_000 }, () => {
       const nodes = await ClockedNodes.start(t)
       const cluster = kind === 'an embedded node' ? nodes.cluster(1) : await nodes.client(1)
       const lines: string[] = []
-      cluster.context.logger = ({ message }) => /skips/.test(message) && lines.push(message)
+      cluster.context.logger = ({ message }) => /skipped/.test(message) && lines.push(message)
       const [map, raw] = [cluster.map('m'), cluster.map('m', { bytes: true })]
       const scenario = async () => {
         await raw.set('old', Buffer.from('hello'))

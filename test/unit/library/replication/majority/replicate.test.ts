@@ -246,7 +246,7 @@ describe('a replica with a majority as quorum', () => {
     const b = await settled(cpg, replicate(two.cluster, 'diary', new Diary(), options))
     await assert.rejects(
       settled(cpg, a.submit('x')),
-      /no replica here has a state, and node 3 may have one: start or reconnect node 3/,
+      /no replica here has a state \(normal at a first start\), and node 3 may have one: start or reconnect node 3/,
     )
     assert.deepEqual([a.state, a.obstacle?.kind], ['waiting', 'nodes'])
     assert.equal(a.begin(), true)

@@ -93,7 +93,7 @@ describe('voters', () => {
   it('cannot be nodes that have no replica', async () => {
     const site = new ReplicaSite()
     const [one] = (await site.startAll([1, 2, 3])) as [Replica<number>]
-    const message = 'node 4 cannot vote: it has no replica or witness; the voters stay as they are'
+    const message = 'node 4 cannot vote: it has no replica or witness; the voters are unchanged'
     await assert.rejects(site.does(one.addVoter(4)), { message, applied: 'no', code: 'CS_ERR_NOT_EXIST' })
     for (const wrong of [0, 1.5, '4', undefined]) {
       await assert.rejects(one.addVoter(wrong as number), { name: 'TypeError', message: /^nodeId must be a whole/ })
@@ -129,7 +129,7 @@ describe('voters', () => {
     const site = new ReplicaSite()
     const one = await site.start(1, [1, 2, 3], { quorum: 1 })
     assert.deepEqual(one.voters, [])
-    await assert.rejects(one.addVoter(2), /voters exist only with a majority/)
+    await assert.rejects(one.addVoter(2), /voters require quorum 'majority'/)
     await site.does(one.close())
   })
 })

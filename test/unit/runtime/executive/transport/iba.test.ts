@@ -97,8 +97,8 @@ describe('transport iba', () => {
   it('names the wire of a node of the other generation', () => {
     fabric.start(1, '1.4')
     fabric.start(2, '2.4')
-    logged(/^1: Packets from 127.0.0.2 .*"wire: 2.4"/)
-    logged(/^2: Packets from 127.0.0.1 .*"wire: 1.4"/)
+    logged(/^1: Ignoring packets from 127.0.0.2, .*"wire: 2.4"/)
+    logged(/^2: Ignoring packets from 127.0.0.1, .*"wire: 1.4"/)
   })
 
   it('names the cause of a failed start', () => {

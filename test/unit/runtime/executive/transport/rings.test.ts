@@ -149,8 +149,8 @@ describe('datagrams that are not of this ring', { skip }, () => {
   it('are named once a minute, and counted', async () => {
     const a = await unknownSenders({ rings: 1, mode: 'none', wire: '1.4' }, [of3, of3, of3])
     assert.deepEqual(
-      a.lines.filter(line => line.includes('of generation')),
-      ['warning [TOTEM] message from 127.0.0.2 is of generation 3, this ring speaks 1.4; ignoring'],
+      a.lines.filter(line => line.includes('uses wire protocol')),
+      ['warning [TOTEM] message from 127.0.0.2 uses wire protocol 3, but this ring uses 1.4; ignoring'],
     )
     assert.deepEqual(
       a.loop.transport.refusals().map(({ cause, from, count, listedAs }) => ({ cause, from, count, listedAs })),

@@ -160,8 +160,8 @@ describe('a component with scripts', { timeout: 240_000 }, () => {
       if (isThere) writeFileSync(join(folder, 'address'), '')
       await is('instantiated')
       assert.equal(lines('stops'), Number(isThere))
-      const [first = ''] = log.filter(line => /it stops|is active|is ready|failed/.test(line))
-      assert.equal(/it stops safComp=c.*, which is running/.test(first), isThere)
+      const [first = ''] = log.filter(line => /: stopping |is active|is ready|failed/.test(line))
+      assert.equal(/: stopping safComp=c.*, which is running/.test(first), isThere)
     }
   })
 

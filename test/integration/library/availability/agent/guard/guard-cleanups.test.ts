@@ -291,7 +291,7 @@ describe('the records of running components', { timeout: 240_000 }, () => {
       [undefined, process.pid],
     )
     assert.equal(existsSync(stale), false)
-    assert.match(warnings.join('\n'), /^it ignores \S+n1\+4\.json, which it cannot read: .*$/)
+    assert.match(warnings.join('\n'), /^ignoring \S+n1\+4\.json, which cannot be read: .*$/)
   })
 
   it('let the next agent ignore a failed stop only after a successful one', async () => {

@@ -122,7 +122,7 @@ describe('a voter outside the model', { timeout: 240_000 }, () => {
   it('logs an invalid run record, and does not report that it is idle', async () => {
     for (const text of ['{"vers', '{"version":2}']) {
       writeFileSync(join(folder, 'daemon+n2+1.json'), text)
-      assert.match(await reportOf(true, [1, 2]), /^Another node starts no service.*1\.json is not a valid.*it\.$/)
+      assert.match(await reportOf(true, [1, 2]), /^Another node cannot start services.*1\.json is not a valid.*it\.$/)
     }
   })
 })

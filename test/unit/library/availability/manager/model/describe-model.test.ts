@@ -108,7 +108,7 @@ b
   it('is rejected with the reason if it is invalid', () => {
     assert.deepEqual(problemsOf(undefined), ['the model is undefined'])
     assert.deepEqual(problemsOf({}), ['the model has no nodes', 'the model has no applications'])
-    assert.deepEqual(problemsOf({ ...SHOP, nodes: ['n1', 'n1'] }), ["of the nodes, two are called 'n1'"])
+    assert.deepEqual(problemsOf({ ...SHOP, nodes: ['n1', 'n1'] }), ["the nodes contain the name 'n1' twice"])
     assert.deepEqual(problemsOf({ ...SHOP, nodes: 'n1' }), ['nodes of the model is "n1"'])
     assert.deepEqual(problemsOf({ ...SHOP, nodes: [null, { name: 7 }] }), ['a node is null', 'name of node 7 is 7'])
     for (const applications of [null, [null], [{ name: 'a', groups: [null], instances: [7] }], [{ groups: {} }]]) {
