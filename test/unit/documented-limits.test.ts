@@ -1,0 +1,122 @@
+// The limits and defaults in the manual equal their constants. A comment directly after a figure names the constant,
+// as in `8 s<!-- HAND_OVER_MS -->`, so the text around it can change freely (CONTRIBUTING.md, "Documentation").
+
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { schemaOf } from '../../src/engine/config/keys.js'
+import { NodeMemory } from '../../src/library/core/node-memory.js'
+import { configured } from '../support/engine/config-host.js'
+import { pagesBelow } from '../support/tools/page-links.js'
+import { SourceConstants } from '../support/tools/source-constants.js'
+
+const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
+const GENERATED_OR_INTERNAL = /^(spec\/|internals\/|reference\/(configuration|performance)\.md)/
+const PAGES = pagesBelow(join(ROOT, 'docs')).filter(page => !GENERATED_OR_INTERNAL.test(page))
+
+const DAY_MS = 86_400_000
+/** In milliseconds, bytes or parts of one. */
+const UNITS: Readonly<Record<string, number>> = {
+  ...{ us: 0.001, ms: 1, s: 1000, second: 1000, minute: 60_000, hour: 3_600_000, day: DAY_MS, year: 365 * DAY_MS },
+  ...{ byte: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 },
+  ...{ '%': 0.01, quarter: 1 / 4, fifth: 1 / 5, eighth: 1 / 8, million: 1e6 },
+}
+const WORDS = ['zero', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine', 'ten']
+const NUMBER = String.raw`\d{1,3}(?: \d{3})+|\d+(?:[./]\d+)?|an?|each|every|per|${WORDS.join('|')}`
+const UNIT = `(${Object.keys(UNITS).join('|')})s?`
+const FIGURE = new RegExp(String.raw`\b(${NUMBER})(?: ${UNIT})?$`)
+/** In `1 to 30 s`, the first figure has the unit of the second. */
+const REST_OF_RANGE = new RegExp(String.raw`^ to (?:${NUMBER}) ${UNIT}\b`)
+/** Comments that begin a line are not tags: they mark generated tables. */
+const TAG = /(?<=.)<!-- (?:(\S+): )?(about )?(.*?) -->/g
+
+const constants = new SourceConstants({
+  totem: new Proxy({}, { get: (_, key) => Number(schemaOf(`totem.${String(key)}`).defaults.findLast(Number)) }),
+  /** The token timeout plus the consensus timeout. A `token` of 0 selects the default. */
+  membershipMs(nodes: number, token = 0) {
+    const list = Array.from({ length: nodes }, (_, i) => `node {\nring0_addr: 127.0.0.${i + 1}\nnodeid: ${i + 1}\n}\n`)
+    const file = `totem {\nversion: 2\ntransport: udpu\ntoken: ${token}\n}\nnodelist {\n${list.join('')}}\n`
+    const { tokenTimeoutMs, consensusMs } = configured(file).totem
+    return tokenTimeoutMs + consensusMs
+  },
+  budgets(gibibytes: number) {
+    const memory = new NodeMemory()
+    memory.set(gibibytes * 2 ** 30)
+    return { ...memory.own, ...memory.shared }
+  },
+})
+
+function numberOf(text: string): number {
+  if (!/\d/.test(text)) return WORDS.includes(text) ? WORDS.indexOf(text) : 1
+  const [numerator, denominator = 1] = text.replaceAll(' ', '').split('/')
+  return Number(numerator) / Number(denominator)
+}
+
+/** Times are in milliseconds, unless the name of the constant has another unit. */
+function scaleOf(expression: string): number {
+  if (/_S\b|_SECONDS|Sec\b/.test(expression)) return 1000
+  return expression.includes('_MICROS') ? 0.001 : 1
+}
+
+function checkTag({ 0: tag, 1: file, 2: about, 3: expression = '', index, input: line }: RegExpExecArray): void {
+  if (file === 'untested') return
+  const [figure, number = '', ownUnit] = FIGURE.exec(line.slice(0, index)) ?? assert.fail(`no figure before ${tag}`)
+  const unit = ownUnit ?? REST_OF_RANGE.exec(line.slice(index + tag.length))?.[1]
+  const scale = unit === undefined ? 1 : scaleOf(expression) / UNITS[unit]!
+  const decimals = about === undefined ? 9 : (number.split('.')[1]?.length ?? 0)
+  const value = Number(constants.evaluate(expression, file))
+  const isEqual = numberOf(number).toFixed(decimals) === (value * scale).toFixed(decimals)
+  assert.ok(isEqual, `the page says ${figure}, but ${expression} is ${value}`)
+}
+
+/** Numbers in code and in link targets are not figures. */
+function hasUntaggedFigure(cell: string): boolean {
+  const pieces = cell.split(/<!--.*?-->/)
+  const rest = pieces.map((piece, i) => (i < pieces.length - 1 ? piece.replace(FIGURE, '') : piece)).join(' ')
+  return /\b\d/.test(rest.replace(/`.*?`|\]\(.*?\)/g, ''))
+}
+
+function problemsOf(text: string): string[] {
+  const problems: string[] = []
+  let headings: string[] | undefined
+  for (const [index, line] of text.split('\n').entries()) {
+    const report = (problem: string) => problems.push(`line ${index + 1}: ${problem}`)
+    for (const tag of line.matchAll(TAG)) {
+      try {
+        checkTag(tag)
+      } catch (error) {
+        report((error as Error).message)
+      }
+    }
+    const cells = /^ *\|/.test(line) ? line.split(/(?<!\\)\|/).map(cell => cell.trim()) : undefined
+    for (const [column, cell] of cells?.entries() ?? []) {
+      if (/^(default|limit|at most)$/i.test(headings?.[column] ?? '') && hasUntaggedFigure(cell))
+        report(`a figure in "${cell}" names no constant`)
+    }
+    headings = cells && (headings ?? cells)
+  }
+  return problems
+}
+
+describe('the documented limits and defaults equal their constants in', () => {
+  for (const page of ['README.md', ...PAGES.map(name => `docs/${name}`)]) {
+    it(page, () => assert.deepEqual(problemsOf(readFileSync(join(ROOT, page), 'utf8')), []))
+  }
+})
+
+describe('the check of documented limits reports', () => {
+  for (const [title, text, problem] of [
+    ['a wrong number', '65 536<!-- WAITING_COMMANDS_MAX -->', /says 65 536, but WAITING_COMMANDS_MAX is \d+/],
+    ['a wrong unit', '8 ms<!-- HAND_OVER_MS -->', /says 8 ms/],
+    ['a figure that is rounded wrongly', '3.5 s<!-- about 3630 -->', /says 3.5 s/],
+    ['an unknown constant', '1<!-- NO_SUCH_LIMIT -->', /no constant is named/],
+    ['an ambiguous name', '1 s<!-- RETRY_MS -->', /name the file of RETRY_MS/],
+    ['a tag that follows no figure', '8 s or more<!-- HAND_OVER_MS -->', /no figure before/],
+    ['a default without a tag', '| key | default |\n|---|---|\n| a | 5 s |', /line 3: .* names no constant/],
+    ['a second limit without a tag', '| limit |\n|---|\n| 3 to 5<!-- 5 --> |', /names no constant/],
+  ] as const) {
+    it(title, () => assert.match(problemsOf(text).join(), problem))
+  }
+})
