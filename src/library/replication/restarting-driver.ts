@@ -34,7 +34,7 @@ export class RestartingDriver<Result> {
   #end: Error | undefined
   /** The state before the outage, until it is compared with the next one. */
   #previous: { readonly stateId: string | undefined; readonly index: number } | undefined
-  /** Wakes the calls of `active` that wait for the next driver. */
+  /** Wakes the calls of `active` that wait during an outage. */
   #waiting: (() => void)[] = []
 
   constructor(cluster: ClusterHandle, options: RestartingDriverOptions<Result>) {
@@ -55,8 +55,15 @@ export class RestartingDriver<Result> {
 
   get state(): ReplicaState {
     if (this.#end !== undefined) return 'closed'
+    if (this.#isOpenInOutage) return 'joining'
     const { state } = this.current.algorithm
     return state === 'closed' && this.#restarter?.isRestarting ? 'joining' : state
+  }
+
+  /** An outage starts with the first lost connection of the handle, which need not be that of the driver. */
+  get #isOpenInOutage(): boolean {
+    const { reconnector } = this.#cluster.context
+    return reconnector?.cause !== undefined && reconnector.end === undefined && !this.current.isClosed
   }
 
   async join(): Promise<void> {
@@ -90,14 +97,26 @@ export class RestartingDriver<Result> {
   async active(): Promise<void> {
     for (;;) {
       if (this.#end !== undefined) throw this.#end
+      if (this.#isOpenInOutage) {
+        await this.#nextChange(this.#cluster.context.reconnector?.connected())
+        continue
+      }
       const driver = this.current
       try {
         return await driver.active()
       } catch (error) {
         if (!this.#restarter?.isRestarting) throw this.#end ?? error
       }
-      if (driver === this.current) await new Promise<void>(resolve => this.#waiting.push(resolve))
+      if (driver === this.current) await this.#nextChange()
     }
+  }
+
+  /** Resolves when a driver starts or closes, or with `other`. */
+  #nextChange(other?: Promise<void>): Promise<void> {
+    return new Promise(resolve => {
+      this.#waiting.push(resolve)
+      other?.then(resolve)
+    })
   }
 
   async leave(): Promise<void> {
@@ -126,6 +145,7 @@ export class RestartingDriver<Result> {
 
   #changed(driver: ReplicaDriver<Result>, state: ReplicaState, members: readonly Member[]): void {
     if (this.#end !== undefined || driver === this.#retired) return
+    if (state === 'closed') this.#wake()
     if (state === 'closed' && !driver.isRefusing && this.#interrupted(driver.closeError(), true)) {
       this.#previous ??= { stateId: driver.status.stateId, index: driver.algorithm.index }
       this.#options.onChange('joining', [])

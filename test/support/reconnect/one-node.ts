@@ -337,9 +337,13 @@ async function oneConnection(): Promise<void> {
   const group = await cluster.cpg.join('g')
   const [events, intactEvents] = [collect(group), collect(intact)]
   const reconnected = nextReconnect(cluster)
+  const states = new Promise(resolve =>
+    cluster.once('disconnect', () => resolve(Promise.all([replica.state, replica.active().then(() => replica.state)]))),
+  )
   truncateSync(`/dev/shm/${files().find(name => !before.includes(name) && /event.*data$/.test(name))}`)
   await group.send('lost')
   assert.deepEqual((await reconnected).missed, [{ kind: 'group', name: 'g', unconfirmedSends: 1 }])
+  assert.deepEqual(await states, ['joining', 'active'])
   await Promise.all([group.send('x'), intact.send('x'), replica.submit('x')])
   await eventually('the messages', () => [events, intactEvents].every(each => each.events.map(brief).includes('x')))
   assert.ok(!intactEvents.events.map(brief).includes('0 nodedown'))
