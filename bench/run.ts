@@ -15,12 +15,13 @@ import { type BenchTable, TABLES } from './tables.js'
 
 const ROOT = fileURLToPath(CHECKOUT)
 const TRIAL = join(ROOT, 'dist/bench-trial')
-const LIMIT_MS = 10 * 60_000
+/** The longest table, `network-clients`, takes about 15 minutes. */
+const LIMIT_MS = 25 * 60_000
 const MINUTE_MS = 60_000
 
 const HELP = `usage: npm run bench -- [--only NAME,...] [--wait MINUTES] [--quick]
 
-Measures the tables of docs/reference/performance.md and writes them there: about 30 minutes.
+Measures the tables of docs/reference/performance.md and writes them there: about 50 minutes.
 
   --only NAME,...   only these tables
   --wait MINUTES    how long to wait for a quiet machine before each table (10)
