@@ -58,8 +58,8 @@ async function runLocked(options: StandaloneOptions, terminal: Terminal): Promis
     if (options.backupFile === undefined) await runUntilStopped(options, terminal)
     else terminal.out(await restoreStandalone(options.backupFile, options))
   } finally {
-    await settledWithin(UNLOCK_MS, lock.release())
-    disk.abandon()
+    const release = lock.release()
+    await Promise.race([release, settledWithin(UNLOCK_MS, release)]).finally(() => disk.abandon())
   }
 }
 

@@ -122,7 +122,7 @@ export function parseStandaloneOptions(
 }
 
 function commandLineOptions(args: readonly string[]): OptionValues | 'help' {
-  const long = { help: 'h', verbose: 'v', 'status-names': 'status-names', 'no-token-pacing': 'no-token-pacing' }
+  const long = { help: 'h', ...Object.fromEntries(SWITCHES.map(name => [name, name])) }
   const commandLine = getopt(NODE_PROGRAM, args, { short: 'hv', long, longWithArgument: VALUE_OPTIONS })
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {

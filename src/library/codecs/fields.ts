@@ -223,7 +223,7 @@ export class FieldReader {
   }
 
   #has(bytes: number): boolean {
-    if (this.#isMalformed || this.#at + bytes > this.#bytes.length) return this.#fits(bytes)
+    if (!this.#fits(bytes)) return false
     this.#at += bytes
     return true
   }
