@@ -47,7 +47,7 @@ describe('the status page', { skip: interopSkip() }, () => {
   }
 
   it('shows who is there', async () => {
-    await browser.shows(/This part of the cluster may act\. 3 of 3 votes are here, 2 are needed\./)
+    await browser.shows(/This partition is quorate\. 3 of 3 votes are here, 2 are needed\./)
     await browser.shows(/Node 3 n3\s+member/)
     await browser.shows(/orders\s+3/)
     assert.equal(await browser.evaluate(`document.getElementById('verdict').className`), 'yes')
@@ -86,7 +86,7 @@ describe('the status page', { skip: interopSkip() }, () => {
     await until('the next event', SEEN_MS, async () => (await browser.evaluate(told)) !== before || undefined)
     const kept = '[String(getSelection()), document.activeElement.tagName, document.querySelector("details").open]'
     assert.deepEqual(await browser.evaluate(kept), [
-      'This part of the cluster may act. 2 of 3 votes are here, 2 are needed. Node 3 is absent.',
+      'This partition is quorate. 2 of 3 votes are here, 2 are needed. Node 3 is absent.',
       'SUMMARY',
       true,
     ])
