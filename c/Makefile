@@ -1,7 +1,7 @@
 # The C libraries (docs/reference/c-libraries.md). Needs GNU make.
 #
 #   make [BUILD=dir] [CC=]                        builds them in BUILD/lib
-#   make install [DESTDIR=] [PREFIX=] [LIBDIR=]   installs them, with headers and pkg-config files
+#   make install [DESTDIR=] [PREFIX=] [LIBDIR=]   installs them, with headers, pkg-config files and manual pages
 #
 # The targets sa and install-sa select the SA Forum libraries and EVS, which call the coordination server. The targets
 # ipc and install-ipc select the libraries on the daemon's stream socket.
@@ -10,6 +10,7 @@ BUILD ?= build
 PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib
 INCLUDEDIR ?= $(PREFIX)/include
+MANDIR ?= $(PREFIX)/share/man
 CFLAGS ?= -O2 -g
 WARNINGS ?= -Wall -Wextra -Werror
 TARGET := $(shell $(CC) $(CFLAGS) -dumpmachine)
@@ -123,6 +124,8 @@ install-ipc: ipc
 	install -m 755 $(FILES_ipc) "$(DESTDIR)$(LIBDIR)/$(PRIVATE)"
 	cp -RPf $(LINKS_ipc) "$(DESTDIR)$(LIBDIR)/$(PRIVATE)"
 	install -m 644 $(IPC_HEADERS) "$(DESTDIR)$(INCLUDEDIR)/$(PRIVATE)/corosync"
+	install -d "$(DESTDIR)$(MANDIR)/man3"
+	install -m 644 $(IPC_LIBRARIES:%=../man/$(PRIVATE)-%.3) "$(DESTDIR)$(MANDIR)/man3"
 	umask 022; for name in $(IPC_LIBRARIES); do \
 		$(FILL_IN) -e "s|@NAME@|$$name|" \
 		    ipc-library.pc.in > "$(DESTDIR)$(LIBDIR)/pkgconfig/$(PRIVATE)-$$name.pc" || exit; \

@@ -174,7 +174,6 @@ stage_libraries() {
   mkdir -p "$work/libs$1/$name" "$work/libs$2/corosync.service.wants"
   mv "$work/dev$1"/*.so.* "$work/libs$1/"
   mv "$work/dev$1/$name"/*.so.* "$work/libs$1/$name/"
-  install -D -m 644 -t "$work/dev/usr/share/man/man3" man/*.3
   gzip -9n "$work"/dev/usr/share/man/man3/*
   # This link enables the coordination server, for systemd and for the init script.
   ln -s ../corosync-services.service "$work/libs$2/corosync.service.wants/"
