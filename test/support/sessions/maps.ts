@@ -84,8 +84,11 @@ export class SessionMaps implements SessionWorkload {
     if (!this.#watches.has(worker)) await this.#watch(worker)
     if (this.#registered.get(worker) === expiriesOf(worker)) return
     this.#registered.delete(worker)
+    const expiries = expiriesOf(worker)
     await worker.client.map(MAP).set(worker.name, 1, { ephemeral: true })
-    this.#registered.set(worker, expiriesOf(worker))
+    // A write that was pending at an expiry may belong to either session.
+    if (expiriesOf(worker) !== expiries) return this.#register(worker)
+    this.#registered.set(worker, expiries)
   }
 
   async #watch(worker: Worker): Promise<void> {
