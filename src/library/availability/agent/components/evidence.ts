@@ -42,12 +42,13 @@ export function judgeWithoutMonitor({ monitor, wasStarted, stop }: StopFacts): O
 
 /** `outcome` is that of the monitor, and undefined after a timeout. */
 export function judge(facts: StopFacts, outcome: ProcessOutcome | undefined): Observation {
-  const { stoppedCodes, degradedCodes } = facts.monitor!
+  const { kind, stoppedCodes, degradedCodes } = facts.monitor!
   const result = `its monitor ${resultText(outcome)}`
   if (typeof outcome === 'number') {
     if (outcome === 0 || degradedCodes?.includes(outcome)) return { state: 'running', evidence: 'its monitor succeeds' }
+    const meaning = kind === 'address' ? 'the host does not have the address' : `${result}, which means stopped`
     // rule: evidence-stopped-code
-    if (stoppedCodes?.includes(outcome)) return stopped(`${result}, which means stopped`)
+    if (stoppedCodes?.includes(outcome)) return stopped(meaning)
   }
   const reason = isPlainMonitor(facts.monitor!) ? plainEvidence(facts, outcome) : agentEvidence(facts, outcome)
   return reason === undefined ? { state: 'unknown', evidence: result } : stopped(`${reason}, and ${result}`)

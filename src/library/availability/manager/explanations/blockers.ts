@@ -53,8 +53,18 @@ export class Blockers {
 
   /** Formats a corosync-amf command line for the entity. */
   command(operation: string, dn: string): string {
-    const name = this.#names.shortOf(dn)
+    const name = this.#serviceName(operation, dn) ?? this.#names.shortOf(dn)
     return `corosync-amf ${operation} ${/^[\w.,=@:+-]+$/.test(name) ? name : `'${name}'`}`
+  }
+
+  /** Maintenance mode is the same for a service's application, group and instance, so their shared name suffices. */
+  #serviceName(operation: string, dn: string): string | undefined {
+    const known = this.#context.catalog.groups.get(dn)
+    if (known === undefined || !operation.startsWith('maintenance')) return undefined
+    const { name } = known.group
+    const own = [`safApp=${name}`, `safSg=${name},safApp=${name}`, ...known.instances.map(each => each.dn)]
+    const isOwn = (each: string): boolean => own.includes(each) || this.#context.catalog.components.has(each)
+    return this.#names.match(name).every(isOwn) ? name : undefined
   }
 
   /** The first reason why the unit is blocked, or undefined if it can take work. */
@@ -119,10 +129,14 @@ export class Blockers {
   #ofUnconfirmed(nodeDn: string): UnitBlocker {
     const isUnseen = this.#context.state.nodes.get(nodeDn)!.lastNodeId === undefined
     const lost = `${this.words(nodeDn)} ${isUnseen ? 'has not joined yet' : `is lost${this.since(nodeDn)}`}`
+    const stuck = this.#context
+      .componentsOn(nodeDn)
+      .find(each => this.#context.component(each).presence === 'termination_failed')
+    const why = stuck === undefined ? '' : `, because the cleanup of ${this.words(stuck.dn)} has failed`
     const risk =
       mayBeSplit(this.#context) || mayRunIndependently(this.#context, nodeDn)
         ? 'be active on the other side of a partition'
-        : 'still run its components'
+        : `still run its components${why}`
     return { cause: `${lost}, and may ${risk}${this.#fencingOf(nodeDn)}`, step: this.#confirmation(nodeDn) }
   }
 

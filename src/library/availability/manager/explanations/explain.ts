@@ -143,7 +143,7 @@ class Explainer {
     const active = instances.filter(dn => unitsWith(this.#context, dn, 'active').includes(unit))
     const standby = instances.filter(dn => unitsWith(this.#context, dn, 'standby').includes(unit))
     const roles = [...this.#roles(unit, 'active', active), ...this.#roles(unit, 'standby', standby)]
-    const where = `${this.#words(unit.dn)} runs on ${this.#words(unit.nodeDn)}`
+    const where = `${this.#words(unit.dn)} ${this.#context.hasEnded(unit) ? 'is' : 'runs'} on ${this.#words(unit.nodeDn)}`
     const moves = own.filter(({ order }) => order !== undefined).map(part => this.#moveLine(part))
     if (roles.length > 0) {
       const lines = blocker === undefined ? [] : linesOf(blocker)
