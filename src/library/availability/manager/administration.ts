@@ -3,10 +3,8 @@
 
 import type { PlannedAssignment } from './assignment.js'
 import type { ManagerContext } from './context.js'
-import { isCopy, possibleCopiesOf } from './copies/run-state.js'
-import { fitnessProblemOf, holdsAddresses } from './fitness.js'
+import { possibleCopiesOf } from './copies/run-state.js'
 import type { Catalog, CatalogComponent, CatalogUnit } from './model/catalog.js'
-import { groupsOf } from './progress.js'
 import type { AdminState } from './state.js'
 
 export const AMF_OPERATIONS = [
@@ -46,39 +44,6 @@ const NEXT: Readonly<Record<AdminState, Partial<Record<Locking, AdminState>>>> =
   shutting_down: { unlock: 'unlocked', lock: 'locked', shutdown: 'shutting_down' },
   locked: { unlock: 'unlocked', lock: 'locked', shutdown: 'locked', 'lock-instantiation': 'locked_instantiation' },
   locked_instantiation: { 'lock-instantiation': 'locked_instantiation', 'unlock-instantiation': 'locked' },
-}
-
-/** Refuses an operation that would stop work, if a copy on another node prevents the next start. */
-export function copyRefusal(context: ManagerContext, operation: AmfOperation, dn: string): string | undefined {
-  if (!['swap', 'restart', 'adjust'].includes(operation)) return undefined
-  return addressRefusal(context, dn) ?? (context.has('runStates') ? doubtRefusal(context, dn) : undefined)
-}
-
-/** A copy whose stop has not failed yet is no reason to refuse, because that stop waits for the active unit. */
-function doubtRefusal(context: ManagerContext, dn: string): string | undefined {
-  const name = context.catalog.components.get(dn)?.component.name
-  const isRival = (each: CatalogComponent): boolean =>
-    (name === undefined || name === each.component.name) && isCopy(context.copies.of(each))
-  const doubtful = groupsOf(context.catalog, dn)
-    .flatMap(({ group, units }) => (group.redundancy === 'nwayactive' ? [] : units))
-    .find(unit => context.copies.isInDoubt(unit) && unit.components.some(isRival))?.unit
-  return (
-    doubtful &&
-    `it could not start again, because node ${doubtful.node} may have a copy (corosync-amf explain ${doubtful.name})`
-  )
-}
-
-function addressRefusal(context: ManagerContext, dn: string): string | undefined {
-  const one = context.catalog.components.get(dn)?.component
-  if (one && one.address === undefined) return undefined
-  const taken = groupsOf(context.catalog, dn)
-    .filter(({ units }) => units.some(unit => holdsAddresses(context, unit)))
-    .flatMap(({ units }) => units)
-    .find(unit => context.copies.hasForeignAddress(unit))
-  return (
-    taken &&
-    `it could not start again, because of node ${taken.unit.node}: ${fitnessProblemOf(context, taken) ?? 'it may still have the address'}`
-  )
 }
 
 export class Administration {

@@ -1,13 +1,7 @@
 // Applies the commands that leave the model as it is. In: the context, a command and its sender. Out: the changed
 // state, and the result. The decisions that follow are made in decide.ts.
 
-import {
-  Administration,
-  type AmfOperation,
-  type AmfRefusal,
-  copyRefusal,
-  OPERATION_BLOCKERS,
-} from './administration.js'
+import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS } from './administration.js'
 import type { ManagerContext } from './context.js'
 import { lifecycleOf, STARTUP } from './decide.js'
 import { noteFenceTest } from './fence-tests.js'
@@ -18,21 +12,30 @@ import type { AmfAnswer, AmfCommand } from './manager.js'
 import { nodeDnOf } from './model/catalog.js'
 import { noteCopy } from './model/model-copies.js'
 import { NodeAgents } from './node-agents.js'
+import { addressRefusal, moveRefusal } from './planned-moves.js'
 import { groupsOf } from './progress.js'
 import { ErrorHandling } from './recovery.js'
 import type { AmfOwner } from './state.js'
 import { swapTo } from './swap-target.js'
 
 export const DONE: AmfAnswer = { isDone: true }
+/** The operations that stop work only in order to start it again. */
+const MOVES: readonly AmfOperation[] = ['swap', 'restart', 'adjust']
+/** The interval at which a blocked failback is retried. Its own delay may be 0, and each attempt is a commit. */
+const FAILBACK_RETRY_MS = 5000
 
 export function perform(context: ManagerContext, command: AmfCommand, owner: AmfOwner): AmfAnswer {
   if (command.do === 'administer' || command.do === 'swap') {
     const operation = command.do === 'swap' ? command.do : command.operation
-    const reason =
-      new Maintenance(context).operationRefusal(operation, command.name) ??
-      copyRefusal(context, operation, command.name)
+    let reason = new Maintenance(context).operationRefusal(operation, command.name)
+    if (MOVES.includes(operation))
+      reason ??= addressRefusal(context, command.name) ?? moveRefusal(context, trial => apply(trial, command, owner))
     if (reason !== undefined) return { ...amfRefused(reason), refusal: 'bad_operation' }
   }
+  return apply(context, command, owner)
+}
+
+function apply(context: ManagerContext, command: AmfCommand, owner: AmfOwner): AmfAnswer {
   switch (command.do) {
     case 'file':
       noteCopy(context.state, owner, 'file', command.digest)
@@ -165,12 +168,18 @@ function timePassed(context: ManagerContext, { number, isSilent }: AmfCommand & 
   else if (what === 'cleanup') lifecycleOf(context).retryCleanup(context.catalog.components.get(dn)!)
   else if (what === 'retry') new Administration(context).retry(dn)
   else if (what === 'attempt') components.get(dn)!.isDelayed = false
-  else if (what === 'adjust') context.state.plans.delete(dn)
+  else if (what === 'adjust') failBack(context, dn)
   else if (what === 'missing') instances.get(dn)!.isSuspended = true
   else if (what === 'unit failovers') nodes.get(dn)!.unitFailovers = 0
   else if (what === 'component restarts') units.get(dn)!.componentRestarts = 0
   else if (what === 'unit restarts') Object.assign(units.get(dn)!, { unitRestarts: 0, isRestartedWhole: false })
   return DONE
+}
+
+function failBack(context: ManagerContext, groupDn: string): void {
+  const move = ({ state }: ManagerContext): boolean => state.plans.delete(groupDn)
+  if (moveRefusal(context, move) === undefined) move(context)
+  else context.startTimer(`adjust ${groupDn}`, FAILBACK_RETRY_MS)
 }
 
 function wordsOf(refusal: AmfRefusal, operation: AmfOperation): string {

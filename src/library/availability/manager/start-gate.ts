@@ -3,8 +3,8 @@
 // would start. Out: the decision.
 
 import type { ManagerContext } from './context.js'
-import { isCopy, NOT_PROBED, observedStateOf } from './copies/run-state.js'
-import { lostRival } from './fencing.js'
+import { isCopy, isLastingCopy, NOT_PROBED, observedStateOf } from './copies/run-state.js'
+import { lostRival, needsConfirmation } from './fencing.js'
 import type { CatalogComponent } from './model/catalog.js'
 import type { PartState } from './state.js'
 
@@ -13,12 +13,29 @@ export function mayStart(context: ManagerContext, part: PartState): boolean {
   const others = context.partsOf({ instance }).filter(other => other.unit !== unit)
   // rule: one-active-unit
   if (others.some(other => other.mayBeActive && !context.isPlannedActive(instance, other.unit))) return false
+  // rule: doubt-blocks-activation
+  if (lostRivalOf(context, part) !== undefined) return false
+  return !context.copies.blocks(part)
+}
+
+function lostRivalOf(context: ManagerContext, { unit, instance }: PartState): string | undefined {
   const { group } = context.groupOf(unit)
   // rule: gate-spares-last-unit
   const isTakeover = group.redundancy !== 'nwayactive' && context.state.instances.get(instance)!.lastUnit !== unit
-  // rule: doubt-blocks-activation
-  if (isTakeover && lostRival(context, context.groupOf(unit)) !== undefined) return false
-  return !context.copies.blocks(part)
+  return isTakeover ? lostRival(context, context.groupOf(unit)) : undefined
+}
+
+/** What would still block the start after the units `from` have stopped, and pending probes and stops have finished. */
+export function lastingBlocker(context: ManagerContext, part: PartState, from: readonly string[]): string | undefined {
+  const copy = rivalsOf(context, part).find(each => !from.includes(each.unitDn) && isLastingCopy(context, each))
+  if (copy !== undefined) {
+    const { node, name } = context.catalog.units.get(copy.unitDn)!.unit
+    return `node ${node} may have a copy: ${context.copies.of(copy)!.evidence} (corosync-amf explain ${name})`
+  }
+  const lost = part.mayBeActive ? undefined : lostRivalOf(context, part)
+  if (lost === undefined || !needsConfirmation(context, lost)) return undefined
+  const { name } = context.catalog.nodes.get(lost)!
+  return `node ${name} may be active on the other side of a partition (corosync-amf explain ${name})`
 }
 
 /** The condition on copies from feature level 6 on. */

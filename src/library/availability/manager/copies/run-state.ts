@@ -17,6 +17,17 @@ export function isCopy(observation: Observation | undefined): boolean {
   return observation !== undefined && observation.state !== 'stopped'
 }
 
+/**
+ * True for a copy that no pending step is expected to end. A monitor that succeeds may only be reaching the active
+ * node, and its agent stops a real copy once no node is active. A report without the monitor's result counts alike.
+ */
+export function isLastingCopy(context: ManagerContext, each: CatalogComponent): boolean {
+  const known = context.copies.of(each) ?? NEVER_STARTED
+  if (!isCopy(known)) return false
+  if (each.component.address || context.copies.isInDoubt(context.catalog.units.get(each.unitDn)!)) return true
+  return known.state === 'unknown' && !known.isProbeDue && known.evidence !== REPORTED_COPY.evidence
+}
+
 /** The state of a component, apart from what the manager has started. */
 export function observedStateOf(context: ManagerContext, component: CatalogComponent): Observation {
   const observation = context.copies.of(component) ?? NEVER_STARTED

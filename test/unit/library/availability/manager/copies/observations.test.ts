@@ -344,8 +344,63 @@ describe('a planned move or restart', () => {
     const side = started()
     report(side, RUNNING)
     outlastLease(side)
-    for (const command of COMMANDS) assert.match(side.submit(1, command).reason!, /node n3 may have a copy/)
+    for (const command of COMMANDS) assert.match(side.submit(1, command).reason!, /n3 may (have a copy|be active)/)
     assert.deepEqual(side.obey(), [])
+  })
+
+  it('is refused while the monitor of a third node hangs, and accepted once it reports a stop', () => {
+    for (const command of COMMANDS) {
+      const side = started()
+      report(side, UNKNOWN)
+      assert.match(side.submit(1, command).reason ?? '', /node n3 may have a copy: its monitor has timed out/)
+      assert.deepEqual(side.obey(), [])
+      report(side, STOPPED)
+      assert.ok(side.submit(1, command).isDone)
+    }
+  })
+
+  it('is refused while a lost node may be quorate, unless it is a restart in place or the level is below 6', () => {
+    for (const level of [FEATURE_LEVEL, V0_2_LEVEL]) {
+      const side = started(SERVICE, level, { quorum: 'split' })
+      outlastLease(side)
+      assert.ok(side.submit(1, COMMANDS[2]).isDone)
+      assert.equal(side.obey().at(-1), 'n1 instantiate a')
+      assert.equal(side.submit(1, COMMANDS[0]).isDone, level === V0_2_LEVEL)
+    }
+  })
+
+  it('does not fail back until the preferred node can start the service', () => {
+    const side = new ManagerSide(SERVICE, {}, FEATURE_LEVEL)
+    Object.assign(side.context.groupOf(unitOn(1)).group, { isAdjusted: true })
+    side.start()
+    side.submit(1, COMMANDS[0])
+    side.obey()
+    report(side, UNKNOWN)
+    assert.ok(!side.submit(1, { do: 'administer', operation: 'adjust', name: 'safSg=s,safApp=s' }).isDone)
+    side.expire('adjust')
+    assert.deepEqual(side.obey(), [])
+    report(side, STOPPED)
+    side.expire('adjust')
+    assert.equal(side.obey().at(-1), 'n1 instantiate a')
+  })
+
+  it('proceeds if only the state of its target is unknown', () => {
+    const side = started()
+    report(side, UNKNOWN, 2)
+    side.submit(1, COMMANDS[0])
+    assert.deepEqual(side.obey().slice(-1), TAKEOVER)
+  })
+
+  it('waits for the probe of a node that has just joined, and for a copy that an older agent reports', () => {
+    const requests = [{ probed: 'older' }, { probed: 'older', observed: { [COPY]: UNKNOWN } }, { copies: [COPY] }]
+    for (const request of requests) {
+      const side = started()
+      side.join(3, request)
+      assert.ok(side.submit(1, COMMANDS[1]).isDone)
+      assert.doesNotMatch(side.obey().join(), /instantiate/)
+      reportOlder(side)
+      assert.deepEqual(side.obey(), TAKEOVER)
+    }
   })
 
   it('proceeds beside a copy whose agent has yet to stop it', () => {
@@ -359,6 +414,28 @@ describe('a planned move or restart', () => {
 
 describe('explain', () => {
   const explained = (side: ManagerSide): string => explainAmf(side.manager.state!, INSTANCE)!.join(' ')
+
+  it('names the failed cleanup of another service that makes a takeover wait for confirm-down', () => {
+    const side = started(SERVICE + SERVICE.replace('= s', '= db').replace('= a', '= b'))
+    side.fails = order => order === 'n1 cleanup b'
+    side.crash('b', 1)
+    side.obey()
+    outlastLease(side, 1)
+    assert.match(
+      explained(side),
+      /may still run its components, because the cleanup of component b of db-n1 has failed/,
+    )
+  })
+
+  it('does not say that a stopped unit runs', () => {
+    assert.match(started().explain(unitOn(3)), /^Unit s-n3 is on node n3 and has no assignment/)
+  })
+
+  it('uses the name of the service in the command that ends maintenance mode', () => {
+    const side = started(SERVICE, FEATURE_LEVEL, { held: [] })
+    assert.ok(side.submit(1, { do: 'maintenance', name: INSTANCE, isOn: true }).isDone)
+    assert.match(side.explain(INSTANCE), /corosync-amf maintenance off s$/m)
+  })
 
   it('says how to bypass a standby whose commands hang, and announces its fencing once it has left', () => {
     const side = started(FENCED)

@@ -1,0 +1,40 @@
+// Keeps a swap, a restart or a failback from stopping work that could not start again. In: the context, and the move.
+// Out: the reason to refuse it. The move is tried on a clone of the state, and start-gate.ts judges its starts.
+
+import type { ManagerContext } from './context.js'
+import { decide } from './decide.js'
+import { fitnessProblemOf, holdsAddresses } from './fitness.js'
+import { groupsOf } from './progress.js'
+import { lastingBlocker } from './start-gate.js'
+
+export function moveRefusal(context: ManagerContext, move: (trial: ManagerContext) => unknown): string | undefined {
+  if (!context.has('runStates')) return undefined
+  const trial = context.withState(context.catalog, structuredClone(context.state))
+  move(trial)
+  decide(trial)
+  for (const part of trial.state.parts.values()) {
+    const { instance, unit, component } = part
+    const from = context.partsOf({ instance }).flatMap(each => (each.mayBeActive ? each.unit : []))
+    if (from.length === 0 || !trial.isPlannedActive(instance, unit)) continue
+    const restartsIn = ({ state }: ManagerContext): boolean =>
+      state.components.get(component)!.presence === 'restarting'
+    const needsStart = !context.isPlannedActive(instance, unit) || (restartsIn(trial) && !restartsIn(context))
+    const blocker = needsStart ? lastingBlocker(trial, part, from) : undefined
+    if (blocker !== undefined) return `it could not start again, because ${blocker}`
+  }
+  return undefined
+}
+
+/** Replicas of version 0.2.0 make this check too, so it does not depend on the feature level. */
+export function addressRefusal(context: ManagerContext, dn: string): string | undefined {
+  const one = context.catalog.components.get(dn)?.component
+  if (one && one.address === undefined) return undefined
+  const taken = groupsOf(context.catalog, dn)
+    .filter(({ units }) => units.some(unit => holdsAddresses(context, unit)))
+    .flatMap(({ units }) => units)
+    .find(unit => context.copies.hasForeignAddress(unit))
+  return (
+    taken &&
+    `it could not start again, because of node ${taken.unit.node}: ${fitnessProblemOf(context, taken) ?? 'it may still have the address'}`
+  )
+}
