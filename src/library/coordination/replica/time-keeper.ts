@@ -258,7 +258,8 @@ export class TimeKeeper implements MachineObserver {
     if (isDoubtful && time.micros > 0) {
       const seconds = (micros: number): string => `${Math.round(micros / 1e6)} s`
       const list = [...poll.readings].map(([nodeId, reading]) => `node ${nodeId}: ${seconds(reading - time.micros)}`)
-      const cause = downtime === undefined ? 'no second wall clock confirms a longer time' : 'the wall clocks disagree'
+      const fault = measured.every(each => each < -WARNING_MICROS) ? 'have gone back' : 'disagree'
+      const cause = downtime === undefined ? 'no second wall clock confirms a longer time' : `the wall clocks ${fault}`
       this.#warn(
         `The replicas '${this.#driver.name}' count ${seconds(downtime ?? 0)} since their last command, and deadlines ` +
           `may be late: ${cause} (${list.join(', ')}).`,
