@@ -39,9 +39,7 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
     'only replica with a running clock returns': [
       ['a stale stamp is a clock', set('observed-stamps-are-no-clock', 'true')],
     ],
-    'saw it start earlier': [
-      ['each replica trusts its own start', skip('unanswered-replicas-share-clocks')],
-    ],
+    'saw it start earlier': [['each replica trusts its own start', skip('unanswered-replicas-share-clocks')]],
     'after a backup': [['stamps carry their own clock', skip('stamps-carry-median-clock')]],
     'the only node that has reported': [['the founder is trusted', skip('single-report-is-no-reference')]],
     'the last writer of an older release': [['the last writer is trusted', set('last-writer-is-no-reference', '$1')]],

@@ -484,7 +484,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['the watchdog can always be disarmed', skip('unsafe-host-keeps-countdown')],
     ],
   }),
-  ...caughtIn('unit/library/availability/agent/fencing/fencer', {
+  ...caughtIn('isolated/library/availability/agent/fencing/fencer', {
     'spares a node': [['a node is fenced while its agent restarts', force('restarting-agent-is-spared', true)]],
   }),
   ...caughtIn('unit/library/availability/manager/fencing', {

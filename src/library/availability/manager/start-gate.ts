@@ -25,7 +25,7 @@ function lostRivalOf(context: ManagerContext, { unit, instance }: PartState): st
   return isTakeover ? lostRival(context, context.groupOf(unit)) : undefined
 }
 
-/** What would still block the start after the units `from` have stopped, and pending probes and stops have finished. */
+/** The blocker of the start that would remain after the units `from` have stopped, and pending steps have finished. */
 export function lastingBlocker(context: ManagerContext, part: PartState, from: readonly string[]): string | undefined {
   const copy = rivalsOf(context, part).find(each => !from.includes(each.unitDn) && isLastingCopy(context, each))
   if (copy !== undefined) {
