@@ -8,7 +8,7 @@ import { REPLICA_SIGHTS } from '../../src/sim/replicas/checker.js'
 /** These reach the same source lines and kinds of event as seeds 1 to 50. */
 const SEEDS = [1, 4, 7, 10, 11, 14, 17, 18, 19, 20, 22, 23, 24, 29, 30, 32, 35, 44, 47, 48]
 
-describe('replicas that answer when committed', () => {
+describe('replicas that acknowledge on commit', () => {
   it('have one history, and continue when all is repaired', () => {
     const counts = createReplicaCounts(HISTORY_KINDS.replicas)
     const faults: string[] = []
@@ -19,5 +19,9 @@ describe('replicas that answer when committed', () => {
     assert.deepEqual(faults, [])
     for (const sight of REPLICA_SIGHTS) assert.ok(counts.sights[sight]! > 0, `no history with: ${sight}`)
     assert.ok(counts.answers > 50 * SEEDS.length, `${counts.answers} answers`)
+  })
+
+  it('keep the whole log under a new id when one of two voters has a new directory', () => {
+    assert.equal(countHistory(HISTORY_KINDS.replicas.run(695), createReplicaCounts(HISTORY_KINDS.replicas)), undefined)
   })
 })

@@ -1,6 +1,6 @@
 // Checks replicas that acknowledge on commit: there is one committed history, every replica holds a prefix of it, no
-// state moves backwards, and no command is applied twice. A new history may start only when no replica remembers the
-// previous one. Input: each replica's commits. Throws at the first violation.
+// state moves backwards, and no command is applied twice. Committed entries may be dropped only when no replica
+// remembers them. Input: each replica's commits. Throws at the first violation.
 
 /** The events that a history can cover. A campaign that never hits one of them has not tested it. */
 export const REPLICA_SIGHTS = [
@@ -149,7 +149,7 @@ export class CommitChecker {
 
   /**
    * Starts a history with a new state id. It may continue an earlier history after a forced recovery, or if no later
-   * part of that history survives.
+   * part of that history survives. A whole log also gets a new id when half of the voters have new directories.
    */
   #begin({ name, stateId, content }: CheckedReplica, index: number): void {
     if (this.#isRecoveryForced) {
@@ -158,8 +158,9 @@ export class CommitChecker {
       this.#tell(`  ${name} continues after a forced recovery`)
     } else {
       if (this.#stateId !== '') this.sights.add('another state')
+      const isWhole = content.stateId === this.#stateId && index > this.#history.length
       for (const other of this.#alive()) {
-        if (other.stateId === this.#stateId && other.remembers && this.#history.length > 0) {
+        if (other.stateId === this.#stateId && other.remembers && this.#history.length > 0 && !isWhole) {
           throw new CommitViolation(`${name} begins a new state, and ${other.name} remembers the last one`)
         }
       }
