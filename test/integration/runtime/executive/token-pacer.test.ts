@@ -158,7 +158,6 @@ describe('the token during writes of one node', () => {
 
   const unpaced: Record<string, Load> = {
     'on one node': { nodes: 1 },
-    'if a write takes two rotations anyway': { diskMs: () => 0.07, thinkMs: 0.1 },
     'if all disks are slower than the limit': { diskMs: () => PACE_MS_MAX + 0.1 },
     'beside frequent other messages': { otherEvery: QUIET_WRITES + TRIAL_WRITES },
     'if some nodes store nothing': { nodes: 5, voters: 3, diskMs: node => (node === 1 ? 2.5 : 0.3), thinkMs: 3 },
@@ -166,6 +165,12 @@ describe('the token during writes of one node', () => {
   for (const [when, load] of Object.entries(unpaced)) {
     it(`never waits ${when}`, () => assert.equal(hasWaited(run(load)), false))
   }
+
+  it('neither waits nor defers a replica if a write takes two rotations anyway', () => {
+    const writes = run({ diskMs: () => 0.07, thinkMs: 0.1 }).slice(1)
+    assert.equal(hasWaited(writes), false)
+    assert.ok(writes.every(({ woken }) => woken.size === 3))
+  })
 
   it('never waits for a disk that is slower than the others', () => {
     assert.deepEqual(waitsAt(3, run({ diskMs: node => (node === 3 ? 1.5 : 0.8) })), [])
