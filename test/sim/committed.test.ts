@@ -21,7 +21,11 @@ describe('replicas that acknowledge on commit', () => {
     assert.ok(counts.answers > 50 * SEEDS.length, `${counts.answers} answers`)
   })
 
-  it('keep the whole log under a new id when one of two voters has a new directory', () => {
-    assert.equal(countHistory(HISTORY_KINDS.replicas.run(695), createReplicaCounts(HISTORY_KINDS.replicas)), undefined)
-  })
+  for (const [title, seed] of [
+    ['keep the whole log under a new id when one of two voters has a new directory', 695],
+    ['continue without a replica that has the log of another, interrupted first start', 4944],
+  ] as const) {
+    const { replicas } = HISTORY_KINDS
+    it(title, () => assert.equal(countHistory(replicas.run(seed), createReplicaCounts(replicas)), undefined))
+  }
 })

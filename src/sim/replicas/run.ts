@@ -382,7 +382,8 @@ class ReplicaHistory {
   /** The replicas that lack committed entries or have pending commands. */
   get #behind(): readonly CommittingProgram[] {
     return this.#programs.filter(
-      ({ length, core }) => length < this.checker.length || !core.follows || core.pending.count > 0,
+      ({ length, core, keepsUncommittedLog }) =>
+        !keepsUncommittedLog && (length < this.checker.length || !core.follows || core.pending.count > 0),
     )
   }
 
