@@ -42,6 +42,11 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'include any stall': [['no record means no pause', set('gap-is-pause', '0')]],
     'include a suspend': [['a suspend goes unnoticed', set('suspend-is-pause', '0')]],
   }),
+  ...caughtIn('sim/committed', {
+    'that witnesses have committed': [
+      ['a partial log wins over witnesses', set('no-partial-log-beside-witness', 'false')],
+    ],
+  }),
   ...caughtIn('sim/library/replication/majority/steps', {
     'closes its view and leaves the old state': [
       ['an aborted transfer keeps its view', skip('donor-closes-view')],

@@ -128,6 +128,12 @@ export class ReplicaGroup {
     return true
   }
 
+  /** True unless every member is known to be a full replica. */
+  get mayHaveWitness(): boolean {
+    const full = [...this.#known, ...this.#holders].filter(keepsState)
+    return this.#members.some(member => !full.some(replica => compareAddresses(replica, member) === 0))
+  }
+
   reported(status: ReplicaStatus): void {
     this.#statuses.set(addressKey(status.replica), status)
   }

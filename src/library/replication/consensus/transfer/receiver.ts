@@ -1,6 +1,6 @@
 // Brings a replica that lacks the log into an open term. In: the chunks of one transfer, and the term's events since
 // its marker. Out: the new log and state, and READY. Nothing changes before the last chunk. The replica then catches up
-// in steps, and counts as a holder only afterwards, so it may stop at any prefix of the term's log.
+// in steps, and counts as a holder only afterwards, so without witnesses it may stop at any prefix of the log.
 
 import { Fifo } from '../../../../base/fifo.js'
 import type { HaltReason, ReplicaContext } from '../context.js'
@@ -105,11 +105,22 @@ export class TransferReceiver {
   }
 
   step(budgetBytes = this.#context.options.stepBytes ?? CATCH_UP_STEP_BYTES): void {
-    for (let left = budgetBytes; left > 0 && this.#catchUp !== undefined; ) {
+    for (let left = budgetBytes; this.#catchUp !== undefined && (left > 0 || this.#mustFinish); ) {
       const step = this.#catchUp.next()
       if (step.done) this.#end(step.value)
       else left -= ENTRY_COST_BYTES + step.value
     }
+  }
+
+  /**
+   * An election prefers a full replica's log to a witness's longer one of the same term, so beside a witness the log
+   * must never be a mere prefix. Only an application's state in memory can have witnesses.
+   */
+  get #mustFinish(): boolean {
+    const { group, memory, options } = this.#context
+    if (options.service !== undefined || memory.log.isDurable) return false
+    // rule: no-partial-log-beside-witness
+    return group.mayHaveWitness
   }
 
   /** Drops the transfer, or the rest of the backlog. */
