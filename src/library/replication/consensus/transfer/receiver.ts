@@ -10,7 +10,14 @@ import { areUnrelated } from '../election/unrelated.js'
 import { BASE_LEVEL, hasRule, supportsLevel } from '../feature-rules.js'
 import type { CommittedEntry, ReplicaLog } from '../log.js'
 import { GroupMessage, type TransferChunk } from '../messages.js'
-import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
+import {
+  compareAddresses,
+  keepsState,
+  NO_REPLICA,
+  type ReplicaAddress,
+  type ReplicaId,
+  sameReplica,
+} from '../replica-id.js'
 import { areInOrder, sameFingerprint, type Term } from '../term.js'
 import { IncomingTransfer, type ReceivedSnapshot } from './incoming-transfer.js'
 import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES } from './transfer.js'
@@ -187,8 +194,8 @@ export class TransferReceiver {
     if (memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
     const reason = this.#haltReason(log)
     if (reason !== undefined) {
-      if (reason === 'other cluster') this.#term.refuseOtherCluster()
-      else halt(reason)
+      if (reason !== 'other cluster') halt(reason)
+      else if (!this.#awaitsVotersAgainst(log)) this.#term.refuseOtherCluster()
       return undefined
     }
     // rule: longer-history-is-kept
@@ -250,6 +257,16 @@ export class TransferReceiver {
     const reason = common < own.writtenAt ? 'ahead' : 'diverged'
     // rule: stop-when-diverged
     return common < own.committed || own.differsFrom(log) ? reason : undefined
+  }
+
+  /**
+   * True if an unrelated log records this replica's directory too, as after an interrupted first start, and voters are
+   * absent. Its election has then counted that directory, so it does not show which state has the majority.
+   */
+  #awaitsVotersAgainst(log: ReplicaLog): boolean {
+    const { group, memory, options } = this.#context
+    if (!log.directoryIds.some(id => sameReplica(id, options.directoryId ?? NO_REPLICA))) return false
+    return memory.log.voters.some(voter => !group.members.some(({ nodeId }) => nodeId === voter))
   }
 
   /** True if the given log has won a merge only because its election has missed this one. */
