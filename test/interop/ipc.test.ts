@@ -124,23 +124,31 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
         assert.match(text, /^60000 taken/)
       })
 
-      it('see the level of flow control, also those that come later', async () => {
+      it('see the level of flow control, even if they connect later', async () => {
         const served = await serve({ transport })
-        const first = new Child(qb, [served.name, 'flow'])
-        children.push(first)
-        await first.until(/^0 0\n$/)
-        served.server.say('rate off')
-        // The program asks twice, and the rate may change in between.
-        await first.until(/^0 0\n(0 -11\n)?-11 -11\n$/)
-        served.server.say('rate off2')
-        await first.until(/\n-11 -11\n0 -11\n$/)
-        const second = new Child(qb, [served.name, 'flow'])
-        children.push(second)
-        await second.until(/^0 -11\n$/)
-        served.server.say('rate slow')
-        // Requests at the second level are not read. If they fill the datagram queue, all sends fail for a while.
-        await first.until(/\n-11 -11\n(0 -11\n(-11 -11\n)?)+0 0\n$/)
-        await second.until(/^(0 -11\n(-11 -11\n)?)+0 0\n$/)
+        // Clients send only on request: unread requests would fill the datagram queue, and fail every later send.
+        async function connect(): Promise<Child> {
+          const client = new Child(qb, [served.name, 'flow'])
+          children.push(client)
+          await client.until(/\n/)
+          return client
+        }
+        async function sendAt(rate: string, ...clients: Child[]): Promise<void> {
+          served.server.say(`rate ${rate}`)
+          await served.server.report()
+          for (const client of clients) {
+            const lines = client.stdout.split('\n').length
+            client.kill('SIGUSR1')
+            await client.until(new RegExp(`^(.*\\n){${lines}}`))
+          }
+        }
+        const first = await connect()
+        await sendAt('off', first)
+        await sendAt('off2', first)
+        const second = await connect()
+        await sendAt('slow', first, second)
+        assert.equal(first.stdout, '0 0\n-11 -11\n0 -11\n0 0\n')
+        assert.equal(second.stdout, '0 -11\n0 0\n')
         const { statistics } = await served.server.report()
         assert.deepEqual(
           statistics.map(({ flowControl, flowControlCount }) => [flowControl, flowControlCount]),

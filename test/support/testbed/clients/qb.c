@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <qb/qbipcc.h>
+#include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -197,17 +198,17 @@ int main(int argc, char **argv)
 		memcpy(&taken, response.data, sizeof taken);
 		printf("%u taken, %s\n", taken, refused > 0 ? "with refusals" : "without refusals");
 	} else if (strcmp(command, "flow") == 0) {
-		/* The results for clients with thresholds 1 and 2; prints a line whenever they change. */
-		int one = 1, two = 1;
-		for (;;) {
-			int now_one = send_silent(1), now_two = send_silent(2);
-			if (now_one != one || now_two != two)
-				printf("%d %d\n", now_one < 0 ? now_one : 0, now_two < 0 ? now_two : 0);
+		/* Prints the results of a request with thresholds 1 and 2, at the start and at each SIGUSR1. */
+		sigset_t signals;
+		int received;
+		sigemptyset(&signals);
+		sigaddset(&signals, SIGUSR1);
+		sigprocmask(SIG_BLOCK, &signals, NULL);
+		do {
+			int one = send_silent(1), two = send_silent(2);
+			printf("%d %d\n", one < 0 ? one : 0, two < 0 ? two : 0);
 			fflush(stdout);
-			one = now_one;
-			two = now_two;
-			usleep(2000);
-		}
+		} while (sigwait(&signals, &received) == 0);
 	} else if (strcmp(command, "phase") == 0) {
 		phase(argc > 3 ? argv[3] : "");
 	} else {
