@@ -51,7 +51,7 @@ operations:
   confirm-down          confirm that a lost node is powered off or runs nothing, so that other nodes take over
 
 NAME is an unambiguous short name, such as web, or a distinguished name, such as safSu=a,safSg=web,safApp=shop.
-An operation waits for completion for at most SECONDS (default ${TIMEOUT_S}; 0: do not wait).
+An operation waits for completion for at most SECONDS (default ${TIMEOUT_S}; 0: only until it is accepted).
 
 exit status: 0; 1 after an error, if a stop needed SIGKILL, or if the state may be out of date`
 
@@ -91,7 +91,7 @@ interface Request {
   readonly isDryRun: boolean
   readonly target: string | undefined
   readonly timeoutS: number | undefined
-  /** The part of the timeout that was spent waiting for the cluster to start. */
+  /** The part of the timeout that was spent before the command was accepted. */
   readonly waitedMs?: number
 }
 
@@ -212,8 +212,12 @@ async function show<Data extends object>(
 async function give(cluster: Cluster, availability: Availability, request: Request, terminal: Terminal): Promise<void> {
   const before = await availability.state()
   const name = request.name ?? before.dn
+  const began = performance.now()
+  // With a timeout of 0, the command does not wait for its completion, but still for its acceptance.
+  if (request.timeoutS) availability.moveWaitMs = request.timeoutS * MS_PER_S
   const isChanged = await ORDERS[request.command!]!(availability, name, request.target)
-  await awaitResult(cluster, availability, { ...request, name, before, isChanged }, terminal).catch(error => {
+  const waitedMs = (request.waitedMs ?? 0) + Math.round(performance.now() - began)
+  await awaitResult(cluster, availability, { ...request, name, before, isChanged, waitedMs }, terminal).catch(error => {
     if (!(error instanceof NoQuorumError)) throw error
     throw new Failure(`${PROGRAM}: the command was accepted, but its result is unknown: this node has lost the quorum`)
   })

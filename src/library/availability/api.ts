@@ -2,6 +2,7 @@
 // also acts as that node's agent. In: calls, with names in any unambiguous form. Out: the manager's state and command
 // results.
 
+import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../base/cs-errors.js'
 import type { AmfModel } from '../../engine/config/amf/model.js'
@@ -20,20 +21,22 @@ import { guardProblem } from './agent/guard/process-guard.js'
 import { managerChanges } from './agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from './agent/manager-service.js'
 import { loadAmfModel, type ModelSource } from './agent/model-source.js'
+import { hostClock } from './agent/processes/host-clock.js'
 import { followReadings } from './agent/reporting/readings.js'
 import type { DeprecatedManager } from './deprecated-manager.js'
 import type { AmfOperation } from './manager/administration.js'
+import type { PlannedAssignment } from './manager/assignment.js'
 import { ManagerContext } from './manager/context.js'
 import { explainAmf } from './manager/explanations/explain.js'
 import { type AmfOverview, nameInDn, overviewOfAmf } from './manager/explanations/overview.js'
 import { type AvailabilityCheck, checkAmf } from './manager/explanations/problems.js'
 import { runStateLines } from './manager/explanations/run-state-lines.js'
-import type { AmfAnswer } from './manager/manager.js'
+import type { AmfAnswer, AmfCommand } from './manager/manager.js'
 import type { Catalog } from './manager/model/catalog.js'
 import { type ModelPreview, previewModel } from './manager/model/model-preview.js'
 import { AmfNames } from './manager/model/names.js'
 import { asReplicated } from './manager/plain-text.js'
-import { isAmfSettled } from './manager/progress.js'
+import { groupsOf, isAmfSettled } from './manager/progress.js'
 import type { AmfState } from './manager/state.js'
 
 export interface AvailabilityOptions {
@@ -53,6 +56,10 @@ export interface AvailabilityOptions {
 
 /** The maximum number of names in an error message. */
 const LISTED_MAX = 10
+/** How long a move waits for probes. That allows for a monitor and a stop command with their default timeouts. */
+const MOVE_WAIT_MS = 60_000
+/** Each attempt is a commit. */
+const MOVE_RETRY_MS = 200
 
 export class Availability {
   readonly #service: AmfService
@@ -62,6 +69,8 @@ export class Availability {
   readonly #closed = new AbortController()
   /** The error that closed the cluster handle, unless the application closed it. */
   #lost: Error | undefined
+  /** @internal */
+  moveWaitMs = MOVE_WAIT_MS
 
   /** If `options.model` is given, resolves only when the manager has a model. */
   static async open(
@@ -236,7 +245,7 @@ export class Availability {
     const dn = findName((await this.#managed()).catalog, name, 'swap')
     const { replica } = this.#service
     replica.checkSupport('swapTargets', 'swap with a target')
-    return resultOf(await this.#service.submit({ do: 'swap', name: dn, to }), `swap ${name}`)
+    return resultOf(await this.#submitAfterProbes({ do: 'swap', name: dn, to }), `swap ${name}`)
   }
 
   /** Moves the work of a service group to its preferred units, according to their ranks. */
@@ -316,8 +325,27 @@ export class Availability {
     checkText('name', typed)
     const { catalog } = await this.#managed()
     const name = findName(catalog, typed, operation)
-    const answer = await this.#service.submit({ do: 'administer', operation, name })
+    const answer = await this.#submitAfterProbes({ do: 'administer', operation, name })
     return resultOf(answer, `${operation === 'repaired' ? 'repair' : operation} ${typed}`)
+  }
+
+  /** Repeats a move while the manager refuses it only because a node is probing for a copy, or stopping one. */
+  async #submitAfterProbes(command: AmfCommand & { readonly name: string }): Promise<AmfAnswer> {
+    const deadline = hostClock() + this.moveWaitMs
+    for (;;) {
+      const answer = await this.#service.submit(command)
+      if (!answer.isPending || hostClock() >= deadline) return answer
+      const before = this.#plannedActives(command.name)
+      await pause(MOVE_RETRY_MS)
+      // After a failover, a swap would move the service away from the node that is taking over.
+      if (this.#closed.signal.aborted || !isDeepStrictEqual(this.#plannedActives(command.name), before)) return answer
+    }
+  }
+
+  #plannedActives(name: string): readonly PlannedAssignment[] {
+    const { state, catalog } = this.#service.manager
+    const plans = catalog && groupsOf(catalog, name).flatMap(({ dn }) => state?.plans.get(dn) ?? [])
+    return plans?.filter(({ role }) => role === 'active') ?? []
   }
 }
 

@@ -476,6 +476,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'is not refreshed': [['a late refresh reaches the kernel', skip('late-refresh-is-killed')]],
   }),
+  ...caughtIn('sim/library/availability/planned-moves', {
+    'whose stop has failed': [['a move relies on a stop that has failed', skip('move-needs-working-stop')]],
+    'waits while a copy': [['a move does not wait for other nodes', set('move-awaits-probes', 'undefined')]],
+  }),
   ...caughtIn('unit/library/availability/manager/fitness', {
     'is awaited': [['an unchecked unit becomes active', skip('activation-awaits-fitness')]],
     'moves the service': [['an unfit unit is chosen', skip('unfit-unit-is-not-chosen')]],

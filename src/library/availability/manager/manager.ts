@@ -103,6 +103,11 @@ export interface AmfAnswer {
   readonly reason?: string
   /** Why an administrative operation was refused. */
   readonly refusal?: AmfRefusal
+  /**
+   * A move was refused only until a node has finished its probe, or the stop of a copy.
+   * @internal
+   */
+  readonly isPending?: true
   /** The number of an accepted claim to fence a node. */
   readonly claim?: number
 }

@@ -27,10 +27,12 @@ const FAILBACK_RETRY_MS = 5000
 export function perform(context: ManagerContext, command: AmfCommand, owner: AmfOwner): AmfAnswer {
   if (command.do === 'administer' || command.do === 'swap') {
     const operation = command.do === 'swap' ? command.do : command.operation
+    const isMove = MOVES.includes(operation)
     let reason = new Maintenance(context).operationRefusal(operation, command.name)
-    if (MOVES.includes(operation))
-      reason ??= addressRefusal(context, command.name) ?? moveRefusal(context, trial => apply(trial, command, owner))
+    if (isMove) reason ??= addressRefusal(context, command.name)
     if (reason !== undefined) return { ...amfRefused(reason), refusal: 'bad_operation' }
+    const blocker = isMove ? moveRefusal(context, trial => apply(trial, command, owner)) : undefined
+    if (blocker !== undefined) return { ...blocker, isDone: false, refusal: 'bad_operation' }
   }
   return apply(context, command, owner)
 }

@@ -5,22 +5,36 @@ import type { ManagerContext } from './context.js'
 import { decide } from './decide.js'
 import { fitnessProblemOf, holdsAddresses } from './fitness.js'
 import { groupsOf } from './progress.js'
-import { lastingBlocker } from './start-gate.js'
+import { blockerAfterStop, type StartBlocker } from './start-gate.js'
 
-export function moveRefusal(context: ManagerContext, move: (trial: ManagerContext) => unknown): string | undefined {
+export function moveRefusal(
+  context: ManagerContext,
+  move: (trial: ManagerContext) => unknown,
+): StartBlocker | undefined {
   if (!context.has('runStates')) return undefined
   const trial = context.withState(context.catalog, structuredClone(context.state))
   move(trial)
   decide(trial)
-  for (const part of trial.state.parts.values()) {
-    const { instance, unit, component } = part
-    const from = context.partsOf({ instance }).flatMap(each => (each.mayBeActive ? each.unit : []))
-    if (from.length === 0 || !trial.isPlannedActive(instance, unit)) continue
+  const activeUnits = (instance: string): readonly string[] =>
+    context.partsOf({ instance }).flatMap(each => (each.mayBeActive ? each.unit : []))
+  const planned = [...trial.state.parts.values()].filter(
+    ({ instance, unit }) => activeUnits(instance).length > 0 && trial.isPlannedActive(instance, unit),
+  )
+  const moved = planned.filter(({ instance, unit, component }) => {
     const restartsIn = ({ state }: ManagerContext): boolean =>
       state.components.get(component)!.presence === 'restarting'
-    const needsStart = !context.isPlannedActive(instance, unit) || (restartsIn(trial) && !restartsIn(context))
-    const blocker = needsStart ? lastingBlocker(trial, part, from) : undefined
-    if (blocker !== undefined) return `it could not start again, because ${blocker}`
+    return !context.isPlannedActive(instance, unit) || (restartsIn(trial) && !restartsIn(context))
+  })
+  const needsMoved = (instance: string): boolean =>
+    context.catalog.instances
+      .get(instance)!
+      .needed.some(({ dn }) => moved.some(part => part.instance === dn) || needsMoved(dn))
+  // An instance is suspended while one that it depends on is not active.
+  for (const part of [...moved, ...planned.filter(({ instance }) => needsMoved(instance))]) {
+    const blocker = blockerAfterStop(trial, part, activeUnits(part.instance))
+    const subject = moved.includes(part) ? 'it' : `the dependent ${part.instance}`
+    if (blocker !== undefined)
+      return { ...blocker, reason: `${subject} could not start again, because ${blocker.reason}` }
   }
   return undefined
 }

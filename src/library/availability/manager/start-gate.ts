@@ -3,7 +3,14 @@
 // would start. Out: the decision.
 
 import type { ManagerContext } from './context.js'
-import { isCopy, isLastingCopy, NOT_PROBED, observedStateOf } from './copies/run-state.js'
+import {
+  copyEvidence,
+  isBeingResolved,
+  isCopy,
+  isLastingCopy,
+  NOT_PROBED,
+  observedStateOf,
+} from './copies/run-state.js'
 import { lostRival, needsConfirmation } from './fencing.js'
 import type { CatalogComponent } from './model/catalog.js'
 import type { PartState } from './state.js'
@@ -25,17 +32,36 @@ function lostRivalOf(context: ManagerContext, { unit, instance }: PartState): st
   return isTakeover ? lostRival(context, context.groupOf(unit)) : undefined
 }
 
-/** The blocker of the start that would remain after the units `from` have stopped, and pending steps have finished. */
-export function lastingBlocker(context: ManagerContext, part: PartState, from: readonly string[]): string | undefined {
-  const copy = rivalsOf(context, part).find(each => !from.includes(each.unitDn) && isLastingCopy(context, each))
+export interface StartBlocker {
+  readonly reason: string
+  /** A node has yet to report whether it blocks the start. */
+  readonly isPending?: true
+}
+
+/** What would block the start after the units `from` have stopped, and agents have stopped the copies that they can. */
+export function blockerAfterStop(
+  context: ManagerContext,
+  part: PartState,
+  from: readonly string[],
+): StartBlocker | undefined {
+  // The target counts too: a start beside its copy would depend on the commands that have just failed.
+  const all = [context.catalog.components.get(part.component)!, ...rivalsOf(context, part)]
+  const others = all.filter(each => !from.includes(each.unitDn))
+  const unitOf = ({ unitDn }: CatalogComponent) => context.catalog.units.get(unitDn)!.unit
+  const copy = others.find(each => isLastingCopy(context, each))
   if (copy !== undefined) {
-    const { node, name } = context.catalog.units.get(copy.unitDn)!.unit
-    return `node ${node} may have a copy: ${context.copies.of(copy)!.evidence} (corosync-amf explain ${name})`
+    const { node, name } = unitOf(copy)
+    const evidence = copyEvidence(context.copies.of(copy)!)
+    return { reason: `node ${node} may have a copy: ${evidence} (corosync-amf explain ${name})` }
   }
   const lost = part.mayBeActive ? undefined : lostRivalOf(context, part)
-  if (lost === undefined || !needsConfirmation(context, lost)) return undefined
-  const { name } = context.catalog.nodes.get(lost)!
-  return `node ${name} may be active on the other side of a partition (corosync-amf explain ${name})`
+  if (lost !== undefined && needsConfirmation(context, lost)) {
+    const { name } = context.catalog.nodes.get(lost)!
+    return { reason: `node ${name} may be active on the other side of a partition (corosync-amf explain ${name})` }
+  }
+  // rule: move-awaits-probes
+  const busy = others.find(each => isBeingResolved(context, each))
+  return busy && { reason: `node ${unitOf(busy).node} is still probing for a copy, or stopping one`, isPending: true }
 }
 
 /** The condition on copies from feature level 6 on. */

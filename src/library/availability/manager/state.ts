@@ -56,6 +56,8 @@ export interface Observation {
   readonly evidence: string
   /** Set if the cleanup of a copy has failed, which gets its node fenced. */
   readonly isStuck?: true
+  /** Set while a copy with plain commands remains after a failed stop. */
+  readonly hasStopFailed?: boolean
   /** Set while it restarts in place, although nothing has confirmed its stop. */
   readonly isUnconfirmed?: true
   /** Set while starts elsewhere wait for the node's next probe. */

@@ -23,6 +23,7 @@ export const NAMED_CASES = {
   unlockAfterFailure: named(
     'an unlock probes although a start has failed',
     'daemon/none/swap-n2,after,lock-copy/n2:fail,ok,hang',
+    'advised repair',
   ),
   processesExited: named('a crashed daemon moves although its stop fails', 'daemon/fence/crash-n1,after,crash-n1', UP),
   noMonitor: named('a stop counts by itself without a monitor', 'no-monitor/fence/swap-n2', UP),
@@ -85,7 +86,7 @@ export const NAMED_CASES = {
   hungPeriodicProbe: named('a periodic probe that times out blocks nothing', 'daemon/none/hang-n1/n2:ok,ok,hang', UP),
   hungCopy: named(
     'a timeout does not end a copy',
-    'address-daemon/fence/boot-copy-n2,after,swap-n3/n2:ok,fail,hang',
+    'address-daemon/fence/boot-copy-n2,after,lock-n1/n2:ok,fail,hang',
     STOP,
     'advised repair',
   ),

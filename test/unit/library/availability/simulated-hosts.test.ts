@@ -36,19 +36,6 @@ describe('on simulated hosts', () => {
     })
   })
 
-  it('a swap leaves the service running after a third node has joined with a monitor that hangs', async () => {
-    const { type, site, outcomes } = parseCase('daemon/none/swap-n3/n2:ok,ok,hang')
-    const world = new World(code, type, site, new Outcomes(outcomes, new Set()), undefined)
-    await world.run(FEATURE_LEVEL, async () => {
-      world.outcomes.inForce = 'all'
-      for (const event of ['leave-n2', 'rejoin', 'swap-n3'] as const) {
-        await EVENTS[event].act(world)
-        await world.scheduler.sleep(30_000)
-      }
-      assert.equal(world.active?.name, 'n1')
-    })
-  })
-
   it('two quorate nodes take turns while their fence agents fail, even after a restart of an agent', async () => {
     const lines: string[] = []
     const name = 'daemon/two-fence/partition-n1,during,kill-agent-n1,during,restart-apart-n1/fence:fail'

@@ -411,8 +411,8 @@ export class ComponentCleanups {
     if (hasFailed) this.warn(`this node may have a copy of ${dn}, whose stop has failed: ${reason}. ${COPY_REMEDY}`)
     // The guard forgets a possible copy even if its stop fails, so only a verdict ends one.
     const isOver = !isPossibleCopy || verdict?.state === 'stopped'
-    if (this.#known.get(name) === known)
-      this.stopped(name, isOver ? verdict : isCopy(finding) ? finding : REPORTED_COPY)
+    const copy = { ...(isCopy(finding) ? finding! : REPORTED_COPY), hasStopFailed: verdict?.hasStopFailed ?? hasFailed }
+    if (this.#known.get(name) === known) this.stopped(name, isOver ? verdict : copy)
   }
 
   describeFailure(name: string, reason: string): CleanupFailure {

@@ -31,10 +31,12 @@ export class Findings {
     return this.#observations.get(dn)
   }
 
+  /** A copy keeps the result of its last stop, unless `observation` has a new one. */
   set(dn: string, observation: Observation | undefined): void {
-    const { state, evidence, isStuck } = observation ?? {}
+    const { state, evidence, isStuck, hasStopFailed = this.of(dn)?.hasStopFailed } = observation ?? {}
+    const flags = { ...(isStuck && { isStuck }), ...(hasStopFailed && isCopy(observation) && { hasStopFailed }) }
     if (state === undefined) this.#observations.delete(dn)
-    else this.#observations.set(dn, { state, evidence: evidence!, ...(isStuck && { isStuck }) })
+    else this.#observations.set(dn, { state, evidence: evidence!, ...flags })
     // Other changes can wait for the next command, such as the answer to a stop, for which a takeover waits.
     if (isCopy(observation)) this.report()
   }

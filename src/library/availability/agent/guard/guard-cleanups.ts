@@ -365,8 +365,12 @@ async function confirm(kept: KeptCleanup, command: CommandResult | undefined): P
   // rule: monitor-judges-failed-stop
   const verdict = await confirmStop(facts, deadline, each => runWithin(kept, each))
   const hasNotRun = verdict.isInconclusive === true && cleanup.hasNotRun === true
-  if (verdict.state !== 'stopped')
-    return { failure: stop === 'failed' ? command!.text : unconfirmedText(verdict), verdict: { ...verdict, hasNotRun } }
+  if (verdict.state !== 'stopped') {
+    const failure = stop === 'failed' ? command!.text : unconfirmedText(verdict)
+    // Without stopped codes, a monitor that contradicts the stop command may be reaching another node.
+    const hasStopFailed = stop === 'failed' || cleanup.monitor?.stoppedCodes !== undefined
+    return { failure, verdict: { ...verdict, hasNotRun, hasStopFailed } }
+  }
   if (stop === 'failed')
     logFromGuard(
       `${cleanup.component} has stopped (${verdict.evidence}), so its failed stop is ignored: ${command!.text}`,

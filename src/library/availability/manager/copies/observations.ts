@@ -10,7 +10,7 @@ import { isFreeOfCopies } from '../start-gate.js'
 import { type AmfOwner, isSameOwner, type Observation, type PartState } from '../state.js'
 import { hasProbe, isReportable, probeIdOf, startableComponents } from './probe-rounds.js'
 import type { CopyRecords, CopyReport, EarlyReport } from './records.js'
-import { FAILED_CLEANUP, FOREIGN_ADDRESS, isCopy, NEVER_STARTED, REPORTED_COPY } from './run-state.js'
+import { copyEvidence, FAILED_CLEANUP, FOREIGN_ADDRESS, isCopy, NEVER_STARTED, REPORTED_COPY } from './run-state.js'
 
 const NO_ADDRESS: Observation = { state: 'stopped', evidence: 'the host does not have the address' }
 const DOWN: Observation = { state: 'stopped', evidence: 'the node was fenced or confirmed down' }
@@ -59,7 +59,7 @@ export class Observations implements CopyRecords {
       const [known, next] = [this.of(each), observed[each.dn]]
       if (known?.isProbeDue && probed !== undefined) return true
       if (next === undefined || known?.isStuck || !isReportable(this.#context.catalog, each, next)) return false
-      return next.state !== known?.state || next.evidence !== known.evidence || this.#isNewFailure(each, next)
+      return next.state !== known?.state || copyEvidence(next) !== copyEvidence(known) || this.#isNewFailure(each, next)
     })
   }
 
@@ -208,9 +208,13 @@ export class Observations implements CopyRecords {
   }
 
   /** A failed cleanup ends only with a successful one. */
-  #set({ dn }: CatalogComponent, { state, evidence }: Observation): void {
+  #set({ dn }: CatalogComponent, { state, evidence, hasStopFailed }: Observation): void {
     const known = this.#all.get(dn)
-    if (!known?.isStuck) this.#all.set(dn, { state, evidence, ...(known?.isProbeDue && { isProbeDue: true }) })
+    const flags = {
+      ...(hasStopFailed && { hasStopFailed }),
+      ...(known?.isProbeDue && { isProbeDue: known.isProbeDue }),
+    }
+    if (!known?.isStuck) this.#all.set(dn, { state, evidence, ...flags })
   }
 
   #requireProbes(isDue: (dn: string) => boolean): void {

@@ -1,6 +1,7 @@
 // The state of each pair of node and component: stopped, running or unknown. In: the manager's own orders, and the
 // evidence that agents have reported. Out: the state with its evidence.
 
+import { builtInMonitor } from '../../../../engine/config/amf/component-types.js'
 import type { ManagerContext } from '../context.js'
 import { mayHaveDecided } from '../fencing.js'
 import type { CatalogComponent } from '../model/catalog.js'
@@ -17,6 +18,11 @@ export function isCopy(observation: Observation | undefined): boolean {
   return observation !== undefined && observation.state !== 'stopped'
 }
 
+/** The evidence for a copy, as a clause. */
+export function copyEvidence({ evidence, hasStopFailed }: Observation): string {
+  return hasStopFailed ? `${evidence}, and its stop has failed` : evidence
+}
+
 /**
  * True for a copy that no pending step is expected to end. A monitor that succeeds may only be reaching the active
  * node, and its agent stops a real copy once no node is active. A report without the monitor's result counts alike.
@@ -25,7 +31,16 @@ export function isLastingCopy(context: ManagerContext, each: CatalogComponent): 
   const known = context.copies.of(each) ?? NEVER_STARTED
   if (!isCopy(known)) return false
   if (each.component.address || context.copies.isInDoubt(context.catalog.units.get(each.unitDn)!)) return true
+  // rule: move-needs-working-stop
+  if (known.hasStopFailed) return true
   return known.state === 'unknown' && !known.isProbeDue && known.evidence !== REPORTED_COPY.evidence
+}
+
+/** True while its node probes it, or stops a copy without waiting for the active node to stop. */
+export function isBeingResolved(context: ManagerContext, each: CatalogComponent): boolean {
+  const observed = observedStateOf(context, each)
+  if (observed === NOT_PROBED || observed.isProbeDue) return true
+  return isCopy(observed) && builtInMonitor(each.component) !== undefined
 }
 
 /** The state of a component, apart from what the manager has started. */

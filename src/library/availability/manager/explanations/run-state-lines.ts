@@ -2,7 +2,7 @@
 // the command that helps against a copy.
 
 import type { ManagerContext } from '../context.js'
-import { possibleCopiesOf, runStateOf } from '../copies/run-state.js'
+import { copyEvidence, possibleCopiesOf, runStateOf } from '../copies/run-state.js'
 import type { CatalogUnit } from '../model/catalog.js'
 import { groupsOf } from '../progress.js'
 import type { Blockers } from './blockers.js'
@@ -22,7 +22,7 @@ export function copyLines(context: ManagerContext, blockers: Blockers, unit: Cat
     ? [`${absence.cause}.`, absence.step!]
     : [COPY_REMEDY, ...(context.state.observations === undefined ? [] : [repair, hung])]
   const copies = possibleCopiesOf(context, unit.components).flatMap(each => [
-    `${node} may have a copy of ${blockers.words(each.dn)}: ${context.copies.of(each)!.evidence}. No other node starts it until it has stopped there.`,
+    `${node} may have a copy of ${blockers.words(each.dn)}: ${copyEvidence(context.copies.of(each)!)}. No other node starts it until it has stopped there.`,
     ...remedies,
   ])
   return [...probes, ...copies]

@@ -384,23 +384,61 @@ describe('a planned move or restart', () => {
     assert.equal(side.obey().at(-1), 'n1 instantiate a')
   })
 
-  it('proceeds if only the state of its target is unknown', () => {
+  it('is refused while the monitor of its target hangs', () => {
     const side = started()
     report(side, UNKNOWN, 2)
-    side.submit(1, COMMANDS[0])
-    assert.deepEqual(side.obey().slice(-1), TAKEOVER)
+    assert.match(side.submit(1, COMMANDS[0]).reason ?? '', /node n2 may have a copy: its monitor has timed out/)
+    assert.deepEqual(side.obey(), [])
   })
 
-  it('waits for the probe of a node that has just joined, and for a copy that an older agent reports', () => {
-    const requests = [{ probed: 'older' }, { probed: 'older', observed: { [COPY]: UNKNOWN } }, { copies: [COPY] }]
-    for (const request of requests) {
-      const side = started()
-      side.join(3, request)
-      assert.ok(side.submit(1, COMMANDS[1]).isDone)
-      assert.doesNotMatch(side.obey().join(), /instantiate/)
-      reportOlder(side)
-      assert.deepEqual(side.obey(), TAKEOVER)
+  it('is refused if a service that depends on it could not start again', () => {
+    const side = started(SERVICE + SERVICE.replace('= s', '= web').replace('= a', '= b'))
+    const web = side.context.catalog.instances.get('safSi=web,safApp=web')!
+    Object.assign(web, { needed: [{ dn: INSTANCE, toleranceMs: 0 }] })
+    side.submit(3, { do: 'copies', observed: { [side.component('b', 3)]: UNKNOWN } })
+    for (const command of COMMANDS)
+      assert.match(side.submit(1, command).reason ?? '', /^the dependent safSi=web,safApp=web could not start again/)
+    assert.deepEqual(side.obey(), [])
+  })
+
+  it('is refused beside a copy whose stop has failed, on its target or on a third node', () => {
+    for (const command of COMMANDS) {
+      for (const node of [2, 3]) {
+        const side = started()
+        report(side, { ...RUNNING, hasStopFailed: true }, node)
+        const { reason = '', isPending } = side.submit(1, command)
+        assert.match(reason, new RegExp(`node n${node} may have a copy: its monitor succeeds, and its stop has failed`))
+        assert.deepEqual([isPending, side.obey()], [undefined, []])
+        report(side, STOPPED, node)
+        assert.ok(side.submit(1, command).isDone)
+      }
     }
+  })
+
+  it('stops nothing until a node that has just joined has finished its probe', () => {
+    for (const observed of [undefined, { [COPY]: UNKNOWN }, { [COPY]: RUNNING }]) {
+      const side = started()
+      side.join(3, { probed: 'older', observed })
+      assert.deepEqual([side.submit(1, COMMANDS[1]).isPending, side.obey()], [true, []])
+      reportOlder(side)
+      assert.ok(side.submit(1, COMMANDS[1]).isDone)
+      assert.deepEqual(side.obey().slice(-1), TAKEOVER)
+    }
+  })
+
+  it('stops nothing while an agent is stopping the copy of a systemd unit', () => {
+    const side = started(SERVICE.replace(/start.*\/c/s, 'systemd = a.service'))
+    report(side, RUNNING)
+    assert.deepEqual([side.submit(1, COMMANDS[1]).isPending, side.obey()], [true, []])
+  })
+
+  it('starts only after the end of a copy that an older agent reports', () => {
+    const side = started()
+    side.join(3, { copies: [COPY] })
+    assert.ok(side.submit(1, COMMANDS[1]).isDone)
+    assert.doesNotMatch(side.obey().join(), /instantiate/)
+    reportOlder(side)
+    assert.deepEqual(side.obey(), TAKEOVER)
   })
 
   it('proceeds beside a copy whose agent has yet to stop it', () => {
