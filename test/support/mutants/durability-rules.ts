@@ -476,9 +476,11 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'is not refreshed': [['a late refresh reaches the kernel', skip('late-refresh-is-killed')]],
   }),
-  ...caughtIn('sim/library/availability/planned-moves', {
+  ...caughtIn('unit/library/availability/manager/copies/observations', {
     'whose stop has failed': [['a move relies on a stop that has failed', skip('move-needs-working-stop')]],
-    'waits while a copy': [['a move does not wait for other nodes', set('move-awaits-probes', 'undefined')]],
+    'until a node that has just joined': [
+      ['a move does not wait for other nodes', set('move-awaits-probes', 'undefined')],
+    ],
   }),
   ...caughtIn('unit/library/availability/manager/fitness', {
     'is awaited': [['an unchecked unit becomes active', skip('activation-awaits-fitness')]],
