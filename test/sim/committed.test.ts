@@ -23,6 +23,7 @@ describe('replicas that acknowledge on commit', () => {
 
   for (const [title, seed] of [
     ['keep the whole log under a new id when one of two voters has a new directory', 695],
+    ['keep the whole log under a new id although the commit index on disk lags', 21532],
     ['continue without a replica that has the log of another, interrupted first start', 4944],
     ['do not stop for the log of an interrupted first start while voters are absent', 8217],
     ['lose no entry that witnesses have committed while a replica was catching up', 5435],

@@ -90,7 +90,7 @@ export class CommitChecker {
 
   committed(replica: CheckedReplica, index: number, words: string, isOwn: boolean): void {
     const { name, stateId } = replica
-    if (stateId !== this.#stateId) this.#begin(replica, index)
+    if (stateId !== this.#stateId) this.#begin(replica, index, words)
     if (isOwn) {
       this.answers++
       this.sights.add('answered')
@@ -155,7 +155,8 @@ export class CommitChecker {
    * Starts a history with a new state id. It may continue an earlier history after a forced recovery, or if no later
    * part of that history survives. A whole log also gets a new id when half of the voters have new directories.
    */
-  #begin({ name, stateId, content }: CheckedReplica, index: number): void {
+  #begin({ name, stateId, content }: CheckedReplica, index: number, words: string): void {
+    let history = (this.#histories.get(content.stateId) ?? []).slice(0, index - 1)
     if (this.#isRecoveryForced) {
       this.#isRecoveryForced = false
       this.sights.add('continued by order')
@@ -163,14 +164,16 @@ export class CommitChecker {
     } else {
       if (this.#stateId !== '') this.sights.add('another state')
       const isWhole = content.stateId === this.#stateId && index > this.#history.length
-      for (const other of this.#alive()) {
-        if (other.stateId === this.#stateId && other.remembers && this.#history.length > 0 && !isWhole) {
+      const other = [...this.#alive()].find(each => each.stateId === this.#stateId && each.remembers)
+      if (other !== undefined && this.#history.length > 0 && !isWhole) {
+        if (this.#history[index - 1] !== words)
           throw new CommitViolation(`${name} begins a new state, and ${other.name} remembers the last one`)
-        }
+        // The commit index on disk lags, so a restarted replica commits entries again. It must repeat all of them.
+        history = [...this.#history]
       }
       this.#tell(`  ${name} begins a new state after ${index - 1}`)
     }
-    this.#history = (this.#histories.get(content.stateId) ?? []).slice(0, index - 1)
+    this.#history = history
     this.#histories.set(stateId, this.#history)
     this.#stateId = stateId
     this.#seen = new Set(this.#history)
