@@ -44,7 +44,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('sim/committed', {
     'that witnesses have committed': [
-      ['a partial log wins over witnesses', set('no-partial-log-beside-witness', 'false')],
+      ['a partial log wins over witnesses', force('no-partial-log-beside-witness', false)],
     ],
   }),
   ...caughtIn('sim/library/replication/majority/steps', {

@@ -606,8 +606,8 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   #beginRound(ring: Term): void {
+    this.#term?.end()
     this.#ring = ring
-    this.#term?.close()
     this.#term = undefined
     this.group.termEnded()
     this.#election = new Election(this, ring)
@@ -707,7 +707,7 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   #enter(id: Term): OpenTerm {
-    this.#term?.close()
+    this.#term?.end()
     this.#ring = { ...this.#ring!, round: id.round }
     this.#election = undefined
     this.memory.see(id)

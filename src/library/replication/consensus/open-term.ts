@@ -111,8 +111,14 @@ export class OpenTerm {
 
   /** Nothing more is sent in this term, but the last chunks of a transfer may still arrive. */
   ringEnds(): void {
+    if (this.#receiver?.isCatchingUp) this.#receiver.interrupt()
     this.#giving.close()
-    if (this.#receiver?.isCatchingUp) this.#receiver.close()
+  }
+
+  /** Another round or term begins. */
+  end(): void {
+    this.#receiver?.interrupt()
+    this.#giving.close()
   }
 
   close(): void {

@@ -46,6 +46,8 @@ export class TransferReceiver {
   #catchUp: Generator<number, boolean> | undefined
   /** Another replica on this node has held the log since the marker. */
   #hadSibling = false
+  /** A witness has held the log since the marker. */
+  #hadWitness = false
 
   constructor(context: ReplicaContext, term: ReceivingTerm, donor: ReplicaId, counter: number, hasEntries: boolean) {
     this.#context = context
@@ -68,8 +70,9 @@ export class TransferReceiver {
     else if (this.#backlogBytes > backlogBytes) this.#askAgain()
   }
 
-  holderAdded({ nodeId }: ReplicaId): void {
-    this.#hadSibling ||= nodeId === this.#context.options.self.nodeId
+  holderAdded(holder: ReplicaId): void {
+    this.#hadSibling ||= holder.nodeId === this.#context.options.self.nodeId
+    this.#hadWitness ||= !keepsState(holder)
   }
 
   membersLeft(left: readonly ReplicaAddress[]): void {
@@ -108,26 +111,33 @@ export class TransferReceiver {
     for (const holder of holders) this.holderAdded(holder)
     this.#catchUp = catchUp
     this.step()
-    if (this.isCatchingUp && !this.#context.isCertain) this.close()
+    if (this.isCatchingUp && !this.#context.isCertain) this.interrupt()
   }
 
   step(budgetBytes = this.#context.options.stepBytes ?? CATCH_UP_STEP_BYTES): void {
-    for (let left = budgetBytes; this.#catchUp !== undefined && (left > 0 || this.#mustFinish); ) {
+    for (let left = budgetBytes; left > 0 && this.#catchUp !== undefined; ) {
       const step = this.#catchUp.next()
       if (step.done) this.#end(step.value)
       else left -= ENTRY_COST_BYTES + step.value
     }
   }
 
+  /** The term or its ring is ending, and the log will count in the next election. */
+  interrupt(): void {
+    // rule: no-partial-log-beside-witness
+    if (this.isCatchingUp && this.#needsWholeLog) this.step(Number.POSITIVE_INFINITY)
+    else this.close()
+  }
+
   /**
    * An election prefers a full replica's log to a witness's longer one of the same term, so beside a witness the log
-   * must never be a mere prefix. Only an application's state in memory can have witnesses.
+   * must not remain a mere prefix. Only an application's state in memory can have witnesses.
    */
-  get #mustFinish(): boolean {
+  get #needsWholeLog(): boolean {
     const { group, memory, options } = this.#context
     if (options.service !== undefined || memory.log.isDurable) return false
-    // rule: no-partial-log-beside-witness
-    return group.mayHaveWitness
+    // A member may become a holder with the last messages of the ring.
+    return this.#hadWitness || group.mayHaveWitness
   }
 
   /** Drops the transfer, or the rest of the backlog. */

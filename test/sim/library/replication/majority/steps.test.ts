@@ -8,6 +8,7 @@ import type { RestoreSteps, SnapshotInput } from '../../../../../src/library/cod
 import { bytesOf, chunksOf, type SnapshotView, viewOfChunks } from '../../../../../src/library/codecs/snapshot-view.js'
 import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { EntryKind, readEntry } from '../../../../../src/library/replication/consensus/log.js'
+import { FIRST_WITNESS } from '../../../../../src/library/replication/consensus/replica-id.js'
 import {
   RECEIVER_TIMEOUT_TICKS,
   UNDECODED_BYTES_MAX,
@@ -57,6 +58,20 @@ class Counter {
   }
 }
 
+/** The state machine of an application has no steps. */
+class WholeCounter extends Counter {
+  override readonly snapshot = (): Uint8Array => {
+    const bytes = Buffer.alloc(this.stateBytes)
+    bytes.writeUInt32LE(this.count)
+    return bytes
+  }
+
+  override readonly restore = (bytes?: Uint8Array): void => {
+    this.count = new FieldReader(bytes!).u32()
+    this.installs++
+  }
+}
+
 interface Process {
   readonly self: { readonly nodeId: number; readonly pid: number }
   readonly machine: Counter
@@ -68,6 +83,8 @@ interface Process {
 class Ring {
   stepBytes = STEP_BYTES
   level = FEATURE_LEVEL
+  /** If set, the replicas are those of an application, with a witness on this node. */
+  witnessNode: number | undefined
   /** If set, collects the calls that wait for the start of a disk write. */
   deferred: (() => void)[] | undefined
   #members: readonly Process[] = []
@@ -79,18 +96,18 @@ class Ring {
     const incarnation = ++this.#seq
     const self = { nodeId, pid: incarnation }
     const options = { name: 'state', self: { ...self, incarnation }, isSynced: true, inlineBytes: 0 }
-    const machine = new Counter()
+    const machine = this.witnessNode === undefined ? new Counter() : new WholeCounter()
     const runSteps = (step: () => boolean): void => {
       process.step = step
     }
     const replica = new MajorityReplica<number>({
       self,
-      incarnation,
+      incarnation: nodeId === this.witnessNode ? FIRST_WITNESS + incarnation : incarnation,
       machine,
       configured: NODES,
       chunkBytes: this.stepBytes,
       stepBytes: this.stepBytes,
-      service: { level: this.level },
+      ...(this.witnessNode === undefined && { service: { level: this.level } }),
       directory: files && (await ReplicaDirectory.open(files, options)),
       output: {
         wake() {},
@@ -269,6 +286,20 @@ describe('a state transfer', () => {
     await ring.until(() => sibling.replica.activity === 'catching up')
     ring.form(sibling, three)
     await ring.until(() => three.replica.blockingReason?.kind === 'memory')
+  })
+
+  it('catches up in steps beside a witness, and keeps the whole backlog if the ring ends', async () => {
+    const [ring, one, , witness] = await cluster(false, Object.assign(new Ring(), { witnessNode: 3 }))
+    const empty = await ring.create(2)
+    ring.form(one, empty, witness)
+    await ring.until(() => empty.replica.activity === 'receiving')
+    await ring.write(one, 10)
+    await ring.until(() => empty.replica.activity === 'catching up')
+    assert.ok(empty.machine.count < 30)
+    ring.form(empty, witness)
+    ring.form(one, empty, witness)
+    await ring.until(() => empty.machine.count === 30)
+    assert.equal(empty.machine.installs, 1)
   })
 
   it('slows writers that would overflow the backlog, unless the donor stalls', async () => {
