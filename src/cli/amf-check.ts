@@ -2,8 +2,8 @@
 // Out: a summary line, explanations, and the exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
-import { resultWithin } from '../library/availability/agent/processes/long-timer.js'
 import type { AvailabilityCheck, ProblemKind } from '../library/availability/manager/explanations/problems.js'
+import { resultUnlessLate } from './time-limit.js'
 import type { Terminal } from './tool.js'
 
 const TIMEOUT_S = 10
@@ -34,12 +34,10 @@ export async function runCheck(
   terminal: Terminal,
 ): Promise<number> {
   const limitS = timeoutS || TIMEOUT_S
-  const reply = await resultWithin(limitS * 1000, ask()).catch(({ message }: Error) => unknown(message))
+  const reply = await resultUnlessLate(limitS * 1000, ask()).catch(({ message }: Error) => unknown(message))
   const result = reply ?? unknown(`the cluster has not replied within ${limitS} s`)
   if (json) terminal.out(printableJson({ schema: 'corosync-amf-check/1', ...result }, 2))
   else for (const line of linesOf(result)) terminal.out(escapeControls(line))
-  // The connection to a frozen daemon would keep the process running.
-  if (reply === undefined) process.exit(EXIT_STATUS.unknown)
   return EXIT_STATUS[result.status]
 }
 

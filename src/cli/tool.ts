@@ -20,6 +20,8 @@ export interface Terminal {
 /** The exit status once standard output has failed: 0 for a closed pipe, 1 for other errors such as a full disk. */
 let unwritable: 0 | 1 | undefined
 
+let hasAbandonedWork = false
+
 const TERMINAL: Terminal = {
   out: text => {
     if (unwritable !== undefined) process.exit(unwritable)
@@ -61,6 +63,12 @@ export async function runTool(tool: Tool, args: readonly string[]): Promise<void
   process.stderr.on('error', () => {})
   const status = await runOrShowVersion(tool, args)
   process.exitCode = unwritable === 1 ? 1 : status
+  if (hasAbandonedWork) process.exit()
+}
+
+/** Makes the process exit when the tool returns. A connection to a frozen daemon would keep it running. */
+export function exitWhenDone(): void {
+  hasAbandonedWork = true
 }
 
 /** An error that makes the tool print its message, if any, and exit with `status`. */

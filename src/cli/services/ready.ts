@@ -2,14 +2,16 @@
 // time limit. Out: a line, or a failure that names what is missing.
 
 import { setTimeout as pause } from 'node:timers/promises'
+import { CsError } from '../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
-import { ConnectionLostError, WaitTimeoutError } from '../../library/core/errors.js'
+import { ClusterError, ConnectionLostError, WaitTimeoutError } from '../../library/core/errors.js'
 import { ConfiguredNodes } from '../../library/core/nodelist/configured-nodes.js'
 import type { ServerAddress } from '../../library/network-client/addresses.js'
 import type { ClientSettings } from '../../library/network-client/settings.js'
 import { completeStatus, statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
 import { SERVICE_NAMES } from '../../library/operations/services.js'
+import { resultUnlessLate } from '../time-limit.js'
 import { Failure, type Terminal } from '../tool.js'
 import { nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
 import { connectToDaemon } from './administration.js'
@@ -19,18 +21,44 @@ const NOT_READY = 2
 const RECONNECT_MS = 250
 /** Longer than a server without a majority takes to say so. */
 const CONNECT_MS = 4000
+/** How long the last check may continue after the timeout. It covers `CONNECT_MS`, whose error names the server. */
+const LAST_CHECK_MS = 5000
 
 export async function waitUntilReady(target: Target | undefined, waitMs: number, terminal: Terminal): Promise<void> {
-  const settings = target && (await targetSettings(target))
-  const cluster = settings ? undefined : await connectToDaemon()
-  try {
-    await untilReady(() => (settings ? findMissingOnServers(settings) : findMissing(cluster!)), { waitMs })
-    terminal.out('ready')
-  } catch (error) {
-    throw error instanceof WaitTimeoutError ? new Failure(`corosync-services: ${error.message}`, NOT_READY) : error
-  } finally {
-    await cluster?.close()
+  const waiting = target ? waitForServers(target, waitMs) : waitForDaemon(waitMs)
+  const line = await resultUnlessLate(
+    waitMs + LAST_CHECK_MS,
+    waiting.then(() => 'ready'),
+  ).catch(error => {
+    throw error instanceof WaitTimeoutError ? notReady(error.message) : error
+  })
+  if (line === undefined)
+    throw notReady(`not ready after ${waitMs} ms: ${target ? 'a server' : 'the daemon'} is not responding`)
+  terminal.out(line)
+}
+
+function notReady(message: string): Failure {
+  return new Failure(`corosync-services: ${message}`, NOT_READY)
+}
+
+async function waitForServers(target: Target, waitMs: number): Promise<void> {
+  const settings = await targetSettings(target)
+  await untilReady(() => findMissingOnServers(settings), { waitMs })
+}
+
+async function waitForDaemon(waitMs: number): Promise<void> {
+  let cluster: Cluster | undefined
+  const check = async (): Promise<string | undefined> => {
+    try {
+      cluster ??= await connectToDaemon()
+    } catch (error) {
+      // The daemon is starting or frozen.
+      if (error instanceof ClusterError && error.number === CsError.TRY_AGAIN) return error.message
+      throw error
+    }
+    return findMissing(cluster)
   }
+  await untilReady(check, { waitMs }).finally(() => cluster?.close())
 }
 
 /** Every server must be ready. One that cannot be reached may be restarting. */

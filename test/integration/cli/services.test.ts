@@ -1,7 +1,9 @@
 // corosync-services on a daemon of this machine's loopback.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { existsSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -225,6 +227,28 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
     }
     return { daemon, cluster, serve }
   }
+
+  it('is not ready while the daemon is frozen, even if the tool has connected', { timeout: WAIT_MS }, async t => {
+    const daemon = await SingleDaemon.start(`corosync-services-frozen-${process.pid}-`)
+    t.after(() => daemon.end())
+    await daemon.child.until(READY)
+    // The tool asks the server only after it has connected to the daemon.
+    const server = createServer(socket => {
+      daemon.child.kill('SIGSTOP')
+      socket.destroy()
+    }).listen(daemon.environment.COROSYNC_SERVICES_SOCKET)
+    t.after(() => server.close())
+    const ready = () => daemon.run(SERVICES, '--ready', '--timeout=0')
+    const early = ready()
+    await Promise.race([once(server, 'connection'), early])
+    daemon.child.kill('SIGSTOP')
+    const { code, stderr } = await ready()
+    assert.deepEqual([code, stderr], [2, 'corosync-services: not ready after 0 ms: the daemon is not responding\n'])
+    assert.equal((await early).code, 2)
+    daemon.child.kill('SIGKILL')
+    await daemon.child.ended
+    assert.equal((await daemon.call(servicesTool, '--ready')).code, 1)
+  })
 
   it("keeps the state in the daemon's state directory, and reports readiness", async t => {
     const { daemon, cluster, serve } = await host(t, 'disk')

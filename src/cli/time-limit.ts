@@ -1,0 +1,14 @@
+// Keeps a frozen daemon or server from delaying a tool beyond its timeout. In: the whole work of a command, and a time
+// limit. Out: the result, or undefined if the work was abandoned.
+
+import { resultWithin } from '../library/availability/agent/processes/long-timer.js'
+import { exitWhenDone } from './tool.js'
+
+export async function resultUnlessLate<Result extends object | number | string>(
+  limitMs: number,
+  work: Promise<Result>,
+): Promise<Result | undefined> {
+  const result = await resultWithin(limitMs, work)
+  if (result === undefined) exitWhenDone()
+  return result
+}
