@@ -61,7 +61,8 @@ export class ShellConnection extends CallClient implements ShellBackend {
 
   async disconnect(): Promise<void> {
     // Unlike closing, a shutdown also works if a daemon has inherited the descriptor.
-    await new Promise<void>(resolve => this.socket.end(resolve))
+    // A destroyed socket never calls back.
+    await Promise.race([new Promise<void>(resolve => this.socket.end(resolve)), this.closed])
     this.close()
   }
 

@@ -1,6 +1,11 @@
 // The arguments and value formats of the shell commands. test/interop/shell-*.test.ts runs them with a server.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import {
   shellRecord,
@@ -9,6 +14,8 @@ import {
   unquotedValue,
 } from '../../../../src/cli/services/shell-values.js'
 import { servicesTool } from '../../../../src/cli/services.js'
+import { encodeCallMessage } from '../../../../src/library/call-protocol/messages.js'
+import { WAIT_MS } from '../../../support/processes/eventually.js'
 import { fc } from '../../../support/properties.js'
 
 process.env.COROSYNC_SERVICES_SOCKET = ''
@@ -43,6 +50,30 @@ describe('a usage error in a shell command', () => {
       assert.match(errors.join('\n'), message)
     })
   }
+})
+
+describe('a shell command that gives up on its server after connecting', () => {
+  it('fails', { timeout: WAIT_MS }, async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'shell-'))
+    const server = createServer(async socket => {
+      socket.on('error', () => {})
+      await once(socket, 'data')
+      socket.write(encodeCallMessage({ event: 'hello' }))
+      await once(socket, 'data')
+      // The client then closes the connection, as it does when a server is silent for too long.
+      socket.write(Buffer.alloc(16, 0xff))
+    }).listen(join(folder, 'socket'))
+    t.after(() => {
+      process.env.COROSYNC_SERVICES_SOCKET = ''
+      server.close()
+      rmSync(folder, { recursive: true })
+    })
+    await once(server, 'listening')
+    process.env.COROSYNC_SERVICES_SOCKET = join(folder, 'socket')
+    const errors: string[] = []
+    assert.equal(await servicesTool(['set', 'm', 'k', 'v'], { out: assert.fail, err: text => errors.push(text) }), 1)
+    assert.match(errors.join('\n'), /may or may not have been applied/)
+  })
 })
 
 describe('a value from the shell', () => {
