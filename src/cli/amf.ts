@@ -17,6 +17,7 @@ import { withManager, withStartingManager } from './amf-connection.js'
 import { killLines } from './amf-kills.js'
 import { availabilityLines, localTime } from './amf-lines.js'
 import { getopt, wholeNumber } from './getopt.js'
+import { resultUnlessLate } from './time-limit.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-amf'
@@ -24,6 +25,8 @@ const SCHEMA = 'corosync-amf/1'
 const TIMEOUT_S = 60
 const TIMEOUT_MAX_S = 86_400
 const MS_PER_S = 1000
+/** The time that a command may take beyond its timeout: to connect, to wait for a quorum, and to check a file. */
+const OVERRUN_S = 30
 /** After this time, `maintenance` says what it waits for. */
 const SILENT_S = 5
 /** The number of past events that `watch` prints first, plus one. */
@@ -131,8 +134,17 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   checkRequest(request)
   if (command === 'check')
     return runCheck(() => withManager(async cluster => (await cluster.availability()).check(name)), request, terminal)
-  if (command === 'maintenance off') {
-    const timeoutMs = (timeoutS ?? TIMEOUT_S) * MS_PER_S
+  const running = connectAndPerform(request, terminal)
+  if (command === undefined || command === 'explain' || command === 'watch') return running
+  const limitS = (timeoutS || TIMEOUT_S) + OVERRUN_S
+  const status = await resultUnlessLate(limitS * MS_PER_S, running)
+  if (status !== undefined) return status
+  throw new Failure(`${PROGRAM}: the result of ${command} is unknown: the cluster has not replied within ${limitS} s`)
+}
+
+async function connectAndPerform(request: Request, terminal: Terminal): Promise<number> {
+  if (request.command === 'maintenance off') {
+    const timeoutMs = (request.timeoutS ?? TIMEOUT_S) * MS_PER_S
     await withStartingManager(
       (cluster, waitedMs) => perform(cluster, { ...request, waitedMs }, terminal),
       timeoutMs,

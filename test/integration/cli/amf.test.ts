@@ -11,6 +11,7 @@ import { amfTool } from '../../../src/cli/amf.js'
 import { servicesTool } from '../../../src/cli/services.js'
 import { type Cluster, connect } from '../../../src/index.js'
 import { amfServiceOf } from '../../../src/library/availability/agent/manager-service.js'
+import { Availability } from '../../../src/library/availability/api.js'
 import { amfModel, amfText } from '../../support/availability/amf-models.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
@@ -130,6 +131,22 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
       /^repair u2: there is nothing to repair: it has no disabled unit or node$/m,
     )
     assert.match(await refused('swap', 'w', 'n2'), /^swap w: u3 is not ready to take over/m)
+  })
+
+  it('gives up on a cluster that stops replying during a command', async t => {
+    const timers = t.mock.method(globalThis, 'setTimeout')
+    let resume = (): void => {}
+    t.mock.method(Availability.prototype, 'state', async () => {
+      timers.mock.calls.find(call => call.arguments[1] === 31_000)!.arguments[0]!()
+      await new Promise((_, reject) => {
+        resume = reject
+      })
+    })
+    await using _availability = await cluster.availability({ node: 'n1', model: MODEL })
+    const { code, stderr } = await run('lock', 'u2', '--timeout', '1')
+    resume()
+    assert.equal(code, 1)
+    assert.match(stderr, /the result of lock is unknown: the cluster has not replied within 31 s/)
   })
 
   it('refuses a mistyped address in the long form', async t => {
