@@ -16,6 +16,7 @@ import { runCheck } from './amf-check.js'
 import { withManager, withStartingManager } from './amf-connection.js'
 import { killLines } from './amf-kills.js'
 import { availabilityLines, localTime } from './amf-lines.js'
+import { cancellationSettled, cancelledGroups, unconfirmedLines } from './amf-maintenance.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { resultUnlessLate } from './time-limit.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
@@ -269,12 +270,18 @@ async function awaitResult(
     if (isExplained) for (const line of await explain()) terminal.out(line)
   }
   if (timeoutS === 0) return
+  const service = amfServiceOf(cluster)
+  const cancelled = command === 'maintenance on' ? cancelledGroups(service, subject, before) : []
+  const settled = (signal: AbortSignal): Promise<boolean> =>
+    cancelled.length > 0
+      ? cancellationSettled(service, subject, cancelled, signal)
+      : availability.settled(subject, { signal })
   const signal = AbortSignal.timeout(Math.max(0, timeoutS * MS_PER_S - waitedMs))
   if (command!.startsWith('maintenance ') && !isExplained && timeoutS > SILENT_S) {
-    const isPrompt = await availability.settled(subject, { signal: AbortSignal.timeout(SILENT_S * MS_PER_S) })
+    const isPrompt = await settled(AbortSignal.timeout(SILENT_S * MS_PER_S))
     if (!isPrompt) for (const line of await explain()) terminal.out(line)
   }
-  const isDone = await availability.settled(subject, { signal })
+  const isDone = await settled(signal)
   const after = await availability.state()
   const events = after.events.filter(({ number }) => number > last)
   // A repair only ends the manager's doubt about a copy, so it is for the monitor to say that the copy has stopped.
@@ -293,6 +300,9 @@ async function awaitResult(
     throw new Failure([`${PROGRAM}: ${command} ${name} needed a forced stop`, ...lines].join('\n'))
   if (isDone) {
     if (command === 'maintenance off' && isChanged) terminal.out('Maintenance mode has ended.')
+    if (cancelled.length > 0) terminal.out('Maintenance mode continues: its end was cancelled.')
+    const unconfirmed = unconfirmedLines(service, cancelled).map(escapeControls)
+    if (unconfirmed.length > 0) return terminal.out(unconfirmed.join('\n'))
     const isDetailed = command!.startsWith('maintenance ') || events.some(event => copies.includes(event.name))
     for (const line of isDetailed ? lines : [lines[0]!]) terminal.out(line)
     return

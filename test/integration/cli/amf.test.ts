@@ -181,6 +181,27 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     assert.match(stdout, /after a probe of node n2\..*corosync-amf confirm-down n2/s)
   })
 
+  it('cancels the end of maintenance mode without waiting for the absent active node', async t => {
+    const service = amfServiceOf(cluster)
+    const begin = async () => (await service.submit({ do: 'maintenance', name: 'safApp=a', isOn: true })).isDone
+    // The tool would refuse, because this manager has no state on disk.
+    t.mock.method(Availability.prototype, 'beginMaintenance', begin)
+    {
+      await using active = await cluster.availability({ node: 'n1', model: MODEL })
+      await active.settled('a')
+      assert.equal((await run('maintenance', 'on')).code, 0)
+    }
+    await run('maintenance', 'off', '--timeout', '0')
+    const { code, stdout, stderr } = await run('maintenance', 'on')
+    await using availability = await cluster.availability({ node: 'n1', model: MODEL })
+    await availability.settled('a')
+    await availability.endMaintenance('a')
+    await availability.confirmDown('n2')
+    await availability.settled('a')
+    assert.equal(code, 0, stderr)
+    assert.match(stdout, /its end was cancelled\.\nNode n1 has no agent/)
+  })
+
   it('fails after each kind of move that has needed SIGKILL', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-kill-'))
     t.after(() => rmSync(folder, { recursive: true }))

@@ -1,0 +1,43 @@
+// The result of a `maintenance on` that cancels a `maintenance off`. The usual reason for it is an absent node, so it
+// waits only for the nodes that have an agent. In: the state before the command, and the manager. Out: whether the
+// command is complete, and its report.
+
+import { managerChanges } from '../library/availability/agent/manager-changes.js'
+import type { AmfService } from '../library/availability/agent/manager-service.js'
+import { type AmfOverview, nameInDn } from '../library/availability/manager/explanations/overview.js'
+import { groupsOf } from '../library/availability/manager/progress.js'
+
+/** The entity's service groups whose maintenance mode was ending. */
+export function cancelledGroups({ manager }: AmfService, dn: string, before: AmfOverview): readonly string[] {
+  const groups = before.applications.flatMap(application => application.groups)
+  return groupsOf(manager.catalog!, dn)
+    .map(group => group.dn)
+    .filter(groupDn => groups.some(group => group.dn === groupDn && group.maintenance === 'ending'))
+}
+
+/** Like `Availability.settled`, but the `cancelled` groups need no confirmation from a node without an agent. */
+export async function cancellationSettled(
+  service: AmfService,
+  dn: string,
+  cancelled: readonly string[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  for await (const { state, catalog } of managerChanges(service, signal)) {
+    if (state === undefined || catalog === undefined) continue
+    const isConfirmed = groupsOf(catalog, dn).every(group => {
+      const mode = state.maintenance?.get(group.dn)
+      if (mode?.phase !== 'beginning' || !cancelled.includes(group.dn)) return mode?.phase === 'on'
+      return mode.waiting.every(node => state.nodes.get(node)!.owner === undefined)
+    })
+    if (isConfirmed) return true
+  }
+  return false
+}
+
+/** One line for each absent node that has not confirmed the mode. */
+export function unconfirmedLines({ manager: { state } }: AmfService, cancelled: readonly string[]): readonly string[] {
+  const nodes = new Set(cancelled.flatMap(dn => state?.maintenance?.get(dn)?.waiting ?? []))
+  return [...nodes].map(
+    dn => `Node ${nameInDn(dn)} has no agent, so it is unknown what runs there. It confirms the mode when it returns.`,
+  )
+}
