@@ -383,10 +383,11 @@ export class LockTable {
   }
 
   /** Releases all tickets of owners that have left. */
-  left(owners: readonly Owner[]): void {
+  left(owners: readonly Owner[], timeOfDay = 0): void {
     this.#hadValue = false
+    // The clock stays as it is: fencing tokens follow it, and only commands are clamped to their ceiling.
     // rule: release-locks-of-departed
-    this.#free(this.#tickets.of(owners))
+    this.#free(this.#tickets.of(owners), Math.max(this.#clock, timeOfDay))
   }
 
   /** Drops all holders and waiters without notifications. Later fencing tokens are above `floorMicros`. */
@@ -427,7 +428,7 @@ export class LockTable {
     this.#count(ticket, 1)
     if (value !== undefined) this.#setValue(ticket, value)
     this.#output.updated?.(ticket)
-    if (isFree) this.#grant(lock, ticket)
+    if (isFree) this.#grant(lock, ticket, clock)
     else lock.waiting.add(ticket)
     this.#index(lock)
     return answerOf(ticket)
@@ -464,12 +465,12 @@ export class LockTable {
     return this.#invariants.allows(grantViolation(ticket, lock.holders, this.#nextToken, this.#fence))
   }
 
-  #grant(lock: Lock, ticket: LockTicket): void {
+  #grant(lock: Lock, ticket: LockTicket, since: number): void {
     this.#counts[lock.kind].waiting--
     this.#counts[lock.kind].holders++
     this.#fence = this.#nextToken
     this.#views.change(ticket).fence = this.#fence
-    ticket.since = this.#clock
+    ticket.since = since
     this.#startTtl(ticket)
     lock.holders.add(ticket)
     lock.isShared = ticket.isShared
@@ -489,7 +490,7 @@ export class LockTable {
   }
 
   /** Removes all tickets before granting any lock, so that a departing owner receives no new grant. */
-  #free(tickets: readonly LockTicket[]): void {
+  #free(tickets: readonly LockTicket[], since = this.#clock): void {
     const freed = new Set<Lock>()
     for (const ticket of tickets) {
       const lock = this.#locks.get(keyOf(ticket.kind, ticket.name))!
@@ -502,7 +503,7 @@ export class LockTable {
       for (const ticket of lock.waiting) {
         if (!this.#mayGrant(lock, ticket)) break
         lock.waiting.delete(ticket)
-        this.#grant(lock, ticket)
+        this.#grant(lock, ticket, since)
       }
       this.#index(lock)
       if (lock.holders.size + lock.waiting.size === 0) this.#locks.delete(keyOf(lock.kind, lock.name))

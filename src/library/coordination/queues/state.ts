@@ -106,7 +106,7 @@ export class QueueTable {
   readonly #background: Background
   #set: QueueSet
   #lastId = 0
-  /** The wall-clock time of the last command that carried one. */
+  /** The wall-clock time of the last command or departure that carried one. */
   #clock = 0
   #isTimed = false
   #hasRemovals = false
@@ -248,7 +248,8 @@ export class QueueTable {
   }
 
   /** Ends the deliveries, and cancels the requests, of owners that have left. */
-  left(owners: readonly Owner[]): void {
+  left(owners: readonly Owner[], timeOfDay = 0): void {
+    this.#clock = Math.max(this.#clock, timeOfDay)
     this.#last = undefined
     this.#change = 'none'
     this.#usedHistory = false

@@ -567,7 +567,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   #left(owners: readonly Owner[]): void {
-    this.#machine.left(owners)
+    this.#machine.left(owners, hasRule(this.#level, 'departureGrantTimes') ? this.#time.timeOfDay : undefined)
     this.#follower.left(owners)
   }
 }

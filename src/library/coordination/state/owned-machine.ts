@@ -11,8 +11,11 @@ export interface OwnedMachine<Result> {
   apply(command: Uint8Array, owner: Owner): Result
   /** Throws if the command would pass a limit of sessions. It is then neither applied nor sent to followers. */
   checkSessionLimits?(command: Uint8Array, session: Owner): void
-  /** Releases everything that these owners held. */
-  left(owners: readonly Owner[]): void
+  /**
+   * Releases everything that these owners held. `timeOfDay`: the wall clock of the last stamp in microseconds, from
+   * feature level 6 on. The copies of clients do not get it, so it may affect only the times that listings show.
+   */
+  left(owners: readonly Owner[], timeOfDay?: number): void
   /** The owners that have a job, or wait for one. */
   workers?(): readonly Owner[]
   snapshot(): Uint8Array

@@ -90,6 +90,8 @@ export const RULE_LEVELS = {
   queueRemovals: V0_2_LEVEL,
   /** Locks keep the service time when the level rises, like a replica that loads a snapshot at that point. */
   lockTimeAcrossLevels: V0_3_LEVEL,
+  /** A lock or job that a departure frees is granted as of the last time stamp, not of the last request. */
+  departureGrantTimes: V0_3_LEVEL,
   /** Maps and queues refuse the writes of a former holder of a lock, leadership or job. */
   holderMarks: V0_3_LEVEL,
   /** A session stores the result of its latest write, whatever its size. */

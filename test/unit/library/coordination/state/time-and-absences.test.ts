@@ -2,13 +2,21 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { LockKind } from '../../../../../src/library/coordination/locks/kind.js'
+import { acquireCommand, LockTable } from '../../../../../src/library/coordination/locks/state.js'
+import { putCommand, takeCommand } from '../../../../../src/library/coordination/queues/commands.js'
+import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
+import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
 import type { ControlCommand } from '../../../../../src/library/coordination/state/control-commands.js'
 import {
   controlCommand,
   directCommand,
   stampedCommand,
 } from '../../../../../src/library/coordination/state/envelope.js'
+import type { OwnedMachine } from '../../../../../src/library/coordination/state/owned-machine.js'
+import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { HOLDER, OBSERVER, OwnersState } from '../../../../support/coordination/owners-state.js'
+import { IGNORED } from '../../../../support/coordination/served-machine.js'
 
 function stamp({ machine }: OwnersState, reading: number, timeOfDay: number, control?: ControlCommand): void {
   const command = control === undefined ? directCommand(Uint8Array.of(1)) : controlCommand(control)
@@ -66,4 +74,41 @@ describe('an absent replica', () => {
     state.machine.apply(evict, OBSERVER)
     assert.deepEqual(state.released, [])
   })
+})
+
+describe('a grant after an eviction', () => {
+  const request = { number: 1, mayWait: true, pid: 7, ttlMs: 0, clock: 1000 }
+
+  /** The holder applies all commands, and the observer the last one. The holder is evicted at 9000. */
+  function failOver(table: OwnedMachine<unknown>, level: number, commands: readonly Uint8Array[]): void {
+    const machine = new ConnectedMachine(table, IGNORED, () => {})
+    machine.featureLevelChanged(level)
+    for (const command of commands) machine.apply(directCommand(command), HOLDER)
+    machine.apply(directCommand(commands.at(-1)!), OBSERVER)
+    const change = { left: [HOLDER], joined: [] }
+    machine.membersChanged({ members: [OBSERVER], ...change }, change)
+    const evict = controlCommand({ kind: 'evict', number: 1 })
+    machine.apply(stampedCommand({ reading: 50, timeOfDay: 9000 }, evict), OBSERVER)
+  }
+
+  for (const [level, since, time] of [
+    [FEATURE_LEVEL, 9000, 'the eviction'],
+    [V0_2_LEVEL, 1000, 'the last request'],
+  ] as const) {
+    it(`gives a lock the time of ${time} at level ${level}, and the next fencing token`, () => {
+      const table = new LockTable(IGNORED)
+      failOver(table, level, [acquireCommand({ ...request, kind: LockKind.LOCK, name: 'a', isShared: false })])
+      const holder = table.find(OBSERVER, 1)!
+      assert.deepEqual([holder.since, holder.fence], [since, 1001])
+    })
+
+    it(`gives a job the time of ${time} at level ${level}`, () => {
+      const table = new QueueTable(IGNORED)
+      failOver(table, level, [putCommand('q', Uint8Array.of(1), 1000), takeCommand({ ...request, queue: 'q' })])
+      assert.deepEqual(
+        Array.from(table.held(), ticket => ticket.since),
+        [since],
+      )
+    })
+  }
 })
