@@ -90,6 +90,23 @@ describe('corosync-node', () => {
     assert.match(node.stdout, /^socket$.*^lock$/ms)
   })
 
+  it('reports an error at the release of its lock', async t => {
+    const site = new StandaloneSite()
+    t.after(() => site.end())
+    const fail = `const fs = require('fs'), { close, rmdir } = fs
+      fs.rmdir = (path, ...rest) => {
+        if (path.endsWith('/state/lock-holder'))
+          fs.close = (fd, done) => close(fd, () => done(new Error('cannot close the lock file')))
+        rmdir(path, ...rest)
+      }`
+    writeFileSync(`${site.home}/fail.cjs`, fail)
+    site.env.NODE_OPTIONS = `--require ${site.home}/fail.cjs`
+    const node = await site.startNode('--state-dir state')
+    node.kill('SIGTERM')
+    assert.equal((await node.ended).code, 1)
+    assert.match(node.stderr, /^corosync-node: cannot close the lock file$/m)
+  })
+
   it('is private and durable on both engines, and keeps other nodes out of its directory', async t => {
     const site = new StandaloneSite()
     t.after(() => site.end())
