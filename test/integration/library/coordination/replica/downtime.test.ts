@@ -140,6 +140,28 @@ describe('a downtime', () => {
     })
   })
 
+  for (const [count, cause] of [
+    [1, 'disagree'],
+    [2, 'have gone back'],
+  ] as const) {
+    it(`warns that the wall clocks ${cause} if ${count} of 2 are an hour behind`, t => {
+      const fixture = new DeadlineFixture([1, 2])
+      const [a] = fixture.hosts
+      let log = ''
+      t.mock.method(fixture.stage, 'tell', (line: string) => {
+        log += `${line}\n`
+      })
+      return fixture.play(async () => {
+        await fixture.set(a)
+        await fixture.outage()
+        for (const host of fixture.hosts.slice(0, count)) host.clockStartMs -= HOUR_MS
+        await fixture.start()
+        await fixture.set(a)
+        assert.deepEqual([...new Set(log.match(/(?<=may be late: the wall clocks )[a-z ]+(?= \()/g))], [cause])
+      })
+    })
+  }
+
   it('that was not counted is not added later', () => {
     const fixture = new DeadlineFixture()
     const [a, b, c] = fixture.hosts
