@@ -332,10 +332,10 @@ export class Availability {
   /** Repeats a move while the manager refuses it only because a node is probing for a copy, or stopping one. */
   async #submitAfterProbes(command: AmfCommand & { readonly name: string }): Promise<AmfAnswer> {
     const deadline = hostClock() + this.moveWaitMs
+    const before = this.#plannedActives(command.name)
     for (;;) {
       const answer = await this.#service.submit(command)
       if (!answer.isPending || hostClock() >= deadline) return answer
-      const before = this.#plannedActives(command.name)
       await pause(MOVE_RETRY_MS)
       // After a failover, a swap would move the service away from the node that is taking over.
       if (this.#closed.signal.aborted || !isDeepStrictEqual(this.#plannedActives(command.name), before)) return answer

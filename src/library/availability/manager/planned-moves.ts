@@ -32,9 +32,10 @@ export function moveRefusal(
   // An instance is suspended while one that it depends on is not active.
   for (const part of [...moved, ...planned.filter(({ instance }) => needsMoved(instance))]) {
     const blocker = blockerAfterStop(trial, part, activeUnits(part.instance))
+    if (blocker === undefined) continue
+    if (blocker.isPending) return { ...blocker, reason: `nothing was stopped, because ${blocker.reason}. Try again` }
     const subject = moved.includes(part) ? 'it' : `the dependent ${part.instance}`
-    if (blocker !== undefined)
-      return { ...blocker, reason: `${subject} could not start again, because ${blocker.reason}` }
+    return { reason: `${subject} could not start again, because ${blocker.reason}` }
   }
   return undefined
 }

@@ -93,7 +93,7 @@ export class Blockers {
       if (this.#context.copies.awaitsNode(nodeDn)) {
         return {
           cause: `${node} has no agent, and may run components${this.#fencingOf(nodeDn)}`,
-          step: `Start corosync on ${node}. ${this.#confirmation(nodeDn)}`,
+          step: `Start corosync on ${node}. If it runs, see its log. ${this.#confirmation(nodeDn)}`,
         }
       }
       if (isLost(this.#context, nodeDn) && this.#awaitsConfirmation(nodeDn)) return this.#ofUnconfirmed(nodeDn)
