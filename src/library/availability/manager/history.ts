@@ -145,7 +145,10 @@ export function isDoneNow(context: ManagerContext, part: PartState): boolean {
   const { catalog, state } = context
   const unit = catalog.units.get(part.unit)!
   const mode = state.maintenance?.get(unit.groupDn)
-  const isKept = (mode?.phase === 'on' || mode?.phase === 'ending') && part.state === 'active' && context.isHeld(unit)
+  // After a cancelled end, the mode begins again. The record shows that the node has confirmed it before.
+  const hasRecord = context.has('runStates') && mode?.records?.[part.component] !== undefined
+  const isKept =
+    (mode?.phase === 'on' || mode?.phase === 'ending' || hasRecord) && part.state === 'active' && context.isHeld(unit)
   if (!(context.isReachable(unit) || isKept) || mode?.stopped.includes(part.component)) return false
   if (state.components.get(part.component)!.presence === 'instantiated') return true
   // A component that runs only while it is active counts as a standby even though it is not running.

@@ -36,6 +36,25 @@ describe('on simulated hosts', () => {
     })
   })
 
+  it('a service whose node has left in maintenance mode is not down after a cancelled end of the mode', async () => {
+    const { type, site, outcomes } = parseCase('daemon/none/maintenance')
+    const world = new World(code, type, site, new Outcomes(outcomes, new Set()), undefined)
+    const kinds: string[] = []
+    await world.run(FEATURE_LEVEL, async () => {
+      await EVENTS.maintenance.act(world)
+      world.hosts[0]!.leave()
+      await world.settle()
+      world.administer(async amf => {
+        await amf.endMaintenance()
+        await amf.beginMaintenance()
+        kinds.push(...(await amf.check()).problems.map(({ kind }) => kind))
+      })
+      await world.scheduler.sleep(1000)
+      assert.equal(world.maintenance, 'beginning')
+    })
+    assert.deepEqual(kinds, ['service_in_maintenance'])
+  })
+
   it('two quorate nodes take turns while their fence agents fail, even after a restart of an agent', async () => {
     const lines: string[] = []
     const name = 'daemon/two-fence/partition-n1,during,kill-agent-n1,during,restart-apart-n1/fence:fail'
