@@ -38,7 +38,7 @@ export interface StartBlocker {
   readonly isPending?: true
 }
 
-/** What would block the start after the units `from` have stopped, and agents have stopped the copies that they can. */
+/** The blocker of the start after the units `from` have stopped, and agents have stopped the copies that they can. */
 export function blockerAfterStop(
   context: ManagerContext,
   part: PartState,

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { parseCase } from '../../../support/availability/hosts/cases.js'
-import { EVENTS, type EventName } from '../../../support/availability/hosts/events.js'
+import { EVENTS, type EventName, repair } from '../../../support/availability/hosts/events.js'
 import { Outcomes } from '../../../support/availability/hosts/outcomes.js'
 import { ShippedCode } from '../../../support/availability/hosts/shipped-code.js'
 import { World } from '../../../support/availability/hosts/world.js'
@@ -64,6 +64,28 @@ describe('a planned move', () => {
       assert.ok(await world.until(hasRejoined, SETTLE_MS, 1))
     }
     assert.equal(await activeAfter('daemon-codes', 'ok,early,ok', contradicted, 'swap-n3'), 'n1')
+  })
+
+  it('is refused after the monitor of such a copy has begun to fail, until a repair', async () => {
+    const silenced = async (world: World) => {
+      world.outcomes.inForce = 'all but monitors'
+      await after('boot-copy-n2')(world)
+      world.outcomes.inForce = 'all'
+      await world.scheduler.sleep(SETTLE_MS)
+    }
+    assert.equal(await activeAfter('daemon', 'ok,fail,fail', silenced, 'swap-n3'), 'n1')
+    const repaired = async (world: World) => {
+      await silenced(world)
+      repair(world.hosts[1]!)
+      await world.scheduler.sleep(SETTLE_MS)
+    }
+    assert.equal(await activeAfter('daemon', 'ok,fail,fail', repaired, 'swap-n3'), 'n3')
+  })
+
+  it('is refused, but a failover is not, if monitors reach the active node and the stop command needs a server', async () => {
+    const rejoined = after('leave-n2', 'rejoin')
+    assert.equal(await activeAfter('remote-monitor', 'ok,ok,ok', rejoined, 'swap-n3'), 'n1')
+    assert.match((await activeAfter('remote-monitor', 'ok,ok,ok', rejoined, 'power-n1')) ?? '', /n2|n3/)
   })
 
   it('succeeds once the copy has been stopped', async () => {

@@ -266,8 +266,11 @@ export class ComponentProbes {
 
   /** Below level 6, `repair` could not end such a copy. */
   #isAdopted(dn: string): boolean {
+    // After a failed stop, only the stop of the active node can explain why the monitor no longer succeeds.
+    const isUnexplained =
+      this.#host.findings.of(dn)?.hasStopFailed && this.#stateOf(dn).mayBeRemote && runsElsewhere(this.#context, dn)
     // rule: evidence-copy-counts-as-started
-    return this.#adopted.has(dn) && this.#context?.has('runStates') === true
+    return (this.#adopted.has(dn) || isUnexplained === true) && this.#context?.has('runStates') === true
   }
 
   #judge(dn: string, monitor: MonitorCommand, { outcome }: CommandEnd): Observation {
