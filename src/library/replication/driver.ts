@@ -33,6 +33,7 @@ const OPTIMISTIC_STATUS = {
   restoredAt: 0,
   memoryOnlyReason: 'a replica runs an older release',
   missingVoters: [],
+  stalledVoters: [],
   settledVoters: undefined,
   hasDurableWrites: false,
   era: 0,

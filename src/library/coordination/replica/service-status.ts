@@ -79,7 +79,8 @@ export function whyNotReady(driver: ReplicaDriver<unknown>, expected: ReplicaExp
 
 function whyNoNodeMayStop(driver: ReplicaDriver<unknown>, expected: ReplicaExpectations): string | undefined {
   const { control, members, voters = [] } = driver.algorithm
-  const { isDurable, missingVoters } = driver.status
+  const { isDurable, missingVoters: absent, stalledVoters } = driver.status
+  const missingVoters = [...new Set([...absent, ...stalledVoters])]
   if (control === undefined || voters.length - missingVoters.length > majorityOf(voters)) return undefined
   if (missingVoters.length > 0)
     return `${nodesInWords(missingVoters)} must ${isDurable ? 'store' : 'hold'} the state before another node may stop`

@@ -50,6 +50,7 @@ import {
   type ReplicaId,
   sameReplica,
 } from './replica-id.js'
+import { StalledVoters } from './stalled-voters.js'
 import { decodeHistory } from './stored-history.js'
 import {
   compareLogs,
@@ -85,6 +86,7 @@ export class ConsensusCore implements ReplicaContext {
   readonly memory: ReplicaMemory
   readonly group: ReplicaGroup
   readonly pending = new PendingCommands()
+  readonly stalled = new StalledVoters()
   nodes: readonly number[] = []
   survivors: readonly number[] | undefined
   isCertain = false
@@ -182,6 +184,8 @@ export class ConsensusCore implements ReplicaContext {
   /** To be called about once a second. */
   tick(): void {
     this.#term?.tick()
+    // A log that commits in memory is written in the background.
+    this.stalled.tick(this.options.service?.commitsInMemory ? [] : this.group.stored, this.memory.log.committed)
   }
 
   /** Releases the snapshots of transfers. */

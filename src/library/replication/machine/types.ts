@@ -127,6 +127,8 @@ export interface ReplicaHealth {
   readonly memoryOnlyReason: string | undefined
   /** The voters on which no replica holds the state; for a durable state, also those that cannot store it. */
   readonly missingVoters: readonly number[]
+  /** The voters of a durable state that lack committed entries, and have stored nothing for some seconds. */
+  readonly stalledVoters: readonly number[]
   /** The voters, unless they may be changing or this replica does not follow the log. */
   readonly settledVoters: readonly number[] | undefined
   /** True if the log is durable, and may contain writes. */

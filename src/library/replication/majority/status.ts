@@ -26,6 +26,7 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
     restoredAt: log.features.restoredAt,
     memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core),
     missingVoters: log.isDurable ? group.withoutStored(voters, log.directoryIds) : group.withoutHolder(voters),
+    stalledVoters: voters.filter(voter => core.stalled.has(voter)),
     settledVoters: isHolder && !log.votersMayChange && core.securedLength >= log.votersAt ? log.voters : undefined,
     hasDurableWrites: hasDurableWrites(memory),
     era: log.point.term.era,

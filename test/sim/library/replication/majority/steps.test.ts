@@ -9,6 +9,7 @@ import { bytesOf, chunksOf, type SnapshotView, viewOfChunks } from '../../../../
 import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { EntryKind, readEntry } from '../../../../../src/library/replication/consensus/log.js'
 import { FIRST_WITNESS } from '../../../../../src/library/replication/consensus/replica-id.js'
+import { STALL_TICKS } from '../../../../../src/library/replication/consensus/stalled-voters.js'
 import {
   RECEIVER_TIMEOUT_TICKS,
   UNDECODED_BYTES_MAX,
@@ -228,6 +229,26 @@ describe('a durable follower', () => {
     two.replica.read(() => seen.push(two.machine.count), assert.ifError)
     ring.flush()
     assert.deepEqual(seen, [20, 21])
+  })
+})
+
+describe('a durable voter that stores nothing', () => {
+  it('counts as stalled after some seconds behind the others, until it continues', async () => {
+    const [ring, one, two] = await cluster(true)
+    const stalledAfter = (ticks: number) => {
+      for (let i = 0; i < ticks; i++) one.replica.confirmationsTimedOut()
+      return one.replica.status.stalledVoters
+    }
+    const isStored = () => ring.until(() => stalledAfter(STALL_TICKS + 1).length === 0)
+    await isStored()
+    one.replica.submit(Uint8Array.of(1), () => {}, assert.ifError)
+    while (one.replica.pending > 0) {
+      for (const each of [one, two]) ring.send(each)
+      await settle()
+    }
+    assert.deepEqual(stalledAfter(STALL_TICKS), [])
+    assert.deepEqual(stalledAfter(1), [3])
+    await isStored()
   })
 })
 

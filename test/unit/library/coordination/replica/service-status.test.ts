@@ -4,11 +4,23 @@ import { replicaStatus, whyNotReady } from '../../../../../src/library/coordinat
 import type { ReplicaDriver } from '../../../../../src/library/replication/driver.js'
 
 /** The reasons of the health check and of `ready()`, on a node that has the state. Nodes 1 to 3 must vote. */
-function reasons(nodeId: number, running: number[], voters: number[], isCommitted = true) {
+function reasons(
+  nodeId: number,
+  running: number[],
+  voters: number[],
+  isCommitted = true,
+  stalledVoters: number[] = [],
+) {
   const missingVoters = voters.filter(id => !running.includes(id))
   const driver = {
     algorithm: { state: 'active', control: {}, voters, members: running.map(id => ({ nodeId: id })) },
-    status: { isReady: true, isDurable: true, missingVoters, settledVoters: isCommitted ? voters : undefined },
+    status: {
+      isReady: true,
+      isDurable: true,
+      missingVoters,
+      stalledVoters,
+      settledVoters: isCommitted ? voters : undefined,
+    },
   } as unknown as ReplicaDriver<unknown>
   const expected = { nodeId, voters: [1, 2, 3], mustStore: true }
   return `${whyNotReady(driver, expected) ?? 'ok'}; ${replicaStatus('maps', driver, expected).notReadyReason ?? 'ok'}`
@@ -29,5 +41,6 @@ describe('readiness', () => {
   it('depends on other nodes only for the decision to stop one', () => {
     assert.match(reasons(1, [1, 2, 3], [1, 2]), /^ok; node 3 must vote/)
     assert.match(reasons(1, [1, 2], [1, 2, 3]), /^ok; node 3 must store/)
+    assert.match(reasons(1, [1, 2, 3], [1, 2, 3], true, [3]), /^ok; node 3 must store/)
   })
 })
