@@ -229,7 +229,7 @@ export class TestCluster {
    */
   async #recover(): Promise<void> {
     await this.#formRings()
-    const [node] = this.nodes
+    const node = this.nodes.find(({ context }) => !context.departure.isClosed)
     if (node === undefined) return
     const isComplete = node.members.length === this.#nodes.size
     const leaseMs = isComplete ? 0 : (await LeaseLength.of(node).read()) + LEASE_MARGIN_MS

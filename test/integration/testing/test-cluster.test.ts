@@ -79,6 +79,12 @@ describe('a test cluster', () => {
     assert.equal(statuses.find(({ service }) => service === 'sa locks')?.isReady, true)
   })
 
+  it('kills a node while another is closing', async t => {
+    const cluster = await start(t, { nodes: 3 })
+    await Promise.all([cluster.node(2).close(), cluster.kill(1)])
+    assert.deepEqual(cluster.nodes, [cluster.node(3)])
+  })
+
   it('keeps the state, but no lock, when all nodes are killed', async t => {
     const cluster = await start(t, { nodes: 2 })
     await cluster.node(1).map('m').set('key', 1)
