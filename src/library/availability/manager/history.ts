@@ -145,7 +145,7 @@ export function isDoneNow(context: ManagerContext, part: PartState): boolean {
   const { catalog, state } = context
   const unit = catalog.units.get(part.unit)!
   const mode = state.maintenance?.get(unit.groupDn)
-  // After a cancelled end, the mode begins again. The record shows that the node has confirmed it before.
+  // A cancelled end returns the mode to its first phase. The record shows that the node has confirmed it before.
   const hasRecord = context.has('runStates') && mode?.records?.[part.component] !== undefined
   const isKept =
     (mode?.phase === 'on' || mode?.phase === 'ending' || hasRecord) && part.state === 'active' && context.isHeld(unit)

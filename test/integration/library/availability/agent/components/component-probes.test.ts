@@ -110,14 +110,19 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
 
   for (const level of [V0_2_LEVEL, FEATURE_LEVEL]) {
     for (const [file, end] of [
-      ['gone', 'its monitor fails'],
+      ['gone', level === FEATURE_LEVEL ? 'its monitor fails while no node is active' : 'its monitor fails'],
       ['stoppable', 'a retry succeeds'],
     ] as const) {
       it(`reports a copy whose stop has failed until ${end}, at level ${level}`, async t => {
-        const { node, probe, hasCopy, touch } = standby(t, { level, stop: 'mv stoppable gone' })
+        const { node, probe, observed, hasCopy, touch, lock } = standby(t, { level, stop: 'mv stoppable gone' })
         assert.deepEqual([await probe(), node.unstopped, node.mayRunOthersThan([])], [[], [], false])
         await eventually(hasCopy)
         touch(file)
+        if (level === FEATURE_LEVEL && file === 'gone') {
+          await eventually(() => observed()?.evidence === 'its monitor exits with 1')
+          assert.ok(hasCopy())
+          lock()
+        }
         await eventually(() => !hasCopy())
       })
     }
