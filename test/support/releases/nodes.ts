@@ -78,7 +78,11 @@ export class Nodes {
   }
 
   async ready(): Promise<void> {
-    await Promise.all(this.#running.map(cluster => cluster.ready(WAIT)))
+    const results = await Promise.allSettled(this.#running.map(cluster => cluster.ready(WAIT)))
+    const reasons = results.flatMap((result, i) =>
+      result.status === 'rejected' ? `node ${this.#running[i]!.nodeId}: ${result.reason}` : [],
+    )
+    if (reasons.length > 0) assert.fail([...reasons, 'The log:', ...this.errors].join('\n'))
   }
 
   /** Waits until all services have the feature level of this checkout. */
