@@ -22,8 +22,8 @@ const sources = readdirSync(SRC, { recursive: true, encoding: 'utf8' })
 
 describe('the rules of feature levels', () => {
   it('are unchanged at the released levels', () => {
-    const counts = [0, 1, 4, 5].map(level => RULES.filter(rule => hasRule(level, rule)).length)
-    assert.deepEqual(counts, [0, 0, 18, 45])
+    const counts = [0, 1, 4, 5, 6].map(level => RULES.filter(rule => hasRule(level, rule)).length)
+    assert.deepEqual(counts, [0, 0, 18, 45, 60])
   })
 
   it('all apply at the level of this release', () => {
