@@ -1,7 +1,9 @@
 // A reporter for node's test runner: one line of JSON for each test, with `skipped` (the reason) or `failure` (place,
 // name and error) if it did not pass. Tests that a pattern left out, which Node 20 reports as skipped, have none. Files
 // and suites have one only if they are skipped, or fail for a reason of their own.
-import { inspect } from 'node:util'
+import { inspect, stripVTControlCharacters } from 'node:util'
+
+/** @typedef {{ skipped?: string, failure?: string, isCancelled?: boolean }} Outcome */
 
 /** Bounds for the failures at the end of a run, so that they fit into the tail of a log. */
 const FAILURES_MAX = 10
@@ -35,9 +37,40 @@ function outcomeOf({ name, file, line, column, skip, todo, details: { type, erro
   }
 }
 
-/** One line for each reason. */
-export function skipSummary(reasons) {
-  return [...new Set(reasons)].map(reason => `skipped: ${reasons.filter(each => each === reason).length} # ${reason}`)
+/**
+ * Classifies a line of the `spec` reporter: `routine` for suites, counts and tests that did not fail, `failure` for the
+ * name of a failed test, `errors` for the heading of the errors at the end, and `output` for everything else.
+ * @param {string} line
+ * @returns {'routine' | 'failure' | 'errors' | 'output'}
+ */
+export function kindOfLine(line) {
+  const text = stripVTControlCharacters(line).trim()
+  if (text === '✖ failing tests:') return 'errors'
+  if (text.startsWith('✖ ')) return 'failure'
+  return /^([✔▶﹣] |ℹ \w+ [\d.]+$|$)/.test(text) ? 'routine' : 'output'
+}
+
+/**
+ * A suite that is skipped as a whole counts once, because its tests are never declared.
+ * @param {readonly Outcome[]} all
+ * @returns {string}
+ */
+export function countSummary(all) {
+  const failed = all.filter(({ failure }) => failure !== undefined).length
+  const skipped = all.filter(outcome => outcome.skipped !== undefined).length
+  return `${all.length - failed - skipped} passed, ${failed} failed, ${skipped} skipped`
+}
+
+/**
+ * One line for each reason, and one for the packages that they name (test/support/requirements.ts).
+ * @param {readonly Outcome[]} all
+ * @returns {string[]}
+ */
+export function skipSummary(all) {
+  const reasons = all.flatMap(({ skipped }) => skipped ?? [])
+  const lines = [...new Set(reasons)].map(one => `skipped: ${reasons.filter(each => each === one).length} # ${one}`)
+  const packages = [...new Set(reasons.flatMap(reason => reason.match(/(?<=\(package )[^)]+/g) ?? []))].sort()
+  return packages.length === 0 ? lines : [...lines, `to run more tests on Debian: apt install ${packages.join(' ')}`]
 }
 
 /** The beginning and the end of each failure. Cancelled tests appear only if no other failure explains them. */

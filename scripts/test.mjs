@@ -1,8 +1,8 @@
-// Runs tests with the test runner of Node.js, and ends with the reasons for skipped tests and the errors of failed
-// ones. Tests are selected by tier (test-tiers.mjs), by a part of their path (engine/totem/membership/absent), or by
-// the source file that they check (src/engine/totem/membership/absent.ts). Without names, the fast tier runs, and with
-// --all also the slow one. Other options go to the runner. With CI=true, a skipped interoperation test is a failure,
-// unless it needs a peer that no package provides.
+// Runs tests with the test runner of Node.js. It prints progress, failures, the reasons for skipped tests, and counts.
+// Tests are selected by tier (test-tiers.mjs), by a part of their path (engine/totem/membership/absent), or by the
+// source file that they check (src/engine/totem/membership/absent.ts). Without names, the fast tier runs, and with
+// --all also the slow one. --verbose lists every test, as does a run of few files. Other options go to the runner.
+// In the full run of CI, a skipped test is a failure, unless it needs a peer that no package provides.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -14,13 +14,14 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { runPooled } from './interop-schedule.mjs'
 import { createCostMeter } from './test-cost.mjs'
 import { findTests, namesLike } from './test-files.mjs'
-import { failureSummary, skipSummary } from './test-outcomes.mjs'
+import { countSummary, failureSummary, kindOfLine, skipSummary } from './test-outcomes.mjs'
 import { batchOf } from './test-schedule.mjs'
 import { TIERS, tierOf } from './test-tiers.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
-/** At most this number of files are listed before they run. */
+/** A run of at most this number of files lists them, and all their tests. */
 const LISTED = 20
+const PROGRESS_MS = 10_000
 /** A batch that prints nothing for this long is interrupted. The runner then names the files that still run. */
 const SILENCE_MS = 15 * 60_000
 /**
@@ -34,7 +35,7 @@ const options = []
 const withValue = ['--test-name-pattern', '--test-skip-pattern', '--test-timeout']
 for (const [index, arg] of process.argv.slice(2).entries()) {
   const isOption = arg.startsWith('-') || withValue.includes(process.argv[index + 1])
-  if (arg !== '--all') (isOption ? options : names).push(arg)
+  if (arg !== '--all' && arg !== '--verbose') (isOption ? options : names).push(arg)
 }
 
 /** SourceMap by compiled file; undefined where there is none. */
@@ -72,7 +73,8 @@ if (found.some(files => files.length === 0)) process.exit(1)
 const files = [...new Set(found.flat())]
 if (files.length <= LISTED) for (const file of files) console.log(`${file}.test.ts`)
 const interop = files.filter(file => tierOf(file) === 'interop')
-const withInterop = interop.length > 0
+const hasNamePattern = options.some(option => option.startsWith('--test-name-pattern'))
+const isVerbose = files.length <= LISTED || hasNamePattern || process.argv.includes('--verbose')
 
 /** A module that runs the files one after the other. Each is a suite, which confines its top-level hooks. */
 function groupModule(tests) {
@@ -94,7 +96,32 @@ function numberedFiles(tests, folder) {
   })
 }
 
-/** Returns the runner's exit status, and the lines of test-outcomes.mjs. */
+/**
+ * The complete lines that test-outcomes.mjs has written so far.
+ * @param {string} file
+ * @returns {import('./test-outcomes.mjs').Outcome[]}
+ */
+function readOutcomes(file) {
+  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(0, -1) : []
+  return lines.map(line => JSON.parse(line))
+}
+
+/**
+ * Prints the counts so far at intervals, if they have changed.
+ * @param {string} outcomesFile
+ * @returns {NodeJS.Timeout}
+ */
+function startProgress(outcomesFile) {
+  const began = performance.now()
+  let printed = countSummary([])
+  return setInterval(() => {
+    const counts = countSummary(readOutcomes(outcomesFile))
+    if (counts !== printed) console.log(`${((performance.now() - began) / 1000).toFixed().padStart(5)} s: ${counts}`)
+    printed = counts
+  }, PROGRESS_MS)
+}
+
+/** Returns the runner's exit status, and the outcomes of the tests. */
 async function runBatch({ tests, concurrency, isOrdered }, print) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-test-'))
   const outcomesFile = join(folder, 'outcomes')
@@ -121,15 +148,38 @@ async function runBatch({ tests, concurrency, isOrdered }, print) {
     print(`no output for ${SILENCE_MS / 60_000} minutes: a test hangs`)
     run.kill('SIGINT')
   }, SILENCE_MS)
+  const progress = isVerbose || isInterop ? undefined : startProgress(outcomesFile)
+  /** What the tests have printed. A quiet run shows it only if it fails. */
+  const held = []
+  let isQuiet = !isVerbose
   for await (const line of createInterface({ input: run.stdout })) {
     watchdog.refresh()
-    print(withSourcePlaces(line))
+    const kind = isQuiet ? kindOfLine(line) : undefined
+    if (kind === 'errors') {
+      for (const each of held.splice(0)) print(withSourcePlaces(each))
+      isQuiet = false
+    }
+    if (kind === 'output') held.push(line)
+    else if (kind !== 'routine') print(withSourcePlaces(line))
   }
   clearTimeout(watchdog)
+  clearInterval(progress)
   const [code] = await ended
-  const lines = existsSync(outcomesFile) ? readFileSync(outcomesFile, 'utf8').split('\n').slice(0, -1) : []
+  if (code !== 0) for (const line of held) print(withSourcePlaces(line))
+  const outcomes = readOutcomes(outcomesFile)
   rmSync(folder, { recursive: true, force: true })
-  return { code: code ?? 1, lines }
+  return { code: code ?? 1, outcomes }
+}
+
+/**
+ * The full run of CI has root and all packages. An ordinary user's `npm test` passes on other CI services too.
+ * @param {string} tier
+ * @param {string} reason
+ * @returns {boolean}
+ */
+function maySkip(tier, reason) {
+  const isFullRun = process.env.CI === 'true' && (tier === 'interop' || process.getuid?.() === 0)
+  return !isFullRun || OPTIONAL_PEERS.some(name => process.env[name] === undefined && reason === `${name} is not set`)
 }
 
 const results = []
@@ -147,28 +197,30 @@ async function runInterop(test, costSince) {
   if (result.code !== 0) failedFiles.push(test)
 }
 
-const hasNamePattern = options.some(option => option.startsWith('--test-name-pattern'))
 const costs = []
-for (const tier of Object.keys(TIERS)) {
+const tiers = Object.keys(TIERS).filter(tier => files.some(file => tierOf(file) === tier))
+/** Reasons for skipped tests that fail the run. */
+const forbidden = new Set()
+for (const tier of tiers) {
   const tests = files.filter(file => tierOf(file) === tier)
-  if (tests.length === 0) continue
-  const [began, tierCost, fileCost] = [performance.now(), createCostMeter(), createCostMeter()]
+  const [began, tierCost, fileCost, first] = [performance.now(), createCostMeter(), createCostMeter(), results.length]
+  if (!isVerbose) console.log(`running ${tests.length} files of the ${tier} tier; --verbose lists every test`)
   if (tier === 'interop') await runPooled(tests, test => runInterop(test, fileCost))
   else results.push(await runBatch(batchOf(tests, hasNamePattern), console.log))
-  costs.push(`${tier} tier: ${tierCost(began)}`)
+  const ofTier = results.slice(first).flatMap(({ outcomes }) => outcomes)
+  costs.push(`${tier} tier: ${tierCost(began)}${tiers.length > 1 ? `; ${countSummary(ofTier)}` : ''}`)
+  for (const { skipped } of ofTier) if (skipped !== undefined && !maySkip(tier, skipped)) forbidden.add(skipped)
 }
 let status = results.find(({ code }) => code !== 0)?.code ?? 0
-const outcomes = results.flatMap(({ lines }) => lines.map(line => JSON.parse(line)))
-const skipped = outcomes.flatMap(outcome => outcome.skipped ?? [])
+const outcomes = results.flatMap(result => result.outcomes)
 // All on one stream, which keeps the order in a pipe.
-for (const line of [...costs, ...skipSummary(skipped)]) console.log(line)
+for (const line of skipSummary(outcomes)) console.log(line)
 for (const text of failureSummary(outcomes)) console.log(`\n${withSourcePlaces(text)}`)
 if (failedFiles.length > 0) console.log(`failed: ${failedFiles.join(', ')}`)
+for (const line of [...costs, countSummary(outcomes)]) console.log(line)
 
-const lacksOptionalPeer = reason =>
-  OPTIONAL_PEERS.some(name => process.env[name] === undefined && reason === `${name} is not set`)
-if (status === 0 && !skipped.every(lacksOptionalPeer) && withInterop && process.env.CI === 'true') {
-  console.error('CI=true: a skipped interoperation test is a failure')
+if (status === 0 && forbidden.size > 0) {
+  console.error(`CI=true: a skipped test is a failure: ${[...forbidden].join('; ')}`)
   status = 1
 }
 if (status === 0 && outcomes.length === 0) {

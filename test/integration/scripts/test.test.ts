@@ -140,8 +140,76 @@ describe('the runner', () => {
   it('adds the slow tier with --all, and prints the cost of each', () => {
     const { status, stdout } = run('--all')
     assert.deepEqual(stdout.match(/(?<=✔ )\w(?= in)/g), [...'cdef'])
-    const cost = process.platform === 'linux' ? /^\w+(?= tier: \d+ s, \d+ CPU s)/gm : /^\w+(?= tier: \d+ s$)/gm
+    const cost = process.platform === 'linux' ? /^\w+(?= tier: \d+ s, \d+ CPU s)/gm : /^\w+(?= tier: \d+ s;)/gm
     assert.deepEqual(stdout.match(cost), ['fast', 'slow'])
+    assert.match(
+      stdout,
+      /; 3 passed, 2 failed, 0 skipped\n.*; 1 passed, 0 failed, 0 skipped\n4 passed, 2 failed, 0 skipped\n$/,
+    )
+    assert.equal(status, 1)
+  })
+})
+
+describe('a run of many files', () => {
+  let folder: string
+
+  function write(name: string, text: string): void {
+    writeFileSync(join(folder, `dist/test/unit/${name}.test.js`), `import { it } from 'node:test'\n${text}`)
+  }
+
+  before(() => {
+    folder = mkdtempSync(join(tmpdir(), 'corosync-quiet-'))
+    cpSync(`${ROOT}scripts`, join(folder, 'scripts'), { recursive: true })
+    writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
+    mkdirSync(join(folder, 'dist/test/unit'), { recursive: true })
+    for (let i = 0; i < 20; i++) write(`passes-${i}`, `it('passes', () => console.log('chatter'))`)
+    const reasons = ['needs b (package b1)', 'needs a (package a1) and b (package b1)', 'needs root', 'needs root']
+    write('skips', `for (const skip of ${JSON.stringify(reasons)}) it('skips', { skip }, () => {})`)
+  })
+  after(() => rmSync(folder, { recursive: true }))
+
+  function run(args: string[] = [], variables: NodeJS.ProcessEnv = {}) {
+    const { NODE_TEST_CONTEXT: _, CI: _ci, ...env } = process.env
+    const options = { encoding: 'utf8', env: { ...env, ...variables } } as const
+    return spawnSync(process.execPath, [join(folder, 'scripts/test.mjs'), ...args], options)
+  }
+
+  /** Makes the runner see this user id. */
+  const asUser = (uid: number) => `--import=data:text/javascript,process.getuid=()=>${uid}`
+
+  it('prints only a summary, which names what to install', () => {
+    const { status, stdout } = run()
+    const lines = stdout.split('\n').filter(line => !/^( +\d+ s|fast tier): /.test(line))
+    assert.deepEqual(lines, [
+      'running 21 files of the fast tier; --verbose lists every test',
+      'skipped: 1 # needs b (package b1)',
+      'skipped: 1 # needs a (package a1) and b (package b1)',
+      'skipped: 2 # needs root',
+      'to run more tests on Debian: apt install a1 b1',
+      '20 passed, 0 failed, 4 skipped',
+      '',
+    ])
+    assert.equal(status, 0)
+  })
+
+  it('lists every test with --verbose', () => {
+    assert.equal(run(['--verbose']).stdout.match(/✔ passes/g)?.length, 20)
+  })
+
+  it('prints the errors and the output of the tests if one fails', t => {
+    write('fails', `it('fails', () => { throw new Error('the cause') })`)
+    t.after(() => rmSync(join(folder, 'dist/test/unit/fails.test.js')))
+    const { status, stdout } = run()
+    for (const part of [/✖ fails/, /chatter/, /the cause/, /^20 passed, 1 failed, 4 skipped$/m])
+      assert.match(stdout, part)
+    assert.doesNotMatch(stdout, /✔/)
+    assert.equal(status, 1)
+  })
+
+  it('may skip tests where CI=true, except as root', () => {
+    assert.equal(run([], { CI: 'true', NODE_OPTIONS: asUser(1000) }).status, 0)
+    const { status, stderr } = run([], { CI: 'true', NODE_OPTIONS: asUser(0) })
+    assert.match(stderr, /^CI=true: a skipped test is a failure: needs b .*; needs root\n$/)
     assert.equal(status, 1)
   })
 })
@@ -156,7 +224,7 @@ describe('a skipped interoperation test where CI=true', () => {
   })
   after(() => rmSync(folder, { recursive: true }))
 
-  /** The runner's exit status and last words for two tests that are skipped for this reason. */
+  /** The runner's exit status and summary for two tests that are skipped for this reason. */
   function run(reason: string, variables: NodeJS.ProcessEnv = {}) {
     const test = `for (const name of 'ab') require('node:test').it(name, { skip: ${JSON.stringify(reason)} }, () => {})`
     writeFileSync(join(folder, 'dist/test/interop/peer.test.js'), test)
@@ -165,18 +233,18 @@ describe('a skipped interoperation test where CI=true', () => {
       encoding: 'utf8',
       env: { ...env, CI: 'true', ...variables },
     })
-    return { status, last: stdout.trimEnd().split('\n').at(-1), stderr }
+    return { status, summary: stdout.match(/^skipped: .*/gm), stderr }
   }
 
   it('is a failure', () => {
     const { status, stderr } = run('no root')
     assert.equal(status, 1)
-    assert.equal(stderr, 'CI=true: a skipped interoperation test is a failure\n')
+    assert.equal(stderr, 'CI=true: a skipped test is a failure: no root\n')
   })
 
   it('is counted and accepted when it lacks a peer that no package has', () => {
     const reason = 'COROSYNC_LEGACY_14 is not set'
-    assert.deepEqual(run(reason), { status: 0, last: `skipped: 2 # ${reason}`, stderr: '' })
+    assert.deepEqual(run(reason), { status: 0, summary: [`skipped: 2 # ${reason}`], stderr: '' })
   })
 
   it('is a failure if that peer is installed, or if a variable names something else', () => {
@@ -220,7 +288,10 @@ describe('interoperation tests', () => {
     const { status, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
     assert.deepEqual(stdout.match(/\w+(?=: started)/g), ['pacemaker', 'notifyd', 'access'])
     for (const result of [/✔ pacemaker/, /✖ notifyd/, /✔ access/]) assert.match(stdout, result)
-    assert.match(stdout.slice(-6100), /✖ notifyd .*first.*\[\.{3}\].*last.*\nfailed: test\/interop\/notifyd\n$/s)
+    assert.match(
+      stdout.slice(-6200),
+      /✖ notifyd .*first.*\[\.{3}\].*last.*\nfailed: test\/interop\/notifyd\n[^\n]+\n2 passed, 1 failed, 0 skipped\n$/s,
+    )
     assert.equal(status, 1)
   })
 })
