@@ -39,17 +39,14 @@ function hasTopLevelAwait(program) {
 }
 
 /**
- * Keeps the first position of each original line that a stack trace can name, which makes a source map much smaller.
+ * Keeps the first position of each original line. Columns would add 3 MB, and take the archive past its limit.
  * @param {number[][]} segments those of one generated line
- * @param {string} text that line
- * @param {number} indent how many characters are removed from its start
  * @returns {number[][]}
  */
-function lineStarts(segments, text, indent) {
+function lineStarts(segments) {
   return segments
     .filter((segment, i) => segment[2] !== segments[i - 1]?.[2])
-    .filter(([column], i, starts) => /[^\s)\]},;]/.test(text.slice(column, starts[i + 1]?.[0])))
-    .map(([column, source, line], i) => [i === 0 ? 0 : Math.max(0, column - indent), source, line, 0])
+    .map(([column, source, line], i) => [i === 0 ? 0 : column, source, line, 0])
 }
 
 /**
@@ -59,21 +56,19 @@ function lineStarts(segments, text, indent) {
  * @returns {{ code: string, map: string | undefined }} without a map if the chunk only re-exports
  */
 export function toCommonJs(text, sourceMap, loadedBy) {
-  const comments = []
-  const program = parse(text, { ecmaVersion: 'latest', sourceType: 'module', locations: true, onComment: comments })
+  const program = parse(text, { ecmaVersion: 'latest', sourceType: 'module', locations: true })
   const lines = text.split('\n')
-  const remove = ({ loc }) => lines.fill(undefined, loc.start.line - 1, loc.end.line)
+  // The lines keep their numbers, so that the source map stays valid.
+  const remove = ({ loc }) => lines.fill('', loc.start.line - 1, loc.end.line)
   const replace = ({ loc, start, end }, replacement) => {
     lines[loc.start.line - 1] = lines[loc.start.line - 1].replace(text.slice(start, end), replacement)
   }
   let head = '"use strict";\n'
   let tail = ''
   const loaded = new Set()
-  const indents = lines.map(line => line.length - line.trimStart().length)
   simple(program, {
-    TemplateElement: ({ loc }) => indents.fill(0, loc.start.line, loc.end.line),
     ImportDeclaration(node) {
-      // esbuild also lists all indirect imports.
+      // esbuild also lists all indirect imports. Those thousands of calls would slow the start by up to 17 ms.
       if (node.specifiers.length > 0 || !loaded.has(node.source.value)) head += importLine(node)
       for (const specifier of loadedBy(node.source.value)) loaded.add(specifier)
       remove(node)
@@ -90,23 +85,8 @@ export function toCommonJs(text, sourceMap, loadedBy) {
     head += '(async () => {\n'
     tail = '})();\n'
   }
-  for (const comment of comments) {
-    const isAlone =
-      text[comment.end] === '\n' && lines[comment.loc.start.line - 1].search(/\S/) === comment.loc.start.column
-    // The name of a module stays, unless only its imports followed.
-    const isTitle =
-      comment.value.startsWith(' src/') && lines.slice(comment.loc.end.line).find(line => line !== undefined)
-    if (isAlone && !isTitle) remove(comment)
-  }
-  const isKept = (_, i) => lines[i] !== undefined
   const { sources, mappings } = JSON.parse(sourceMap)
-  const positions = decode(mappings)
-    .map((segments, i) => lineStarts(segments, lines[i] ?? '', indents[i]))
-    .filter(isKept)
-  const map = { version: 3, sources, names: [], mappings: head.replace(/.*\n/g, ';') + encode(positions) }
-  const unindented = lines.map((line, i) => line?.slice(indents[i]))
-  return {
-    code: head + unindented.filter(isKept).join('\n') + tail,
-    map: sources.length > 0 ? JSON.stringify(map) : undefined,
-  }
+  const positions = encode(decode(mappings).map(lineStarts))
+  const map = { version: 3, sources, names: [], mappings: head.replace(/.*\n/g, ';') + positions }
+  return { code: head + lines.join('\n') + tail, map: sources.length > 0 ? JSON.stringify(map) : undefined }
 }

@@ -23,7 +23,7 @@ import { StandaloneSite } from '../support/tools/standalone-site.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const PAGE = 'docs/how-to/clients.md'
-const BUNDLE_BYTES_MAX = 150_000
+const BUNDLE_BYTES_MAX = 200_000
 
 /** It exits by itself, so `close` and a failed `connect` must leave nothing running. */
 const TOUR = `

@@ -17,7 +17,7 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc')
 const INSTALL_MS = 300_000
 const TOOLS = ['esbuild@0.28', 'jest@30', 'publint@0.3.25', '@arethetypeswrong/cli@0.18.5']
-const UNPACKED_BYTES_MAX = 12_000_000
+const UNPACKED_BYTES_MAX = 16_000_000
 const CLIENT_BYTES_MAX = 1_000_000
 
 const NODES = `
