@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs what the interoperation tests need on Debian or Ubuntu: the real corosync, its headers, its notification and
 # quorum device daemons, Pacemaker, services to fail over, tools for networks, a browser for pages, and what checks
-# metrics and packages. Starts no service: policy-rc.d says no while they are installed, and is put back afterwards.
+# metrics and packages. The rest of CI adds linters and debootstrap.
+# Starts no service: policy-rc.d says no while they are installed, and is put back afterwards.
 set -euo pipefail
 
 packages=(
@@ -11,6 +12,7 @@ packages=(
   dbus snmptrapd smitools procps systemd
   tshark iproute2 nftables ethtool util-linux chromium prometheus openssl dnsmasq-base
   augeas-tools rpm rpmlint dnf zypper python3 python3-venv librdmacm-dev libibverbs-dev
+  debootstrap shellcheck flake8 mypy
 )
 
 "$(dirname "$0")/install-runtimes.sh"
