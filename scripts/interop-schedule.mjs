@@ -105,6 +105,17 @@ function costOf(test) {
   return { seconds, cores }
 }
 
+/**
+ * The seconds that a file adds to a full pool. It takes up its cores, and one of the limited places.
+ * @param {string} test
+ * @param {number} capacity the cores of the pool
+ * @returns {number}
+ */
+export function pooledSeconds(test, capacity) {
+  const { seconds, cores } = costOf(test)
+  return (seconds * Math.max(cores, 1 / FILES_PER_CORE)) / capacity
+}
+
 /** Calls `run` for each test. The longest one that fits the free cores starts next. */
 export async function runPooled(tests, run, capacity = availableParallelism()) {
   const waiting = tests.toSorted((a, b) => costOf(b).seconds - costOf(a).seconds)
