@@ -5,6 +5,7 @@
 import { fork } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { requireAddresses } from './loopback.js'
 
 type Answer = { visitors: number; node: number; pid: number }
 
@@ -27,6 +28,7 @@ async function visit(): Promise<Answer> {
   throw new Error(`no node serves port ${port}`)
 }
 
+await requireAddresses()
 tell(`Three nodes start a web service: http://127.0.0.1:${port}`)
 const nodes = [1, 2, 3].map(id => fork(NODE, [`${id}`, `${port}`]))
 // A node that cannot start prints the reason and exits.

@@ -3,15 +3,14 @@
 // With `--stay`, the cluster keeps running and takes commands.
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { createSocket } from 'node:dgram'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { ADDRESSES, bindError, requireAddresses } from './loopback.js'
 
-const ADDRESSES = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
 const NODE = fileURLToPath(new URL('./story-node.js', import.meta.url))
 /** Timeouts of the whole demonstration, and of one step. */
 const STORY_MS = 300_000
@@ -114,21 +113,10 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal
 async function freePort(): Promise<number> {
   for (let i = 0; i < PORT_ATTEMPTS; i++) {
     const port = 20_000 + Math.floor(Math.random() * 20_000)
-    const free = await Promise.all(ADDRESSES.map(address => canBind(address, port)))
-    if (free.every(Boolean)) return port
+    const errors = await Promise.all(ADDRESSES.map(address => bindError(address, port)))
+    if (errors.every(error => error === undefined)) return port
   }
-  throw new Error(`no UDP port is free on ${ADDRESSES.join(', ')}; they must be addresses of this host`)
-}
-
-function canBind(address: string, port: number): Promise<boolean> {
-  const socket = createSocket('udp4')
-  return new Promise(resolve => {
-    socket.once('error', () => {
-      socket.close()
-      resolve(false)
-    })
-    socket.bind(port, address, () => socket.close(() => resolve(true)))
-  })
+  throw new Error(`no UDP port is free on ${ADDRESSES.join(', ')}`)
 }
 
 async function story(port: number): Promise<StoryNode[]> {
@@ -190,6 +178,7 @@ const limit = setTimeout(() => {
   process.exit(1)
 }, STORY_MS)
 try {
+  await requireAddresses()
   const port = await freePort()
   const nodes = await story(port)
   clearTimeout(limit)
