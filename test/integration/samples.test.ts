@@ -10,6 +10,7 @@ import { transform } from 'esbuild'
 import { parseText } from '../../src/engine/config/grammar.js'
 import { convert, findKey } from '../../src/engine/config/keys.js'
 import { loadAmfModel } from '../../src/library/availability/agent/model-source.js'
+import { unless } from '../support/requirements.js'
 import { blocksOf } from '../support/tools/page-examples.js'
 import { checkCommands } from '../support/tools/sample-commands.js'
 
@@ -19,7 +20,6 @@ const PAGES = ['README.md', 'docs/tutorial.md', ...pagesOf('docs/how-to'), ...pa
 /** Output, and the files of other products. */
 const UNCHECKED = ['text', 'ini', 'yaml']
 const SERVICE = 'service = s {\nnodes = n1 n2\ncomponent = c {\nrun = /bin/true\n}\n}\n'
-const skipPython = spawnSync('python3', ['-V']).status !== 0 && 'python3 is not installed'
 
 const CHECKS: Readonly<Record<string, (code: string) => unknown>> = {
   sh: checkShell,
@@ -81,7 +81,9 @@ async function check(language: string, code: string): Promise<void> {
 describe('the samples of the manual', () => {
   for (const page of PAGES.filter(name => name.endsWith('.md'))) {
     for (const { line, language, code } of blocksOf(page).filter(block => !UNCHECKED.includes(block.language)))
-      it(`are valid: ${page}:${line}`, { skip: language === 'python' && skipPython }, () => check(language, code))
+      it(`are valid: ${page}:${line}`, { skip: language === 'python' && unless('python3') }, () =>
+        check(language, code),
+      )
   }
 
   it('are rejected if they have a mistake', async () => {

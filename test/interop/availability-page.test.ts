@@ -10,7 +10,8 @@ import { overviewOfAmf } from '../../src/library/availability/manager/explanatio
 import type { NodeSnapshot } from '../../src/runtime/observe/snapshot.js'
 import { shopComponent, shopWorld } from '../support/availability/amf-shop.js'
 import { freePort } from '../support/processes/free-port.js'
-import { Chromium, chromiumMissing } from '../support/tools/chromium.js'
+import { unless } from '../support/requirements.js'
+import { Chromium } from '../support/tools/chromium.js'
 import { SNAPSHOT } from '../support/tools/snapshot.js'
 import { serveStatus } from '../support/tools/status-server.js'
 
@@ -27,7 +28,7 @@ const HEALTHY: NodeSnapshot = {
   quorum: { ...SNAPSHOT.quorum, total: 3 },
 }
 
-const skip = chromiumMissing ? 'chromium is not installed' : false
+const skip = unless('chromium')
 
 describe('the page of applications', { skip, timeout: 120_000 }, () => {
   let world = shopWorld(HOSTILE)

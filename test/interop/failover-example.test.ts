@@ -7,6 +7,7 @@ import { describe, it } from 'node:test'
 import { Child } from '../support/processes/child.js'
 import { eventually } from '../support/processes/eventually.js'
 import { freePort } from '../support/processes/free-port.js'
+import { unless } from '../support/requirements.js'
 import { editedExample } from '../support/tools/edited-example.js'
 
 const EXAMPLES = new URL('../../examples/', import.meta.url)
@@ -17,6 +18,7 @@ const EDITS = {
   'failover.js': { 'now() + 1500': 'now() + 200', 'pause(5)': 'pause(100)' },
   'failover/node.js': { 'continueAfterMs: 500': 'continueAfterMs: 6000' },
   'failover/counter.js': {},
+  'loopback.js': {},
 }
 
 /** Nodes of the example with that port among their arguments. */
@@ -31,25 +33,22 @@ function leftOver(port: string): readonly string[] {
   })
 }
 
-// On other systems, 127.0.0.2 and 127.0.0.3 are not local addresses.
-if (process.platform === 'linux') {
-  describe('the web service that fails over', () => {
-    it('forgets no visitor, and leaves nothing running', async t => {
-      const project = editedExample(t, EDITS)
-      const port = String(await freePort())
-      const story = new Child(process.execPath, [join(project, 'failover.js'), port])
-      try {
-        assert.equal((await story.ended).code, 0, story.stdout + story.stderr)
-        const [, lost, next] = /Node (\d) has .* The node is killed\.\n.*Node (\d) welcomes/.exec(story.stdout) ?? []
-        assert.notEqual(next, lost, story.stdout)
-        assert.match(story.stdout, /No visit was lost/)
-        await eventually(() => leftOver(port).length === 0)
-      } finally {
-        await story.stop()
-      }
-    })
+describe('the web service that fails over', { skip: unless('loopback network') }, () => {
+  it('forgets no visitor, and leaves nothing running', async t => {
+    const project = editedExample(t, EDITS)
+    const port = String(await freePort())
+    const story = new Child(process.execPath, [join(project, 'failover.js'), port])
+    try {
+      assert.equal((await story.ended).code, 0, story.stdout + story.stderr)
+      const [, lost, next] = /Node (\d) has .* The node is killed\.\n.*Node (\d) welcomes/.exec(story.stdout) ?? []
+      assert.notEqual(next, lost, story.stdout)
+      assert.match(story.stdout, /No visit was lost/)
+      await eventually(() => leftOver(port).length === 0)
+    } finally {
+      await story.stop()
+    }
   })
-}
+})
 
 describe('its source', () => {
   it('has fewer than a hundred lines without comments', () => {

@@ -5,11 +5,12 @@ import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { frameMtu } from '../../src/engine/config/derive.js'
 import type { TransportConfig } from '../../src/runtime/net/transport.js'
+import { unless } from '../support/requirements.js'
 import { unicastTransport } from '../support/runtime/fake-node.js'
-import { LinkHost, namespacesSkip, plugCable } from '../support/runtime/link-hosts.js'
+import { LinkHost, plugCable } from '../support/runtime/link-hosts.js'
 import type { LinkReport } from '../support/runtime/link-process.js'
 
-const skip = namespacesSkip()
+const skip = unless('namespaces', 'ip')
 
 const PORT = 5405
 const V4 = ['10.99.0.1', '10.99.0.2']

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { Child } from '../support/processes/child.js'
 import { eventually } from '../support/processes/eventually.js'
 import { freePort } from '../support/processes/free-port.js'
+import { unless } from '../support/requirements.js'
 import { exampleOf } from '../support/tools/page-examples.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
@@ -35,7 +36,7 @@ describe('the README', { timeout: 120_000 }, () => {
   }
 })
 
-describe('the tutorial', { timeout: 240_000, skip: process.platform !== 'linux' }, () => {
+describe('the tutorial', { timeout: 240_000, skip: unless('linux') }, () => {
   it('survives a kill, stops without a majority, and continues after a restart', async t => {
     await save('node.mjs', 'docs/tutorial.md', 'node')
     const commands = exampleOf('docs/tutorial.md', 'start').trim().split('\n')

@@ -7,7 +7,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../src/base/sys/layout.js'
 import { cfgtool } from '../../src/cli/cfgtool.js'
 import { cmapctl } from '../../src/cli/cmapctl.js'
 import { explain } from '../../src/cli/explain.js'
@@ -19,6 +18,7 @@ import { READY } from '../support/daemon/single-daemon.js'
 import { Child } from '../support/processes/child.js'
 import { eventually } from '../support/processes/eventually.js'
 import { freePort } from '../support/processes/free-port.js'
+import { unless } from '../support/requirements.js'
 
 const TOO_MANY = /The nodelist has 385 nodes; a ring can have 384/
 const ENVIRONMENT = { PATH: process.env.PATH, COROSYNC_IPC_PREFIX: `corosync-limit-${process.pid}-` }
@@ -67,7 +67,7 @@ async function site(t: TestContext, transport: string, links: number) {
   return { file, list, tool, start: () => run('corosync', '-f', '-c', file, '-l', join(folder, 'pid')) }
 }
 
-describe('the limit of 384 nodes', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('the limit of 384 nodes', { skip: unless('binding') }, () => {
   it('stops corosync -t and the start of the daemon', async t => {
     const { file, list, tool, start } = await site(t, 'knet', 1)
     list(upTo(384))

@@ -5,12 +5,13 @@ import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import type { RrpMode } from '../../src/engine/rrp/types.js'
 import type { PlainTransportConfig, RingsTransportConfig } from '../../src/runtime/net/transport.js'
+import { unless } from '../support/requirements.js'
 import { unicastTransport } from '../support/runtime/fake-node.js'
-import { LinkHost, namespacesSkip, plugCable } from '../support/runtime/link-hosts.js'
+import { LinkHost, plugCable } from '../support/runtime/link-hosts.js'
 import type { LinkReport } from '../support/runtime/link-process.js'
 import { QUICK_RRP } from '../support/runtime/made-up-rings.js'
 
-const skip = namespacesSkip()
+const skip = unless('namespaces', 'ip')
 const PORT = 5405
 const KEY = 7
 /** More than the difference that makes a ring FAULTY, on each of two rings in turn. */

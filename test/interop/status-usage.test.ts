@@ -12,14 +12,15 @@ import { lockInSession } from '../support/health/sessions.js'
 import { STEADY_RING } from '../support/library/loopback.js'
 import { Child } from '../support/processes/child.js'
 import { freePort } from '../support/processes/free-port.js'
-import { Chromium, chromiumMissing } from '../support/tools/chromium.js'
+import { unless } from '../support/requirements.js'
+import { Chromium } from '../support/tools/chromium.js'
 
 const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
 const WIDE = 1200
 const PHONE = 375
 const MARKUP = '<img src=x onerror=console.error(1)></script>'
 
-describe('the data on the status page', { skip: chromiumMissing && 'chromium is not installed' }, () => {
+describe('the data on the status page', { skip: unless('chromium') }, () => {
   const clusters: Cluster[] = []
   const urls: string[] = []
   let browser: Chromium

@@ -9,9 +9,10 @@ import type { ScheduledFault } from '../../src/sim/faults.js'
 import { runScenario } from '../../src/sim/run.js'
 import { generateScenario } from '../../src/sim/scenario.js'
 import { TimelineCollector } from '../../src/sim/timeline/collect.js'
-import { Chromium, chromiumMissing } from '../support/tools/chromium.js'
+import { unless } from '../support/requirements.js'
+import { Chromium } from '../support/tools/chromium.js'
 
-const skip = chromiumMissing ? 'chromium is not installed' : false
+const skip = unless('chromium')
 const HOSTILE = '</script><img src=x onerror="window.broken=1"><b>bold</b>'
 const DEADLINE_MS = 120_000
 

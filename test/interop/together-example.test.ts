@@ -5,6 +5,7 @@ import { afterEach, describe, it } from 'node:test'
 import { Child } from '../support/processes/child.js'
 import { eventually } from '../support/processes/eventually.js'
 import { freePort } from '../support/processes/free-port.js'
+import { unless } from '../support/requirements.js'
 
 const EXAMPLES = new URL('../../examples/together/', import.meta.url)
 const SOURCES = new URL('../../../examples/together/', import.meta.url)
@@ -49,9 +50,7 @@ async function until(programs: readonly Child[], pattern: RegExp): Promise<RegEx
   return pattern.exec(outputOf(programs))!
 }
 
-const elsewhere = process.platform === 'linux' ? false : 'needs Linux'
-
-describe('programs that work together', { skip: elsewhere }, () => {
+describe('programs that work together', { skip: unless('loopback network') }, () => {
   it('are short', () => {
     for (const name of readdirSync(SOURCES)) {
       const code = readFileSync(new URL(name, SOURCES), 'utf8')

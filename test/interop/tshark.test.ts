@@ -28,6 +28,7 @@ import * as sync from '../../src/base/wire/sync.js'
 import { loadCapture } from '../support/captures/captures.js'
 import { writeCapture } from '../support/captures/pcap.js'
 import { bytes } from '../support/captures/wire-samples.js'
+import { unless } from '../support/requirements.js'
 
 const PORT = 5405
 const TSHARK_TIMEOUT_MS = 60_000
@@ -46,8 +47,7 @@ interface Verdict {
   readonly complaint: string
 }
 
-const missing = spawnSync('tshark', ['--version']).error !== undefined
-const skip = missing ? 'tshark is not installed' : false
+const skip = unless('tshark')
 
 function verdicts(file: string): Verdict[] {
   const fields = ['frame.protocols', '_ws.malformed', '_ws.expert.severity', '_ws.expert.message']

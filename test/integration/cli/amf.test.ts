@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { amfTool } from '../../../src/cli/amf.js'
 import { servicesTool } from '../../../src/cli/services.js'
 import { type Cluster, connect } from '../../../src/index.js'
@@ -16,6 +15,7 @@ import { amfModel, amfText } from '../../support/availability/amf-models.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
+import { unless } from '../../support/requirements.js'
 
 const AMF = fileURLToPath(new URL('../../../../bin/corosync-amf', import.meta.url))
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
@@ -30,7 +30,7 @@ const MODEL = amfModel({
   component: 'saAmfCompInstantiateCmd=/bin/sleep\nsaAmfCompInstantiateCmdArgv=1000',
 })
 
-describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
+describe('corosync-amf', { skip: unless('binding') }, () => {
   let daemon: SingleDaemon
   let cluster: Cluster
   let server: Child | undefined

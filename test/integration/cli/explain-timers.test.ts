@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { explain } from '../../../src/cli/explain.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { unless } from '../../support/requirements.js'
 import { runTool } from '../../support/tools/run-tool.js'
 
 describe('the option --watchdog', () => {
@@ -24,7 +24,7 @@ describe('the option --watchdog', () => {
   })
 })
 
-describe('the timers of a daemon', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('the timers of a daemon', { skip: unless('binding') }, () => {
   async function start(t: TestContext, device: string) {
     const daemon = await SingleDaemon.start(`corosync-timers-${process.pid}-`, {
       totem: 'token: 100000',

@@ -7,7 +7,6 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { cfgtool } from '../../../src/cli/cfgtool.js'
 import { checkedMessage, checkMessage } from '../../../src/cli/checked-message.js'
 import { cmapctl } from '../../../src/cli/cmapctl.js'
@@ -24,6 +23,7 @@ import { connect } from '../../../src/index.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { WAIT_MS } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
+import { unless } from '../../support/requirements.js'
 import { until } from '../../support/testbed/testbed.js'
 import { runTool } from '../../support/tools/run-tool.js'
 import { type Block, commandWords, loadToolTranscript } from '../../support/tools/tool-transcript.js'
@@ -133,7 +133,7 @@ describe('the result line of a benchmark round', () => {
   })
 })
 
-describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('with a daemon', { skip: unless('binding') }, () => {
   let daemon: SingleDaemon
   let statusPort = 0
 
@@ -320,7 +320,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
 })
 
 describe('objctl on a node with the protocol of 1.x', {
-  skip: isSupportedPlatform() ? false : 'needs the binding',
+  skip: unless('binding'),
 }, () => {
   let daemon: SingleDaemon
   before(async () => {

@@ -6,13 +6,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, beforeEach, describe, it } from 'node:test'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { hostNames } from '../../../src/cli/host-names.js'
 import type { QuorumReport, Voter } from '../../../src/cli/quorum-report.js'
 import { type ReportStyle, reportLines, voterLines } from '../../../src/cli/quorum-text.js'
 import { quorumtool } from '../../../src/cli/quorumtool.js'
 import type { VoteInfo } from '../../../src/library/core/votequorum.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { unless } from '../../support/requirements.js'
 import { runTool } from '../../support/tools/run-tool.js'
 
 const DEVICE = { name: 'Device', votes: 0, registered: false, alive: false, castsVote: false, masterWins: false }
@@ -95,7 +95,7 @@ describe('the status of quorum', () => {
   })
 })
 
-describe('names of addresses', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('names of addresses', { skip: unless('binding') }, () => {
   const prefix = `corosync-quorumtool-${process.pid}-`
   const { COROSYNC_IPC_PREFIX: givenPrefix, PATH: givenPath } = process.env
   const folder = mkdtempSync(join(tmpdir(), prefix))

@@ -6,12 +6,12 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { servicesTool } from '../../../src/cli/services.js'
 import { backupCommand } from '../../../src/cli/services-backup.js'
 import { connect, startNode } from '../../../src/index.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { freePort } from '../../support/processes/free-port.js'
+import { unless } from '../../support/requirements.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const PREFIX = `corosync-backup-${process.pid}-`
@@ -33,7 +33,7 @@ describe('the arguments of backup and restore', () => {
   }
 })
 
-describe('without a coordination server', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
+describe('without a coordination server', { skip: unless('binding') }, () => {
   let daemon: SingleDaemon
   before(async () => {
     daemon = await SingleDaemon.start(PREFIX, { totem: 'cluster_name: shop' })

@@ -8,7 +8,6 @@ import { join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { servicesTool } from '../../../src/cli/services.js'
 import { type Cluster, connect, NoQuorumError, type StateLostEvent } from '../../../src/index.js'
 import {
@@ -25,6 +24,7 @@ import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually, until, WAIT_MS } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
+import { unless } from '../../support/requirements.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const PREFIX = `corosync-services-${process.pid}-`
@@ -40,7 +40,7 @@ const ATTRIBUTES = {
   maxSectionIdSize: 10,
 }
 
-describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
+describe('corosync-services', { skip: unless('binding') }, () => {
   let daemon: SingleDaemon
   let cluster: Cluster
   let server: Child | undefined
@@ -194,7 +194,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
   })
 })
 
-describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
+describe('corosync-services serve', { skip: unless('binding') }, () => {
   /** A daemon, and a client of its coordination server. */
   async function host(t: TestContext, name: string, more = '') {
     const prefix = `corosync-services-${name}-${process.pid}-`
@@ -316,7 +316,7 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
 })
 
 describe('corosync-services --force-recovery', {
-  skip: !isSupportedPlatform() && 'the daemon does not run here',
+  skip: unless('binding'),
 }, () => {
   it('lets clients continue without a node that never starts', async () => {
     const prefix = `corosync-services-begin-${process.pid}-`

@@ -5,13 +5,13 @@ import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeF
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { servicesTool } from '../../../src/cli/services.js'
 import { type Cluster, connect } from '../../../src/index.js'
 import { readHostReports } from '../../../src/library/coordination/replica/disk/host-reports.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
 import { until, WAIT_MS } from '../../support/processes/eventually.js'
+import { unless } from '../../support/requirements.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 let hosts = 0
@@ -73,7 +73,7 @@ async function expectValue(client: Cluster, value: string | undefined): Promise<
 
 const expectEmpty = (client: Cluster) => expectValue(client, undefined)
 
-describe('a host with stored state', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
+describe('a host with stored state', { skip: unless('binding') }, () => {
   it('serves no empty state from a client, from memory or from another directory, unless forced', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     await run(['--state-dir', data], store)

@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { SA_AIS_OK, SA_AMF_HA_ACTIVE, saAmfFinalize, saAmfHAStateGet, saAmfInitialize } from '../../../src/sa.js'
 import { SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
+import { unless } from '../../support/requirements.js'
 
-const skip = isSupportedPlatform() ? false : 'needs the binding'
+const skip = unless('binding')
 const AMF = fileURLToPath(new URL('../../../../bin/corosync-amf', import.meta.url))
 const PREFIX = `corosync-agent-${process.pid}-`
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-agent-'))

@@ -4,15 +4,15 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { configurationText } from '../../../src/library/embedded/node-description.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
+import { unless } from '../../support/requirements.js'
 
 const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 
-describe('the command line of the daemon', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('the command line of the daemon', { skip: unless('binding') }, () => {
   let folder: string
   let pidFile: string
   let args: string[]

@@ -2,21 +2,17 @@
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
-import { release } from 'node:os'
 import { describe, it } from 'node:test'
-import { hostOpenSsl } from '../../../src/base/sys/host-openssl.js'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { knetDaemon, opensslPolicy, WAIT_MS } from '../../support/daemon/knet-daemon.js'
+import { unless } from '../../support/requirements.js'
 
-const NO_BINDING = isSupportedPlatform() ? false : 'needs the binding'
-const NO_OPENSSL = NO_BINDING || (hostOpenSsl() === undefined && "needs the host's OpenSSL 3")
 const OUTSIDE = /outside this host's OpenSSL policy/
 /** No provider has this property, so no cipher and no digest is allowed. */
 const NOTHING = opensslPolicy('openssl_conf', 'approved=yes')
 const OPENSSL = { totem: 'crypto_model: openssl\ncrypto_cipher: aes128\ncrypto_hash: sha512' }
 const NSS = { totem: 'crypto_cipher: aes128\ncrypto_hash: sha512' }
 
-describe("the host's OpenSSL policy", { skip: NO_OPENSSL }, () => {
+describe("the host's OpenSSL policy", { skip: unless('libcrypto') }, () => {
   it('stops the start with crypto_model: openssl if it forbids an algorithm', async t => {
     const { launch, tool, file } = await knetDaemon(t, NOTHING)
     const daemon = launch(OPENSSL)
@@ -58,7 +54,7 @@ describe("the host's OpenSSL policy", { skip: NO_OPENSSL }, () => {
   })
 })
 
-describe('a daemon under --jitless', { skip: NO_BINDING }, () => {
+describe('a daemon under --jitless', { skip: unless('binding') }, () => {
   const JITLESS = { NODE_OPTIONS: '--jitless' }
 
   it('serves with encryption, and warns that it is slower', async t => {
@@ -69,8 +65,7 @@ describe('a daemon under --jitless', { skip: NO_BINDING }, () => {
     assert.equal((await reload(NSS)).code, 0)
   })
 
-  const hasMdwe = release().localeCompare('6.3', 'en', { numeric: true }) >= 0
-  it('serves clients where memory cannot become executable', { skip: !hasMdwe && 'needs Linux 6.3' }, async t => {
+  it('serves clients where memory cannot become executable', { skip: unless('linux 6.3') }, async t => {
     const deny = new URL('../../support/daemon/deny-write-execute.js', import.meta.url)
     const { start, reload } = await knetDaemon(t, '', { NODE_OPTIONS: `--jitless --import ${deny}` })
     const daemon = await start(NSS)

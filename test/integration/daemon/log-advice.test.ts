@@ -6,11 +6,11 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { securedDatagrams } from '../../support/captures/legacy-captures.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { unless } from '../../support/requirements.js'
 
-const skip = isSupportedPlatform() ? false : 'needs the binding'
+const skip = unless('binding')
 const SENDER = '127.0.0.2'
 
 async function started(t: TestContext, options: Parameters<typeof SingleDaemon.start>[1]): Promise<SingleDaemon> {

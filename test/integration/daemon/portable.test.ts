@@ -9,17 +9,17 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { READY } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
 import { until, WAIT_MS } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
 import { otherSystem } from '../../support/processes/other-system.js'
+import { unless } from '../../support/requirements.js'
 
 const BIN = fileURLToPath(new URL('../../../../bin/', import.meta.url))
 const NATIVE = { NODE_OPTIONS: '' }
 const CHOSEN = { ...NATIVE, COROSYNC_ENGINE: 'portable' }
-const onLinux = { skip: isSupportedPlatform() ? false : 'needs the binding' }
+const onLinux = { skip: unless('binding') }
 
 async function createSite(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), 'portable-'))
@@ -90,7 +90,7 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
       /pacemaker has no/,
     ])
       assert.match(text, name)
-    if (isSupportedPlatform()) assert.match((await site.check(NATIVE)).text, /ipc_group has no effect/)
+    if (!onLinux.skip) assert.match((await site.check(NATIVE)).text, /ipc_group has no effect/)
   })
 
   it('refuses unsupported settings', async t => {

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { knetDaemon, type Lines, opensslPolicy, WAIT_MS } from '../../support/daemon/knet-daemon.js'
+import { unless } from '../../support/requirements.js'
 
 const ERROR_KEY = 'config.reload_error_message'
 
-describe('a reload that cannot be applied', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('a reload that cannot be applied', { skip: unless('binding') }, () => {
   it('changes nothing and reports its cause, until a reload succeeds', async t => {
     const { start, reload, tool } = await knetDaemon(t, opensslPolicy('nodejs_conf', 'approved=yes'))
     const daemon = await start({})

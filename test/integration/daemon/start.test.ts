@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually, until, WAIT_MS } from '../../support/processes/eventually.js'
+import { unless } from '../../support/requirements.js'
 
 const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 const SCRIPTED = fileURLToPath(new URL('../../support/daemon/scripted-corosync.js', import.meta.url))
@@ -96,7 +96,7 @@ async function refused(
   return { code, text: child.stderr }
 }
 
-describe('a starting daemon', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('a starting daemon', { skip: unless('binding') }, () => {
   it('logs its version, features and protocol, locks its pid file and becomes ready', async () => {
     const path = configuration()
     const notify = new UnixReceiver(join(folder, 'notify'))
@@ -197,7 +197,7 @@ describe('a starting daemon', { skip: isSupportedPlatform() ? false : 'needs the
   })
 })
 
-describe('a daemon that fails to start', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('a daemon that fails to start', { skip: unless('binding') }, () => {
   it('exits with 8 for a syntax error, and reports its location', async () => {
     const path = join(folder, 'bad.conf')
     writeFileSync(path, 'totem {\n junk\n}\n')
@@ -275,7 +275,7 @@ describe('a daemon that fails to start', { skip: isSupportedPlatform() ? false :
   })
 })
 
-describe('a daemon of an unprivileged user', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('a daemon of an unprivileged user', { skip: unless('binding') }, () => {
   it('falls back to a lock file in the state directory, and logs that', async () => {
     chmodSync(folder, 0o755)
     if (isRoot) chownSync(join(folder, 'state'), NOBODY, NOBODY)
@@ -294,7 +294,7 @@ describe('a daemon of an unprivileged user', { skip: isSupportedPlatform() ? fal
   })
 })
 
-describe('a start in the background', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('a start in the background', { skip: unless('binding') }, () => {
   const logged = 'to_logfile: yes\nlogfile: log'
 
   it('exits with 0, and the daemon continues in its own session', async () => {

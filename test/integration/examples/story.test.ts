@@ -1,5 +1,6 @@
 // Runs `npm start` as a process, and checks the output of the examples.
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
@@ -7,10 +8,12 @@ import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
+import { otherSystem } from '../../support/processes/other-system.js'
+import { unless } from '../../support/requirements.js'
 import { editedExample } from '../../support/tools/edited-example.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
-const FILES = { 'story.js': {}, 'story-node.js': {} }
+const FILES = { 'story.js': {}, 'story-node.js': {}, 'loopback.js': {} }
 const KV = fileURLToPath(new URL('kv.js', EXAMPLES))
 
 /** Ids of processes that run this script with this word among their arguments. */
@@ -35,10 +38,7 @@ function portOf(story: Child): string {
   return /UDP port (\d+)/.exec(story.stdout)?.[1] ?? assert.fail('the story names its port')
 }
 
-// On other systems, 127.0.0.2 and 127.0.0.3 are not local addresses, and there is no /proc to find leftover processes.
-const elsewhere = process.platform === 'linux' ? false : 'needs Linux'
-
-describe('the three-node demo', { skip: elsewhere }, () => {
+describe('the three-node demo', { skip: unless('linux', 'loopback network') }, () => {
   it('fits one screen, in plain text, and leaves no process or file', async t => {
     const project = editedExample(t, FILES)
     const story = new Child(process.execPath, [join(project, 'story.js')], { env: { ...process.env, TMPDIR: project } })
@@ -72,6 +72,31 @@ describe('the three-node demo', { skip: elsewhere }, () => {
     } finally {
       await story.stop()
     }
+  })
+})
+
+describe('on a host with only 127.0.0.1', { skip: unless('namespaces', 'ip') }, () => {
+  const SETUP = 'ip link set lo up; ip route del local 127.0.0.0/8 table local'
+  const run = (script: string, env = process.env) =>
+    spawnSync('unshare', ['--net', 'sh', '-ec', `${SETUP}; ${script}`, process.execPath], {
+      cwd: fileURLToPath(EXAMPLES),
+      encoding: 'utf8',
+      env,
+    })
+
+  for (const demo of ['story.js', 'failover.js']) {
+    it(`${demo} prints the commands that add the addresses on macOS`, t => {
+      const env = { ...process.env, NODE_OPTIONS: otherSystem(editedExample(t, {}), 'darwin') }
+      const { status, stderr } = run(`"$0" ${demo}`, env)
+      assert.deepEqual(stderr.match(/(?<=sudo ifconfig lo0 alias )\S+/g), ['127.0.0.2', '127.0.0.3'])
+      assert.equal(status, 1)
+    })
+  }
+
+  it('the demo runs after the commands that it prints', () => {
+    const { status, stdout, stderr } = run(`"$0" story.js 2>&1 | sed -n 's/^ *sudo //p' | sh -e; "$0" story.js`)
+    assert.equal(status, 0, stdout + stderr)
+    assert.match(stdout, /No write was lost/)
   })
 })
 

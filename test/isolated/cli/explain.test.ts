@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { explain } from '../../../src/cli/explain.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { unless } from '../../support/requirements.js'
 import { runTool } from '../../support/tools/run-tool.js'
 
 const HOURS = 5 * 3_600_000
 
-describe('after a correction of the clock', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('after a correction of the clock', { skip: unless('binding') }, () => {
   const prefix = `corosync-explain-${process.pid}-`
   const { COROSYNC_IPC_PREFIX: given } = process.env
   let daemon: SingleDaemon

@@ -53,7 +53,7 @@ function fillDisk(t: TestContext, room: number): void {
   const { writeSync } = fs
   mockFile(t, 'writeSync', (fd: number, bytes: Uint8Array | string, from = 0, length = bytes.length, at?: number) => {
     if (typeof bytes === 'string') return writeSync(fd, bytes, from)
-    const taken = at === undefined || at === null ? 0 : Math.max(0, statSync(`/proc/self/fd/${fd}`).size - at)
+    const taken = at === undefined || at === null ? 0 : Math.max(0, fs.fstatSync(fd).size - at)
     const fits = Math.min(length, taken + room)
     if (fits === 0) throw systemError('ENOSPC')
     room -= Math.max(0, fits - taken)
@@ -68,7 +68,7 @@ const WRITERS: readonly (readonly [name: string, write: (path: string) => unknow
   ['corosync-sim replay --timeline', path => replaceFile(path, '<html>')],
 ]
 
-describe('on a full disk', { skip: process.platform === 'linux' ? false : 'needs /proc' }, () => {
+describe('on a full disk', () => {
   for (const [name, write] of WRITERS)
     for (const room of [0, 3])
       it(`${name} keeps the old file, with room for ${room} bytes`, async t => {
@@ -141,6 +141,8 @@ describe('a file that is replaced', () => {
       await runTool(keygen, ['-k', file, '-s', size])
       assert.equal(fs.lstatSync(file).isSymbolicLink(), true)
       assert.equal(statSync(join(folder, 'keys/authkey')).size, Number(size))
+      // Only root may replace a key while it is read-only.
+      chmodSync(file, 0o600)
     }
     assert.deepEqual(readdirSync(join(folder, 'keys')), ['authkey'])
   })

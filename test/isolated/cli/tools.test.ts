@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, rmSync, statSync } from 'node:fs'
+import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, beforeEach, describe, it } from 'node:test'
@@ -15,6 +15,7 @@ import { keygen } from '../../../src/cli/keygen.js'
 import { notifyd } from '../../../src/cli/notifyd.js'
 import { quorumtool } from '../../../src/cli/quorumtool.js'
 import type { Tool } from '../../../src/cli/tool.js'
+import { unless } from '../../support/requirements.js'
 import { runTool } from '../../support/tools/run-tool.js'
 import { type Block, commandWords, loadToolTranscript } from '../../support/tools/tool-transcript.js'
 
@@ -114,7 +115,7 @@ describe('corosync-cfgtool', () => {
 describe('a tool whose output cannot be written', () => {
   const program = fileURLToPath(new URL('../../../../bin/corosync-cfgtool', import.meta.url))
 
-  it('prints a one-line error when the disk is full', { skip: !existsSync('/dev/full') }, () => {
+  it('prints a one-line error when the disk is full', { skip: unless('/dev/full') }, () => {
     const full = openSync('/dev/full', 'w')
     const { status, stderr } = spawnSync(program, ['-h'], { stdio: ['ignore', full, 'pipe'], encoding: 'utf8' })
     closeSync(full)

@@ -5,10 +5,7 @@ import { describe, it } from 'node:test'
 import { codeMappings } from '../../../src/base/sys/code-mappings.js'
 import { bindFunctions } from '../../../src/base/sys/native.js'
 import { CodeLock, LIBRARY_POLL_MS } from '../../../src/daemon/code-lock.js'
-
-const CAP_IPC_LOCK = 1n << 14n
-const capabilities = BigInt(`0x${/^CapEff:\s+(\w+)/m.exec(readFileSync('/proc/self/status', 'utf8'))![1]}`)
-const mayLock = (capabilities & CAP_IPC_LOCK) !== 0n
+import { unless } from '../../support/requirements.js'
 
 /** Whether the largest mapping of the file is locked, and resident as a whole. */
 function isLocked(name: string): boolean {
@@ -39,7 +36,7 @@ describe("the lock on the daemon's code", () => {
     )
   })
 
-  it('covers unused pages, and libraries that are loaded later', { skip: !mayLock && 'needs root' }, t => {
+  it('covers unused pages, and libraries that are loaded later', { skip: unless('locked memory', 'libbz2') }, t => {
     t.mock.timers.enable({ apis: ['setInterval'] })
     const levels: string[] = []
     new CodeLock(level => levels.push(level)).start()
@@ -51,7 +48,9 @@ describe("the lock on the daemon's code", () => {
     assert.deepEqual(levels, ['info'])
   })
 
-  it('warns once with the remedy if the limit is too low, and leaves nothing locked', () => {
+  it('warns once with the remedy if the limit is too low, and leaves nothing locked', {
+    skip: unless('binding'),
+  }, () => {
     const script = `
       import { readFileSync } from 'node:fs'
       import { CodeLock } from '${import.meta.resolve('../../../src/daemon/code-lock.js')}'

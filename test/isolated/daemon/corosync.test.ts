@@ -6,16 +6,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { check } from '../../../src/cli/sim/check.js'
 import { Child } from '../../support/processes/child.js'
 import { freePort } from '../../support/processes/free-port.js'
+import { unless } from '../../support/requirements.js'
 
 const corosync = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 const rash = fileURLToPath(new URL('../../support/daemon/real-corosync.js', import.meta.url))
 const READY = /Completed service synchronization, ready to provide service\./
 
-const skip = isSupportedPlatform() ? false : 'needs the binding'
+const skip = unless('binding')
 
 describe('the corosync executable', { skip, timeout: 300_000 }, () => {
   let folder: string

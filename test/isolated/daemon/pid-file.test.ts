@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, wri
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
-import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { lockFile } from '../../../src/base/sys/thread.js'
 import { PidFile } from '../../../src/daemon/pid-file.js'
+import { unless } from '../../support/requirements.js'
 
 let folder: string
 let path: string
@@ -47,7 +47,7 @@ describe('the pid file', () => {
   })
 })
 
-describe('the lock on the pid file', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('the lock on the pid file', { skip: unless('binding') }, () => {
   it('excludes another process until it is released', async () => {
     const tryLock = () => {
       const program = `

@@ -14,6 +14,7 @@ import { keepReplica } from '../../../src/library/operations/services.js'
 import { VirtualClock } from '../../../src/testing/virtual-clock.js'
 import { type FakeCluster, fakeCluster, quiesce, settled } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
+import { peerCredentials } from './peer-credentials.js'
 
 const EPOCH_MS = Date.UTC(2026, 0, 1)
 
@@ -94,6 +95,7 @@ export class ClockedNodes {
       calls,
       unreadBytesMax: 100_000,
       log: assert.fail,
+      ...peerCredentials(),
     })
     this.#servers.push(server)
     await server.listen()

@@ -10,6 +10,7 @@ import { SERVER_CALLS } from '../../../src/library/operations/server-calls.js'
 import { keepReplica } from '../../../src/library/operations/services.js'
 import { fakeCluster, settled } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
+import { peerCredentials } from './peer-credentials.js'
 
 export class CoordinationServers {
   readonly cpg: FakeCpg
@@ -44,6 +45,7 @@ export class CoordinationServers {
       replicaOf: service => keepReplica(cluster, service),
       calls: { cluster, table: SERVER_CALLS },
       log: line => this.log.push(line),
+      ...peerCredentials(),
     }
   }
 

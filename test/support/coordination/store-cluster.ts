@@ -19,6 +19,7 @@ import { createTestCluster, type TestCluster } from '../../../src/testing.js'
 import { makeSecrets } from '../access/secrets.js'
 import { fakeCluster } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
+import { peerCredentials } from './peer-credentials.js'
 
 /** `submitting` is a client of a server of version 0.1.0, and `replicating` one of a server before that. */
 export const STORE_KINDS = ['local', 'remote', 'submitting', 'replicating', 'tls'] as const
@@ -76,6 +77,7 @@ export class StoreCluster {
       replicaOf,
       calls: { cluster: node, table },
       log: assert.fail,
+      ...peerCredentials(),
     })
     this.#servers.push(server)
     await server.listen()

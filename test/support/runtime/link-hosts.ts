@@ -2,7 +2,7 @@
 // process in it, which drives a real loop (link-process.ts).
 
 import assert from 'node:assert/strict'
-import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process'
+import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
@@ -11,10 +11,6 @@ import type { TransportConfig } from '../../../src/runtime/net/transport.js'
 import type { LinkCommand, LinkReport } from './link-process.js'
 
 const program = fileURLToPath(new URL('./link-process.js', import.meta.url))
-
-export function namespacesSkip(): string | false {
-  return spawnSync('unshare', ['-n', 'true']).status === 0 ? false : 'needs to make network namespaces (root)'
-}
 
 export class LinkHost {
   readonly child: ChildProcessByStdio<Writable, Readable, null>

@@ -9,6 +9,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pause, until } from '../processes/eventually.js'
+import { unless } from '../requirements.js'
 
 export { pause, until }
 
@@ -533,14 +534,7 @@ export function interopSkipReason(): string | undefined {
   return trial.status === 0 ? undefined : `namespaces or nftables are not allowed here: ${trial.stderr.trim()}`
 }
 
-/**
- * For a test's `skip` option: the reason, or false if it can run. If CI is set, a test that cannot run fails, because a
- * skip would go unnoticed.
- */
+/** For a test's `skip` option: the reason, or false if it can run. */
 export function interopSkip(): string | false {
-  const reason = interopSkipReason()
-  if (reason === undefined) return false
-  if (process.env.CI === 'true')
-    throw new Error(`interoperation tests cannot run, and CI=true forbids to skip them: ${reason}`)
-  return reason
+  return unless('namespaces') || (interopSkipReason() ?? false)
 }

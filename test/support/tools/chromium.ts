@@ -1,6 +1,6 @@
 // A headless Chromium and one page in it, driven over the DevTools protocol on a pipe: opens files, presses real keys,
 // evaluates expressions, takes pictures. Its profile is a new folder that goes with it; it reaches no network.
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -24,8 +24,6 @@ const OPTIONS = [
   '--disable-sync',
   '--remote-debugging-pipe',
 ]
-
-export const chromiumMissing = spawnSync(BINARY, ['--version'], { timeout: START_TIMEOUT_MS }).status !== 0
 
 interface Reply {
   readonly id?: number

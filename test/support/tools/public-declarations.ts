@@ -48,7 +48,9 @@ export async function publicDeclarations(root: string): Promise<string[]> {
     declarations: join(root, target.default.replace('/exports/', '/types/').replace(/\.js$/, '.d.ts')),
   }))
   const folder = mkdtempSync(join(tmpdir(), 'corosync-declarations-'))
-  const api = new API({ cwd: folder })
+  // Set by scripts/test-other-system.mjs.
+  const tsserverPath = process.env.TYPESCRIPT_BINARY_PATH
+  const api = new API({ cwd: folder, ...(tsserverPath !== undefined && { tsserverPath }) })
   try {
     const files = entries.map(({ declarations }) => declarations)
     const project = openProject(api, folder, files)

@@ -9,6 +9,7 @@ import type { MapEntry } from '../../../src/engine/services/cfg/types.js'
 import { LogFilter } from '../../../src/runtime/log/filter.js'
 import { Logger } from '../../../src/runtime/log/logger.js'
 import { configured } from '../../support/engine/config-host.js'
+import { unless } from '../../support/requirements.js'
 
 let folder: string
 let logger: Logger
@@ -114,7 +115,7 @@ describe('a file of an old generation that is read again', () => {
 })
 
 describe('a new key of packets', () => {
-  it('that others can read or guess is named once', async () => {
+  it('that others can read or guess is named once', { skip: unless('binding') }, async () => {
     const start = configured(text().replace('transport: udpu', 'transport: knet'))
     const path = join(folder, 'corosync.conf')
     const key = join(folder, 'key')

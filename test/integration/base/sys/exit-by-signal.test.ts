@@ -1,14 +1,15 @@
 // The library and the programs as process 1 of a namespace, as in a container without an init process.
 
 import assert from 'node:assert/strict'
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { unless } from '../../../support/requirements.js'
 
 const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url))
-const skip = spawnSync('unshare', ['-pnf', 'true']).status === 0 ? false : 'needs to make process namespaces (root)'
+const skip = unless('namespaces', 'ip', 'pgrep')
 
 /** Sends the signal once the program has printed something. */
 async function statusAfter(t: TestContext, signal: NodeJS.Signals, program: string): Promise<number> {

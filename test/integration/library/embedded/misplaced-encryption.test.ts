@@ -4,14 +4,14 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { isSupportedPlatform } from '../../../../src/base/sys/layout.js'
 import { configurationText } from '../../../../src/library/embedded/node-description.js'
 import { ConfigurationError, startNode } from '../../../../src/library/startup/start.js'
 import { Child } from '../../../support/processes/child.js'
 import { freePort } from '../../../support/processes/free-port.js'
+import { unless } from '../../../support/requirements.js'
 import { exampleOf } from '../../../support/tools/page-examples.js'
 
-const skip = isSupportedPlatform() ? false : 'needs the binding'
+const skip = unless('binding')
 const key = randomBytes(96).toString('hex')
 const ENCRYPTED = { transport: 'knet', secauth: 'on', key }
 const NODE = { nodeId: 4, address: '127.0.0.1' }

@@ -5,13 +5,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
-import { isSupportedPlatform } from '../../../../src/base/sys/layout.js'
 import { clearTextWarning } from '../../../../src/library/embedded/encryption.js'
 import { configurationText } from '../../../../src/library/embedded/node-description.js'
 import { startConfiguration, startNode } from '../../../../src/library/startup/start.js'
 import { freePort } from '../../../support/processes/free-port.js'
+import { unless } from '../../../support/requirements.js'
 
-const skip = isSupportedPlatform() ? false : 'needs the binding'
+const skip = unless('binding')
 const key = randomBytes(32).toString('hex')
 const folder = mkdtempSync(join(tmpdir(), 'corosync-start-'))
 after(() => rmSync(folder, { recursive: true }))

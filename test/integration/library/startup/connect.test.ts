@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, before, describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
-import { isSupportedPlatform } from '../../../../src/base/sys/layout.js'
 import {
   AlreadyJoinedError,
   ClosedError,
@@ -20,8 +19,9 @@ import { READY, SingleDaemon } from '../../../support/daemon/single-daemon.js'
 import { serviceChecks } from '../../../support/library/service-checks.js'
 import type { Child } from '../../../support/processes/child.js'
 import { isStopped } from '../../../support/processes/stopped.js'
+import { unless } from '../../../support/requirements.js'
 
-const skip = isSupportedPlatform() ? false : 'needs the binding'
+const skip = unless('binding')
 const prefix = `corosync-connect-${process.pid}-`
 
 describe('a client whose daemon is killed', { skip }, () => {

@@ -22,6 +22,7 @@ import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.j
 import { Child } from '../../../support/processes/child.js'
 import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
+import { unless } from '../../../support/requirements.js'
 
 const LIBRARY_PROCESS = fileURLToPath(new URL('../../../support/library/library-process.js', import.meta.url))
 
@@ -398,7 +399,7 @@ describe('a process with an embedded node', () => {
 
 describe('the resources of a node', () => {
   const descriptors = () => readdirSync('/proc/self/fd').length
-  const skip = process.platform === 'linux' ? false : 'counts descriptors in /proc'
+  const skip = unless('linux')
 
   it('are released if it fails to start, and the error names the cause', { skip }, async () => {
     const port = await freePort()

@@ -1,13 +1,14 @@
 // Lookups with the real resolver, each scenario in namespaces of its own, whose name server replies only on request.
 
 import assert from 'node:assert/strict'
-import { execFile, spawnSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { describe, it } from 'node:test'
 import { promisify } from 'node:util'
 import { addressesOfName, nameOfAddress } from '../../../../src/runtime/executive/name-service.js'
+import { unless } from '../../../support/requirements.js'
 
 const SOURCE = new URL('../../../../src/', import.meta.url).href
-const skip = spawnSync('unshare', ['-nm', 'true']).status === 0 ? false : 'needs to make network namespaces (root)'
+const skip = unless('namespaces', 'ip')
 /** The resolver waits for 150 s, so a scenario that waits for it fails. */
 const SETUP = `ip link set lo up; file=$(mktemp); printf 'nameserver 127.0.0.1\\noptions timeout:30 attempts:5\\n' >$file
   mount --bind $file /etc/resolv.conf; rm $file; exec "$0" --no-warnings --input-type=module -e "$1"`

@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { handlerCode } from '../../../../src/base/sys/bus-guard.js'
+import { unless } from '../../../support/requirements.js'
 
 const PROGRAM = fileURLToPath(new URL('../../../support/runtime/bus-fault.js', import.meta.url))
 const TIMEOUT_MS = 20_000
@@ -18,7 +19,7 @@ function run(what: string) {
   return { status, signal, stdout, stderr }
 }
 
-describe('a truncated page of a mapped file', () => {
+describe('a truncated page of a mapped file', { skip: unless('binding') }, () => {
   it('reads as zeros, accepts writes, and is counted', () => {
     assert.deepEqual(run('arena'), { status: 0, signal: null, stdout: 'alive 1\n', stderr: '' })
   })
@@ -33,7 +34,7 @@ describe('a truncated page of a mapped file', () => {
   })
 })
 
-describe('SIGBUS for another reason', () => {
+describe('SIGBUS for another reason', { skip: unless('binding') }, () => {
   for (const what of ['outside', 'two arenas, outside', 'signal']) {
     it(`terminates the process (${what})`, () => {
       assert.deepEqual(run(what), { status: null, signal: 'SIGBUS', stdout: '', stderr: '' })

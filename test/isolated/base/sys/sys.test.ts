@@ -16,12 +16,13 @@ import { InterfaceDump, InterfaceMonitor } from '../../../../src/base/sys/netlin
 import { UdpSocket } from '../../../../src/base/sys/socket.js'
 import { lockFile, lockMemory, setThreadName } from '../../../../src/base/sys/thread.js'
 import { closeFd } from '../../../../src/base/sys/thread-fd.js'
+import { unless } from '../../../support/requirements.js'
 import { until } from '../../../support/testbed/testbed.js'
 
 const threadModule = new URL('../../../../src/base/sys/thread.js', import.meta.url).href
 const loopback = Uint8Array.of(127, 0, 0, 1)
 
-describe('a socket', () => {
+describe('a socket', { skip: unless('binding') }, () => {
   it('has unread datagrams until the last one is read', async t => {
     const socket = new UdpSocket(4)
     t.after(() => socket.close())
@@ -37,7 +38,7 @@ describe('a socket', () => {
   })
 })
 
-describe('a failed system call', () => {
+describe('a failed system call', { skip: unless('binding') }, () => {
   it('throws its name, number and call', () => {
     const socket = new UdpSocket(4)
     assert.throws(
@@ -64,7 +65,7 @@ describe('native memory', () => {
   })
 })
 
-describe('epoll', () => {
+describe('epoll', { skip: unless('binding') }, () => {
   it('reports the tag of a descriptor that is ready, and nothing else', () => {
     const poll = new EventPoll()
     const [a, b] = [openEventFd(), openEventFd()]
@@ -100,7 +101,7 @@ describe('epoll', () => {
   })
 })
 
-describe('a UDP socket', () => {
+describe('a UDP socket', { skip: unless('binding') }, () => {
   it('reports its port and accepts options', () => {
     const socket = new UdpSocket(4)
     socket.bind(loopback, 0)
@@ -130,7 +131,7 @@ describe('a UDP socket', () => {
 })
 
 describe('the list of interfaces', () => {
-  it('matches the interfaces that Node.js reports as up', () => {
+  it('matches the interfaces that Node.js reports as up', { skip: unless('binding') }, () => {
     const monitor = new InterfaceMonitor()
     const ours = monitor
       .list()
@@ -175,7 +176,7 @@ describe('the list of interfaces', () => {
   })
 })
 
-describe('a record lock', () => {
+describe('a record lock', { skip: unless('binding') }, () => {
   it('excludes other processes, whatever their language', () => {
     const folder = mkdtempSync(join(os.tmpdir(), 'corosync-ts-'))
     const path = join(folder, 'pid')
@@ -199,7 +200,7 @@ describe('a record lock', () => {
   })
 })
 
-describe('the calling thread', () => {
+describe('the calling thread', { skip: unless('binding') }, () => {
   it('gets the name that ps shows, cut to fifteen bytes', () => {
     const before = readFileSync('/proc/self/comm', 'utf8').trim()
     setThreadName('corosync-with-a-long-name')

@@ -6,6 +6,7 @@ import { after, before, describe, it } from 'node:test'
 import { testConfiguration } from '../../../../src/cli/corosync-test-config.js'
 import { effectiveTable, failureLines, successLines } from '../../../../src/engine/config/index.js'
 import { configured, fakeHost, loadText } from '../../../support/engine/config-host.js'
+import { unless } from '../../../support/requirements.js'
 
 const GOOD = `totem {
   version: 2
@@ -211,7 +212,7 @@ describe('the test option', () => {
     assert.equal(stdout.match(/last_man_standing|auto_tie_breaker/g)?.length, 1)
   })
 
-  it('prints in the configured format of log lines', () => {
+  it('prints in the configured format of log lines', { skip: unless('binding') }, () => {
     assert.deepEqual(check(GOOD), {
       status: 0,
       stdout: '',
@@ -267,7 +268,9 @@ describe('the test option', () => {
     assert.match(lost.stderr, /Cannot chdir to state directory .*missing\. No such file or directory/)
   })
 
-  it('exits with the status of a failed start and prints the reason, regardless of the logging settings', () => {
+  it('exits with the status of a failed start and prints the reason, regardless of the logging settings', {
+    skip: unless('binding'),
+  }, () => {
     const quiet = 'logging {\nto_stderr: no\n}\n'
     const cases: readonly (readonly [text: string, status: number, said: RegExp])[] = [
       [`${GOOD}system {\npriority: high\n}\n`, 8, /help: use a number from -20 to 19/],
@@ -308,7 +311,7 @@ describe('the test option', () => {
       }
     })
 
-    it('if an invalid value disables the tie-breaker', () => {
+    it('if an invalid value disables the tie-breaker', { skip: unless('binding') }, () => {
       for (const word of ['Lowest', 'first', '0x1']) {
         const { status, stderr } = votes('auto_tie_breaker: 1', `auto_tie_breaker_node: ${word}`)
         assert.equal(status, 0)

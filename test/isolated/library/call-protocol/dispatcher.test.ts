@@ -16,6 +16,7 @@ import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import type { ClusterHandle } from '../../../../src/library/core/handle.js'
 import { NodeMemory } from '../../../../src/library/core/node-memory.js'
 import { fuzzCalls } from '../../../support/calls/fuzz.js'
+import { peerCredentials } from '../../../support/coordination/peer-credentials.js'
 import { eventually } from '../../../support/processes/eventually.js'
 
 const MIB = 1 << 20
@@ -47,6 +48,7 @@ async function serve(t: TestContext, options: Partial<CoordinationServerOptions>
     replicaOf: async () => undefined,
     ...(hasCalls && { calls: { cluster: { nodeId: 3 } as ClusterHandle, table } }),
     log: line => seen.log.push(line),
+    ...peerCredentials(),
     ...options,
   })
   await server.listen()

@@ -7,6 +7,7 @@ import { RingLoop } from '../../../../src/runtime/executive/loop.js'
 import { type DriverOptions, TransportError } from '../../../../src/runtime/net/driver.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
+import { unless } from '../../../support/requirements.js'
 import { FakeNode, keptLog, MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
 const open: { close(): void | Promise<void> }[] = []
@@ -36,7 +37,9 @@ describe('the node:dgram driver', () => {
     assert.equal(node.startedWith, 12)
   })
 
-  it('holds the input, timers and output of its node until the ring id is stored', async t => {
+  it('holds the input, timers and output of its node until the ring id is stored', {
+    skip: unless('loopback network'),
+  }, async t => {
     const port = await freePort()
     const [a, b] = [new FakeNode(), new FakeNode()]
     let stored = (): void => {}
@@ -68,7 +71,7 @@ describe('the node:dgram driver', () => {
     assert.deepEqual(back, [1, 2, 3])
   })
 
-  it('exchanges messages with the native loop in both directions, in order', async () => {
+  it('exchanges messages with the native loop in both directions, in order', { skip: unless('binding') }, async () => {
     const port = await freePort()
     const [a, b] = [new FakeNode(), new FakeNode()]
     const driver = await driverOf(a, { transport: unicastTransport(1, addresses, port) })
@@ -103,7 +106,7 @@ describe('the node:dgram driver', () => {
     assert.deepEqual(back, sent)
   })
 
-  it('rejects datagrams from non-members', async () => {
+  it('rejects datagrams from non-members', { skip: unless('loopback network') }, async () => {
     const port = await freePort()
     const { lines, log } = keptLog()
     const node = new FakeNode()
@@ -126,7 +129,9 @@ describe('the node:dgram driver', () => {
     assert.ok(node.expiredAt >= deadline, `${deadline - node.expiredAt} ms early`)
   })
 
-  it('discards pending datagrams on request, and receives again afterwards', async () => {
+  it('discards pending datagrams on request, and receives again afterwards', {
+    skip: unless('loopback network'),
+  }, async () => {
     const port = await freePort()
     const [a, b] = [new FakeNode(), new FakeNode()]
     const sender = await driverOf(a, { transport: unicastTransport(1, addresses, port) })

@@ -6,6 +6,8 @@ import { get } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
+import { hasNativeBinding } from '../../../../src/base/sys/native.js'
+import { connectionBound } from '../../../../src/base/sys/unix-socket.js'
 import { STATUS_CONNECTIONS_MAX } from '../../../../src/library/health/status-server.js'
 import { FRESH_MS } from '../../../../src/runtime/observe/fresh.js'
 import type { NodeSnapshot } from '../../../../src/runtime/observe/snapshot.js'
@@ -213,6 +215,8 @@ describe('the Host header check of the status server', () => {
 
 describe('idle connections to the status page', { timeout: 60_000 }, () => {
   it('are limited in number, and time out to make room for others', async t => {
+    // Without the binding, the server assumes the limit of open files that macOS has.
+    const limit = hasNativeBinding() ? STATUS_CONNECTIONS_MAX : connectionBound(STATUS_CONNECTIONS_MAX, 256)
     const port = await freePort()
     const lines: string[] = []
     const server = await serve(port, undefined, lines)
@@ -228,13 +232,11 @@ describe('idle connections to the status page', { timeout: 60_000 }, () => {
       await once(socket, 'connect')
       return socket
     }
-    for (let i = 0; i < STATUS_CONNECTIONS_MAX; i++) await open()
+    for (let i = 0; i < limit; i++) await open()
     for (let i = 0; i < 3; i++) await once((await open()).resume(), 'close')
-    assert.ok(sockets.slice(0, STATUS_CONNECTIONS_MAX).every(socket => !socket.closed))
-    assert.deepEqual(lines.slice(1), [
-      `The status page refuses connections: it has reached its limit of ${STATUS_CONNECTIONS_MAX}`,
-    ])
-    await Promise.all(sockets.slice(0, STATUS_CONNECTIONS_MAX).map(socket => once(socket.resume(), 'close')))
+    assert.ok(sockets.slice(0, limit).every(socket => !socket.closed))
+    assert.deepEqual(lines.slice(1), [`The status page refuses connections: it has reached its limit of ${limit}`])
+    await Promise.all(sockets.slice(0, limit).map(socket => once(socket.resume(), 'close')))
     assert.equal((await fetch(`http://127.0.0.1:${port}/metrics`)).status, 200)
   })
 })

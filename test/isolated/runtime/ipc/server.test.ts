@@ -16,13 +16,14 @@ import { HANDSHAKE_TIMEOUT_MS } from '../../../../src/runtime/ipc/listener.js'
 import type { IpcServer } from '../../../../src/runtime/ipc/server.js'
 import type { IpcConnection, IpcOwner, IpcRate } from '../../../../src/runtime/ipc/types.js'
 import { eventually } from '../../../support/processes/eventually.js'
+import { unless } from '../../../support/requirements.js'
 import { type LibqbServerOptions, libqbServer, ServerLoop } from '../../../support/runtime/ipc-loop.js'
 import { abstractName, RawClient, RawStream } from '../../../support/runtime/ipc-raw-client.js'
 
 const SERVICE_ID = 2
 const MAX_MESSAGE = 20_000
 /** `node` on Node 20, `MainThread` on 24. */
-const PROCESS_NAME = readFileSync('/proc/self/comm', 'utf8').trim()
+const processName = () => readFileSync('/proc/self/comm', 'utf8').trim()
 let sequence = 0
 
 /** An owner that records its callbacks, and never replies by itself. */
@@ -64,7 +65,7 @@ function event(bytes: number): Uint8Array {
   return message
 }
 
-describe('the IPC server', () => {
+describe('the IPC server', { skip: unless('binding') }, () => {
   let loop: ServerLoop
   let owner: Owner
   let server: IpcServer
@@ -152,7 +153,7 @@ describe('the IPC server', () => {
       assert.deepEqual(client.stream.pieces, [12328])
       assert.equal(client.handshake.type, 1)
       assert.equal(client.handshake.maxMessage, MAX_MESSAGE)
-      assert.equal(owner.connections[0]?.statistics.processName, PROCESS_NAME)
+      assert.equal(owner.connections[0]?.statistics.processName, processName())
       assert.equal(server.activeCount, 1)
     })
 
@@ -639,7 +640,7 @@ describe('the IPC server', () => {
       turn()
       assert.equal(owner.count('disconnected'), 1)
       assert.deepEqual(log, [
-        `warning Connection of process ${process.pid} (${PROCESS_NAME}) to ${service} ended: it is not liked`,
+        `warning Connection of process ${process.pid} (${processName()}) to ${service} ended: it is not liked`,
       ])
       assert.deepEqual([server.activeCount, server.closedCount], [0, 1])
     })

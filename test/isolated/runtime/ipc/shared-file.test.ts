@@ -5,6 +5,7 @@ import { existsSync, linkSync, openSync, rmSync, symlinkSync, truncateSync, writ
 import { afterEach, describe, it } from 'node:test'
 import { sharedArena } from '../../../../src/base/sys/arena.js'
 import { openSharedFile } from '../../../../src/runtime/ipc/shared-file.js'
+import { unless } from '../../../support/requirements.js'
 
 const program = { pid: process.pid, uid: process.getuid!(), gid: process.getgid!() }
 const PREFIX = '/dev/shm/corosync_zerocopy-'
@@ -19,7 +20,7 @@ function make(letter: string, bytes: number): string {
   return path
 }
 
-describe('a zero-copy file', () => {
+describe('a zero-copy file', { skip: unless('binding') }, () => {
   afterEach(() => {
     for (const path of made.splice(0)) rmSync(path, { force: true })
   })

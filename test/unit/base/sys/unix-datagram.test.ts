@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { isSupportedPlatform } from '../../../../src/base/sys/layout.js'
 import { UNIX_DATAGRAM_BYTES_MAX, UnixDatagramSender } from '../../../../src/base/sys/unix-datagram.js'
 import { UnixReceiver } from '../../../support/daemon/unix-receiver.js'
+import { unless } from '../../../support/requirements.js'
 
-describe('datagrams to a local socket', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('datagrams to a local socket', { skip: unless('binding') }, () => {
   let folder: string
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'corosync-unix-'))

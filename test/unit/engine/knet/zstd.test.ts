@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { createCompression } from '../../../../src/runtime/crypto/compression.js'
 import { type Datagram, KnetNet, message } from '../../../support/engine/knet-net.js'
+import { unless } from '../../../support/requirements.js'
 
 const ZSTD = 7
 const SOURCE_AT = 3
@@ -17,7 +18,7 @@ function modelsSent(net: KnetNet): number[] {
   return data.map(({ bytes }) => bytes[MODEL_AT]!)
 }
 
-describe('packets compressed with zstd', () => {
+describe('packets compressed with zstd', { skip: unless('libzstd') }, () => {
   it('go to nodes that say they read them, and to all when all do', () => {
     const net = new KnetNet({ nodes: 3, links: 1, compression: node => (node === 1 ? writer() : reader()) })
     net.run(300)

@@ -5,8 +5,9 @@ import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { describe, it } from 'node:test'
 import { salvageInput } from '../../../../src/library/call-protocol/posts.js'
+import { unless } from '../../../support/requirements.js'
 
-describe('the unread input of a socket', { skip: process.platform !== 'linux' }, () => {
+describe('the unread input of a socket', { skip: unless('linux') }, () => {
   for (const cause of ['a write to a client that has exited', 'a stop of the server']) {
     it(`survives ${cause}`, async t => {
       const path = `\0corosync-posts-${process.pid}-${cause.length}`

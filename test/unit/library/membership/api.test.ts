@@ -4,8 +4,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { joinCluster } from '../../../../src/index.js'
 import { changingCluster, idsOf, untilVoters } from '../../../support/library/changing-cluster.js'
+import { unless } from '../../../support/requirements.js'
 
-describe('the node list of an embedded node', { timeout: 120_000 }, () => {
+describe('the node list of an embedded node', { skip: unless('loopback network'), timeout: 120_000 }, () => {
   it('grows from one node and shrinks again, and rejects bad arguments without a change', async t => {
     const site = await changingCluster(t, { engine: 'dgram', memoryOnly: true })
     const [one] = await site.found(1)

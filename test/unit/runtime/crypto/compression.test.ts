@@ -4,8 +4,18 @@ import type { PacketCompression } from '../../../../src/engine/knet/types.js'
 import { createCompression } from '../../../../src/runtime/crypto/compression.js'
 import { compressionWarnings } from '../../../../src/runtime/executive/host-compression.js'
 import { loadCapture } from '../../../support/captures/captures.js'
+import { unless } from '../../../support/requirements.js'
 
-const MODELS = ['zlib', 'lz4', 'lz4hc', 'lzo2', 'lzma', 'bzip2', 'zstd']
+/** In the order of their ids, each with its library. */
+const MODELS = [
+  ['zlib', 'libz'],
+  ['lz4', 'liblz4'],
+  ['lz4hc', 'liblz4'],
+  ['lzo2', 'liblzo2'],
+  ['lzma', 'liblzma'],
+  ['bzip2', 'libbz2'],
+  ['zstd', 'libzstd'],
+] as const
 const DATA_HEADER = 14
 const MODEL_AT = 8
 const FRAGMENTS_AT = 11
@@ -39,26 +49,28 @@ function noise(length: number, seed = 1): Uint8Array {
 }
 
 describe('compression of packets', () => {
-  it('reads what the C engine compressed, by every model', () => {
-    const reader = create('none')
-    const seen = new Set<number>()
-    for (const name of ['knet-zlib-2n', 'knet-compressed']) {
-      for (const { frame, payload } of loadCapture(name).datagrams) {
-        const id = payload[MODEL_AT]!
-        if (payload[1] !== 0 || id === 0 || payload[FRAGMENTS_AT] !== 1) continue
-        const length = reader.decompress(id, payload, DATA_HEADER, payload.length - DATA_HEADER)
-        assert.ok(length > payload.length - DATA_HEADER, `${name}, frame ${frame}, model ${id}`)
-        assert.deepEqual([...reader.result.subarray(0, 3)], TOTEM)
-        seen.add(id)
-      }
-    }
-    assert.deepEqual([...seen].sort(), [1, 2, 3, 4, 5, 6, 7])
-  })
-
-  for (const [i, model] of MODELS.entries()) {
+  for (const [i, [model, library]] of MODELS.entries()) {
     const id = i + 1
+    const skip = unless(library)
 
-    it(`gives back what it took, up to the largest packet: ${model}`, () => {
+    it(`reads what the C engine compressed: ${model}`, { skip }, () => {
+      const reader = create('none')
+      let packets = 0
+      for (const name of ['knet-zlib-2n', 'knet-compressed']) {
+        for (const { frame, payload } of loadCapture(name).datagrams) {
+          if (payload[1] !== 0 || payload[FRAGMENTS_AT] !== 1) continue
+          assert.ok(payload[MODEL_AT]! <= MODELS.length)
+          if (payload[MODEL_AT] !== id) continue
+          const length = reader.decompress(id, payload, DATA_HEADER, payload.length - DATA_HEADER)
+          assert.ok(length > payload.length - DATA_HEADER, `${name}, frame ${frame}`)
+          assert.deepEqual([...reader.result.subarray(0, 3)], TOTEM)
+          packets++
+        }
+      }
+      assert.ok(packets > 0)
+    })
+
+    it(`gives back what it took, up to the largest packet: ${model}`, { skip }, () => {
       const [writer, reader] = [create(model), create('none')]
       assert.deepEqual(writer.outgoing, { id, threshold: 100 })
       for (const length of [200, 1000, 65536]) {
@@ -69,18 +81,18 @@ describe('compression of packets', () => {
       }
     })
 
-    it(`has nothing to give where a packet would not get shorter: ${model}`, () => {
+    it(`has nothing to give where a packet would not get shorter: ${model}`, { skip }, () => {
       const writer = create(model)
       for (const length of [1, 101, 65536]) assert.equal(writer.compress(noise(length), 0, length), 0)
     })
 
-    it(`does not let a few bytes become more than a packet may have: ${model}`, () => {
+    it(`does not let a few bytes become more than a packet may have: ${model}`, { skip }, () => {
       const writer = create(model)
       const bytes = compressed(writer, new Uint8Array(65537))
       assert.equal(create('none').decompress(id, bytes, 0, bytes.length), -2)
     })
 
-    it(`survives bytes that were cut, changed or made up: ${model}`, () => {
+    it(`survives bytes that were cut, changed or made up: ${model}`, { skip }, () => {
       const reader = create('none')
       const bytes = compressed(create(model), sample(500))
       for (let length = 0; length < bytes.length; length++) {
@@ -100,7 +112,9 @@ describe('compression of packets', () => {
     })
   }
 
-  it('replaces a level that does not compress, and says so: 0 of zlib, which is the default of the configuration', () => {
+  it('replaces a level that does not compress, and says so: 0 of zlib, which is the default of the configuration', {
+    skip: unless('libz'),
+  }, () => {
     const lines: string[] = []
     assert.ok(create('zlib', 0, lines).outgoing)
     assert.deepEqual(lines, [
@@ -117,8 +131,14 @@ describe('compression of packets', () => {
 })
 
 describe('the check of a configured model', () => {
+  for (const [model, library] of MODELS) {
+    it(`does not warn if the library is installed: ${model}`, { skip: unless(library) }, () => {
+      assert.deepEqual(compressionWarnings(model), [])
+    })
+  }
+
   it('warns only if this host cannot use it', () => {
-    for (const model of [undefined, 'none', ...MODELS]) assert.deepEqual(compressionWarnings(model), [])
+    for (const model of [undefined, 'none']) assert.deepEqual(compressionWarnings(model), [])
     assert.match(compressionWarnings('brotli')[0]!.message, /brotli.*would drop the compressed packets/)
   })
 })

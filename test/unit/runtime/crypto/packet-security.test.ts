@@ -5,6 +5,7 @@ import type { PacketSecurity } from '../../../../src/engine/knet/types.js'
 import { AES, DIGEST_BYTES } from '../../../../src/runtime/crypto/algorithms.js'
 import { createPacketSecurity, type PacketSecurityOptions } from '../../../../src/runtime/crypto/packet-security.js'
 import { sealedCaptures, testKey } from '../../../support/captures/knet-captures.js'
+import { unless } from '../../../support/requirements.js'
 
 function create(options: Partial<PacketSecurityOptions>): PacketSecurity {
   const security = createPacketSecurity({
@@ -40,11 +41,11 @@ function openedText(security: PacketSecurity, packet: Uint8Array): Uint8Array {
   return packet.slice(security.opened.off, security.opened.off + security.opened.length)
 }
 
-it('calls OpenSSL directly here', () => {
+it('calls OpenSSL directly here', { skip: unless('binding') }, () => {
   assert.ok(openSsl())
 })
 
-it("makes the same packets with the host's OpenSSL as with that of Node.js", () => {
+it("makes the same packets with the host's OpenSSL as with that of Node.js", { skip: unless('libcrypto') }, () => {
   const salts = (bytes: Uint8Array, off: number) => bytes.fill(7, off, off + 16)
   for (const algorithms of COMBINATIONS) {
     const [host, own] = ['openssl', 'nss'].map(model => create({ ...algorithms, model, salts }))

@@ -16,6 +16,7 @@ import { SealThread, usesSealThread } from '../../../../src/runtime/crypto/seal-
 import { createSecurity1x } from '../../../../src/runtime/crypto/security-1x.js'
 import { createSecurity2x } from '../../../../src/runtime/crypto/security-2x.js'
 import { eventually } from '../../../support/processes/eventually.js'
+import { unless } from '../../../support/requirements.js'
 import { keptLog } from '../../../support/runtime/fake-node.js'
 
 const KNET = { wire: '3', model: 'nss', cipher: 'aes256', hash: 'sha256', key: new Uint8Array(128).fill(1) } as const
@@ -62,7 +63,7 @@ function scripted(firstBatch = 0) {
   return { memory, traffic, queue: new SealQueue(memory, traffic.counting(knet), traffic.sink) }
 }
 
-describe('the queue of packets to encrypt', () => {
+describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
   it('uses the batches of both threads in order, even when their numbers wrap', () => {
     const { memory, traffic, queue } = scripted(2 ** 31 - 2)
     traffic.send(queue, 5, BATCH_BYTES)
@@ -108,7 +109,9 @@ describe('the queue of packets to encrypt', () => {
 })
 
 describe('the encryption thread', () => {
-  it('encrypts for every generation, and changes keys while packets are queued', async t => {
+  it('encrypts for every generation, and changes keys while packets are queued', {
+    skip: unless('binding'),
+  }, async t => {
     const traffic = new Traffic()
     const { lines, log } = keptLog()
     const thread = new SealThread(KNET, traffic.counting(knet), traffic.sink, log)
@@ -137,7 +140,7 @@ describe('the encryption thread', () => {
     assert.equal(traffic.received, traffic.sent.length)
   })
 
-  it('is reported when it fails, and no packet is lost', async () => {
+  it('is reported when it fails, and no packet is lost', { skip: unless('binding') }, async () => {
     const traffic = new Traffic()
     const { lines, log } = keptLog()
     const thread = new SealThread({ ...KNET, hash: 'md0' }, knet, traffic.sink, log)

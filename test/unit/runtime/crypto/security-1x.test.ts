@@ -12,6 +12,7 @@ import {
   sealCopy,
   securedDatagrams,
 } from '../../../support/captures/legacy-captures.js'
+import { unless } from '../../../support/requirements.js'
 
 function create(options: Partial<Security1xOptions> = {}): DatagramSecurity {
   return createSecurity1x({ accept: 'new', type: 'sober', key: legacyKey(), ...options })
@@ -34,7 +35,7 @@ const CAPTURES = [
   { name: 'retrans-nss-3n', sober: 0, nss: 894, untyped: 0 },
 ]
 
-it('calls OpenSSL directly here', () => {
+it('calls OpenSSL directly here', { skip: unless('binding') }, () => {
   assert.ok(sha1Functions())
 })
 

@@ -16,6 +16,7 @@ import { RingLoop, type RingLoopOptions } from '../../../../src/runtime/executiv
 import { TransportError } from '../../../../src/runtime/net/driver.js'
 import { WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
+import { unless } from '../../../support/requirements.js'
 import { FakeNode, keptLog, MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
 const open: RingLoop[] = []
@@ -55,7 +56,7 @@ function numbered(sequence: number, length: number): Uint8Array {
 }
 
 for (const offload of [true, false]) {
-  describe(`datagrams between loops, offload ${offload ? 'on' : 'off'}`, () => {
+  describe(`datagrams between loops, offload ${offload ? 'on' : 'off'}`, { skip: unless('binding') }, () => {
     it('all arrive, whole and in order, whatever their sizes', async () => {
       const { nodes, loops } = await threeLoops(offload)
       const sizes = [1400, 1400, 1400, 64, 64, 9000, 1400, 8, 60000, 60000, 1472]
@@ -97,7 +98,7 @@ for (const offload of [true, false]) {
   })
 }
 
-describe('members that change', () => {
+describe('members that change', { skip: unless('binding') }, () => {
   const hello = numbered(1, 40)
 
   it('are sent to and heard from the moment they are known, and no longer than that', async () => {
@@ -159,7 +160,7 @@ describe('members that change', () => {
   })
 })
 
-describe('segmented sends', () => {
+describe('segmented sends', { skip: unless('binding') }, () => {
   it('carry a burst in one system call per destination, and arrive in few', async () => {
     const { loops, nodes } = await threeLoops(true)
     let received = 0
@@ -180,7 +181,7 @@ describe('segmented sends', () => {
   })
 })
 
-describe('discarding input', () => {
+describe('discarding input', { skip: unless('binding') }, () => {
   it('drops the rest of what was read and what the kernel holds, and counts it', async () => {
     const { loops, nodes } = await threeLoops(true)
     for (let i = 0; i < 10; i++) loops[0]!.transport.multicast(numbered(i, 200), 0, 200)
@@ -206,7 +207,7 @@ describe('discarding input', () => {
   })
 })
 
-describe('sources', () => {
+describe('sources', { skip: unless('binding') }, () => {
   it('that no member has are rejected, whatever the port', async () => {
     const port = await freePort()
     const node = new FakeNode()
@@ -275,7 +276,7 @@ describe('sources', () => {
   })
 })
 
-describe('a turn', () => {
+describe('a turn', { skip: unless('binding') }, () => {
   it('starts the node once the socket is open, with the stored ring sequence', async () => {
     const node = new FakeNode()
     const ringId = new MemoryRingId()
@@ -338,7 +339,7 @@ describe('a turn', () => {
   })
 })
 
-describe('further descriptors', () => {
+describe('further descriptors', { skip: unless('binding') }, () => {
   it('have their handlers called, until they are taken away', async () => {
     const { loops } = await threeLoops(true)
     const [first, second] = [openEventFd(), openEventFd()]
@@ -363,7 +364,7 @@ describe('further descriptors', () => {
   })
 })
 
-describe('leaving', () => {
+describe('leaving', { skip: unless('binding') }, () => {
   it('sends the leave message at once', async () => {
     const { loops, nodes } = await threeLoops(true)
     nodes[0]!.onLeave = () => loops[0]!.transport.multicast(numbered(5, 37), 0, 37)
@@ -378,7 +379,7 @@ describe('leaving', () => {
   })
 })
 
-describe('a refused system call', () => {
+describe('a refused system call', { skip: unless('binding') }, () => {
   const refusal = (call: string) => sysError(Errno.ENOBUFS, call)
 
   it('leaves the link as it was when interfaces cannot be listed', async () => {
@@ -419,7 +420,7 @@ describe('a refused system call', () => {
   })
 })
 
-describe('an address that is taken', () => {
+describe('an address that is taken', { skip: unless('binding') }, () => {
   it('is tried again and then named in the error', async () => {
     const port = await freePort()
     const first = makeLoop(new FakeNode(), { transport: unicastTransport(1, ['127.0.0.1'], port) })
@@ -484,7 +485,7 @@ for (const [what, group] of [
   ['multicast', '239.192.77.1'],
   ['broadcast', '255.255.255.255'],
 ] as const) {
-  describe(`udp with ${what}`, () => {
+  describe(`udp with ${what}`, { skip: unless('binding') }, () => {
     it('sends once for everybody and hears nothing of itself', async () => {
       const { nodes, loops } = await udpLoops(group, true)
       const seen: string[] = []
@@ -529,7 +530,7 @@ for (const [what, group] of [
   })
 }
 
-describe('udp without a nodelist', () => {
+describe('udp without a nodelist', { skip: unless('binding') }, () => {
   it('learns from a join message where to send tokens', async () => {
     const { nodes, loops } = await udpLoops('239.192.77.2', false)
     const join = '70c0030300010000000000000001000000010000000000000009000000000000000' + '1000000'

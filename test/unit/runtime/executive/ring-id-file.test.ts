@@ -4,6 +4,7 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { RingIdFile, RingIdFileError } from '../../../../src/runtime/executive/ring-id-file.js'
+import { unless } from '../../../support/requirements.js'
 
 let folder = ''
 beforeEach(() => {
@@ -77,7 +78,7 @@ describe('the ring-id file', () => {
     }
   })
 
-  it('that cannot be written any more is fatal', () => {
+  it('that cannot be written any more is fatal', { skip: unless('/dev/full') }, () => {
     symlinkSync('/dev/full', join(folder, 'ringid_1'))
     assert.throws(() => new RingIdFile(folder, 'ringid_1'), { code: 'RING_ID_FILE' })
   })

@@ -13,6 +13,7 @@ import { RingLoop } from '../../../../src/runtime/executive/loop.js'
 import type { DriverOptions } from '../../../../src/runtime/net/driver.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
+import { unless } from '../../../support/requirements.js'
 import { MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
 const addresses = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
@@ -29,7 +30,7 @@ function nodeOf(nodeId: number, output: NodeOutput): ClusterNode {
   return new ClusterNode({ config, output, random: Math.random })
 }
 
-describe('three nodes on two kinds of driver', () => {
+describe('three nodes on two kinds of driver', { skip: unless('binding') }, () => {
   it('form a ring, deliver everything in one order, and part', async () => {
     const port = await freePort()
     const options = (nodeId: number): DriverOptions => ({

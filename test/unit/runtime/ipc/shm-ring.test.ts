@@ -4,14 +4,15 @@ import assert from 'node:assert/strict'
 import { closeSync, ftruncateSync, mkdtempSync, openSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, it } from 'node:test'
+import { before, describe, it } from 'node:test'
 import { Arena, type ArenaSlot, pageSize } from '../../../../src/base/sys/arena.js'
 import { ChunkMagic, RingHeader, ringDataBytes } from '../../../../src/base/wire/ipc-transport.js'
 import { type RingPlace, ShmRingReader, ShmRingWriter } from '../../../../src/runtime/ipc/shm-ring.js'
+import { unless } from '../../../support/requirements.js'
 
 const MAX_MESSAGE = 3000
 const NOTHING = new Uint8Array(0)
-const arena = new Arena(1 << 30)
+let arena: Arena
 
 /** A ring of one page, as programs see it: the data twice. */
 function createRing(): { slot: ArenaSlot; writer: ShmRingWriter; reader: ShmRingReader; words: number; data: number } {
@@ -52,7 +53,11 @@ function read(reader: ShmRingReader): Buffer {
   return copy
 }
 
-describe('a ring', () => {
+describe('a ring', { skip: unless('binding') }, () => {
+  before(() => {
+    arena = new Arena(1 << 30)
+  })
+
   it('carries messages of every length over every place of its end', () => {
     const { writer, reader, words, slot } = createRing()
     const starts = new Set<number>()

@@ -1,7 +1,7 @@
 // Recording from the executive's thread to a file: where events can be lost, and that losses are reported.
 
 import assert from 'node:assert/strict'
-import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
@@ -14,6 +14,7 @@ import {
 } from '../../../../src/runtime/recorder/engine-recorder.js'
 import { EngineRecording } from '../../../../src/runtime/recorder/engine-recording.js'
 import { hashBytes } from '../../../../src/runtime/recorder/payload-hash.js'
+import { unless } from '../../../support/requirements.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'corosync-recording-'))
 after(() => rmSync(folder, { recursive: true, force: true }))
@@ -122,7 +123,7 @@ describe('the recording of an engine', () => {
   })
 
   it('says once that it cannot write, and takes what is recorded all the same', {
-    skip: existsSync('/dev/full') ? false : 'needs /dev/full',
+    skip: unless('/dev/full'),
   }, () => {
     const errors: Error[] = []
     const recording = new EngineRecording({

@@ -1,6 +1,5 @@
 // The lock of a directory between real processes. A bundle outside the project cannot load the native binding.
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import fs from 'node:fs'
 import net from 'node:net'
@@ -16,6 +15,7 @@ import { DirectoryFiles } from '../../../../../src/library/replication/storage/f
 import { hasListener } from '../../../../../src/library/replication/storage/lock-socket.js'
 import { Child } from '../../../../support/processes/child.js'
 import { mockImports, pretendPlatform, systemError } from '../../../../support/replication/other-system.js'
+import { unless } from '../../../../support/requirements.js'
 
 const top = fs.mkdtempSync(join(tmpdir(), 'lock-'))
 after(() => fs.rmSync(top, { recursive: true }))
@@ -91,7 +91,7 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
   })
 
   const container = ['-Urnpf', '--kill-child', '--mount-proc']
-  const skip = spawnSync('unshare', [...container, 'true']).status !== 0 && 'needs user namespaces'
+  const skip = unless('user namespaces')
   it('excludes a container that has the same process id, and the volume at another path', { skip }, async t => {
     const volume = newPath()
     const script = 'mount --bind "$1" "$2" && exec "$3" "$4" now "$2"'

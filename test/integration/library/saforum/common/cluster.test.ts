@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../../../src/base/sys/layout.js'
 import { SA_AIS_OK } from '../../../../../src/library/saforum/common/ais.js'
 import { evs_finalize, evs_initialize, evs_join } from '../../../../../src/library/saforum/evs/api.js'
 import { READY, SingleDaemon } from '../../../../support/daemon/single-daemon.js'
 import { Child } from '../../../../support/processes/child.js'
 import { eventually } from '../../../../support/processes/eventually.js'
+import { unless } from '../../../../support/requirements.js'
 
-const skip = isSupportedPlatform() ? false : 'needs the binding'
+const skip = unless('binding')
 
 const PROGRAM = fileURLToPath(new URL('../../../../support/saforum/sa-queue-process.js', import.meta.url))
 

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { constants } from 'node:os'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../../../src/base/sys/layout.js'
 import {
   SAM_RECOVERY_POLICY_CMAP,
   SAM_RECOVERY_POLICY_QUORUM_RESTART,
@@ -12,8 +11,9 @@ import {
 import { connect } from '../../../../../src/library/startup/connect.js'
 import { READY, SingleDaemon } from '../../../../support/daemon/single-daemon.js'
 import { Child } from '../../../../support/processes/child.js'
+import { unless } from '../../../../support/requirements.js'
 
-const skip = isSupportedPlatform() ? false : 'needs the binding'
+const skip = unless('binding')
 const PROGRAM = fileURLToPath(new URL('../../../../support/saforum/sam-names-process.js', import.meta.url))
 
 describe('the functions of sam.h', () => {

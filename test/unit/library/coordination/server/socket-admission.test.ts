@@ -13,6 +13,7 @@ import {
   SocketAdmission,
 } from '../../../../../src/library/coordination/server/socket-admission.js'
 import { askServerStatus } from '../../../../../src/library/coordination/server-connection/server-requests.js'
+import { unless } from '../../../../support/requirements.js'
 
 const USER = { pid: 1, uid: 61_001, gid: 61_002 }
 const DENIED = { code: 'CS_ERR_ACCESS' }
@@ -41,7 +42,7 @@ async function serve(t: TestContext, kernel: ConstructorParameters<typeof Socket
   return { path, lines, list, mode: () => statSync(path).mode & 0o777 }
 }
 
-it('admits the same keys as the daemon, even without ACLs', async t => {
+it('admits the same keys as the daemon, even without ACLs', { skip: unless('binding') }, async t => {
   const { path, list, mode } = await serve(t, { setAccessList: unsupported })
   for (const key of ['uid.61001', 'config.uid.61001', 'gid.61002', 'config.gid.61002']) {
     list(key)
@@ -56,14 +57,16 @@ it('admits the same keys as the daemon, even without ACLs', async t => {
   }
 })
 
-it('applies the mode as the kernel does', async t => {
+it('applies the mode as the kernel does', { skip: unless('binding') }, async t => {
   const member = { peerGroups: () => Uint32Array.of(process.getegid!()) }
   assert.ok(await askServerStatus((await serve(t, member, 0o660)).path))
   assert.ok(await askServerStatus((await serve(t, { peerGroups: () => Uint32Array.of() }, 0o606)).path))
   await assert.rejects(askServerStatus((await serve(t, member, 0o646)).path), DENIED)
 })
 
-it('keeps the mode on a host that cannot read groups, and refuses a client without credentials', async t => {
+it('keeps the mode on a host that cannot read groups, and refuses a client without credentials', {
+  skip: unless('binding'),
+}, async t => {
   const { list, mode, lines } = await serve(t, { peerGroups: unsupported })
   list('uid.61001')
   assert.equal(mode(), 0o600)
@@ -71,7 +74,9 @@ it('keeps the mode on a host that cannot read groups, and refuses a client witho
   await assert.rejects(askServerStatus((await serve(t, { credentialsOfSocket: unsupported }, 0o666)).path), DENIED)
 })
 
-it('reads nothing from refused clients, and limits their connections and log lines', async t => {
+it('reads nothing from refused clients, and limits their connections and log lines', {
+  skip: unless('binding'),
+}, async t => {
   const sockets: Socket[] = []
   const { path, lines } = await serve(t, {
     credentialsOfSocket: socket => {

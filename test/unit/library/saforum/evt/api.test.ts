@@ -62,7 +62,7 @@ import {
 import { evtStateOf } from '../../../../../src/library/saforum/evt/replica.js'
 import { ChannelTable } from '../../../../../src/library/saforum/evt/state.js'
 import { type Programs, threePrograms } from '../../../../support/coordination/fake-programs.js'
-import { fakeCluster, quiesce } from '../../../../support/library/fake-cluster.js'
+import { fakeCluster, quiesce, runUntil } from '../../../../support/library/fake-cluster.js'
 
 const VERSION = { releaseCode: 'B', majorVersion: 1, minorVersion: 1 }
 const ALL_FLAGS = SA_EVT_CHANNEL_PUBLISHER | SA_EVT_CHANNEL_SUBSCRIBER | SA_EVT_CHANNEL_CREATE
@@ -659,6 +659,7 @@ describe('a node that is cut off', () => {
       await quiesce(ring.cpg)
       await meanwhile()
       ring.cpg.reconfigure([[1, 2, 3]])
+      await runUntil(ring.cpg, () => evtStateOf(ring.a).isAvailable() === true)
       await ring.run(evtStateOf(ring.a).sync())
     }
     await partitioned(() => other.open('new'))

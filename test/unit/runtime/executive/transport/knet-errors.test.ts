@@ -6,6 +6,7 @@ import { SOCKADDR_SIZE } from '../../../../../src/base/sys/sockaddr.js'
 import type { KnetEndpointApi } from '../../../../../src/engine/knet/types.js'
 import { KnetErrors } from '../../../../../src/runtime/executive/transport/knet-errors.js'
 import { KNET_PATHS_MAX, KnetPaths } from '../../../../../src/runtime/net/knet-paths.js'
+import { unless } from '../../../../support/requirements.js'
 
 /** The calls to the endpoint when the socket reports this error for a datagram on its only path. */
 function told(t: TestContext, errno: number, mtu: number, fromTarget: boolean): string[] {
@@ -28,7 +29,7 @@ function told(t: TestContext, errno: number, mtu: number, fromTarget: boolean): 
   return lines
 }
 
-describe('what a router or a host answers to a datagram', () => {
+describe('what a router or a host answers to a datagram', { skip: unless('binding') }, () => {
   for (const [what, errno, mtu, fromTarget, expected] of [
     ['nobody listens', Errno.ECONNREFUSED, 0, true, ['path 0 unreachable']],
     ['a router refuses', Errno.ECONNREFUSED, 0, false, ['path 0 no-route']],

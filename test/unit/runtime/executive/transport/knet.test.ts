@@ -10,6 +10,7 @@ import type { KnetTransport } from '../../../../../src/runtime/executive/transpo
 import type { KnetTransportConfig, TransportMember } from '../../../../../src/runtime/net/transport.js'
 import { WAIT_MS } from '../../../../support/processes/eventually.js'
 import { freePort } from '../../../../support/processes/free-port.js'
+import { unless } from '../../../../support/requirements.js'
 import { FakeNode, keptLog, MemoryRingId } from '../../../../support/runtime/fake-node.js'
 
 const LINK = { priority: 1, pingIntervalMs: 20, pingTimeoutMs: 300, pingPrecision: 2048, pongCount: 2 }
@@ -125,7 +126,7 @@ for (const [name, crypto] of [
   ['in the clear', undefined],
   ['encrypted', CRYPTO],
 ] as const) {
-  describe(`packets ${name}`, () => {
+  describe(`packets ${name}`, { skip: unless('binding') }, () => {
     it('reach every peer whole and in order, and a token comes behind what was sent before', async () => {
       const all = await fixture(3, 1, crypto === undefined ? {} : { crypto })
       const { nodes, loops } = all
@@ -158,7 +159,7 @@ for (const [name, crypto] of [
   })
 }
 
-describe('equal datagrams', () => {
+describe('equal datagrams', { skip: unless('binding') }, () => {
   it('and a token behind them leave in one system call for each peer', async () => {
     const all = await fixture(3, 1)
     all.turnUntil('links', () => all.connected(0) === '+ + +')
@@ -171,7 +172,7 @@ describe('equal datagrams', () => {
   })
 })
 
-describe('a flood', () => {
+describe('a flood', { skip: unless('binding') }, () => {
   it('begins to arrive while its node still puts the rest together', async () => {
     const all = await fixture(2, 1, { crypto: CRYPTO })
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
@@ -184,7 +185,7 @@ describe('a flood', () => {
   })
 })
 
-describe('two links', () => {
+describe('two links', { skip: unless('binding') }, () => {
   it('carry on when one is cut', async () => {
     const all = await fixture(2, 2)
     all.turnUntil('links', () => all.connected(0) === '+ ++' && all.connected(1) === '++ +')
@@ -205,7 +206,7 @@ describe('two links', () => {
   })
 })
 
-describe('a node', () => {
+describe('a node', { skip: unless('binding') }, () => {
   it('starts at once, whether or not a peer, or even its address, is there', async () => {
     const port = await freePort()
     const members = [
@@ -314,7 +315,7 @@ describe('a node', () => {
   })
 })
 
-describe('input that is held', () => {
+describe('input that is held', { skip: unless('binding') }, () => {
   it('comes when it is released, under keys that were loaded meanwhile', async () => {
     const all = await fixture(2, 1, { crypto: CRYPTO })
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
@@ -346,7 +347,7 @@ describe('input that is held', () => {
   })
 })
 
-describe('keys that change', () => {
+describe('keys that change', { skip: unless('binding') }, () => {
   for (const [name, crypto] of [
     ['others', { ...CRYPTO, key: new Uint8Array(128).fill(9) }],
     ['none', undefined],

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { isSupportedPlatform, SocketOption } from '../../../../../src/base/sys/layout.js'
+import { SocketOption } from '../../../../../src/base/sys/layout.js'
 import { NativeMemory } from '../../../../../src/base/sys/native.js'
 import { SOCKADDR_SIZE } from '../../../../../src/base/sys/sockaddr.js'
 import { UdpSocket } from '../../../../../src/base/sys/socket.js'
@@ -11,6 +11,7 @@ import { PlainErrors } from '../../../../../src/runtime/executive/transport/plai
 import { Transmitter } from '../../../../../src/runtime/executive/transport/plain-transmit.js'
 import { ADDRESS_PLACES, AddressBook } from '../../../../../src/runtime/net/members.js'
 import { TransportStats } from '../../../../../src/runtime/net/stats.js'
+import { unless } from '../../../../support/requirements.js'
 import { until } from '../../../../support/testbed/testbed.js'
 
 const WAIT_MS = 30_000
@@ -37,7 +38,7 @@ function stage(t: TestContext) {
   return { own, alive, errors, stats, send }
 }
 
-describe('a host without a daemon', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('a host without a daemon', { skip: unless('binding') }, () => {
   it('is named for each refusal, and costs no datagram to another node', async t => {
     const { own, errors, stats, send } = stage(t)
     for (const nodeId of [2, 3, 2, 3]) send(nodeId)

@@ -11,6 +11,7 @@ import { parseIp } from '../../../../../src/engine/config/ip.js'
 import { Transmitter } from '../../../../../src/runtime/executive/transport/plain-transmit.js'
 import { ADDRESS_PLACES, AddressBook } from '../../../../../src/runtime/net/members.js'
 import { TransportStats } from '../../../../../src/runtime/net/stats.js'
+import { unless } from '../../../../support/requirements.js'
 import { keptLog } from '../../../../support/runtime/fake-node.js'
 
 const SO_NO_CHECK = 11
@@ -53,7 +54,7 @@ function received(): string[] {
   return seen
 }
 
-describe('a segmented send that the kernel refuses', () => {
+describe('a segmented send that the kernel refuses', { skip: unless('binding') }, () => {
   it('is repeated frame by frame, and not tried again for that size', () => {
     // The kernel cannot segment what it may not checksum: EINVAL.
     sender.setInt(SocketOption.SOL_SOCKET, SO_NO_CHECK, 1)
@@ -69,7 +70,7 @@ describe('a segmented send that the kernel refuses', () => {
   })
 })
 
-describe('a send that fails', () => {
+describe('a send that fails', { skip: unless('binding') }, () => {
   it('is counted and logged at debug, now and then', () => {
     const { stats, lines, time, burst } = transmitterTo('240.0.0.1')
     burst(1, 100)
@@ -94,7 +95,7 @@ describe('a send that fails', () => {
   })
 })
 
-describe('a token behind multicasts', () => {
+describe('a token behind multicasts', { skip: unless('binding') }, () => {
   it('goes with the last of them in one system call, and to its receiver alone', () => {
     const { transmitter, stats, place } = transmitterTo('127.0.0.2')
     for (let i = 0; i < 17; i++) transmitter.multicast(new Uint8Array(1400).fill(i), 0, 1400)
@@ -122,7 +123,7 @@ describe('a token behind multicasts', () => {
   })
 })
 
-describe('while the link is down', () => {
+describe('while the link is down', { skip: unless('binding') }, () => {
   it('nothing is sent, nor kept for later', () => {
     const { transmitter, stats, place, burst } = transmitterTo('127.0.0.2')
     transmitter.use(-1, [])
@@ -135,7 +136,7 @@ describe('while the link is down', () => {
   })
 })
 
-describe('more than the slab holds', () => {
+describe('more than the slab holds', { skip: unless('binding') }, () => {
   it('is sent in between', () => {
     const { stats, burst } = transmitterTo('127.0.0.2')
     receiver.growReceiveBuffer(8 * 1024 * 1024)

@@ -3,14 +3,14 @@
 import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { afterEach, describe, it } from 'node:test'
-import { isSupportedPlatform } from '../../../../../src/base/sys/layout.js'
 import { LiveMap } from '../../../../../src/engine/services/cmap/live-map.js'
 import { createPacketSecurity } from '../../../../../src/runtime/crypto/packet-security.js'
 import { WAIT_MS } from '../../../../support/processes/eventually.js'
 import { freePort } from '../../../../support/processes/free-port.js'
+import { unless } from '../../../../support/requirements.js'
 import { MadeUpNode, type MadeUpOptions, ringAddress } from '../../../../support/runtime/made-up-rings.js'
 
-const skip = isSupportedPlatform() ? false : 'needs the binding'
+const skip = unless('binding')
 
 const nodes: MadeUpNode[] = []
 afterEach(() => {

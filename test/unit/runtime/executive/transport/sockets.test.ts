@@ -2,12 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { isSupportedPlatform, SocketOption } from '../../../../../src/base/sys/layout.js'
+import { SocketOption } from '../../../../../src/base/sys/layout.js'
 import { NativeMemory, native } from '../../../../../src/base/sys/native.js'
 import { parseIp } from '../../../../../src/engine/config/ip.js'
 import { KnetSockets } from '../../../../../src/runtime/executive/transport/knet-sockets.js'
 import { closeRingSockets, openRingSockets } from '../../../../../src/runtime/executive/transport/plain-sockets.js'
 import { TOKEN_PRIORITY } from '../../../../../src/runtime/net/transport.js'
+import { unless } from '../../../../support/requirements.js'
 import { unicastTransport } from '../../../../support/runtime/fake-node.js'
 
 const EXPEDITED = 46 * 4
@@ -19,7 +20,7 @@ function optionOf(fd: number, level: number, name: number): number {
   return memory.view.getInt32(0, true)
 }
 
-describe('the sockets that carry tokens', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+describe('the sockets that carry tokens', { skip: unless('binding') }, () => {
   const { SOL_SOCKET, SO_PRIORITY, SOL_IP, IP_TOS } = SocketOption
 
   for (const typeOfService of [0, EXPEDITED]) {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { unless } from '../../../../support/requirements.js'
 import { EncryptedPair, pairPacket } from '../../../../support/runtime/encrypted-pair.js'
 
 /** Sends packets of these lengths, the last as a unicast if `token` is set, and checks what arrives. */
@@ -21,7 +22,7 @@ function exchange(pair: EncryptedPair, lengths: readonly number[], token: boolea
   )
 }
 
-describe('a transport with totem.threads', () => {
+describe('a transport with totem.threads', { skip: unless('binding') }, () => {
   for (const wire of ['2.4', '1.4'] as const) {
     it(`sends in order, before a token and at the end of a turn, on wire ${wire}`, async t => {
       const pair = await EncryptedPair.open({ wire, threads: 1, offload: true })

@@ -10,6 +10,7 @@ import {
   KERNEL_LATE_MS,
   nextLifetime,
 } from '../../../../../../src/library/availability/agent/addresses/address-lifetime.js'
+import { unless } from '../../../../../support/requirements.js'
 
 /** When the last lifetime ends, if the heartbeat at time 0 is the last one. */
 function lastExpiry(leaseMs: number, endsWithinMs: number, firstTick: number): number {
@@ -41,7 +42,7 @@ describe('the lifetime of a floating address', () => {
   })
 
   it('is not refreshed by a process that has stalled after reading the clock', {
-    skip: process.platform !== 'linux',
+    skip: unless('linux'),
   }, async () => {
     const module = new URL('../../../../../../src/base/sys/kill-timer.js', import.meta.url)
     const stall = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000)'

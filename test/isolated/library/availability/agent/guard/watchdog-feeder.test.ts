@@ -8,6 +8,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { GuardWatchdog } from '../../../../../../src/library/availability/agent/guard/guard-watchdog.js'
 import { openWatchdog } from '../../../../../../src/library/availability/agent/guard/watchdog-feeder.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
+import { unless } from '../../../../../support/requirements.js'
 
 const [GETSUPPORT, SETOPTIONS, SETTIMEOUT] = [0, 4, 6]
 const MAGICCLOSE = 0x100
@@ -41,7 +42,7 @@ function mockDevice(t: TestContext, isNowayout: boolean, options = MAGICCLOSE) {
   return { setting, state, guard, written: () => readFileSync(setting.device, 'latin1') }
 }
 
-describe('a watchdog', { skip: process.platform !== 'linux' }, () => {
+describe('a watchdog', { skip: unless('linux') }, () => {
   it('with nowayout is fed after a clean stop, until the next guard takes it back', async t => {
     const { setting, state, guard, written } = mockDevice(t, true, 0)
     const [first, next] = [guard(), guard()]

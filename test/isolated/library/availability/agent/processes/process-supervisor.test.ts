@@ -26,6 +26,7 @@ import { readProcess } from '../../../../../../src/library/availability/agent/pr
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../../support/processes/is-alive.js'
+import { unless } from '../../../../../support/requirements.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-supervisor-'))
 const SWEEPER = fileURLToPath(new URL('../../../../../support/availability/sweeping-process.js', import.meta.url))
@@ -51,7 +52,7 @@ async function pidIn(t: TestContext, name: string): Promise<number> {
 after(() => rmSync(FOLDER, { recursive: true }))
 
 describe('a daemon', { timeout: 240_000 }, () => {
-  it('stops with its own command and no other, and is reaped', async t => {
+  it('stops with its own command and no other, and is reaped', { skip: unless('linux') }, async t => {
     const groups = ['a', 'b'].map(name => new ProcessGroup(shell(`${daemonize(name)}; exec sleep 1000`)))
     const [a, b] = [await pidIn(t, 'a'), await pidIn(t, 'b')]
     await eventually(() => [a, b].every(pid => readProcess(pid)?.parent === guardPid()))
@@ -61,14 +62,14 @@ describe('a daemon', { timeout: 240_000 }, () => {
     await eventually(() => [a, b].every(pid => readProcess(pid) === undefined))
   })
 
-  it('is stopped even if it has lost its marks', async t => {
+  it('is stopped even if it has lost its marks', { skip: unless('binding') }, async t => {
     const script = `echo 50000 > /proc/$$/timerslack_ns; prlimit --locks=1000 ${daemonize('unmarked')}`
     execFileSync(process.execPath, [SWEEPER, `cd ${FOLDER}; ${script}`])
     const pid = await pidIn(t, 'unmarked')
     assert.equal(isAlive(pid), false)
   })
 
-  it('is found without its supervisor, from the identity of its command', async t => {
+  it('is found without its supervisor, from the identity of its command', { skip: unless('linux') }, async t => {
     const { family, ended } = new GuardCleanups().spawn(undefined, shell(daemonize('left')))
     const recorded = JSON.stringify(family!.identity)
     await ended
@@ -106,7 +107,9 @@ describe('a mock cgroup', () => {
 })
 
 describe('the time after SIGTERM', { timeout: 240_000 }, () => {
-  it('lets programs save their data in the reverse order of their starts, even if they are frozen', async t => {
+  it('lets programs save their data in the reverse order of their starts, even if they are frozen', {
+    skip: unless('linux'),
+  }, async t => {
     const cleanups = new GuardCleanups(() => hostClock() + 600_000)
     for (const name of ['store', 'web']) {
       cleanups.keep(name, PROGRAM)
@@ -161,7 +164,7 @@ describe('the user of a component', { timeout: 240_000 }, () => {
     readModel(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`).applications[0]!.groups[0]!.units[0]!
       .components[0]!
 
-  it('runs its commands', { skip: process.getuid!() !== 0 && 'needs root' }, async () => {
+  it('runs its commands', { skip: unless('root') }, async () => {
     const script = 'test "$(id -G)" = "$(id -G nobody)" && echo $(id -un) $USER $HOME $LD_X >/dev/stdout'
     const component = componentOf(`run = /bin/sh -c '${script}'\nuser = nobody\nenv = HOME=/srv LD_X=late`)
     const group = new ProcessGroup({ ...commandOf('c', component, 'instantiate')!, isQuiet: true })

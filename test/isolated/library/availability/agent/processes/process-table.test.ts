@@ -9,6 +9,7 @@ import {
 } from '../../../../../../src/library/availability/agent/processes/process-table.js'
 import { Child } from '../../../../../support/processes/child.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
+import { unless } from '../../../../../support/requirements.js'
 
 /** A parent that starts a shell in its own process group, and never reaps it. */
 const PARENT = `
@@ -24,7 +25,7 @@ describe('a signal', () => {
   })
 })
 
-describe('a process group', { timeout: 240_000 }, () => {
+describe('a process group', { skip: unless('linux'), timeout: 240_000 }, () => {
   let child: Child | undefined
   const start = async (script: string) => {
     child = new Child(process.execPath, ['-e', PARENT, script])

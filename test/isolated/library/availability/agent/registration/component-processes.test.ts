@@ -9,6 +9,7 @@ import {
 import { ProcessWatches } from '../../../../../../src/library/availability/agent/registration/component-processes.js'
 import { Child } from '../../../../../support/processes/child.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
+import { unless } from '../../../../../support/requirements.js'
 
 const { ZERO_EXIT, NON_ZERO_EXIT, ABNORMAL_END } = ProcessEnd
 const ALL = ZERO_EXIT | NON_ZERO_EXIT | ABNORMAL_END
@@ -59,7 +60,7 @@ describe('a process watch', { timeout: 240_000 }, () => {
     failed.length = 0
   })
 
-  it('reports the exits that count as errors', async () => {
+  it('reports the exits that count as errors', { skip: unless('linux') }, async () => {
     for (const [outcome, end] of [
       [0, ZERO_EXIT],
       [1, NON_ZERO_EXIT],
@@ -79,14 +80,14 @@ describe('a process watch', { timeout: 240_000 }, () => {
     }
   })
 
-  it('treats an exit with an unknown status as an error', async () => {
+  it('treats an exit with an unknown status as an error', { skip: unless('linux') }, async () => {
     const { child, pid } = await start('echo ready; exec sleep 1000')
     watch(pid, ZERO_EXIT)
     assert.deepEqual(await failuresAfter(child), [pid])
     assert.equal(watches.has('c'), false)
   })
 
-  it('reads the exit status of a zombie process', async () => {
+  it('reads the exit status of a zombie process', { skip: unless('linux') }, async () => {
     // The shell has replaced itself by a program that does not wait for its child.
     const { pid, inner } = await start('sleep 1000 & echo ready $!; exec sleep 1000')
     assert.notEqual(inner, pid)
@@ -96,7 +97,7 @@ describe('a process watch', { timeout: 240_000 }, () => {
     assert.deepEqual(failed, [inner])
   })
 
-  it('finds descendants down to the requested depth', async () => {
+  it('finds descendants down to the requested depth', { skip: unless('linux') }, async () => {
     const { pid, inner } = await start('sleep 1000 & echo ready $!; wait; exec sleep 1000')
     for (const [depth, expected] of [
       [0, []],
@@ -112,7 +113,9 @@ describe('a process watch', { timeout: 240_000 }, () => {
     }
   })
 
-  it('can be stopped for one process, for its descendants, or for some kinds of exit', async () => {
+  it('can be stopped for one process, for its descendants, or for some kinds of exit', {
+    skip: unless('linux'),
+  }, async () => {
     const { child, pid } = await start('sleep 1000 & echo ready $!; wait')
     watch(pid, ALL, -1)
     watches.look()
