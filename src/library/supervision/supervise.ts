@@ -8,7 +8,8 @@ import { fileURLToPath } from 'node:url'
 import { CsError } from '../../base/cs-errors.js'
 import { invokeCallback } from '../core/callbacks.js'
 import { ClusterError } from '../core/errors.js'
-import type { Quorum } from '../core/quorum.js'
+import type { Tracking } from '../core/event-stream.js'
+import type { QuorumTrackEvent, QuorumTrackOptions } from '../core/quorum.js'
 import {
   type Bytes,
   checkAmount,
@@ -59,7 +60,7 @@ export interface SuperviseOptions
   /** The response to a failure: `restart` the process (the default), or `quit`. */
   readonly policy?: RecoveryPolicy
   /** Usually `cluster.quorum`. The process runs only while the node has quorum. */
-  readonly quorum?: Pick<Quorum, 'track'>
+  readonly quorum?: { track(options?: QuorumTrackOptions): Promise<Tracking<QuorumTrackEvent>> }
   /** Usually `cluster.cmap`. The process's state is published in the keys resources.process.PID.*, for the watchdog. */
   readonly cmap?: ProcessKeysMap
   /** The maximum time between heartbeats. Default: 1000. With 0, only an exit of the process is detected. */
