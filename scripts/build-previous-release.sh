@@ -4,11 +4,12 @@
 # usage: build-previous-release.sh [VERSION]    (default: the latest)
 set -euo pipefail
 
-case ${1:-0.2.0} in
+case ${1:-0.3.0} in
   0.1.0) commit=c581636920ba093d1e17e7fde6992e6d2e13f9c9 ;;
   0.2.0) commit=e2eb3bbbb29250cda55bf54bb3209818a7d840d2 ;;
+  0.3.0) commit=17fc869ce413a69b209663ebde6143b77779235a ;;
   *)
-    echo "cannot build release '$1': the releases are 0.1.0 and 0.2.0" >&2
+    echo "cannot build release '$1': the releases are 0.1.0, 0.2.0 and 0.3.0" >&2
     exit 2
     ;;
 esac

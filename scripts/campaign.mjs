@@ -231,7 +231,7 @@ await runNamed(
     },
     {
       name: 'upgrade',
-      what: 'real nodes under load: the upgrade from 0.1.0, its rollback, and the switch of the feature level; needs root',
+      what: 'real nodes under load: the upgrade from a release (default 0.1.0), its rollback, and the level switch; needs root',
       file: 'dist/test/support/releases/campaign.js',
       usage: '[VERSION]',
     },

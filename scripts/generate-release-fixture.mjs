@@ -1,11 +1,20 @@
-// Lets an earlier release write its archive in test/data/releases. Needs the git history, and a build.
+// Lets an earlier release write its archive in test/data/releases. Needs the git history, a build, and root.
 // usage: node scripts/generate-release-fixture.mjs VERSION
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { writeAgents } from '../dist/test/support/releases/agents.js'
 import { writeHostFiles } from '../dist/test/support/releases/host-files.js'
-import { isReleased, loadRelease, previousBuild, RELEASES, THIS_BUILD } from '../dist/test/support/releases/release.js'
+import { writePrimary } from '../dist/test/support/releases/primary.js'
+import {
+  isReleased,
+  loadRelease,
+  previousBuild,
+  RELEASES,
+  releaseHas,
+  THIS_BUILD,
+} from '../dist/test/support/releases/release.js'
 import { writeLevelOne, writeState } from '../dist/test/support/releases/write-state.js'
 
 const [version] = process.argv.slice(2)
@@ -18,7 +27,9 @@ const archive = join(THIS_BUILD, 'test/data/releases', `${version}.tar.gz`)
 const folder = mkdtempSync(join(tmpdir(), 'corosync-fixture-'))
 try {
   if (version === '0.1.0') await writeLevelOne(release, folder)
-  else await writeHostFiles(release.build, folder)
+  else await writeHostFiles(release.build, folder, version)
+  if (releaseHas(version, 'runStates')) await writeAgents(release, folder)
+  if (releaseHas(version, 'primaryComponent')) await writePrimary(release.build, folder)
   await writeState(release, folder, version)
   // The copies of a file compress better next to each other.
   const kindOf = path => path.split('/').slice(2).join('/')

@@ -1,7 +1,8 @@
 // The previous release opens the files of this one. Unlike upgrade.test.ts, this can run beside other files.
 
 import { describe } from 'node:test'
+import { PREVIOUS_RELEASE } from '../support/releases/release.js'
 import { testRollbackFiles } from '../support/releases/upgrade.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('the previous release', { skip: interopSkip() }, () => testRollbackFiles('0.2.0'))
+describe('the previous release', { skip: interopSkip() }, () => testRollbackFiles(PREVIOUS_RELEASE))

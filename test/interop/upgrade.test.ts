@@ -2,6 +2,7 @@
 
 import { getPriority, setPriority } from 'node:os'
 import { describe } from 'node:test'
+import { PREVIOUS_RELEASE } from '../support/releases/release.js'
 import { testUpgradeFrom } from '../support/releases/upgrade.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
@@ -9,4 +10,4 @@ import { interopSkip } from '../support/testbed/testbed.js'
 const NICENESS = 5
 setPriority(Math.max(getPriority(), NICENESS))
 
-describe('the previous release', { skip: interopSkip() }, () => testUpgradeFrom('0.2.0'))
+describe('the previous release', { skip: interopSkip() }, () => testUpgradeFrom(PREVIOUS_RELEASE))

@@ -1,75 +1,8 @@
-// Workers of this release and of 0.2.0, while a standalone node is upgraded from 0.2.0 and switches its feature level.
+// Workers during an upgrade from the previous release. `npm run campaign upgrade -- 0.2.0` has older workers.
 
-import assert from 'node:assert/strict'
-import { join } from 'node:path'
-import { it } from 'node:test'
-import { connect } from 'corosync-ts/client'
-import { Child } from '../support/processes/child.js'
-import { eventually, WAIT_MS } from '../support/processes/eventually.js'
-import { entryPoint, previousBuild, THIS_BUILD } from '../support/releases/release.js'
+import { describe } from 'node:test'
+import { PREVIOUS_RELEASE } from '../support/releases/release.js'
+import { testWorkerUpgrade } from '../support/releases/workers.js'
 import { interopSkip } from '../support/testbed/testbed.js'
-import { StandaloneSite } from '../support/tools/standalone-site.js'
 
-const refusalOf = (message: RegExp) => ({ code: 'CS_ERR_NOT_SUPPORTED', message })
-
-it('jobs get the new rules at level 6, and old workers continue', {
-  skip: interopSkip(),
-  timeout: 3 * WAIT_MS,
-}, async t => {
-  const site = new StandaloneSite()
-  const previous = previousBuild('0.2.0')
-  const options = { servers: site.socket }
-  let node: Child | undefined
-  t.after(async () => {
-    await node?.stop()
-    await site.end()
-  })
-  async function restart(build: string, level: number): Promise<void> {
-    node?.kill('SIGTERM')
-    await node?.ended
-    const env = { ...site.env, COROSYNC_MAX_FEATURE_LEVEL: `${level}` }
-    node = new Child(process.execPath, [join(build, 'bin/corosync-node')], { env })
-    await node.until(/^ready: /)
-  }
-
-  await restart(previous, 5)
-  await assert.rejects(connect({ ...options, maxBlockedMs: 1000 }), refusalOf(/maxBlockedMs needs version 0\.3/))
-  const connectOld: typeof connect = (await import(entryPoint(previous, 'client'))).connect
-  await using old = await connectOld(options)
-  await using client = await connect(options)
-  const taking = old.queue('old').take()
-  const queue = client.queue('q')
-
-  async function failAtLevel5(): Promise<void> {
-    await queue.put('job', { maxAttempts: 1 })
-    let fail: ((error: Error) => void) | undefined
-    const worker = queue.work(
-      async job => {
-        await assert.rejects(job.postpone(0), refusalOf(/^job\.postpone/))
-        await new Promise((_, reject) => {
-          fail = reject
-        })
-      },
-      { onError() {} },
-    )
-    await eventually(() => fail !== undefined)
-    await assert.rejects(worker.stop({ waitMs: 0, postpone: true }), refusalOf(/^worker\.stop with postpone/))
-    fail!(new Error('at 5'))
-    await worker.stopped
-  }
-  await failAtLevel5()
-  await restart(THIS_BUILD, 5)
-  await failAtLevel5()
-
-  await restart(THIS_BUILD, 6)
-  await queue.put('job', { maxAttempts: 1 })
-  await (await queue.take()).postpone(0)
-  await (await queue.take()).fail(new Error('at 6'))
-  await restart(THIS_BUILD, 6)
-  assert.deepEqual(
-    (await old.queue('q').deadLetters()).map(job => `${job.lastError} ${job.lastErrorDetails !== undefined}`),
-    ['Error: at 5 false', 'Error: at 5 false', 'Error: at 6 true'],
-  )
-  await client.queue('old').put('job', { maxAttempts: 1 })
-  await (await taking).done()
-})
+describe('the previous release', { skip: interopSkip() }, () => testWorkerUpgrade(PREVIOUS_RELEASE))

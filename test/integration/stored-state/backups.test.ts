@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { checkContent } from '../../support/releases/content.js'
 import { filesOf, nodesOnCopy, testStoredBackup } from '../../support/releases/read-state.js'
-import { loadRelease, THIS_BUILD } from '../../support/releases/release.js'
+import { loadRelease, RELEASED_VERSIONS, THIS_BUILD } from '../../support/releases/release.js'
 import { checkSaContent } from '../../support/releases/sa-content.js'
 
-for (const version of ['0.2.0', '0.1.0'] as const) {
+for (const version of RELEASED_VERSIONS) {
   describe(`a node with the files of ${version}`, { timeout: 300_000 }, () => {
     const folder = filesOf(version)
 

@@ -4,4 +4,5 @@ import { describe } from 'node:test'
 import { testHostFiles } from '../../support/releases/host-files.js'
 import { filesOf } from '../../support/releases/read-state.js'
 
-describe('a host with the files of 0.2.0', { timeout: 300_000 }, () => testHostFiles(filesOf('0.2.0')))
+for (const version of ['0.3.0', '0.2.0'] as const)
+  describe(`a host with the files of ${version}`, { timeout: 300_000 }, () => testHostFiles(filesOf(version), version))

@@ -11,9 +11,11 @@ import { filesOf, nodesOnCopy, testStoredState } from '../../support/releases/re
 import { loadRelease, THIS_BUILD } from '../../support/releases/release.js'
 import { checkSaContent } from '../../support/releases/sa-content.js'
 
-describe('a cluster on the files of 0.2.0', { timeout: 300_000 }, () => {
-  testStoredState(filesOf('0.2.0'), () => loadRelease(THIS_BUILD))
-})
+for (const version of ['0.3.0', '0.2.0'] as const) {
+  describe(`a cluster on the files of ${version}`, { timeout: 300_000 }, () => {
+    testStoredState(filesOf(version), () => loadRelease(THIS_BUILD))
+  })
+}
 
 describe('a cluster on the files of 0.1.0', { timeout: 300_000 }, () => {
   const folder = filesOf('0.1.0')

@@ -20,6 +20,13 @@ export interface Receipt {
   readonly fence: number
 }
 
+/** From feature level 6 on, a job stores the stack of its error. A real one would have the paths of the checkout. */
+export function sampleError(message: string, cause?: Error): Error {
+  return Object.assign(new Error(message, cause && { cause }), {
+    stack: `Error: ${message}\n    at send (mail.js:7:3)`,
+  })
+}
+
 /** Uses only what feature level 1 has. */
 export async function writeBasics(cluster: Cluster, name: string): Promise<Omit<Receipt, 'version'>> {
   const map = cluster.map(name)
@@ -76,7 +83,7 @@ export async function writeContent(cluster: Cluster, name: string): Promise<Rece
   await counters.transaction({ conditions: [{ key: 'visits', version }], writes: [{ key: 'sales', value: 7 }] })
   const failing = cluster.queue(`${name} failing`)
   await failing.put('poison', { maxAttempts: 1, deduplicationId: 'once' })
-  await (await failing.take()).fail(new Error('no such customer'))
+  await (await failing.take()).fail(sampleError('no such customer'))
   await cluster.queue(`${name} timed`).put('tomorrow', { delayMs: DAY_MS })
   return { ...basics, version }
 }

@@ -5,15 +5,18 @@ import assert from 'node:assert/strict'
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
+import { eventually } from '../processes/eventually.js'
 import { freePort } from '../processes/free-port.js'
-import { assertNothingSetAside } from './nodes.js'
+import { assertNothingSetAside, WAIT } from './nodes.js'
+import { checkPipelined, writePipelined } from './pipelined-content.js'
 import { Programs } from './programs.js'
-import { THIS_BUILD } from './release.js'
+import { entryPoint, type ReleasedVersion, releaseHas, THIS_BUILD } from './release.js'
 
 const MARKER = 'marker-services-shop-1'
 const KEPT = [MARKER, 'secrets', 'volume']
 /** Replaces the temporary folder in the marker, which has absolute paths. */
 const NEUTRAL_FOLDER = '/var/lib/corosync'
+const PIPELINING = 'checkpoint {\npipelining: yes\n}\n'
 const SERVING = /serves programs/
 /** Makes `init` certify the years 2000 to 9999, because a test cannot set the clock by which OpenSSL verifies. */
 const LASTING_DATES = `globalThis.Date = new Proxy(Date, {
@@ -23,17 +26,28 @@ const LASTING_DATES = `globalThis.Date = new Proxy(Date, {
       : new Date(...args),
 })`
 
-async function startDaemon(programs: Programs): Promise<void> {
+async function startDaemon(programs: Programs, moreSections = ''): Promise<void> {
   const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
-  await programs.startDaemon({ nodeId: 1, nodes, port: await freePort(), clusterName: 'shop' })
+  await programs.startDaemon({ nodeId: 1, nodes, port: await freePort(), clusterName: 'shop' }, moreSections)
 }
 
 /** Returns a function that runs corosync-services over TLS, with one of the credential files. */
 async function listen(programs: Programs, line: string, ready: RegExp) {
   const server = `127.0.0.1:${await freePort()}`
   await programs.start(`${line} --listen ${server} --secrets-dir secrets/node`, ready)
-  return (credential: string, command: string, status = 0) =>
+  const as = (credential: string, command: string, status = 0): Promise<string> =>
     programs.services(`--server ${server} --credential-file secrets/${credential}.json ${command}`, status)
+  return Object.assign(as, { server })
+}
+
+/** The first session over TLS makes the locks copy the credentials. */
+async function lockOverTls(build: string, host: string, servers: string): Promise<void> {
+  const { connect } = (await import(entryPoint(build, 'client'))) as typeof import('../../../src/client.js')
+  await using client = await connect({ servers, credentialFile: join(host, 'secrets/app.json'), label: 'shop' })
+  await client.lock('printer', WAIT)
+  const locks = join(host, 'volume/services-shop-1/locks')
+  const logs = (): string[] => readdirSync(locks).filter(file => file.startsWith('log-'))
+  await eventually('the copy', () => logs().some(file => readFileSync(join(locks, file)).includes('"reader"')))
 }
 
 function moveMarker(host: string, from: string, to: string): void {
@@ -42,20 +56,23 @@ function moveMarker(host: string, from: string, to: string): void {
   writeFileSync(join(host, MARKER), `${JSON.stringify(marker)}\n`)
 }
 
-export async function writeHostFiles(build: string, folder: string): Promise<void> {
+export async function writeHostFiles(build: string, folder: string, version: ReleasedVersion): Promise<void> {
+  const isPipelined = releaseHas(version, 'pipelinedWrites')
   const host = join(folder, 'host')
   const programs = new Programs(build, host)
   try {
     const preload = `--import=data:text/javascript,${encodeURIComponent(LASTING_DATES)}`
     assert.match(await programs.services('init secrets --host n1.example.org', 0, [preload]), /valid until 9999/)
-    await startDaemon(programs)
+    await startDaemon(programs, isPipelined ? PIPELINING : '')
     const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)
     await programs.services('--ready')
     // Not over TLS, where the label of the session would have the name of this machine.
     await programs.services('set shop/orders 4711 nail')
     await as('admin', 'credential add reader secrets/reader.json --role read --prefix shop/ --hosts n1.example.org')
     await as('admin', 'credential add former secrets/former.json --hosts n1.example.org')
+    if (releaseHas(version, 'credentialCopy')) await lockOverTls(build, host, as.server)
     await as('admin', 'credential revoke former')
+    if (isPipelined) await writePipelined(join(host, 'socket'))
   } finally {
     await programs.stop()
   }
@@ -63,7 +80,7 @@ export async function writeHostFiles(build: string, folder: string): Promise<voi
   moveMarker(host, host, NEUTRAL_FOLDER)
 }
 
-export function testHostFiles(folder: string): void {
+export function testHostFiles(folder: string, version: ReleasedVersion): void {
   function programsOnCopy(t: TestContext): { programs: Programs; host: string } {
     const host = mkdtempSync(join(folder, 'host-'))
     cpSync(join(folder, 'host'), host, { recursive: true })
@@ -77,11 +94,26 @@ export function testHostFiles(folder: string): void {
     const { programs, host } = programsOnCopy(t)
     await startDaemon(programs)
     const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)
+    await programs.services('--ready')
     assert.equal(await as('reader', 'get shop/orders 4711'), 'nail\n')
     assert.match(await as('admin', 'credential list'), /^reader +read +cluster +shop\/$/m)
     assert.match(await as('former', 'get shop/orders 4711', 1), /revoked/)
     assertNothingSetAside(host)
   })
+
+  if (releaseHas(version, 'pipelinedWrites')) {
+    it('has the pipelined writes, and the copy of the credentials in the locks', async t => {
+      const { programs, host } = programsOnCopy(t)
+      await startDaemon(programs, PIPELINING)
+      const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)
+      await programs.services('--ready')
+      await checkPipelined(join(host, 'socket'))
+      assert.match(await as('former', 'lock printer -- true', 125), /revoked/)
+      await as('admin', 'credential revoke reader')
+      assert.match(await as('reader', 'get shop/orders 4711', 1), /revoked/)
+      assertNothingSetAside(host)
+    })
+  }
 
   it('starts no empty state on a host whose marker names another directory', async t => {
     const { programs, host } = programsOnCopy(t)

@@ -67,7 +67,7 @@ export class Nodes {
     }
   }
 
-  async start(nodeId: number, listed?: readonly number[], more: Pick<StartOptions, 'listen'> = {}): Promise<Cluster> {
+  async start(nodeId: number, listed?: readonly number[], more: Partial<StartOptions> = {}): Promise<Cluster> {
     const cluster = await this.release.library.startNode({ ...this.options(nodeId, listed), ...more })
     this.#running.push(cluster)
     return cluster

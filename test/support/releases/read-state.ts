@@ -10,6 +10,7 @@ import type { Cluster } from '../../../src/index.js'
 import { newStateFolder } from '../library/loopback.js'
 import { eventually } from '../processes/eventually.js'
 import { checkAvailability, checkContent, checkDeadlines, checkOwnersDropped, openLedger } from './content.js'
+import { checkHolderContent, checkNextHolder } from './holder-content.js'
 import { assertNothingSetAside, Nodes } from './nodes.js'
 import { type Release, type ReleasedVersion, THIS_BUILD } from './release.js'
 import { checkSaContent, trySaLock } from './sa-content.js'
@@ -63,6 +64,7 @@ async function checkData(
     if (downMs === MINUTE_MS) await checkDeadlines(cluster, receipt.name)
   }
   for (const receipt of writtenIn(folder).sessions ?? []) await checkSessionContent(cluster, receipt)
+  for (const receipt of writtenIn(folder).holders ?? []) await checkHolderContent(cluster, receipt)
   await checkAvailability(cluster, writtenIn(folder).isInMaintenance ?? false)
   assertNothingSetAside(stateDir)
 }
@@ -74,6 +76,7 @@ async function checkLocks(folder: string, { release }: Nodes, cluster: Cluster, 
     await eventually(`the SA lock status ${saStatus}`, isAsExpected)
   }
   for (const receipt of writtenIn(folder).sessions ?? []) await checkSessionsExpired(cluster, receipt)
+  for (const receipt of writtenIn(folder).holders ?? []) await checkNextHolder(cluster, receipt)
 }
 
 /** `reader` is called when a test starts. By then, `folder` must have the files. */

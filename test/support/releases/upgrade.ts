@@ -7,9 +7,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { testStoredAgents, writeAgents } from './agents.js'
 import { Nodes, storedFiles } from './nodes.js'
+import { testPrimaryUpgrade, testStoredPrimary, writePrimary } from './primary.js'
 import { nodesOnCopy, testStoredBackup, testStoredState } from './read-state.js'
-import { loadRelease, previousBuild, RELEASES, type ReleasedVersion, THIS_BUILD } from './release.js'
+import { loadRelease, previousBuild, RELEASES, type ReleasedVersion, releaseHas, THIS_BUILD } from './release.js'
 import { UpgradeSite } from './site.js'
 import { writeState } from './write-state.js'
 
@@ -45,22 +47,28 @@ export function testUpgradeFrom(version: ReleasedVersion): void {
             if (level !== undefined) await site.reached(level)
             t.diagnostic(`${name} (${Math.round(performance.now() - began)} ms): verified ${verified}`)
           } catch (cause) {
-            throw new Error(`the step '${name}' has failed. The log ends with:\n${site.logTail}`, { cause })
+            // The TAP reporter of a campaign omits the cause.
+            throw new Error(`the step '${name}' has failed: ${cause}\nThe log ends with:\n${site.logTail}`, { cause })
           }
         }
       })
     }
   })
+  if (releaseHas(version, 'primaryComponent')) testPrimaryUpgrade(version)
 }
 
 export function testRollbackFiles(version: ReleasedVersion): void {
   const released = RELEASES[version]
+  const hasAgents = releaseHas(version, 'runStates')
+  const hasPrimary = releaseHas(version, 'primaryComponent')
 
   describe(`${version}, on files that were written with the hold`, { timeout: 300_000 }, () => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-stored-'))
     const reader = () => loadRelease(previousBuild(version))
     before(async () => {
       process.env.COROSYNC_MAX_FEATURE_LEVEL = `${released.level}`
+      if (hasAgents) await writeAgents(await loadRelease(THIS_BUILD), folder)
+      if (hasPrimary) await writePrimary(THIS_BUILD, folder, released.level)
       await writeState(await loadRelease(THIS_BUILD), folder, version)
       delete process.env.COROSYNC_MAX_FEATURE_LEVEL
     })
@@ -68,6 +76,8 @@ export function testRollbackFiles(version: ReleasedVersion): void {
 
     testStoredState(folder, reader)
     testStoredBackup(folder, reader)
+    if (hasAgents) testStoredAgents(folder, reader)
+    if (hasPrimary) testStoredPrimary(folder, () => previousBuild(version))
 
     it('refuses them on all nodes after the switch, and leaves them unchanged', async t => {
       const upgraded = await nodesOnCopy(t, await loadRelease(THIS_BUILD), folder, { part: 'closed' })

@@ -8,9 +8,10 @@ import type { ClusterClient } from '../../../src/client.js'
 import type { Cluster } from '../../../src/index.js'
 import { eventually } from '../processes/eventually.js'
 import { openLedger, type Receipt, writeAvailability, writeBasics, writeContent, writeMaintenance } from './content.js'
+import { endSession, type HolderReceipt, writeHolderContent } from './holder-content.js'
 import { Nodes } from './nodes.js'
 import { Programs } from './programs.js'
-import { entryPoint, RELEASES, type Release, type ReleasedVersion } from './release.js'
+import { entryPoint, RELEASES, type Release, type ReleasedVersion, releaseHas } from './release.js'
 import { trySaLock, writeSaContent } from './sa-content.js'
 import { type SessionReceipt, writeSessionContent } from './session-content.js'
 
@@ -19,6 +20,7 @@ export interface Written {
   readonly at: number
   readonly receipts: readonly Receipt[]
   readonly sessions?: readonly SessionReceipt[]
+  readonly holders?: readonly HolderReceipt[]
   readonly isInMaintenance?: boolean
 }
 
@@ -56,6 +58,14 @@ export async function writeState(release: Release, folder: string, version: Rele
   const { hasSessions } = RELEASES[version]
   const listen = { socket: join(folder, 'socket'), maxLeaseMs: LEASE_MS }
   let client: ClusterClient | undefined
+  const holders: HolderReceipt[] = []
+  const holderClients: ClusterClient[] = []
+  async function writeHolder(name: string): Promise<void> {
+    if (!releaseHas(version, 'holderMarks')) return
+    holderClients.push(await connectClient(release, listen.socket))
+    holders.push(await writeHolderContent(holderClients.at(-1)!, name))
+    await endSession(new Programs(release.build, folder), listen.socket, name)
+  }
   try {
     const [one, two] = await Promise.all([
       nodes.start(1, [1, 2], hasSessions ? { listen } : {}),
@@ -65,6 +75,7 @@ export async function writeState(release: Release, folder: string, version: Rele
     const receipts = [await writeAllServices(release, one, 'early')]
     if (hasSessions) client = await connectClient(release, listen.socket)
     const sessions = client ? [await writeSessionContent(client, 'early session')] : []
+    await writeHolder('early-holder')
     await one.addNode({ nodeId: 3, address: '127.0.0.3', name: 'added' })
     const three = await nodes.start(3)
     await nodes.ready()
@@ -74,18 +85,19 @@ export async function writeState(release: Release, folder: string, version: Rele
     if (isInMaintenance) await writeMaintenance(one)
     const ledgers = await Promise.all([one, two, three].map(cluster => openLedger(release, cluster, nodes.stateDir)))
     for (const [i, ledger] of ledgers.entries()) await ledger.submit(Buffer.from(`${i + 1}`))
+    await writeHolder('late-holder')
     await one.backup(join(folder, 'shop.backup'))
     await flushLocks(nodes, one)
     cpSync(nodes.stateDir, join(folder, 'killed'), { recursive: true, filter: path => !statSync(path).isSocket() })
     writeFileSync(
       join(folder, 'written.json'),
-      JSON.stringify({ at: Date.now(), receipts, sessions, isInMaintenance } satisfies Written),
+      JSON.stringify({ at: Date.now(), receipts, sessions, holders, isInMaintenance } satisfies Written),
     )
     assert.deepEqual(nodes.errors, [])
   } finally {
     await nodes.close()
     // Closed last, so that its sessions stay in the files.
-    await client?.close()
+    await Promise.all([client, ...holderClients].map(each => each?.close()))
     rmSync(`${listen.socket}.sessions`, { force: true })
   }
 }

@@ -1,0 +1,15 @@
+// This release continues the primary component and the availability manager of an earlier release.
+
+import { describe } from 'node:test'
+import { testStoredAgents } from '../../support/releases/agents.js'
+import { testStoredPrimary } from '../../support/releases/primary.js'
+import { filesOf } from '../../support/releases/read-state.js'
+import { loadRelease, THIS_BUILD } from '../../support/releases/release.js'
+import { unless } from '../../support/requirements.js'
+
+describe('a node with the files of 0.3.0', { skip: unless('binding', 'loopback network'), timeout: 300_000 }, () => {
+  const folder = filesOf('0.3.0')
+
+  testStoredPrimary(folder, () => THIS_BUILD)
+  testStoredAgents(folder, () => loadRelease(THIS_BUILD))
+})

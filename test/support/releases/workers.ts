@@ -1,0 +1,79 @@
+// Workers of this release and of an earlier one, while a standalone node is upgraded from that release, and switches
+// from feature level 5 to the later ones.
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { it, type TestContext } from 'node:test'
+import { connect } from 'corosync-ts/client'
+import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { Child } from '../processes/child.js'
+import { eventually, WAIT_MS } from '../processes/eventually.js'
+import { StandaloneSite } from '../tools/standalone-site.js'
+import { entryPoint, previousBuild, type ReleasedVersion, THIS_BUILD } from './release.js'
+
+const refusalOf = (message: RegExp) => ({ code: 'CS_ERR_NOT_SUPPORTED', message })
+
+export function testWorkerUpgrade(version: ReleasedVersion): void {
+  const title = `jobs get the new rules at level 6, and workers of ${version} continue`
+  it(title, { timeout: 3 * WAIT_MS }, t => upgradeWorkers(t, version))
+}
+
+async function upgradeWorkers(t: TestContext, version: ReleasedVersion): Promise<void> {
+  const site = new StandaloneSite()
+  const previous = previousBuild(version)
+  const options = { servers: site.socket }
+  let node: Child | undefined
+  t.after(async () => {
+    await node?.stop()
+    await site.end()
+  })
+  async function restart(build: string, level: number): Promise<void> {
+    node?.kill('SIGTERM')
+    await node?.ended
+    const env = { ...site.env, COROSYNC_MAX_FEATURE_LEVEL: `${level}` }
+    node = new Child(process.execPath, [join(build, 'bin/corosync-node')], { env })
+    await node.until(/^ready: /)
+  }
+
+  await restart(previous, 5)
+  if (version === '0.2.0')
+    await assert.rejects(connect({ ...options, maxBlockedMs: 1000 }), refusalOf(/maxBlockedMs needs version 0\.3/))
+  const connectOld: typeof connect = (await import(entryPoint(previous, 'client'))).connect
+  await using old = await connectOld(options)
+  await using client = await connect(options)
+  const taking = old.queue('old').take()
+  const queue = client.queue('q')
+
+  async function failAtLevel5(): Promise<void> {
+    await queue.put('job', { maxAttempts: 1 })
+    let fail: ((error: Error) => void) | undefined
+    const worker = queue.work(
+      async job => {
+        await assert.rejects(job.postpone(0), refusalOf(/^job\.postpone/))
+        await new Promise((_, reject) => {
+          fail = reject
+        })
+      },
+      { onError() {} },
+    )
+    await eventually(() => fail !== undefined)
+    await assert.rejects(worker.stop({ waitMs: 0, postpone: true }), refusalOf(/^worker\.stop with postpone/))
+    fail!(new Error('at 5'))
+    await worker.stopped
+  }
+  await failAtLevel5()
+  await restart(THIS_BUILD, 5)
+  await failAtLevel5()
+
+  await restart(THIS_BUILD, 6)
+  await queue.put('job', { maxAttempts: 1 })
+  await (await queue.take()).postpone(0)
+  await (await queue.take()).fail(new Error('at 6'))
+  await restart(THIS_BUILD, FEATURE_LEVEL)
+  assert.deepEqual(
+    (await old.queue('q').deadLetters()).map(job => `${job.lastError} ${job.lastErrorDetails !== undefined}`),
+    ['Error: at 5 false', 'Error: at 5 false', 'Error: at 6 true'],
+  )
+  await client.queue('old').put('job', { maxAttempts: 1 })
+  await (await taking).done()
+}
