@@ -3,6 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../base/cs-errors.js'
+import { blockingCodeOf } from '../base/wire/released-sentences.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { ClusterError, ConnectionError, NoQuorumError } from '../library/core/errors.js'
@@ -31,7 +32,8 @@ export async function withManager<Result>(use: (cluster: Cluster) => Promise<Res
     if (!(error instanceof NoQuorumError)) throw error
     if ((await cluster.cmap.get(WAITS_FOR_ALL).catch(() => undefined))?.value)
       throw new NotReady(`${PROGRAM}: ${error.message}\n${WAIT_FOR_ALL_ADVICE}`)
-    const needsNoAdvice = /--force-recovery|may be frozen|has not been read|in another folder/.test(error.message)
+    // These reasons have their own remedy.
+    const needsNoAdvice = blockingCodeOf(error.reason) !== undefined
     throw needsNoAdvice ? error : new NotReady(`${error.message}\n${RECOVERY_ADVICE}`)
   } finally {
     await cluster.close()

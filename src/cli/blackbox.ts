@@ -6,8 +6,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { printableJson } from '../base/printable.js'
 import { type FlightData, FlightDataError, readFlightData } from '../base/wire/flight-data.js'
+import { flightCodeOf } from '../base/wire/released-sentences.js'
 import { configurationSource } from '../daemon/configuration-source.js'
-import { WRITING_FLIGHT_DATA } from '../daemon/flight-files.js'
 import { errorText, findStateDirectory } from '../engine/config/index.js'
 import { ConfigurationMap } from '../library/core/cmap.js'
 import { pause } from '../library/core/service-client.js'
@@ -114,7 +114,7 @@ async function readWritten(file: string, asked: number): Promise<FlightData> {
   for (;;) {
     const data = readFlightData(readFileSync(file))
     const ours = data.records.at(-1)?.line === 0
-    const said = data.records.findLast(({ message }) => message.startsWith(WRITING_FLIGHT_DATA))
+    const said = data.records.findLast(({ message }) => flightCodeOf(message) === 'dump')
     const written = !ours || (said !== undefined && said.timeMs >= asked)
     if ((written && data.damage === undefined) || Date.now() > asked + WRITTEN_MS) return data
     await pause(LOOK_MS)

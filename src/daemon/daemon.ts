@@ -6,6 +6,7 @@
 // Must not know: what runs inside the executive.
 
 import { PACKAGE_VERSION } from '../base/version.js'
+import { FLIGHT_SENTENCES } from '../base/wire/released-sentences.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import { StallWatch, stallThresholdMs } from '../runtime/executive/stall-watch.js'
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from '../runtime/executive/types.js'
@@ -170,7 +171,7 @@ export class Daemon {
     switch (end.kind) {
       case 'left':
         pidFile?.remove()
-        logger.log('notice', 'MAIN', 'Corosync Cluster Engine exiting normally')
+        logger.log('notice', 'MAIN', FLIGHT_SENTENCES.clean_exit)
         process.exit(ExitCode.NORMAL)
         break
       case 'killed':

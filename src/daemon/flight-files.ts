@@ -5,12 +5,11 @@
 import { readdirSync, readFileSync, readlinkSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { readFlightData } from '../base/wire/flight-data.js'
+import { FLIGHT_SENTENCES, flightCodeOf } from '../base/wire/released-sentences.js'
 import { errorText } from '../engine/config/errors.js'
 import type { Logger } from '../runtime/log/logger.js'
 
 const LINK = 'fdata'
-/** The last record of each copy; corosync-blackbox waits for it. */
-export const WRITING_FLIGHT_DATA = 'Writing flight data to '
 
 /** Builds a file name such as `fdata-2025-11-20T11:37:15-4711`, in local time. */
 export function stampedName(kind: string, timeMs: number, pid: number): string {
@@ -18,8 +17,6 @@ export function stampedName(kind: string, timeMs: number, pid: number): string {
   return `${kind}-${local.toISOString().slice(0, 19)}-${pid}`
 }
 
-/** The last log line of a daemon that shut down cleanly: its file can be deleted. */
-const EXPECTED_END = 'Corosync Cluster Engine exiting normally'
 /** Maximum number of copies, and of files of daemons that did not shut down cleanly. Older ones are deleted. */
 const FILES_KEPT = 16
 
@@ -63,7 +60,7 @@ export class FlightFiles {
     if (path === this.#path) path = join(this.#directory, stampedName(LINK, Date.now() + 1000, process.pid))
     const { recorder } = this.#logger
     try {
-      this.#logger.log('notice', 'MAIN', WRITING_FLIGHT_DATA + path)
+      this.#logger.log('notice', 'MAIN', FLIGHT_SENTENCES.dump + path)
       recorder.save(path)
       if (!recorder.isWritten) this.#lead(path)
     } catch (error) {
@@ -101,7 +98,7 @@ export class FlightFiles {
       const earlier = resolve(this.#directory, readlinkSync(join(this.#directory, LINK)))
       const last = readFlightData(readFileSync(earlier)).records.at(-1)
       if (last === undefined) return
-      if (last.message === EXPECTED_END) unlinkSync(earlier)
+      if (flightCodeOf(last.message) === 'clean_exit') unlinkSync(earlier)
       else {
         const until = new Date(last.timeMs).toLocaleString('sv-SE')
         this.#logger.log('notice', 'MAIN', `Flight data of an earlier daemon, up to ${until}, is kept in ${earlier}`)

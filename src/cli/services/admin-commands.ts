@@ -2,7 +2,7 @@
 // of the command that it names, or its output as text or JSON.
 
 import { escapeControls } from '../../base/printable.js'
-import { ClusterError } from '../../library/core/errors.js'
+import { ClusterError, conditionOf } from '../../library/core/errors.js'
 import { Failure, type Terminal } from '../tool.js'
 import type { AdminCommands } from './admin-command.js'
 import { targetSettings } from './admin-connection.js'
@@ -45,7 +45,7 @@ export async function runAdminCommand(
   const target = chooseTarget(given)
   const settings = await targetSettings(target ?? { servers: [daemonServerPath()] })
   const { lines, json } = await command.run({ ...parsed, target, settings, terminal }).catch(cause => {
-    if (cause instanceof ClusterError && cause.message.startsWith('there is no call '))
+    if (conditionOf(cause) === 'unknown_call')
       throw servicesFailure(`the server runs an older release, which lacks '${name}'; see --versions`)
     const error = target === undefined ? withServerAdvice(cause) : cause
     // A newline in these messages comes from a name.

@@ -56,7 +56,7 @@ export async function withServer<Result>(
   try {
     const server = await Promise.any(settings.servers.map(candidateOfName)).catch((failure: AggregateError) => {
       const errors: readonly Error[] = failure.errors.flatMap(error => error.errors ?? error)
-      const reasons = joinFailures(errors.map(({ message }) => message))
+      const reasons = joinFailures(errors)
       throw new ConnectionLostError(`cannot connect: ${reasons}`, { cause: errors[0]?.cause })
     })
     isChosen = true

@@ -1,7 +1,7 @@
 // The text listing of corosync-services. In: an overview of the coordination services. Out: lines. A long list is cut
 // to a limit, with busy or contended items first, followed by a count of the rest.
 
-import { GRANTS_PAUSED } from '../../library/coordination/common/session-protocol.js'
+import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
 import type { SessionInfo } from '../../library/coordination/lifecycle/session-list.js'
 import type { LockHolder, LockInfo } from '../../library/coordination/locks/store.js'
 import { linesByText, type ServiceStatus } from '../../library/coordination/replica/service-status.js'
@@ -62,7 +62,7 @@ export function isEmptyOverview({ grantPauses: _, ...overview }: SharedOverview)
 /** Formats the overview. If `name` is given, the overview is already filtered by it and nothing is truncated. */
 export function* overviewLines(overview: SharedOverview, name: string | undefined): Generator<string> {
   for (const { remainingMs } of overview.grantPauses ?? [])
-    yield `${GRANTS_PAUSED}, in about ${Math.ceil(remainingMs / 1000)} s`
+    yield `${ERROR_SENTENCES.grants_paused}, in about ${Math.ceil(remainingMs / 1000)} s`
   const excerpt = new Excerpt(name !== undefined)
   for (const [kind, things] of kindsOf(overview, excerpt)) {
     const byInterest = things.toSorted((a, b) => Number(isQuiet(a)) - Number(isQuiet(b)))

@@ -35,9 +35,10 @@ export function daemonServerPath(): string {
 
 /** Adds what to do if the error is that of connecting to the daemon's coordination server. */
 export function withServerAdvice(error: Error): Error {
-  const advice = ADVICE[(error.cause as NodeJS.ErrnoException | undefined)?.code ?? '']
+  const code = (error.cause as NodeJS.ErrnoException | undefined)?.code ?? ''
+  const advice = ADVICE[code]
   if (advice === undefined) return error
-  if (advice === START_ADVICE && !meansDaemon()) return servicesFailure(NO_SERVER)
+  if (code !== 'EACCES' && !meansDaemon()) return servicesFailure(NO_SERVER)
   const own = standaloneSocket()
   const other = own === undefined ? '' : `. To use your corosync-node instead, pass --server ${own}`
   return servicesFailure(`${error.message}; ${advice}${other}`)

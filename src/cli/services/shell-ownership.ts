@@ -5,7 +5,7 @@ import { constants } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import { exitBySignal } from '../../base/sys/exit-by-signal.js'
 import { native } from '../../base/sys/native.js'
-import { GRANTS_PAUSED, SESSION_LEASE_MIN_MS } from '../../library/coordination/common/session-protocol.js'
+import { SESSION_LEASE_MIN_MS } from '../../library/coordination/common/session-protocol.js'
 import { NoQuorumError, ResultUnknownError, WaitTimeoutError } from '../../library/core/errors.js'
 import type { Terminal } from '../tool.js'
 import { CommandGuard } from './command-guard.js'
@@ -130,7 +130,7 @@ function acquirer(
  */
 async function confirmTimeout<Held>(timeout: WaitTimeoutError, lastRequest: Promise<Held>): Promise<Held> {
   const held = await Promise.race([lastRequest, pause(LAST_REPLY_MS, undefined, { ref: false })]).catch(error => {
-    throw error instanceof WaitTimeoutError && !error.message.startsWith(GRANTS_PAUSED) ? timeout : error
+    throw error instanceof WaitTimeoutError && error.condition !== 'grants_paused' ? timeout : error
   })
   if (held !== undefined) return held
   throw servicesFailure(`nothing was granted: no decision by a majority of the nodes (${timeout.message})`)

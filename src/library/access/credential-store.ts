@@ -4,12 +4,8 @@
 // A server relies on a linearizable read for TRUST_MS from its sending, and a revocation is acknowledged only after
 // that time. From then on, no server starts a call of that credential, even if it is partitioned or was frozen.
 
-import {
-  batchDelayMs,
-  HEARTBEAT_BATCH_MS,
-  isPreferredBatch,
-  NO_MAJORITY,
-} from '../coordination/common/session-protocol.js'
+import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
+import { batchDelayMs, HEARTBEAT_BATCH_MS, isPreferredBatch } from '../coordination/common/session-protocol.js'
 import type { StateFollower } from '../coordination/replica/served-clients.js'
 import { invokeSoon } from '../core/callbacks.js'
 import { FeatureKey } from '../core/context.js'
@@ -23,6 +19,7 @@ import {
   type StoredCredentials,
 } from './credential-sources.js'
 import type { HashedCredential } from './credentials.js'
+import type { ConnectionRefusal } from './refusals.js'
 
 const STORE = new FeatureKey<CredentialStore>()
 const TRUST_MS = 2000
@@ -37,7 +34,12 @@ interface Waiter {
   /** Only a read with a higher number confirms it. */
   readonly lastRead: number
   readonly deadline: number
-  readonly settle: (problem: string | undefined) => void
+  readonly settle: (problem: ConnectionRefusal | undefined) => void
+}
+
+/** The other servers may have a majority. */
+function withoutMajority(lack: string): ConnectionRefusal {
+  return { kind: 'unconfirmed', reason: `${ERROR_SENTENCES.no_majority}: ${lack}`, condition: 'no_majority' }
 }
 
 export class CredentialStore {
@@ -108,7 +110,7 @@ export class CredentialStore {
   }
 
   /** Brings the view up to date with a read that starts after this call. Resolves with the reason if that fails. */
-  confirm(waitMs: number): Promise<string | undefined> {
+  confirm(waitMs: number): Promise<ConnectionRefusal | undefined> {
     return new Promise(settle => {
       this.#waiters.add({ lastRead: this.#lastRead, deadline: this.#timers.now() + waitMs, settle })
       this.#timer ??= this.#nextTick()
@@ -177,15 +179,15 @@ export class CredentialStore {
       // The next tick repeats the read, unless the other service confirms the view first.
       if (isInterruptedByRing(error) || source === 'locks' || sources.hasCopy) return
       const lack = quorumFailureOf(error)
-      const { message } = error as Error
-      this.#settle(read, lack ? `${NO_MAJORITY}: ${lack}` : `this server cannot check credentials: ${message}`)
+      const reason = `this server cannot check credentials: ${(error as Error).message}`
+      this.#settle(read, lack ? withoutMajority(lack) : { kind: 'unconfirmed', reason })
     } finally {
       this.#reads.delete(source)
     }
     if (state.isOutdated) this.#read(source)
   }
 
-  #settle(read: number, problem: string | undefined): void {
+  #settle(read: number, problem: ConnectionRefusal | undefined): void {
     for (const waiter of this.#waiters) {
       if (waiter.lastRead >= read) return
       this.#waiters.delete(waiter)
@@ -203,7 +205,7 @@ export class CredentialStore {
     for (const waiter of this.#waiters) {
       if (now < waiter.deadline) continue
       this.#waiters.delete(waiter)
-      waiter.settle(`${NO_MAJORITY}: ${this.#sources.maps.blockingReason ?? 'the voters have not replied in time'}`)
+      waiter.settle(withoutMajority(this.#sources.maps.blockingReason ?? 'the voters have not replied in time'))
     }
     const isAwaited = this.#waiters.size > 0
     this.#timer = undefined

@@ -45,10 +45,6 @@ interface Client {
   readonly delayed: (() => void)[]
 }
 
-function unconfirmed(problem: string): ConnectionRefusal {
-  return { kind: 'unconfirmed', reason: problem }
-}
-
 export class AccessGuard {
   readonly #options: AccessGuardOptions
   readonly #store: CredentialStore
@@ -85,7 +81,7 @@ export class AccessGuard {
       : undefined)
     if (socket.destroyed) return undefined
     const found = this.#store.find(hash)
-    if (problem !== undefined && found?.role !== 'admin') return unconfirmed(problem)
+    if (problem !== undefined && found?.role !== 'admin') return problem
     if (found === undefined) return { kind: 'credential', reason: 'the credential is unknown or revoked' }
     if (this.count >= connectionsMax + (found.role === 'admin' && found.prefix === '' ? ADMIN_CONNECTIONS : 0)) {
       const reason = `this server has its maximum of ${connectionsMax} connections, which depends on its open-file limit`
@@ -149,7 +145,7 @@ export class AccessGuard {
       if (confirmed === 0) {
         confirmed = delayed.length
         const problem = await this.#store.confirm(LeaseLength.of(this.#options.cluster).callSeconds * 1000)
-        if (problem !== undefined) this.#dismiss(client, unconfirmed(problem))
+        if (problem !== undefined) this.#dismiss(client, problem)
         continue
       }
       const batch = delayed.splice(0, Math.min(confirmed, DELAYED_CALLS_PER_TURN))

@@ -6,16 +6,20 @@ import { SenderLog } from '../../base/log-rate-limit.js'
 import { callFailureOf, encodeCallMessage } from '../call-protocol/messages.js'
 import type { AccessRefusal } from '../coordination/server/listener-reading.js'
 import type { ClusterContext } from '../core/context.js'
-import { ClusterError } from '../core/errors.js'
+import { ClusterError, type ErrorCondition, withCondition } from '../core/errors.js'
 
 export interface ConnectionRefusal {
   readonly kind: AccessRefusal
   readonly reason: string
+  readonly condition?: ErrorCondition
 }
 
-export function refusalFrame({ kind, reason }: ConnectionRefusal): Buffer {
+export function refusalFrame({ kind, reason, condition }: ConnectionRefusal): Buffer {
   const code = kind === 'unconfirmed' || kind === 'limit' ? CsError.TRY_AGAIN : CsError.ACCESS
-  return encodeCallMessage({ event: 'error', error: callFailureOf(new ClusterError(code, reason)) })
+  return encodeCallMessage({
+    event: 'error',
+    error: callFailureOf(withCondition(new ClusterError(code, reason), condition)),
+  })
 }
 
 export class RefusalLog {

@@ -68,6 +68,7 @@ export class CallClient {
   onPositions: (positions: Positions) => void = () => {}
   /** Called whenever bytes arrive. */
   onData: () => void = () => {}
+  readonly #isLocal: boolean
   readonly #frames = new FrameReader(REPLY_BYTES_MAX)
   /** Id 0 stands for the greeting. */
   readonly #pending = new ShortLivedMap<number, PendingCall>()
@@ -80,6 +81,7 @@ export class CallClient {
     this.ready = new Promise((resolve, reject) => this.#pending.set(0, { resolve, reject }))
     this.ready.catch(() => {})
     const isPath = typeof server === 'string'
+    this.#isLocal = isPath
     this.name = isPath ? SERVER : server.name
     this.socket = isPath ? this.#connect(server) : server.socket.on('data', chunk => this.#take(chunk))
     this.socket.on('error', (cause: NodeJS.ErrnoException) => {
@@ -189,7 +191,7 @@ export class CallClient {
       const cause = errorOfCallFailure(error)
       const text = `${this.name} closed the connection: ${cause.message}`
       // Clients of a local server retry after a lost connection, which cannot help a refused user.
-      const isRefused = this.name === SERVER && cause instanceof ClusterError && cause.number === CsError.ACCESS
+      const isRefused = this.#isLocal && cause instanceof ClusterError && cause.number === CsError.ACCESS
       this.close(
         isRefused ? new ClusterError(CsError.ACCESS, text, { cause }) : new ConnectionLostError(text, { cause }),
       )

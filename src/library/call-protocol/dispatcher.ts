@@ -4,7 +4,8 @@
 import type { Socket } from 'node:net'
 import { CsError } from '../../base/cs-errors.js'
 import { ShortLivedMap } from '../../base/short-lived-map.js'
-import { ClosedError, ClusterError } from '../core/errors.js'
+import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
+import { ClosedError, ClusterError, withCondition } from '../core/errors.js'
 import type { NodeMemory } from '../core/node-memory.js'
 import { checkWhole, describeValue } from '../core/validation/arguments.js'
 import { STRICT } from '../core/validation/ignored-input.js'
@@ -274,7 +275,8 @@ export class CallDispatcher {
     if (Object.hasOwn(table, name)) return table[name]!
     const nearest = nearestOption(name.slice(0, 64), Object.keys({ ...this.#builtIn, ...table }))
     const advice = nearest?.isLikely ? `; did you mean '${nearest.name}'?` : ''
-    throw new ClusterError(CsError.NOT_SUPPORTED, `there is no call ${describeValue(name)}${advice}`)
+    const message = `${ERROR_SENTENCES.unknown_call}${describeValue(name)}${advice}`
+    throw withCondition(new ClusterError(CsError.NOT_SUPPORTED, message), 'unknown_call')
   }
 
   #send(message: object, isLastReply = false): void {

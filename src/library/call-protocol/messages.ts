@@ -3,6 +3,7 @@
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { readU32 } from '../../base/wire/cursor.js'
+import { conditionOfMessage } from '../../base/wire/released-sentences.js'
 import * as errors from '../core/errors.js'
 import { ArgumentError } from '../core/validation/arguments.js'
 
@@ -26,6 +27,7 @@ export interface CallFailure {
   readonly name: string
   readonly message: string
   readonly applied?: errors.CommandFate | undefined
+  readonly condition?: errors.ErrorCondition | undefined
 }
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -152,12 +154,12 @@ export function callFailureOf(error: unknown): CallFailure {
     error instanceof errors.ClusterError
       ? error
       : new errors.ClusterError(isInvalid ? CsError.INVALID_PARAM : CsError.LIBRARY, message)
-  return { code, number, name, message, applied }
+  return { code, number, name, message, applied, condition: errors.conditionOf(error) }
 }
 
 /** Restores the error of a reply, with its class. */
 export function errorOfCallFailure(failure: unknown): Error {
-  const { name, number, message, applied } = isCallObject(failure) ? failure : ({} as CallMessage)
+  const { name, number, message, applied, condition } = isCallObject(failure) ? failure : ({} as CallMessage)
   const text = typeof message === 'string' ? message : 'the coordination server gave no reason'
   if (name === 'TypeError') return new ArgumentError(text)
   const error = new errors.ClusterError(typeof number === 'number' ? (number as CsErrorCode) : CsError.LIBRARY, text)
@@ -165,5 +167,6 @@ export function errorOfCallFailure(failure: unknown): Error {
   const { prototype } = (Object.entries(errors).find(([each]) => each === name)?.[1] ?? {}) as { prototype?: object }
   // The constructor of the class would replace the server's message.
   if (prototype instanceof errors.ClusterError) Object.assign(Object.setPrototypeOf(error, prototype), { name })
-  return error
+  const given = typeof condition === 'string' ? (condition as errors.ErrorCondition) : undefined
+  return errors.withCondition(error, given ?? conditionOfMessage(text))
 }

@@ -3,6 +3,7 @@
 
 import { CsError, type CsErrorCode, csErrorOfErrno } from '../../base/cs-errors.js'
 import { escapeControls } from '../../base/printable.js'
+import { BEFORE_FATE, ERROR_SENTENCES, NOT_APPLIED } from '../../base/wire/released-sentences.js'
 import { nodesInWords } from './members.js'
 
 export type ClusterErrorCode = `CS_ERR_${keyof typeof CsError}`
@@ -14,6 +15,9 @@ const NAMES: ReadonlyMap<number, ClusterErrorCode> = new Map(
 /** Whether a replicated command was applied. `unknown` means that it was applied at most once. */
 export type CommandFate = 'no' | 'yes' | 'unknown'
 
+/** Distinguishes errors that have the same `code` and class (spec: calls 3). */
+export type ErrorCondition = keyof typeof ERROR_SENTENCES | 'out_of_tokens' | 'unavailable'
+
 export class ClusterError extends Error {
   readonly code: ClusterErrorCode
   readonly number: CsErrorCode
@@ -21,6 +25,8 @@ export class ClusterError extends Error {
   applied?: CommandFate
   /** A description of the limit that was exceeded. Undefined for other errors. */
   limit?: string
+  /** @internal */
+  declare condition?: ErrorCondition
 
   constructor(number: CsErrorCode, message: string, options?: { readonly cause?: unknown }) {
     super(message, options)
@@ -123,9 +129,7 @@ export class DeliveryUnknownError extends ClusterError {
   }
 }
 
-const NO_QUORUM = 'no quorum: '
-const BEFORE_FATE = '; the command '
-const NOT_APPLIED = `${BEFORE_FATE}was not applied`
+const NO_QUORUM = ERROR_SENTENCES.no_quorum
 
 /** Too few nodes hold the replicated state: this side of the partition is read-only. The command was not applied. */
 export class NoQuorumError extends ClusterError {
@@ -181,13 +185,13 @@ export class ResultUnknownError extends ClusterError {
 
 /** The error of a command that was sent before the quorum was lost. */
 export function unknownWithoutQuorum(reason: string): ResultUnknownError {
-  return new ResultUnknownError('unknown', `${NO_QUORUM}${reason}`)
+  return withCondition(new ResultUnknownError('unknown', `${NO_QUORUM}${reason}`), 'no_quorum')
 }
 
 /** Why there was no quorum, if that has caused this error. */
 export function quorumFailureOf(error: unknown): string | undefined {
   if (error instanceof NoQuorumError) return error.reason
-  const isCause = error instanceof ResultUnknownError && error.reason.startsWith(NO_QUORUM)
+  const isCause = error instanceof ResultUnknownError && error.condition === 'no_quorum'
   return isCause ? error.reason.slice(NO_QUORUM.length) : undefined
 }
 
@@ -269,6 +273,16 @@ keepErrorNames({
   OwnershipLostError,
   ReplicaFilesError,
 })
+
+/** Sets the condition of a new error. */
+export function withCondition<Type extends ClusterError>(error: Type, condition: ErrorCondition | undefined): Type {
+  if (condition !== undefined) error.condition = condition
+  return error
+}
+
+export function conditionOf(error: unknown): ErrorCondition | undefined {
+  return error instanceof ClusterError ? error.condition : undefined
+}
 
 /** A copy of the error with another `applied`. The original may be shared with calls that had another outcome. */
 export function withFate(error: Error, applied: CommandFate): Error {

@@ -6,8 +6,7 @@ import type { Socket } from 'node:net'
 import { CsError } from '../../base/cs-errors.js'
 import { CALLS_GREETING, CallClient, isCertificateFailure } from '../call-protocol/client.js'
 import { type CallMessage, encodeCallMessage } from '../call-protocol/messages.js'
-import { NO_MAJORITY } from '../coordination/common/session-protocol.js'
-import { ClusterError, ConnectionLostError } from '../core/errors.js'
+import { ClusterError, ConnectionLostError, conditionOf } from '../core/errors.js'
 import { SYSTEM_TIMERS, type Timer, type Timers } from '../core/timers.js'
 import { dialServer, type HostLookup, lookUpHost, type ServerAddress } from './addresses.js'
 import { dialInTurn } from './dial-turns.js'
@@ -76,8 +75,12 @@ export function openCallClient(
 }
 
 /** A missing majority comes first, because it sums up the failures of the other servers. */
-export function joinFailures(messages: readonly string[]): string {
-  return messages.toSorted((a, b) => Number(b.includes(NO_MAJORITY)) - Number(a.includes(NO_MAJORITY))).join('; ')
+export function joinFailures(failures: readonly Pick<Error, 'message' | 'cause'>[]): string {
+  const rank = ({ cause }: Pick<Error, 'cause'>): number => (conditionOf(cause) === 'no_majority' ? 0 : 1)
+  return failures
+    .toSorted((a, b) => rank(a) - rank(b))
+    .map(({ message }) => message)
+    .join('; ')
 }
 
 export class Connector {
@@ -113,11 +116,11 @@ export class Connector {
 
   /** The last failure of each server. */
   get reasons(): string {
-    const messages = this.#servers.all.map(
+    const failures = this.#servers.all.map(
       ({ listed, address, failure }) =>
-        failure?.message ?? (address ? `${address.text}: no reply` : `${listed.text}: not resolved yet`),
+        failure ?? { message: address ? `${address.text}: no reply` : `${listed.text}: not resolved yet` },
     )
-    return joinFailures(messages.concat(this.#reloadFailure ?? []))
+    return joinFailures(this.#reloadFailure === undefined ? failures : [...failures, { message: this.#reloadFailure }])
   }
 
   start(): void {

@@ -17,6 +17,7 @@ import {
   quorumFailureOf,
   ResultUnknownError,
   SessionExpiredError,
+  withCondition,
   withFate,
 } from '../core/errors.js'
 import type { Timer, Timers } from '../core/timers.js'
@@ -540,7 +541,10 @@ function refusalOf(call: QueuedCall, error: Error): Error {
   if (call.attempts > 1 && error.code === 'CS_ERR_ACCESS') return failureOf(call, error)
   if (error.code === 'CS_ERR_TOO_BIG') return call.attempts > 1 ? failureOf(call, error) : withFate(error, 'no')
   if (error.applied !== 'unknown') return error
-  return Object.assign(new ResultUnknownError(), { message: error.message, cause: error })
+  return Object.assign(withCondition(new ResultUnknownError(), error.condition), {
+    message: error.message,
+    cause: error,
+  })
 }
 
 /** The error keeps the code of its cause, by which programs recognise a closed client or a revoked credential. */

@@ -5,7 +5,6 @@ import { CsError } from '../../base/cs-errors.js'
 import type { CallClient } from '../call-protocol/client.js'
 import type { HeldLease, LeaseHolder } from '../coordination/common/lease.js'
 import { sessionSupports } from '../coordination/common/session-level.js'
-import { GRANTS_PAUSED } from '../coordination/common/session-protocol.js'
 import type {
   OwnershipPeriod,
   StateListener,
@@ -18,7 +17,7 @@ import type {
 import type { StoreConnection } from '../coordination/server-connection/connection.js'
 import { ServerCaller } from '../coordination/server-connection/server-caller.js'
 import type { ClusterContext } from '../core/context.js'
-import { ClusterError, withFate } from '../core/errors.js'
+import { ClusterError, conditionOf, withFate } from '../core/errors.js'
 import type { Timers } from '../core/timers.js'
 import { ServiceSession, type ServiceSessionOptions } from './service-session.js'
 
@@ -174,6 +173,6 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
 
   /** The server has already delayed its reply. */
   grantPauseOf(error: unknown): Promise<void> | undefined {
-    return (error as Error).message.startsWith(GRANTS_PAUSED) ? Promise.resolve() : undefined
+    return conditionOf(error) === 'grants_paused' ? Promise.resolve() : undefined
   }
 }

@@ -8,7 +8,6 @@ import type { StateIdentity } from './service-backend.js'
 
 /** Further calls wait, so that the commands of other clients are not queued behind a flood. */
 export const EXECUTING_CALLS_MAX = 4096
-export const NO_ROOM_FOR_LIST = 'this connection has too many unread lists and events; read or close them first'
 
 export interface EventBatch<Event> {
   readonly events: readonly Event[]

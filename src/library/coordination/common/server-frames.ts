@@ -3,6 +3,7 @@
 // tag and the fields in the tables below.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
+import { conditionOfMessage } from '../../../base/wire/released-sentences.js'
 import {
   type Decoded,
   encodeWith,
@@ -25,6 +26,7 @@ import {
   NoQuorumError,
   QueueFullError,
   ResultUnknownError,
+  withCondition,
 } from '../../core/errors.js'
 import { RELEASE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import { OWNER } from '../state/tickets.js'
@@ -57,7 +59,7 @@ const ERROR = mapped(recordOf({ classIndex: U32, number: U32, fateIndex: U32, me
   decode: ({ classIndex, number, fateIndex, message }): Error => {
     const errorClass = ERRORS[classIndex] ?? ClusterError
     const applied = FATES[fateIndex]
-    const error = new ClusterError(number as CsErrorCode, message)
+    const error = withCondition(new ClusterError(number as CsErrorCode, message), conditionOfMessage(message))
     if (applied !== undefined) error.applied = applied
     // Set the class without calling its constructor, which would replace the server's message.
     return Object.assign(Object.setPrototypeOf(error, errorClass.prototype), { name: errorClass.name })

@@ -16,9 +16,6 @@ const TRAVEL_MS = 350
 /** A burst starts with this many calls, and doubles with each round trip, like TCP's slow start. */
 export const START_CALLS = 64
 export const LABEL_LENGTH_MAX = 128
-export const GRANTS_PAUSED = 'no lock is granted until holders from before a restart have timed out'
-/** Starts the reason of a server that refuses a connection for lack of a majority. The others may have one. */
-export const NO_MAJORITY = 'not in a majority'
 export const NO_SESSIONS_SERVED = 'this server opens no sessions; see the options of corosync-services serve'
 
 export type SessionEvent = { readonly service: string } & (

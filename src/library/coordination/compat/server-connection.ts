@@ -6,7 +6,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import { FrameReader } from '../../call-protocol/frame-reader.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
-import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
+import { ClosedError, ConnectionLostError, callError, conditionOf, QueueFullError } from '../../core/errors.js'
 import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { LeaseLength } from '../common/lease.js'
@@ -63,7 +63,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
       try {
         return await ServerConnection.#open(options, `${options.service}?${level}`)
       } catch (error) {
-        if (!(error as Error).message.startsWith('there is no service')) throw error
+        if (conditionOf(error) !== 'unknown_service') throw error
       }
     }
     return ServerConnection.#open(options, options.service)

@@ -2,11 +2,11 @@
 // references to the remaining items, so all parts show the same moment.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
 import type { CallMessage } from '../../call-protocol/messages.js'
 import { GATED_BYTES_MIN } from '../../call-protocol/request-gate.js'
 import type { CallSession, CallTable } from '../../call-protocol/session.js'
-import { ClusterError } from '../../core/errors.js'
-import { NO_ROOM_FOR_LIST } from '../common/call-protocol.js'
+import { ClusterError, withCondition } from '../../core/errors.js'
 import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
 import { type Backlog, ConnectionShare } from './share.js'
 
@@ -60,7 +60,7 @@ class ListCursor<Item extends object> implements Backlog {
   }
 
   nextPart(): CallMessage {
-    if (this.#lists === undefined) throw new ClusterError(CsError.TRY_AGAIN, NO_ROOM_FOR_LIST)
+    if (this.#lists === undefined) throw noRoomForList()
     const part: CallMessage = {}
     let bytes = 0
     for (const list of this.#lists) {
@@ -95,7 +95,7 @@ export async function longResult<Item extends object>(
   const first = cursor.nextPart()
   if (!cursor.isDone) {
     const bytes = Math.max(...Object.values(lists).map(items => listCharge(share, items, areCopies ? 1 : LISTED_SHARE)))
-    if (!share.hasRoomFor(bytes)) throw new ClusterError(CsError.TRY_AGAIN, NO_ROOM_FOR_LIST)
+    if (!share.hasRoomFor(bytes)) throw noRoomForList()
     share.charge(cursor, bytes)
     cursor.writableLength = bytes
     first.more = session.add(cursor)
@@ -121,3 +121,7 @@ export const LIST_CALLS: CallTable = defineCall<HandleArguments>('more', {
     }
   },
 })
+
+function noRoomForList(): ClusterError {
+  return withCondition(new ClusterError(CsError.TRY_AGAIN, ERROR_SENTENCES.no_room_for_list), 'no_room_for_list')
+}

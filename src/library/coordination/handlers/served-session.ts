@@ -3,6 +3,7 @@
 
 import { randomInt } from 'node:crypto'
 import { CsError } from '../../../base/cs-errors.js'
+import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
 import type { CallSession, RunningCall } from '../../call-protocol/session.js'
 import {
   ClosedError,
@@ -11,11 +12,12 @@ import {
   quorumFailureOf,
   WaitTimeoutError,
   WriteSkippedError,
+  withCondition,
   withFate,
 } from '../../core/errors.js'
 import { hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import type { CommandSource } from '../common/service-backend.js'
-import { GRANTS_PAUSED, isInterruption, type SessionEvent } from '../common/session-protocol.js'
+import { isInterruption, type SessionEvent } from '../common/session-protocol.js'
 import type { CommandSink } from '../common/store-access.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 import { isNonBlockingRequest } from '../locks/state.js'
@@ -154,13 +156,16 @@ export class ServedSession implements SessionMember {
         if (
           seconds > 0 &&
           isNonBlockingRequest(typeof command === 'function' ? command(RULE_LEVELS.sessions) : command)
-        )
-          throw withFate(new WaitTimeoutError(`${GRANTS_PAUSED}, in about ${seconds} s`), 'no')
+        ) {
+          const timeout = new WaitTimeoutError(`${ERROR_SENTENCES.grants_paused}, in about ${seconds} s`)
+          throw withFate(withCondition(timeout, 'grants_paused'), 'no')
+        }
         await grantsResumed(cause, this.replica.timers)
-        throw new WriteSkippedError(GRANTS_PAUSED)
+        throw withCondition(new WriteSkippedError(ERROR_SENTENCES.grants_paused), 'grants_paused')
       }
       // All servers would refuse it alike.
-      if (isOutOfTokens(cause)) throw withFate(new ClusterError(CsError.NO_RESOURCES, cause.message), 'no')
+      if (isOutOfTokens(cause))
+        throw withFate(withCondition(new ClusterError(CsError.NO_RESOURCES, cause.message), 'out_of_tokens'), 'no')
       if (!isInterruption(cause) && !backend.driver.isClosed) throw cause
       const error = withFate(new ConnectionLostError(quorumFailureOf(cause) ?? (cause as Error).message), 'unknown')
       if (connection === this.#connection) this.#interruption = error

@@ -3,6 +3,7 @@
 // the authority: after every interruption, each claim is looked up in it again.
 
 import { ShortLivedMap } from '../../../base/short-lived-map.js'
+import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
 import {
   ClusterError,
   CommandOutdatedError,
@@ -10,13 +11,13 @@ import {
   OwnershipLostError,
   ResultUnknownError,
   WaitTimeoutError,
+  withCondition,
 } from '../../core/errors.js'
 import type { Restarter } from '../../core/reconnect/restarter.js'
 import { afterLongDelay } from '../../core/timers.js'
 import type { WaitOptions } from '../../core/validation/wait-options.js'
 import { clock } from '../common/clock.js'
 import type { HeldLease } from '../common/lease.js'
-import { GRANTS_PAUSED } from '../common/session-protocol.js'
 import type { ServiceView, StateListener } from '../common/store-access.js'
 import { Claim, type ClaimRequest } from './claim.js'
 
@@ -238,7 +239,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
       if (!isQueued) this.#refuse(claim, this.#timeoutOf(claim, 0))
     } catch (error) {
       const pause = this.access.grantPauseOf(error)
-      if (pause !== undefined) claim.refusal = GRANTS_PAUSED
+      if (pause !== undefined) claim.refusal = ERROR_SENTENCES.grants_paused
       await pause
       // The request may have been granted in a part of the log that this node did not see.
       const canLookUp = error instanceof ResultUnknownError && (await this.#trySync())
@@ -432,6 +433,6 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
       const cause = disk === undefined || blocked.includes(disk) ? '' : ` (this node cannot write to disk: ${disk})`
       return new WaitTimeoutError(`${this.nameOf(request)} was not granted${time}: ${blocked}${cause}`)
     }
-    return new WaitTimeoutError(`${this.unavailable(request)}${time}`)
+    return withCondition(new WaitTimeoutError(`${this.unavailable(request)}${time}`), 'unavailable')
   }
 }

@@ -8,15 +8,14 @@ import { abortable, abortedWriteError } from '../../core/abortable.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import {
   ClusterError,
+  conditionOf,
   NoQuorumError,
-  OwnershipLostError,
   QueueFullError,
   quorumFailureOf,
   ResultUnknownError,
   withFate,
 } from '../../core/errors.js'
 import type { DataAccess, WriteArguments, WriteTable, WriteTerms } from '../common/store-access.js'
-import { MARK_LOST } from '../state/holder-marks.js'
 import type { HolderName } from './mark-writes.js'
 
 export interface HeldClaim {
@@ -137,7 +136,7 @@ export class HolderAccess<Store, Writes extends WriteTable> implements DataAcces
     try {
       call.resolve((await call.send(mark)) as never)
     } catch (error) {
-      if (call.isWrite && isMarkRefusal(error)) {
+      if (call.isWrite && conditionOf(error) === 'mark_lost') {
         call.isSent = false
         this.#mark = undefined
         this.#refused.push(call)
@@ -171,13 +170,9 @@ export async function confirmedMark(
   }
 }
 
-function isMarkRefusal(error: unknown): boolean {
-  return error instanceof OwnershipLostError && error.message === MARK_LOST
-}
-
 function failureOfMark(error: Error): Error {
   if (error instanceof ResultUnknownError) return new NoQuorumError(0, 0, quorumFailureOf(error) ?? error.reason)
-  if (!error.message.startsWith('there is no call')) return error
+  if (conditionOf(error) !== 'unknown_call') return error
   return new ClusterError(
     CsError.NOT_SUPPORTED,
     'a call under a lock, leadership or job is not available until the server is upgraded',

@@ -2,6 +2,7 @@
 // the start continues. The time in which the replica reads its directory does not count, unless the disk hangs.
 // In: a start. Out: its result, or an error.
 
+import { BLOCKING_PHRASES } from '../../../base/wire/released-sentences.js'
 import { NoQuorumError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer } from '../../core/timers.js'
@@ -39,7 +40,11 @@ export class StartDeadline {
         this.#limited = undefined
         reject(
           stall ??
-            new NoQuorumError(0, 0, `the daemon of this node has not replied for ${seconds} s, and may be frozen`),
+            new NoQuorumError(
+              0,
+              0,
+              `the daemon of this node has not replied for ${seconds} s, and ${BLOCKING_PHRASES.frozen}`,
+            ),
         )
       }
       timer = timers.after(1000, () => count(this.isRunning ? 1 : 0)).unref()

@@ -1,8 +1,7 @@
 // The locks and elections of one process: its requests, and the leaders that it follows. In: the calls of api.ts, and
 // the status of the service. Out: reads and writes on the store.
 
-import { escapeControls } from '../../../base/printable.js'
-import { OwnershipLostError, WaitTimeoutError } from '../../core/errors.js'
+import { conditionOf, OwnershipLostError, WaitTimeoutError, withCondition } from '../../core/errors.js'
 import type { DisposableTracking } from '../../core/event-stream.js'
 import { abortableStream, EventStream, stoppedIfUnreachable } from '../../core/event-stream.js'
 import { type CallOptions, signalIn } from '../../core/validation/call-options.js'
@@ -58,16 +57,17 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
 
   override claim(request: Request, options: WaitOptions): Promise<LockClaim> {
     const claiming = super.claim(request, options)
-    return options.waitMs === undefined ? claiming : claiming.catch(error => this.#nameHolder(request, error))
+    return options.waitMs === undefined ? claiming : claiming.catch(error => this.#nameHolder(request, error, options))
   }
 
   /** Rethrows the error, and adds the holder to that of a timeout. */
-  async #nameHolder(request: Request, error: unknown): Promise<never> {
-    const isTaken =
-      error instanceof WaitTimeoutError && error.message.startsWith(escapeControls(this.unavailable(request)))
-    if (!isTaken) throw error
+  async #nameHolder(request: Request, error: Error, { signal }: WaitOptions): Promise<never> {
+    // The reason of an abort may be the timeout of another lock.
+    if (conditionOf(error) !== 'unavailable' || error === signal?.reason) throw error
     const holder = await this.access.store.describeHolder(request.kind, request.name)
-    throw holder === undefined ? error : new WaitTimeoutError(`${error.message}: ${holder}`)
+    throw holder === undefined
+      ? error
+      : withCondition(new WaitTimeoutError(`${error.message}: ${holder}`), 'unavailable')
   }
 
   async list(kind: LockKindCode = LockKind.LOCK, options?: CallOptions): Promise<readonly LockInfo[]> {

@@ -2,6 +2,7 @@
 // machine, commands. Out: results, and the callbacks of the driver.
 
 import { traitsOf } from '../../../base/service-traits.js'
+import { BLOCKING_PHRASES } from '../../../base/wire/released-sentences.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { encodeWith } from '../../codecs/codecs.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
@@ -50,7 +51,7 @@ import { TimeKeeper } from './time-keeper.js'
 
 const COMMAND_LIMIT = new FeatureKey<{ max: number }>()
 
-const RECOVERY_HINT = 'force a recovery (corosync-services --force-recovery, or cluster.forceRecovery())'
+const RECOVERY_HINT = `force a recovery (corosync-services ${BLOCKING_PHRASES.needs_recovery}, or cluster.forceRecovery())`
 /** The interval at which the lock service batches disk writes. Locks do not wait for the disk. */
 const LOCK_BATCH_MS = 50
 /** The minimum time that a read waits for other replicas to report the service time. */

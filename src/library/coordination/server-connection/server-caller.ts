@@ -6,10 +6,10 @@ import { Fifo } from '../../../base/fifo.js'
 import { ShortLivedMap } from '../../../base/short-lived-map.js'
 import type { CallClient } from '../../call-protocol/client.js'
 import type { CallMessage } from '../../call-protocol/messages.js'
-import { ClusterError, ConnectionLostError } from '../../core/errors.js'
+import { ClusterError, ConnectionLostError, conditionOf } from '../../core/errors.js'
 import type { Timers } from '../../core/timers.js'
 import { runInSteps } from '../common/background.js'
-import { completeResult, EXECUTING_CALLS_MAX, NO_ROOM_FOR_LIST } from '../common/call-protocol.js'
+import { completeResult, EXECUTING_CALLS_MAX } from '../common/call-protocol.js'
 import { eachOf } from '../state/steps.js'
 import type { ServerWatchdog, WatchedCalls } from './server-watchdog.js'
 
@@ -91,7 +91,7 @@ export class ServerCaller {
         return (await completeResult(this, first)) as Result
       } catch (error) {
         this.closeHandles(first)
-        if ((error as Error).message !== NO_ROOM_FOR_LIST) throw error
+        if (conditionOf(error) !== 'no_room_for_list') throw error
       }
       await new Promise<void>(resolve => this.#timers.after(LIST_RETRY_MS, resolve))
     }

@@ -1,6 +1,7 @@
 // Notices that the coordination server is frozen. In: pending calls, and data from the server. Out: the errors for
 // these calls. It counts ticks, so that a blocked event loop is not mistaken for a frozen server.
 
+import { BLOCKING_PHRASES } from '../../../base/wire/released-sentences.js'
 import { NoQuorumError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer } from '../../core/timers.js'
@@ -49,7 +50,7 @@ export class ServerWatchdog {
       this.start()
       return
     }
-    const reason = `the coordination server (corosync-services) has not replied for ${this.#silentSeconds} s, and may be frozen`
+    const reason = `the coordination server (corosync-services) has not replied for ${this.#silentSeconds} s, and ${BLOCKING_PHRASES.frozen}`
     this.#silentSeconds = 0
     this.#calls.reject(new ResultUnknownError('unknown', reason), new NoQuorumError(0, 0, reason))
   }

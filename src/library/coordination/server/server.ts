@@ -8,6 +8,7 @@ import { createServer, type Server, type Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
 import { SenderLog } from '../../../base/log-rate-limit.js'
 import type { PeerCredentials } from '../../../base/sys/unix-socket.js'
+import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
 import { CallDispatcher } from '../../call-protocol/dispatcher.js'
 import { CHUNK_OVERHEAD_BYTES } from '../../call-protocol/frame-reader.js'
 import { MemoryBudget } from '../../call-protocol/memory-budget.js'
@@ -441,7 +442,7 @@ class ServedClient {
   async #serviceOf(name: string): Promise<AnyServiceReplica> {
     await this.#options.authorize?.(this.#socket, name)
     const replica = await this.#options.replicaOf(name)
-    if (replica === undefined) throw new Error(`there is no service '${name}'`)
+    if (replica === undefined) throw new Error(`${ERROR_SENTENCES.unknown_service}'${name}'`)
     return replica
   }
 

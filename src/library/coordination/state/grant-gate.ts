@@ -12,8 +12,9 @@
 // Requests are refused until `resume`, and clients repeat them.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { ERROR_SENTENCES, NOT_APPLIED } from '../../../base/wire/released-sentences.js'
 import { type Decoded, decodeWith, encodeWith, FLAG, recordOf, U53, variantOf } from '../../codecs/codecs.js'
-import { ClusterError, CommandOutdatedError, keepErrorNames } from '../../core/errors.js'
+import { ClusterError, CommandOutdatedError, conditionOf, keepErrorNames, withCondition } from '../../core/errors.js'
 import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { Owner } from './tickets.js'
 
@@ -79,7 +80,8 @@ export class GrantsPausedError extends CommandOutdatedError {
 
   constructor(gate: GrantGate) {
     super()
-    this.message = 'no lock is granted until holders from before a restart have timed out; the command was not applied'
+    this.message = `${ERROR_SENTENCES.grants_paused}${NOT_APPLIED}`
+    this.condition = 'grants_paused'
     this.gate = gate
   }
 }
@@ -220,18 +222,16 @@ export class GrantGate {
   }
 }
 
-const TOKENS_UP_TO = 'the fencing tokens up to'
-
 export function isOutOfTokens(error: unknown): error is ClusterError {
-  return error instanceof ClusterError && error.message.startsWith(TOKENS_UP_TO)
+  return conditionOf(error) === 'out_of_tokens'
 }
 
 function exhaustedError(ceiling: number): ClusterError {
   const error = new ClusterError(
     CsError.TRY_AGAIN,
-    `${TOKENS_UP_TO} ${ceiling} are used up, and no majority has stored a higher ceiling: ` +
+    `the fencing tokens up to ${ceiling} are used up, and no majority has stored a higher ceiling: ` +
       'check the state directories of the voters',
   )
   error.applied = 'no'
-  return error
+  return withCondition(error, 'out_of_tokens')
 }

@@ -3,6 +3,7 @@
 // always safe. In: commands that place a mark, or carry one. Out: the service's own command, or a refusal.
 // Must not know: the state of the locks, which have another log.
 
+import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
 import {
   type Decoded,
   decodeWith,
@@ -15,14 +16,13 @@ import {
   tryDecodeWith,
   variantOf,
 } from '../../codecs/codecs.js'
-import { OwnershipLostError, withFate } from '../../core/errors.js'
+import { OwnershipLostError, withCondition, withFate } from '../../core/errors.js'
 import type { StateSize } from './size-limit.js'
 
 /** Beyond this, the oldest quarter is dropped. All marks take less than 1 MiB in a snapshot. */
 export const HOLDER_MARKS_MAX = 16_384
 /** The longest key or id. */
 export const MARK_LENGTH = 22
-export const MARK_LOST = 'the mark of this write was replaced or dropped'
 
 /** `key` is a digest of what is held. `id` is random, so that no other state has it, whatever was lost or restored. */
 const MARK = recordOf({ key: TEXT, id: TEXT, isShared: FLAG })
@@ -73,7 +73,7 @@ export class HolderMarks {
     if (command.kind === 'place') return { mark: this.#place(command) }
     // rule: marked-write-needs-its-mark
     if (this.#ids.has(command.id)) return write(command.command)
-    throw withFate(new OwnershipLostError(MARK_LOST), 'no')
+    throw withFate(withCondition(new OwnershipLostError(ERROR_SENTENCES.mark_lost), 'mark_lost'), 'no')
   }
 
   #place({ key, id, isShared }: HolderMark): string {

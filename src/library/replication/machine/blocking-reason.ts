@@ -1,5 +1,6 @@
 // Explains to an operator why majority replicas cannot commit, and what to do about it.
 
+import { BLOCKING_PHRASES } from '../../../base/wire/released-sentences.js'
 import { nodesInWords } from '../../core/members.js'
 import type { BlockingReason } from '../consensus/election/choice.js'
 
@@ -70,7 +71,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
   if (advice.keptOut !== undefined && (kind === 'quorum' || nodes.some(node => !advice.ring.includes(node))))
     return advice.keptOut
   if (advice.withOtherFolder?.length)
-    return `the state of ${nodesInWords(advice.withOtherFolder)} may be in another folder: run corosync-services --ready there for the remedy`
+    return `the state of ${nodesInWords(advice.withOtherFolder)} may be ${BLOCKING_PHRASES.other_folder}: run corosync-services --ready there for the remedy`
   const list = nodesInWords(nodes)
   const [has, them] = nodes.length === 1 ? ['has', 'it'] : ['have', 'them']
   const absent = nodes.filter(node => !replicas.includes(node))
@@ -104,7 +105,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
       return `no replica here has a state (normal at a first start), and ${list} may have one: ${remedy}${isConfigurable ? `, or take ${them} out of the nodelist` : ''}`
     case 'unread':
       return (
-        `${list} ${has} a state directory that has not been read: start the coordination server ` +
+        `${list} ${has} a state directory that ${BLOCKING_PHRASES.unread}: start the coordination server ` +
         '(corosync-services serve) or the application there with that directory, or see its log for why it cannot ' +
         `open it; to give up what is stored there, ${recoveryHint}`
       )
@@ -123,7 +124,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
     case 'quorum':
       if (!advice.hasPrimary) return 'the cluster has no quorum'
       if (nodes.length === 0)
-        return 'a stored primary component has not been read: check that the coordination servers run, and see their logs'
+        return `a stored primary component ${BLOCKING_PHRASES.unread}: check that the coordination servers run, and see their logs`
       return `this node is not in the primary component, which may have continued on ${list}: ${absent.length > 0 ? `${remedy}; after a permanent loss, ${recoveryHint}` : `the stored decision is missing there; ${remedy}`}`
     case 'answers':
       return present.length > 0 ? unresponsive(present) : `the replicas of ${list} have not answered yet`

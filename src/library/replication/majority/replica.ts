@@ -5,6 +5,7 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { SequenceMap } from '../../../base/sequence-map.js'
 import { earlyKindOf } from '../../../base/wire/cpg-safety-ipc.js'
+import { BLOCKING_PHRASES } from '../../../base/wire/released-sentences.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import {
   ClusterError,
@@ -655,7 +656,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#stalledSeconds = hasCalls ? this.#stalledSeconds + 1 : 0
     // rule: stalled-calls-fail
     if (limit === undefined || !hasCalls || this.#stalledSeconds < limit()) return
-    const cause = 'the daemon of this node may be frozen, or a majority of the replicas is busy'
+    const cause = `the daemon of this node ${BLOCKING_PHRASES.frozen}, or a majority of the replicas is busy`
     this.#failCalls(this.blockingReason?.text ?? `nothing was committed for ${this.#stalledSeconds} s: ${cause}`)
     this.#stalledSeconds = 0
   }
