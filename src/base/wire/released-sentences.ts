@@ -52,7 +52,7 @@ export function evidenceCodeOf(evidence: string): EvidenceCode | undefined {
 /** Follows the reason of a failed stop. */
 export const KILL_NOTICE = '; its processes still run, and get SIGKILL unless the cleanup stops them first'
 
-export function survivorSentence(pid: number, withinMs: number, signal: string): string {
+export function survivorSentence(pid: number | undefined, withinMs: number, signal: string): string {
   return `process ${pid} or one of its descendants still runs ${withinMs} ms after ${signal}`
 }
 

@@ -5,7 +5,6 @@
 
 import assert from 'node:assert/strict'
 import type { AmfModel, ErrorRecovery } from '../../../src/engine/config/amf/model.js'
-import { IN_MAINTENANCE } from '../../../src/library/availability/manager/maintenance.js'
 import {
   type AmfAnswer,
   type AmfCommand,
@@ -167,9 +166,9 @@ export class AmfWorld {
     if (session === undefined) return
     const submit = () => {
       if (node.session !== session) return
-      const { isDone, reason } = this.submit(command, { nodeId, pid })
+      const { isDone, isInMaintenance } = this.submit(command, { nodeId, pid })
       if (isDone) done()
-      else if (reason === IN_MAINTENANCE) this.#after(HANG_MS, submit)
+      else if (isInMaintenance) this.#after(HANG_MS, submit)
     }
     node.toldUntil = Math.max(node.toldUntil, this.now + this.delayOf())
     if (node.toldUntil === this.now) submit()

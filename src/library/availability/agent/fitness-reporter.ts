@@ -7,7 +7,6 @@ import type { ManagerContext } from '../manager/context.js'
 import { addressesOfUnit, hasActiveRole, reportsFitness } from '../manager/fitness.js'
 import { AmfManager } from '../manager/manager.js'
 import { type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
-import { takenText } from './addresses/address-messages.js'
 import type { NodeAddresses } from './addresses/node-addresses.js'
 import { runToEnd } from './components/component-commands.js'
 import type { ManagerAccess } from './components/node-components.js'
@@ -22,6 +21,12 @@ interface StandbyCheck {
   /** How it has failed: null if it has not, and undefined until its first result. */
   problem?: string | null
   dueAt: number
+}
+
+interface LinkCheck {
+  /** Null if there is none, and undefined until that is known. */
+  readonly problem: string | null | undefined
+  readonly isTaken: boolean
 }
 
 export class FitnessReporter {
@@ -61,9 +66,9 @@ export class FitnessReporter {
 
   async #report(context: ManagerContext, unit: CatalogUnit): Promise<void> {
     const addresses = addressesOfUnit(unit)
-    const links = this.#linkProblemsOf(context, unit)
-    const taken = addresses.map(takenText).find(text => links.includes(text))
-    const link = taken ?? links.find(Boolean) ?? undefined
+    const links = this.#linksOf(context, unit)
+    const taken = links.find(({ isTaken }) => isTaken)
+    const link = (taken ?? links.find(each => each.problem))?.problem ?? undefined
     const check = this.#checkProblemOf(context, unit)
     const problem = link ?? check ?? undefined
     const isChecking = problem === undefined && check === undefined
@@ -72,7 +77,7 @@ export class FitnessReporter {
     const isNews = isChecking
       ? addresses.length > 0 && (fitness === undefined || context.copies.hasForeignAddress(unit))
       : fitness === undefined || fitness.isChecking || fitness.problem !== problem
-    if (links.includes(undefined) || !isNews || this.#submitting.has(unit.dn)) return
+    if (links.some(each => each.problem === undefined) || !isNews || this.#submitting.has(unit.dn)) return
     this.#submitting.add(unit.dn)
     const answer = await this.#access
       .submit({
@@ -93,14 +98,15 @@ export class FitnessReporter {
     this.#access.warn(`unit ${unit.unit.name} ${problem ? `cannot be active: ${problem}` : 'can be active again'}`)
   }
 
-  #linkProblemsOf(context: ManagerContext, unit: CatalogUnit): readonly (string | null | undefined)[] {
+  #linksOf(context: ManagerContext, unit: CatalogUnit): readonly LinkCheck[] {
     return unit.components.flatMap(each => {
       const { address } = each.component
       if (address === undefined) return []
-      const problem = this.#addresses.linkProblemOf(address)
+      const isTaken = this.#addresses.isTaken(address)
       // The keeper does not know the addresses that are held in maintenance mode.
       const isOwn = context.component(each).presence === 'instantiated'
-      return [isOwn && problem === takenText(address) ? null : problem]
+      if (isOwn && isTaken) return [{ problem: null, isTaken: false }]
+      return [{ problem: this.#addresses.linkProblemOf(address), isTaken }]
     })
   }
 

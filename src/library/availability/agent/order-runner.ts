@@ -3,6 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { AmfOrder } from '../manager/manager.js'
+import type { KillNotice } from './components/kill-notice.js'
 import type { ManagerAccess, NodeComponents } from './components/node-components.js'
 import type { StopVerdict } from './guard/guard-messages.js'
 
@@ -44,11 +45,12 @@ export class OrderRunner {
     const { number } = order
     const answer = await this.#components.perform(order).then(
       () => ({ isDone: true }),
-      ({ message, isInconclusive, hasNotRun }: Error & Partial<StopVerdict>) => ({
+      ({ message, isInconclusive, hasNotRun, isKillDue }: Error & Partial<StopVerdict & KillNotice>) => ({
         isDone: false,
         reason: message,
         ...(isInconclusive && { isInconclusive }),
         ...(hasNotRun && { hasNotRun }),
+        ...(isKillDue && { isKillDue }),
       }),
     )
     // Repeat the result, not the order: a component that has started must keep running while nothing is committed.

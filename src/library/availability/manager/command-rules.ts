@@ -22,7 +22,7 @@ const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['idle', 'runStates'],
 ])
 
-const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive' | 'hasNotRun', FeatureRule>([
+const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive' | 'hasNotRun' | 'isKillDue', FeatureRule>([
   ['leaseMs', 'absentAgents'],
   ['renewsInMemory', 'absentAgents'],
   ['takeover', 'hostFacts'],
@@ -35,6 +35,7 @@ const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive' | 'hasNotRun', 
   ['isInconclusive', 'runStates'],
   ['otherVoters', 'runStates'],
   ['hasNotRun', 'runStates'],
+  ['isKillDue', 'reasonCodes'],
 ])
 
 /** Throws if the level lacks the command, and deletes the fields that it lacks. */

@@ -76,7 +76,8 @@ function causeOf(context: ManagerContext, command: AmfCommand): AmfCause | undef
     order?.number === command.number
   const name = [...components].find(isIt)?.[0] ?? [...parts].find(isIt)?.[1].component
   const isRetry = components.get(name ?? '')?.presence === 'termination_failed'
-  return name === undefined || isRetry ? undefined : { what: 'refused', name, reason: command.reason }
+  if (name === undefined || isRetry) return undefined
+  return { what: 'refused', name, reason: command.reason, ...(command.isKillDue && { isKillDue: true }) }
 }
 
 /**

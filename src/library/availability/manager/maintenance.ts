@@ -34,7 +34,6 @@ export interface MaintenanceReport extends Pick<CopyReport, 'copies' | 'observed
 }
 
 /** The reason for refusing a failure report. The agent repeats the report. */
-export const IN_MAINTENANCE = 'its service is in maintenance mode'
 
 /** These operations take effect at the end of the mode. */
 const ENABLING: readonly AmfOperation[] = ['unlock', 'unlock-instantiation', 'repaired']

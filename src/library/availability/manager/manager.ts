@@ -11,6 +11,7 @@ import { BASE_LEVEL, hasRule, RULE_LEVELS } from '../../replication/consensus/fe
 import type { AmfOperation, AmfRefusal } from './administration.js'
 import { restrictToLevel } from './command-rules.js'
 import { ManagerContext } from './context.js'
+import { withRestoredEvidence, withStoredEvidence } from './copies/evidence-codes.js'
 import { convertToObservations } from './copies/level-5.js'
 import type { CopyReport, EarlyReport } from './copies/records.js'
 import { decide, STARTUP } from './decide.js'
@@ -84,6 +85,8 @@ export type AmfCommand =
       readonly isInconclusive?: boolean
       /** No start has succeeded since the component was last stopped. */
       readonly hasNotRun?: boolean
+      /** @internal */
+      readonly isKillDue?: boolean
     }
   /** Reports a component failure. `reason` is human-readable text. */
   | {
@@ -108,6 +111,11 @@ export interface AmfAnswer {
    * @internal
    */
   readonly isPending?: true
+  /**
+   * A failure report was refused only while the service is in maintenance mode.
+   * @internal
+   */
+  readonly isInMaintenance?: true
   /** The number of an accepted claim to fence a node. */
   readonly claim?: number
 }
@@ -416,12 +424,14 @@ export class AmfManager {
   }
 
   snapshot(): Uint8Array {
-    return new TextEncoder().encode(this.#context === undefined ? '' : writeAmfState(this.#context.state))
+    const { state } = this
+    return new TextEncoder().encode(state === undefined ? '' : writeAmfState(withStoredEvidence(state, this.#level)))
   }
 
   /** Replaces the whole state with the snapshot. */
   restore(snapshot: Uint8Array): void {
-    const state = snapshot.length === 0 ? undefined : readAmfState(new TextDecoder().decode(snapshot))
+    const state =
+      snapshot.length === 0 ? undefined : withRestoredEvidence(readAmfState(new TextDecoder().decode(snapshot)))
     this.#context = state === undefined ? undefined : new ManagerContext(new Catalog(state.model), state, this.#level)
     this.#checkInvariants()
   }

@@ -7,7 +7,7 @@ import { lifecycleOf, STARTUP } from './decide.js'
 import { noteFenceTest } from './fence-tests.js'
 import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost } from './fencing.js'
 import { applyFitness } from './fitness.js'
-import { IN_MAINTENANCE, Maintenance } from './maintenance.js'
+import { Maintenance } from './maintenance.js'
 import type { AmfAnswer, AmfCommand } from './manager.js'
 import { nodeDnOf } from './model/catalog.js'
 import { noteCopy } from './model/model-copies.js'
@@ -89,7 +89,8 @@ function apply(context: ManagerContext, command: AmfCommand, owner: AmfOwner): A
     case 'error': {
       const component = context.catalog.components.get(command.component)
       if (component === undefined) return amfRefused(`there is no component '${command.component}'`)
-      if (context.isMaintained(context.catalog.units.get(component.unitDn)!.groupDn)) return amfRefused(IN_MAINTENANCE)
+      if (context.isMaintained(context.catalog.units.get(component.unitDn)!.groupDn))
+        return { ...amfRefused('its service is in maintenance mode'), isInMaintenance: true }
       new ErrorHandling(context).failed(component, command.recovery)
       return DONE
     }

@@ -1,6 +1,7 @@
 // The replicated state of the availability manager. It is the same on all nodes, because it depends only on the order
 // of events. In: a catalog for a new state, or a snapshot from another node. Out: plain data.
 
+import type { EvidenceCode } from '../../../base/wire/released-sentences.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { PlannedAssignment } from './assignment.js'
 import type { Catalog } from './model/catalog.js'
@@ -54,6 +55,8 @@ export interface Observation {
   readonly state: RunState
   /** Why, as a clause: `its monitor succeeds`. */
   readonly evidence: string
+  /** Set for the evidence on which a decision depends. */
+  readonly code?: EvidenceCode
   /** Set if the cleanup of a copy has failed, which gets its node fenced. */
   readonly isStuck?: true
   /** Set while a copy with plain commands remains after a failed stop. */
@@ -288,6 +291,11 @@ export interface AmfEvent {
   readonly instance?: string
   /** The error text, or the name of the administrative operation. */
   readonly reason?: string | undefined
+  /**
+   * A stop has failed while its processes still run. Absent below feature level 7, and from older agents.
+   * @internal
+   */
+  readonly isKillDue?: true
 }
 
 /** A node's own copy of the model (model-copies.ts). */

@@ -149,6 +149,8 @@ export const RULE_LEVELS = {
   swapTargets: V0_2_LEVEL,
   /** Each pair of node and component is stopped, running or unknown, and standbys are probed periodically. */
   runStates: V0_3_LEVEL,
+  /** The evidence for a copy and the event of a failed stop are stored with a code, beside their sentence. */
+  reasonCodes: V0_4_LEVEL,
 } as const
 
 export type FeatureRule = keyof typeof RULE_LEVELS

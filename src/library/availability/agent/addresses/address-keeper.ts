@@ -8,6 +8,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { runOrBeKilled } from '../../../../base/sys/kill-timer.js'
 import { type InterfaceDump, type NetworkLink, readInterfaces, replaceAddress } from '../../../../base/sys/netlink.js'
 import { sendEthernet } from '../../../../base/sys/packet-socket.js'
+import { takenSentence } from '../../../../base/wire/released-sentences.js'
 import { formatIp, parseIp } from '../../../../engine/config/ip.js'
 import { hostClock } from '../processes/host-clock.js'
 import { announcementsOf } from './address-announcements.js'
@@ -19,7 +20,7 @@ import {
   removeFloatingAddress,
 } from './address-interfaces.js'
 import { ADDRESS_CALL_MS, nextLifetime } from './address-lifetime.js'
-import { type AddressTask, type KeeperReport, type KeeperRequest, takenText } from './address-messages.js'
+import type { AddressTask, KeeperReport, KeeperRequest } from './address-messages.js'
 
 const READ_INTERFACES_MS = 250
 /** The pause between announcements doubles from the first value to the second. */
@@ -43,7 +44,7 @@ export class AddressKeeper {
   /** Call this for each request, and every ADDRESS_TICK_MS. */
   step(request: KeeperRequest): KeeperReport {
     const { watched, tasks } = request
-    const report: KeeperReport = { links: {}, tasks: {}, warnings: [] }
+    const report: Required<KeeperReport> = { links: {}, taken: [], tasks: {}, warnings: [] }
     if (hostClock() >= this.#readAt + READ_INTERFACES_MS) this.#host = undefined
     for (const id of this.#progress.keys()) if (tasks.every(task => task.id !== id)) this.#progress.delete(id)
     for (const task of tasks) report.tasks[task.id] = orErrorText(() => this.#perform(task, request, report.warnings))
@@ -51,8 +52,9 @@ export class AddressKeeper {
       const isOwn = tasks.some(task => task.address.ip === address.ip)
       report.links[key] = orErrorText(() => {
         const host = this.#interfaces()
-        if (!isOwn && copiesOfAddress(host, address).length > 0) return takenText(address)
-        return linkProblemOf(host, address) ?? null
+        if (isOwn || copiesOfAddress(host, address).length === 0) return linkProblemOf(host, address) ?? null
+        report.taken.push(key)
+        return takenSentence(address.ip)
       })
     }
     return report

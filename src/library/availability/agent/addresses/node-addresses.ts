@@ -9,10 +9,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { inheritedNodeFlags } from '../../../../base/sys/jit.js'
 import { packageFile } from '../../../../base/sys/package-files.js'
+import { reportsTaken } from '../../../../base/wire/released-sentences.js'
 import type { FloatingAddress } from '../../../../engine/config/amf/model.js'
 import { hostClock } from '../processes/host-clock.js'
 import { ADDRESS_TICK_MS, type AddressLease, KERNEL_LATE_MS } from './address-lifetime.js'
-import { type AddressTask, type KeeperReport, type KeeperRequest, takenText } from './address-messages.js'
+import type { AddressTask, KeeperReport, KeeperRequest } from './address-messages.js'
 
 /** Counted in ticks, so that a stall of this process is not blamed on the keeper. A new one gets START_TICKS more. */
 const SILENT_TICKS = 10
@@ -27,6 +28,12 @@ interface OpenTask extends AddressTask {
   failed?: ((reason: string) => void) | undefined
 }
 
+interface LinkState {
+  readonly problem: string | null
+  readonly isTaken: boolean
+  readonly at: number
+}
+
 /** The arguments for Node.js that run address-keeper-program.ts. */
 export function keeperArguments(...words: readonly string[]): readonly string[] {
   const program = packageFile('bin/address-keeper-program.cjs')
@@ -39,7 +46,7 @@ export class NodeAddresses {
   readonly #warn: (words: string) => void
   /** By component. */
   readonly #tasks = new Map<string, OpenTask>()
-  readonly #links = new Map<string, { readonly problem: string | null; readonly at: number }>()
+  readonly #links = new Map<string, LinkState>()
   #watched: KeeperRequest['watched'] = {}
   #lease: AddressLease = { until: 0, expiresBy: 0 }
   #goneAt = 0
@@ -75,6 +82,11 @@ export class NodeAddresses {
   /** The problem of the interface of a watched address: null if none, and undefined until that is known. */
   linkProblemOf(address: FloatingAddress): string | null | undefined {
     return this.#links.get(keyOf(address))?.problem
+  }
+
+  /** True if the problem of a watched address is that this host has it without a task. */
+  isTaken(address: FloatingAddress): boolean {
+    return this.#links.get(keyOf(address))?.isTaken === true
   }
 
   has(dn: string): boolean {
@@ -170,10 +182,13 @@ export class NodeAddresses {
     }
   }
 
-  #take({ links, tasks, warnings }: KeeperReport): void {
+  #take({ links, taken, tasks, warnings }: KeeperReport): void {
     this.#silentTicks = 0
     for (const words of warnings) this.#warn(words)
-    for (const [key, problem] of Object.entries(links)) if (key in this.#watched) this.#noteLink(key, problem)
+    for (const [key, problem] of Object.entries(links)) {
+      const address = this.#watched[key]
+      if (address !== undefined) this.#noteLink(key, problem, taken?.includes(key) ?? reportsTaken(problem, address.ip))
+    }
     for (const task of this.#tasks.values()) {
       task.outcome = tasks[task.id] ?? false
       if (typeof task.outcome !== 'string') continue
@@ -182,11 +197,11 @@ export class NodeAddresses {
     }
   }
 
-  #noteLink(key: string, problem: string | null): void {
+  #noteLink(key: string, problem: string | null, isTaken = false): void {
     const [last, at] = [this.#links.get(key), hostClock()]
     const isBrief = problem !== null && last?.problem === null && at < last.at + CARRIER_LOSS_MS
-    if (isBrief && problem !== takenText(this.#watched[key]!)) return
-    this.#links.set(key, { problem, at })
+    if (isBrief && !isTaken) return
+    this.#links.set(key, { problem, isTaken, at })
     // Deferred, because the listener calls `watch`, which may be the caller of this method.
     if (problem !== last?.problem) queueMicrotask(this.linkChanged)
   }

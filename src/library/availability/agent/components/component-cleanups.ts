@@ -21,7 +21,6 @@ import {
 } from '../guard/guard-messages.js'
 import {
   dropCleanup,
-  GUARD_ENDED,
   guardPid,
   hasCleanup,
   hasProcesses,
@@ -392,7 +391,7 @@ export class ComponentCleanups {
     const needsMonitor = judgeWithoutMonitor(factsOf(cleanup, 'signalled')) === undefined
     const needsGuard = cleanup.command !== undefined || key === cleanup.file || needsMonitor
     const outcome = await resultWithin((needsGuard ? allMs + monitorMs : 0) + KILL_MS, running)
-    const isUnanswered = outcome === undefined || outcome === GUARD_ENDED
+    const isUnanswered = outcome === undefined || report.isGuardLost === true
     const hasFailed = isUnanswered ? needsGuard : outcome !== 0
     const reason = `${outcome ?? 'the guard does not respond'}`
     const { component: dn, isPossibleCopy } = cleanup

@@ -21,7 +21,7 @@ import { resultWithin } from '../processes/long-timer.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
 import { AGENT_VARIABLE } from '../registration/component-frames.js'
 import type { HeldProcesses } from './component-program.js'
-import { withKillNotice } from './kill-notice.js'
+import { survivorError, withKillNotice } from './kill-notice.js'
 import { askMonitor, type CommandEnd, type MonitorResult } from './monitor-results.js'
 
 export type CommandVariables = Readonly<Record<string, string>>
@@ -142,7 +142,7 @@ export function graceMsOf({ commands, stopTimeoutMs }: Component, start: Command
 /** Signals the process group and waits for it to exit. Rejects if a process survives. */
 export async function endGroup(group: ProcessGroup | undefined, signal: 'SIGTERM' | 'SIGKILL', withinMs: number) {
   if (group === undefined || (await group.end(signal, withinMs))) return
-  throw new Error(`process ${group.pid} or one of its descendants still runs ${withinMs} ms after ${signal}`)
+  throw survivorError(group.pid, withinMs, signal)
 }
 
 /** A program that is controlled by a start command and an optional stop command. */

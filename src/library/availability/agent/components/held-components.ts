@@ -1,10 +1,10 @@
 // Holds components in maintenance mode, and adopts them afterwards. The agent and the guard forget a held component, so
 // that only its run record remains, and any later agent on this host can adopt it. In: units. Out: what runs.
 
+import { takenSentence } from '../../../../base/wire/released-sentences.js'
 import type { Component } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../../manager/context.js'
 import type { CatalogUnit } from '../../manager/model/catalog.js'
-import { takenText } from '../addresses/address-messages.js'
 import { confirmLease, forgetProcesses } from '../guard/process-guard.js'
 import { removeRecordFile } from '../guard/record-files.js'
 import { copyOfRunRecord, isProcessRunning, type Leftover, restoreRunRecord } from '../guard/run-records.js'
@@ -159,7 +159,8 @@ export class HeldComponents {
     } of unit.components) {
       if (address === undefined) continue
       const { verdict, text } = await runMonitor(statusMonitorOf(dn, this.#host.open(dn).component)!)
-      if (verdict === 'running' && !context()?.copies.hasForeignAddress(unit)) throw new Error(takenText(address))
+      if (verdict === 'running' && !context()?.copies.hasForeignAddress(unit))
+        throw new Error(takenSentence(address.ip))
       if (verdict === 'unclear' && context()?.unit(unit).fitness?.problem === undefined) throw new Error(text)
     }
   }

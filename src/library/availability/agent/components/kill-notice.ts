@@ -1,14 +1,21 @@
-// Marks a planned stop that has failed while the component's processes still run, so that its cleanup must force them.
-// The mark is part of the reason in the manager's history, because every feature level records that text.
+// The errors of a planned stop that has failed while the component's processes still run, so that its cleanup must
+// force them. The order runner reports `isKillDue` to the manager, whose history stores it from feature level 7 on.
 
-const NOTICE = '; its processes still run, and get SIGKILL unless the cleanup stops them first'
-/** Agents of all releases report an ignored SIGTERM with these words. */
-const IGNORED_SIGTERM = /^process \d+ or one of its descendants still runs \d+ ms after SIGTERM/
+import { KILL_NOTICE, survivorSentence } from '../../../../base/wire/released-sentences.js'
 
-export function withKillNotice(cause: unknown): Error {
-  return new Error(`${(cause as Error).message}${NOTICE}`, { cause })
+export interface KillNotice {
+  readonly isKillDue: boolean
 }
 
-export function hasKillNotice(reason: string): boolean {
-  return reason.includes(NOTICE) || IGNORED_SIGTERM.test(reason)
+export function withKillNotice(cause: unknown): Error & KillNotice {
+  return Object.assign(new Error(`${(cause as Error).message}${KILL_NOTICE}`, { cause }), { isKillDue: true })
+}
+
+/** A process has outlasted its time after a signal. */
+export function survivorError(
+  pid: number | undefined,
+  withinMs: number,
+  signal: 'SIGTERM' | 'SIGKILL',
+): Error & KillNotice {
+  return Object.assign(new Error(survivorSentence(pid, withinMs, signal)), { isKillDue: signal === 'SIGTERM' })
 }

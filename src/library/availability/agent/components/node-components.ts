@@ -10,7 +10,6 @@ import type { Component, ErrorRecovery } from '../../../../engine/config/amf/mod
 import { isProbed } from '../../../../engine/config/amf/probe-default.js'
 import { ClosedError, ClusterError } from '../../../core/errors.js'
 import { mayRestoreAddress } from '../../manager/fitness.js'
-import { IN_MAINTENANCE } from '../../manager/maintenance.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../../manager/manager.js'
 import { isPreinstantiable, nodeDnOf, unitDnOf } from '../../manager/model/catalog.js'
 import { needsRestart } from '../../manager/model/model-diff.js'
@@ -375,7 +374,7 @@ export class NodeComponents {
       recovery ??= this.#recoveryOf(component, recommended)
       try {
         const answer = await this.#access.submit({ do: 'error', component, recovery, reason })
-        if (answer.reason !== IN_MAINTENANCE) return
+        if (!answer.isInMaintenance) return
       } catch (error) {
         if (error instanceof ClosedError || (error as Partial<ClusterError>).applied === 'yes') return
       }

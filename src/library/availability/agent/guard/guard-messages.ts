@@ -159,6 +159,8 @@ export interface CleanupReport {
   readonly verdict?: StopVerdict | undefined
   /** True if a process has not exited in its time after SIGTERM. */
   readonly wasKilled?: boolean
+  /** Set by the agent if the guard has exited without an answer. */
+  readonly isGuardLost?: boolean
 }
 
 export type GuardReport =

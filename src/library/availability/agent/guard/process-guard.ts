@@ -49,8 +49,8 @@ const START_SECONDS = 50
 const RESTART_MS = 100
 const READY_MS = 10
 const ADOPTED_POLL_MS = 200
-/** The outcome of the requests that a guard had not answered when it exited. */
-export const GUARD_ENDED = 'its guard has ended'
+/** The report for the requests that a guard had not answered when it exited. */
+const GUARD_ENDED = { outcome: 'its guard has ended', isGuardLost: true }
 const STATUS_LOST = 'has exited; the exit code is unknown, because its guard was replaced'
 /** The requests that the next guard may safely repeat. */
 const REPEATED: readonly GuardMessage['do'][] = ['terminate', 'sweep', 'cleanUp']
@@ -178,7 +178,7 @@ function handOver(): void {
   for (const [family, key] of families) if (!cleanups.has(key ?? '')) family.signal('SIGKILL')
   for (const [id, { message, family }] of processes) {
     if (REPEATED.includes(message.do)) tell(message)
-    else if (family?.identity.startTime === undefined) take({ id, outcome: GUARD_ENDED })
+    else if (family?.identity.startTime === undefined) take({ id, ...GUARD_ENDED })
     else exitOf(family.identity).then(() => take({ id, outcome: STATUS_LOST }))
   }
 }
@@ -192,7 +192,7 @@ function killUnguarded(): void {
     const mayHaveDaemon = cleanups.get(key ?? '')?.command !== undefined && !isProcessRunning(family.identity)
     family.signal('SIGKILL', mayHaveDaemon ? 'session' : 'all')
   }
-  for (const id of processes.keys()) take({ id, outcome: GUARD_ENDED })
+  for (const id of processes.keys()) take({ id, ...GUARD_ENDED })
 }
 
 function take(report: GuardReport): void {

@@ -2,18 +2,20 @@
 // of agents, and the fate of their nodes. Out: the observations. Only evidence ends a copy; a lease or a leave does
 // not.
 
+import { EVIDENCE_SENTENCES } from '../../../../base/wire/released-sentences.js'
 import type { ManagerContext } from '../context.js'
 import { PROBE_WAIT_MS, straysTimer } from '../fencing.js'
 import { type CatalogComponent, type CatalogGroup, type CatalogUnit, nodeDnOf } from '../model/catalog.js'
 import type { JoinRequest } from '../node-agents.js'
 import { isFreeOfCopies } from '../start-gate.js'
 import { type AmfOwner, isSameOwner, type Observation, type PartState } from '../state.js'
+import { translateEvidence } from './evidence-codes.js'
 import { hasProbe, isReportable, probeIdOf, startableComponents } from './probe-rounds.js'
 import type { CopyRecords, CopyReport, EarlyReport } from './records.js'
 import { copyEvidence, FAILED_CLEANUP, FOREIGN_ADDRESS, isCopy, NEVER_STARTED, REPORTED_COPY } from './run-state.js'
 
 const NO_ADDRESS: Observation = { state: 'stopped', evidence: 'the host does not have the address' }
-const DOWN: Observation = { state: 'stopped', evidence: 'the node was fenced or confirmed down' }
+const DOWN: Observation = { state: 'stopped', evidence: EVIDENCE_SENTENCES.node_down, code: 'node_down' }
 const PAST_LEASE: Observation = { state: 'stopped', evidence: 'its guard has had the time to stop it' }
 
 export class Observations implements CopyRecords {
@@ -70,7 +72,7 @@ export class Observations implements CopyRecords {
     // Another host with the same node name cannot rule out a copy.
     const mayClear = (state.lastNodeId ?? owner.nodeId) === owner.nodeId
     for (const each of this.#on(nodeDn).filter(one => this.#context.isIdle(one))) {
-      const next = observed?.[each.dn]
+      const next = reportedFor(each, observed)
       if (components.includes(each.dn) && !isCopy(next)) this.#set(each, REPORTED_COPY)
       else if (next !== undefined && (mayClear || isCopy(next))) this.#set(each, next)
     }
@@ -151,7 +153,7 @@ export class Observations implements CopyRecords {
     for (const each of this.#on(nodeDn)) {
       const known = this.of(each)
       if (this.#context.isIdle(each) || this.#context.isComponentHeld(each.dn)) continue
-      if (known?.evidence === DOWN.evidence) continue
+      if (known?.code === 'node_down') continue
       // The guard knows of a failed cleanup, so the watchdog covers it.
       if (known === undefined || known.isStuck || this.#context.component(each).presence === 'termination_failed')
         this.#all.set(each.dn, PAST_LEASE)
@@ -202,15 +204,16 @@ export class Observations implements CopyRecords {
       // The lists of an older agent are complete only after a probe.
       const unlisted = probed === undefined ? undefined : NEVER_STARTED
       const listed = copies.includes(each.dn) || lingering.includes(each.dn) ? REPORTED_COPY : unlisted
-      const next = observed === undefined ? listed : observed[each.dn]
+      const next = observed === undefined ? listed : reportedFor(each, observed)
       if (next !== undefined && isReportable(this.#context.catalog, each, next)) this.#set(each, next)
     }
   }
 
   /** A failed cleanup ends only with a successful one. */
-  #set({ dn }: CatalogComponent, { state, evidence, hasStopFailed }: Observation): void {
+  #set({ dn }: CatalogComponent, { state, evidence, code, hasStopFailed }: Observation): void {
     const known = this.#all.get(dn)
     const flags = {
+      ...(code && { code }),
       ...(hasStopFailed && { hasStopFailed }),
       ...(known?.isProbeDue && { isProbeDue: known.isProbeDue }),
     }
@@ -240,4 +243,9 @@ export class Observations implements CopyRecords {
     this.#context.stopTimer(straysTimer(nodeDn))
     if (this.awaitsNode(nodeDn)) this.#context.startTimer(straysTimer(nodeDn), PROBE_WAIT_MS)
   }
+}
+
+function reportedFor({ dn }: CatalogComponent, observed: CopyReport['observed']): Observation | undefined {
+  const observation = observed?.[dn]
+  return observation && translateEvidence(observation)
 }

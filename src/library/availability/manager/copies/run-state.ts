@@ -1,6 +1,7 @@
 // The state of each pair of node and component: stopped, running or unknown. In: the manager's own orders, and the
 // evidence that agents have reported. Out: the state with its evidence.
 
+import { EVIDENCE_SENTENCES } from '../../../../base/wire/released-sentences.js'
 import { builtInMonitor } from '../../../../engine/config/amf/component-types.js'
 import type { ManagerContext } from '../context.js'
 import { mayHaveDecided } from '../fencing.js'
@@ -9,7 +10,11 @@ import type { Observation } from '../state.js'
 
 export const FOREIGN_ADDRESS: Observation = { state: 'running', evidence: 'the host has the address' }
 export const FAILED_CLEANUP: Observation = { state: 'unknown', evidence: 'its cleanup has failed', isStuck: true }
-export const REPORTED_COPY: Observation = { state: 'unknown', evidence: 'its agent has reported a possible copy' }
+export const REPORTED_COPY: Observation = {
+  state: 'unknown',
+  evidence: EVIDENCE_SENTENCES.reported_copy,
+  code: 'reported_copy',
+}
 export const NEVER_STARTED: Observation = { state: 'stopped', evidence: 'no start or copy is known' }
 const LOST: Observation = { state: 'unknown', evidence: 'the node is lost' }
 export const NOT_PROBED: Observation = { state: 'unknown', evidence: 'the node must probe it, and stop any copy' }
@@ -33,7 +38,7 @@ export function isLastingCopy(context: ManagerContext, each: CatalogComponent): 
   if (each.component.address || context.copies.isInDoubt(context.catalog.units.get(each.unitDn)!)) return true
   // rule: move-needs-working-stop
   if (known.hasStopFailed) return true
-  return known.state === 'unknown' && !known.isProbeDue && known.evidence !== REPORTED_COPY.evidence
+  return known.state === 'unknown' && !known.isProbeDue && known.code !== 'reported_copy'
 }
 
 /** True while its node probes it, or stops a copy without waiting for the active node to stop. */

@@ -119,6 +119,8 @@ export interface AmfEventInfo {
   readonly name: string
   readonly instance?: string
   readonly reason?: string | undefined
+  /** @internal */
+  readonly isKillDue?: true
   /** A human-readable description of the event. */
   readonly text: string
   /** True if the event reports a failure or an outage. */

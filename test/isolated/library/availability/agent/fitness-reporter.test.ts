@@ -20,7 +20,7 @@ describe('the fitness reporter', () => {
     const reporter = new FitnessReporter(
       'n1',
       access,
-      { watch: () => {}, linkProblemOf: () => null } as never,
+      { watch: () => {}, isTaken: () => false, linkProblemOf: () => null } as never,
       () => isJoined,
     )
     t.after(() => {
@@ -40,7 +40,7 @@ describe('the fitness reporter', () => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const side = new ManagerSide(FILE, {}, V0_2_LEVEL).start()
     let problem: string | null | undefined
-    const addresses = { watch: t.mock.fn(), linkProblemOf: () => problem, linkChanged: () => {} }
+    const addresses = { watch: t.mock.fn(), isTaken: () => false, linkProblemOf: () => problem, linkChanged: () => {} }
     const submit = t.mock.fn(async (command: AmfCommand) => side.submit(1, command))
     new FitnessReporter(
       'n1',
