@@ -4,19 +4,30 @@
 import { ExitCode } from '../engine/config/exit-codes.js'
 import type { Configuration, ConfigWarning, EffectiveValue, ValueOrigin } from '../engine/config/types.js'
 import { LiveMap } from '../engine/services/cmap/live-map.js'
-import { readFeatures, readSettings, type SettingsContext } from '../engine/services/votequorum/settings.js'
+import {
+  readFeatures,
+  readSettings,
+  type SettingsContext,
+  type SettingsErrorCode,
+} from '../engine/services/votequorum/settings.js'
 
-/** Suggested fixes for startup errors, matched by a substring of the error message. */
-const CORRECTIONS: readonly (readonly [key: string, part: string, help: string])[] = [
-  ['quorum.provider', 'must be configured', 'add "expected_votes: <number of nodes>" to the quorum section'],
-  ['quorum.two_node', 'two_node and', 'remove two_node: the device decides which of two nodes is quorate'],
-  ['quorum.last_man_standing', 'odd sized', 'add "wait_for_all: 1", or remove last_man_standing'],
-  ['quorum.last_man_standing', 'with last_man_standing', 'remove last_man_standing'],
-  ['quorum.auto_tie_breaker', 'with auto_tie_breaker', 'remove auto_tie_breaker'],
-  ['quorum.allow_downscale', 'with allow_downscale', 'remove allow_downscale'],
-  ['quorum.device.votes', 'too high', 'remove expected_votes and the votes of the device: both are then computed'],
-  ['quorum.device.model', 'must be specified', 'add "votes: <number>" to the device section'],
-]
+const ADD_DEVICE_VOTES = ['quorum.device.model', 'add "votes: <number>" to the device section'] as const
+
+/** Suggested fixes for startup errors. */
+const CORRECTIONS: Readonly<Record<SettingsErrorCode, readonly [key: string, help: string]>> = {
+  no_expected_votes: ['quorum.provider', 'add "expected_votes: <number of nodes>" to the quorum section'],
+  two_node_with_device: ['quorum.two_node', 'remove two_node: the device decides which of two nodes is quorate'],
+  odd_tie_breaker: ['quorum.last_man_standing', 'add "wait_for_all: 1", or remove last_man_standing'],
+  device_with_last_man_standing: ['quorum.last_man_standing', 'remove last_man_standing'],
+  device_with_tie_breaker: ['quorum.auto_tie_breaker', 'remove auto_tie_breaker'],
+  device_with_downscale: ['quorum.allow_downscale', 'remove allow_downscale'],
+  device_with_expected_votes: ADD_DEVICE_VOTES,
+  device_with_unequal_votes: ADD_DEVICE_VOTES,
+  device_votes_too_high: [
+    'quorum.device.votes',
+    'remove expected_votes and the votes of the device: both are then computed',
+  ],
+}
 
 /** The warnings and fatal errors that votequorum would report at startup. */
 export function votesAtStart(configuration: Configuration): Pick<Configuration, 'warnings' | 'refusals'> {
@@ -30,7 +41,7 @@ export function votesAtStart(configuration: Configuration): Pick<Configuration, 
   const features = readFeatures(live, log)
   const result = readSettings(live, { features, running: false, trackingBarrier: 0, deviceRegistered: false, log })
   if (result.ok) return { warnings, refusals: [] }
-  const [key, , help] = CORRECTIONS.find(([, part]) => result.error.includes(part)) ?? CORRECTIONS[0]!
+  const [key, help] = CORRECTIONS[result.code]
   const place = origins.get(key) ?? { file, line: 0, column: 0 }
   const refusal = {
     stage: 'validation',

@@ -34,7 +34,7 @@ const UNLOCK_MS = 2000
 /** Notices that other lines repeat, or that say nothing about a node without peers. */
 const ROUTINE = /^(Service engine|Initializing transport|Sync |Completed service|A new membership)|ring of its own/
 
-type NodeLog = (record: Pick<LogRecord, 'level' | 'message'>) => void
+type NodeLog = (record: Pick<LogRecord, 'level' | 'message' | 'code'>) => void
 
 export async function standaloneNode(args: readonly string[], terminal: Terminal): Promise<number> {
   try {
@@ -73,10 +73,10 @@ function failureText(error: Error): string {
 }
 
 async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): Promise<void> {
-  const log: NodeLog = ({ level, message }) => {
+  const log: NodeLog = ({ level, message, code }) => {
     if (level === 'notice' && options.node.logLevel === 'notice' && ROUTINE.test(message)) return
     // The error at the exit repeats this, with advice for the command line.
-    if (message.startsWith('This node stops: ')) return
+    if (code === 'node_stops') return
     terminal.err(`${new Date().toISOString()} ${level}: ${withOptionNames(message)}`)
   }
   const stop = new AbortController()

@@ -5,7 +5,6 @@
 import { closeSync, openSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { rereadConfiguration } from '../engine/config/reload.js'
-import { NO_LOCAL_NODE } from '../engine/config/settings.js'
 import { tuneLogging } from '../engine/config/tuning.js'
 import type { Configuration, LoggingConfiguration, SubsystemLogging } from '../engine/config/types.js'
 import type { ConfigurationRead, MapEntry } from '../engine/services/cfg/types.js'
@@ -58,9 +57,9 @@ export class LiveConfiguration {
       start,
     )
     if (!reread.ok) {
-      const { readable, problem } = reread
+      const { readable, problem, code } = reread
       if (!readable) return { kind: 'unreadable', problem }
-      return { kind: 'invalid', problem, unlisted: problem.includes(NO_LOCAL_NODE) }
+      return { kind: 'invalid', problem, unlisted: code === 'no_local_node' }
     }
     const votes = votesProblem(reread.configuration)
     if (votes !== undefined) return { kind: 'invalid', problem: `Configuration is not valid: ${votes}` }

@@ -168,12 +168,13 @@ export function warnAboutHeartbeat(settings: Settings, timers: TotemTimers): voi
   )
 }
 
-export const SLOW_NODES_WARNING =
+const SLOW_NODES_WARNING =
   'totem.remove_slow_nodes removes a node that pauses for 0.3 s. Do not use it with Pacemaker, DLM, sbd or Proxmox, ' +
   'which would fence that host.'
 
 export function warnAboutSlowNodes(settings: Settings, timers: TotemTimers): void {
-  if (timers.removesSlowNodes) settings.warn(SLOW_NODES_WARNING, 'totem.remove_slow_nodes')
+  if (timers.removesSlowNodes)
+    settings.warn(SLOW_NODES_WARNING, 'totem.remove_slow_nodes', { isForResourceManagers: true })
 }
 
 /** Returns the netmtu. `isLocal` means that the ring uses loopback addresses, so all its nodes are on this host. */

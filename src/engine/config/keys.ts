@@ -5,7 +5,7 @@ import type { MapValue } from './map.js'
 import { INTEGER_RANGE } from './map.js'
 import { type KeySchema, READ_ONLY_KEYS, READ_ONLY_PREFIXES, SCHEMA } from './schema.js'
 import { strayText } from './stray-text.js'
-import type { DefaultsGeneration } from './types.js'
+import type { DefaultsGeneration, ProblemCode } from './types.js'
 
 const exact = new Map<string, KeySchema>()
 const patterns: { readonly schema: KeySchema; readonly expression: RegExp }[] = []
@@ -162,7 +162,7 @@ export function isReadOnly(cmapKey: string): boolean {
 
 export type Conversion =
   | { readonly ok: true; readonly value: MapValue }
-  | { readonly ok: false; readonly reason: string; readonly help: string }
+  | { readonly ok: false; readonly reason: string; readonly help: string; readonly code?: ProblemCode }
 
 /**
  * Converts text from the file to a typed cmap value, with the parser's checks. `path` is used in messages only. `wire`
@@ -179,7 +179,8 @@ export function convert(schema: KeySchema | undefined, path: string, text: strin
     const help = isDefault
       ? `remove the key: ${text} is the default`
       : `${whyRefused(text, isOldWord)}use one of: ${rule.words.join(', ')}`
-    return { ok: false, reason: rule.reason, help: isDefault ? help : help + leftOut(schema) }
+    const code = isOldWord && ({ code: 'needs_wire_24' } as const)
+    return { ok: false, reason: rule.reason, help: isDefault ? help : help + leftOut(schema), ...code }
   }
   if (schema.path === 'totem.ip_dscp') return convertDscp(text)
   const type = schema.type

@@ -28,24 +28,37 @@ export function readKnet(settings: Settings): KnetConfiguration {
   }
 }
 
+interface RejectedValue {
+  /** The function of libknet that fails in the C daemon. */
+  readonly call: string
+  readonly rejection: string
+  /** Continues the sentence of `rejection`. */
+  readonly fallback: string
+}
+
+function warnRejected(settings: Settings, key: string, { call, rejection, fallback }: RejectedValue): void {
+  settings.warn(`${call} failed: Invalid argument (22). ${rejection}${fallback}.`, key, { rejection })
+}
+
 function readPmtudInterval(settings: Settings): number {
   const seconds = settings.number('totem.knet_pmtud_interval')
   if (seconds <= PMTUD_INTERVAL_MAX_S) return seconds
-  settings.warn(
-    'knet_handle_pmtud_setfreq failed: Invalid argument (22). ' +
-      `totem.knet_pmtud_interval is ${seconds}; the range is 1 to ${PMTUD_INTERVAL_MAX_S} s. ${PMTUD_INTERVAL_FALLBACK_S} s is used instead.`,
-    'totem.knet_pmtud_interval',
-  )
+  warnRejected(settings, 'totem.knet_pmtud_interval', {
+    call: 'knet_handle_pmtud_setfreq',
+    rejection: `totem.knet_pmtud_interval is ${seconds}; the range is 1 to ${PMTUD_INTERVAL_MAX_S} s`,
+    fallback: `. ${PMTUD_INTERVAL_FALLBACK_S} s is used instead`,
+  })
   return PMTUD_INTERVAL_FALLBACK_S
 }
 
 function readMtu(settings: Settings): number {
   const mtu = settings.number('totem.knet_mtu')
   if (mtu <= MTU_MAX) return mtu
-  settings.warn(
-    `knet_handle_pmtud_set failed: Invalid argument (22). totem.knet_mtu is ${mtu}; the maximum is ${MTU_MAX}. The MTU is measured instead.`,
-    'totem.knet_mtu',
-  )
+  warnRejected(settings, 'totem.knet_mtu', {
+    call: 'knet_handle_pmtud_set',
+    rejection: `totem.knet_mtu is ${mtu}; the maximum is ${MTU_MAX}`,
+    fallback: '. The MTU is measured instead',
+  })
   return 0
 }
 
@@ -54,11 +67,11 @@ function readCompression(settings: Settings): KnetConfiguration['compression'] {
   if (model === 'none') return undefined
   const threshold = settings.number('totem.knet_compression_threshold')
   if (threshold > THRESHOLD_MAX) {
-    settings.warn(
-      'knet_handle_compress failed: Invalid argument (22). ' +
-        `totem.knet_compression_threshold is ${threshold}; the maximum is ${THRESHOLD_MAX}. Packets are not compressed.`,
-      'totem.knet_compression_threshold',
-    )
+    warnRejected(settings, 'totem.knet_compression_threshold', {
+      call: 'knet_handle_compress',
+      rejection: `totem.knet_compression_threshold is ${threshold}; the maximum is ${THRESHOLD_MAX}`,
+      fallback: '. Packets are not compressed',
+    })
     return undefined
   }
   return { model, threshold, level: settings.number('totem.knet_compression_level') }
@@ -69,20 +82,20 @@ export function runnableLink(settings: Settings, link: number, knet: KnetLinkCon
   const { pongCount, pingIntervalMs, pingTimeoutMs } = knet
   settings.write(`runtime.config.${linkKey(link, 'mcastport')}`, { type: 'u16', value: portOf(settings, link) })
   if (pongCount > PONG_COUNT_MAX) {
-    settings.warn(
-      `knet_link_set_pong_count failed: Invalid argument (22). ${linkKey(link, 'knet_pong_count')} is ${pongCount}; ` +
-        `the maximum is ${PONG_COUNT_MAX}, which is used instead.`,
-      linkKey(link, 'knet_pong_count'),
-    )
+    warnRejected(settings, linkKey(link, 'knet_pong_count'), {
+      call: 'knet_link_set_pong_count',
+      rejection: `${linkKey(link, 'knet_pong_count')} is ${pongCount}; the maximum is ${PONG_COUNT_MAX}`,
+      fallback: ', which is used instead',
+    })
   }
   const timed = pingIntervalMs > 0 && pingTimeoutMs > 0
   if (!timed) {
     const { pingIntervalMs: interval, pingTimeoutMs: timeout } = PING_TIMERS_FALLBACK
-    settings.warn(
-      'knet_link_set_ping_timers failed: Invalid argument (22). ' +
-        `The token timeout is too short for ${pongCount} pings on link ${link}. A ping interval of ${interval} ms and a ping timeout of ${timeout} ms are used instead.`,
-      linkKey(link, 'knet_pong_count'),
-    )
+    warnRejected(settings, linkKey(link, 'knet_pong_count'), {
+      call: 'knet_link_set_ping_timers',
+      rejection: `The token timeout is too short for ${pongCount} pings on link ${link}`,
+      fallback: `. A ping interval of ${interval} ms and a ping timeout of ${timeout} ms are used instead`,
+    })
   } else if (pingIntervalMs >= pingTimeoutMs) {
     settings.warn(
       `Link ${link} will rarely come up: knet_ping_interval (${pingIntervalMs} ms) is not shorter than knet_ping_timeout (${pingTimeoutMs} ms). ` +

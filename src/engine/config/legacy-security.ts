@@ -19,7 +19,8 @@ export function readSecauth(
 ): Extract<LegacySecurity, { wire: '1.4' }> | undefined {
   for (const key of ['totem.crypto_cipher', 'totem.crypto_hash']) {
     if (settings.given(key) === undefined) continue
-    settings.fail(
+    settings.failWith(
+      { code: 'needs_wire_24' },
       key,
       `${PARSE_ERROR}corosync 1.4 does not have ${key.slice('totem.'.length)}`,
       'if the other nodes run corosync 2, add "wire: 2.4" to the totem section; otherwise remove the key',

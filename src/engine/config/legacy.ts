@@ -37,7 +37,8 @@ export function readLegacy(
   wire: WireName,
 ): ConfiguredNetwork {
   if (transport === 'knet') {
-    settings.fail(
+    settings.failWith(
+      { code: 'no_local_node' },
       'totem.transport',
       `${PARSE_ERROR}${NO_LOCAL_NODE}`,
       'knet needs a nodelist; files with interface sections only can use udp or udpu',

@@ -149,7 +149,7 @@ function withWireAdvice(
   const remains =
     /^(logging|system)\./.test(last.key ?? '') ||
     problemsOnWire24(options, change).some(({ help }) => help === last.help)
-  if (remains || last.help.includes('wire: 2.4')) return problems.with(-1, { ...last, note })
+  if (remains || last.code === 'needs_wire_24') return problems.with(-1, { ...last, note })
   return problems.with(-1, { ...last, note: finding, help: `if ${SET_WIRE}; otherwise: ${last.help}` })
 }
 

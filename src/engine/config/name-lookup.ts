@@ -3,10 +3,9 @@
 // problem.
 
 import { addressBytes, type ResolvedAddress, resolveAddress, sameAddress } from './addresses.js'
-import { ExitCode } from './exit-codes.js'
 import type { HostInfo } from './localnode.js'
 import type { Settings } from './settings.js'
-import { type AddressFamily, InvalidConfiguration, type IpVersion, type Transport, type WireName } from './types.js'
+import type { AddressFamily, IpVersion, Transport, WireName } from './types.js'
 
 const KEY = 'totem.name_lookup'
 const LOOPBACK_NET = 127
@@ -42,19 +41,18 @@ export function ownAddress(
     all.length === 0 ? 'does not resolve' : `resolves to ${all.join(', ')}, but to no usable address of this host`
   const addresses = host.interfaces.map(({ address }) => address).join(', ')
   const help = `make it resolve to one of ${addresses} (totem.ip_version: ${version}), or use a numeric address`
-  return failForNow(settings, key, `The name '${name}' of this node ${fault}${lookupFailureNote(name, host)}`, help)
+  return settings.failWith(
+    { isTemporary: true },
+    key,
+    `The name '${name}' of this node ${fault}${lookupFailureNote(name, host)}`,
+    help,
+  )
 }
 
 /** The end of a message about a name without addresses. Empty unless the lookup itself has failed. */
 export function lookupFailureNote(name: string, host: HostInfo): string {
   const failure = host.lookupFailure?.(name)
   return failure === undefined ? '' : `: ${failure}`
-}
-
-/** Stops the validation with a problem that may pass when names resolve differently. */
-export function failForNow(settings: Settings, key: string, message: string, help: string): never {
-  const problem = { ...settings.problem(key, message, help), isTemporary: true }
-  throw new InvalidConfiguration([problem], ExitCode.CONFIGURATION)
 }
 
 function isLocal(address: string, host: HostInfo): boolean {

@@ -17,7 +17,7 @@ import {
   ttlOf,
 } from './links.js'
 import { findLocalNode, type HostInfo, matchInterface, type NodeCandidate } from './localnode.js'
-import { failForNow, lookupFailureNote, ownAddress, peerAddress } from './name-lookup.js'
+import { lookupFailureNote, ownAddress, peerAddress } from './name-lookup.js'
 import { NO_LOCAL_NODE, PARSE_ERROR, type Settings } from './settings.js'
 import type { ConfiguredMember, IpVersion, Transport } from './types.js'
 
@@ -138,8 +138,9 @@ export function readNodelist(
     const help =
       `one node of the nodelist must be this host: its name must be ${host.hostname}, or one of its addresses must be an address of this host ` +
       `(${host.interfaces.map(own => own.address).join(', ')})`
-    if (nodes.some(node => isLive(node.rings.get(0)?.text ?? ''))) failForNow(settings, key, message, help)
-    settings.fail(nodes.length > 0 ? key : undefined, message, help)
+    const isTemporary = nodes.some(node => isLive(node.rings.get(0)?.text ?? ''))
+    const facts = { code: 'no_local_node', ...(isTemporary && { isTemporary }) } as const
+    settings.failWith(facts, nodes.length > 0 ? key : undefined, message, help)
   }
   const drafts = links.map(link => checkLink(settings, transport, link, described, bound, groups))
 

@@ -8,7 +8,7 @@ import { convert, findKey, findStoredKey, ignoredWord, integer, isSecret, meantS
 import { ConfigMap, type MapValue } from './map.js'
 import { type RepeatedItem, repeatedItemsOf } from './repeated-sections.js'
 import { helpFor, strayText } from './stray-text.js'
-import type { ConfigProblem, ConfigWarning, Place, ServiceDeclaration } from './types.js'
+import type { ConfigProblem, ConfigWarning, Place, ProblemCode, ServiceDeclaration } from './types.js'
 import { unknownKeyWarning } from './unknown-keys.js'
 
 /** Lookup of the host's users and groups. */
@@ -182,8 +182,8 @@ class Reader {
     this.#place = { file: this.#file, line, column }
   }
 
-  #fail(message: string, help: string, key?: string): void {
-    const problem = { stage: 'parser' as const, ...this.#place, message, help }
+  #fail(message: string, help: string, key?: string, code?: ProblemCode): void {
+    const problem = { stage: 'parser' as const, ...this.#place, message, help, ...(code && { code }) }
     this.#state.problems.push(key === undefined ? problem : { ...problem, key })
   }
 
@@ -241,7 +241,7 @@ class Reader {
     const shown = section?.role === 'node' ? `${section.path}.${this.#node}.${event.key}` : path
     const converted = convert(schema, shown, event.value, this.#state.wire)
     if (!converted.ok) {
-      this.#fail(converted.reason, helpFor(event.value, converted.help), shown)
+      this.#fail(converted.reason, helpFor(event.value, converted.help), shown, converted.code)
       return
     }
     const ignored = ignoredWord(schema, shown, event.value)

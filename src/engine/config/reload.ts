@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { unchangeableKeys } from './keys.js'
 import { type LoadOptions, loadConfiguration } from './load.js'
 import { ConfigMap, type MapValue, sameValue } from './map.js'
-import type { ConfigProblem, Configuration, Place } from './types.js'
+import type { ConfigProblem, Configuration, Place, ProblemCode } from './types.js'
 
 export type Entry = readonly [key: string, value: MapValue]
 
@@ -18,7 +18,7 @@ export type Reread =
       readonly configuration: Configuration
     }
   /** `readable` is true if the syntax is valid but the configuration is not; `problem` is then a complete sentence. */
-  | { readonly ok: false; readonly readable: boolean; readonly problem: string }
+  | { readonly ok: false; readonly readable: boolean; readonly problem: string; readonly code?: ProblemCode }
 
 /** Keys derived at startup that a reload deletes permanently, as in the C daemon. */
 const START_ONLY_PREFIX = 'totem.interface.'
@@ -45,7 +45,8 @@ export function rereadConfiguration(options: LoadOptions, start: Configuration):
     const [problem] = result.problems
     if (problem === undefined) return invalid('unknown reason')
     if (problem.stage === 'parser') return { ok: false, readable: false, problem: problemText(problem) }
-    return invalid(validationText(problem), CRYPTO_KEY.test(problem.key ?? '') ? 'Crypto configuration' : undefined)
+    const what = CRYPTO_KEY.test(problem.key ?? '') ? 'Crypto configuration' : undefined
+    return invalid(validationText(problem), what, problem.code)
   }
   const { configuration } = result
   const blocker = blockerTo(configuration, start)
@@ -53,8 +54,8 @@ export function rereadConfiguration(options: LoadOptions, start: Configuration):
   return { ok: true, file: entries(file), derived: derivedFrom(file, configuration.map), configuration }
 }
 
-function invalid(problem: string, what = 'Configuration'): Reread {
-  return { ok: false, readable: true, problem: `${what} is not valid: ${problem}` }
+function invalid(problem: string, what = 'Configuration', code?: ProblemCode): Reread {
+  return { ok: false, readable: true, problem: `${what} is not valid: ${problem}`, ...(code && { code }) }
 }
 
 /** Returns the reason why the running daemon cannot switch to this configuration, or undefined if it can. */

@@ -99,9 +99,10 @@ export class Settings {
     this.effective.push({ key, value: String(value), origin })
   }
 
-  warn(message: string, key?: string): void {
+  warn(message: string, key?: string, facts?: Pick<ConfigWarning, 'rejection' | 'isForResourceManagers'>): void {
     const place = key === undefined ? undefined : this.origins.get(key)
     this.warnings.push({
+      ...facts,
       message,
       ...(key === undefined ? {} : { key }),
       ...(place === undefined ? {} : { place }),
@@ -123,6 +124,16 @@ export class Settings {
     stage: ProblemStage = 'validation',
   ): never {
     throw new InvalidConfiguration([this.problem(key, message, help, stage)], exitCode)
+  }
+
+  /** Like `fail`, with facts on which callers act. */
+  failWith(
+    facts: Pick<ConfigProblem, 'code' | 'isTemporary'>,
+    key: string | undefined,
+    message: string,
+    help: string,
+  ): never {
+    throw new InvalidConfiguration([{ ...this.problem(key, message, help), ...facts }], ExitCode.CONFIGURATION)
   }
 
   /** Adds a derived value to the map. */

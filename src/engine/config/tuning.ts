@@ -14,6 +14,7 @@ import type { Entry } from './reload.js'
 import { Settings } from './settings.js'
 import {
   type AddressFamily,
+  type ConfigWarning,
   type DefaultsGeneration,
   InvalidConfiguration,
   type KnetConfiguration,
@@ -51,7 +52,7 @@ export interface KnetTuning extends KnetConfiguration {
   /** The UDP port for every link number, including unused ones. */
   readonly ports: readonly number[]
   /** One warning for each value that knet does not accept. */
-  readonly warnings: readonly string[]
+  readonly warnings: readonly ConfigWarning[]
 }
 
 /** Read access to the map. */
@@ -91,7 +92,7 @@ function tuneKnet(settings: Settings, numbers: readonly number[], token: number)
     numbers.includes(link) ? runnableLink(settings, link, knetLink(settings, link, token)) : undefined,
   )
   const ports = links.map((_, link) => portOf(settings, link))
-  return { ...readKnet(settings), links, ports, warnings: settings.warnings.map(({ message }) => message) }
+  return { ...readKnet(settings), links, ports, warnings: settings.warnings }
 }
 
 /** Numbers of the links on which this node has an address. */

@@ -17,7 +17,15 @@ export interface Place {
 /** The startup stage that found a problem. It determines how the problem is printed (spec: config 12). */
 export type ProblemStage = 'parser' | 'logging' | 'validation'
 
+/**
+ * Identifies the problems that callers treat specially.
+ * - `no_local_node`: no node of the nodelist is this host.
+ * - `needs_wire_24`: only corosync 2 has the setting, and `help` says so.
+ */
+export type ProblemCode = 'no_local_node' | 'needs_wire_24'
+
 export interface ConfigProblem extends Place {
+  readonly code?: ProblemCode
   readonly stage: ProblemStage
   /** The key at fault, as a cmap path, where there is one. */
   readonly key?: string
@@ -38,6 +46,10 @@ export interface StartRefusal extends ConfigProblem {
 }
 
 export interface ConfigWarning {
+  /** Why knet rejects a value, without the fallback. Absent from advice on accepted values. */
+  readonly rejection?: string
+  /** True if the warning matters only beside a resource manager, such as Pacemaker. */
+  readonly isForResourceManagers?: boolean
   readonly message: string
   readonly key?: string
   readonly place?: Place

@@ -49,15 +49,21 @@ export class ClusterContext {
   timers: Timers = SYSTEM_TIMERS
   readonly departure = new ReplicaDeparture()
 
-  log(level: LogLevel, message: string): void {
+  log(level: LogLevel, message: string, code?: LogRecord['code']): void {
     const { logger } = this
-    logger?.({ timeMs: this.timers.timeOfDay(), level, subsystem: 'CPG', message: escapeControls(message) })
+    logger?.({
+      timeMs: this.timers.timeOfDay(),
+      level,
+      subsystem: 'CPG',
+      message: escapeControls(message),
+      ...(code && { code }),
+    })
   }
 
   /** Logs an important message. If there is no logger, it emits a process warning instead. */
-  alert(level: LogLevel, message: string): void {
+  alert(level: LogLevel, message: string, code?: LogRecord['code']): void {
     if (this.logger === undefined) process.emitWarning(escapeControls(message))
-    else this.log(level, message)
+    else this.log(level, message, code)
   }
 
   /** The only instance of a feature, created at its first use. A process can join each group only once. */

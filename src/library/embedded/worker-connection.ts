@@ -148,7 +148,7 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
       case 'killed':
         return new EngineError(end.reason)
       case 'fatal':
-        return new EngineError(end.message)
+        return new EngineError(end.message, { cause: { exitCode: end.code, systemCode: end.systemCode } })
       case 'died':
         return new EngineError(`the thread of the node stopped: ${end.error?.message ?? `exit code ${end.exitCode}`}`, {
           cause: end.error,

@@ -56,8 +56,8 @@ export async function withMembership(
     control.endReason = error
     const message = `This node stops: ${error.message}.`
     // An application that has asked for it expects the end.
-    if (membership.editor.isRemovingItself) cluster.context.log('notice', message)
-    else cluster.context.alert('error', message)
+    if (membership.editor.isRemovingItself) cluster.context.log('notice', message, 'node_stops')
+    else cluster.context.alert('error', message, 'node_stops')
     cluster.close()
   }
   const membership = new MembershipDriver(cluster, {

@@ -7,7 +7,6 @@ import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
 import { availableMemory } from '../../base/sys/available-memory.js'
 import { native } from '../../base/sys/native.js'
 import { asksForEncryption, whyClearText } from '../../engine/config/clear-text.js'
-import { SLOW_NODES_WARNING } from '../../engine/config/derive.js'
 import {
   type ConfigProblem,
   type Configuration,
@@ -21,6 +20,7 @@ import { threadProblem } from '../../runtime/executive/handle.js'
 import { HOST_FILES, readHost, resolveHost, resolveNames } from '../../runtime/executive/host.js'
 import { loadWithOwnAddress } from '../../runtime/executive/own-address.js'
 import { portableWarnings } from '../../runtime/executive/portable-limits.js'
+import { ringIdFailureOf } from '../../runtime/executive/ring-id-file.js'
 import { type ExecutiveSetup, executiveSetup } from '../../runtime/executive/setup.js'
 import { printable } from '../../runtime/log/format.js'
 import type { LogRecord } from '../../runtime/log/record.js'
@@ -251,16 +251,15 @@ function stateDirOf(configuration: Configuration, { config, stateDir }: StartOpt
   return stateDir ?? (typeof config === 'string' ? configuration.stateDir : undefined)
 }
 
-/**
- * Adds advice to an error about the state directory. It matches the message, because the engine's thread sends nothing
- * else.
- */
+/** Adds advice to an error about the state directory. */
 function withStateDirAdvice(error: unknown, configuration: Configuration, options: StartOptions): unknown {
-  if (!(error instanceof EngineError) || !error.message.includes('Unable to store new ring id')) return error
+  const failure = ringIdFailureOf(error)
+  if (!(error instanceof EngineError) || failure === undefined) return error
   const setting = typeof options.stateDir === 'string' ? 'stateDir' : 'the default of stateDir (system.state_dir)'
-  const [fault, remedy] = error.message.includes('ENOENT')
-    ? ['does not exist', 'create the directory or mount its volume']
-    : ['is not a writable directory', 'check its type, permissions and free space']
+  const [fault, remedy] =
+    failure.systemCode === 'ENOENT'
+      ? ['does not exist', 'create the directory or mount its volume']
+      : ['is not a writable directory', 'check its type, permissions and free space']
   const advice = `${setting} '${stateDirOf(configuration, options)}' ${fault}: ${remedy}, or pass another stateDir`
   // Why the native engine did not run is irrelevant here.
   const { message } = error.cause instanceof EngineError ? error.cause : error
@@ -460,9 +459,9 @@ export async function startConfiguration(
     })
   const result = await loadWithOwnAddress(load, warn)
   const warnings = (result.ok ? result.configuration : result).warnings
-    .map(({ message }) => message)
     // No resource manager can connect to an embedded node.
-    .filter(message => message !== SLOW_NODES_WARNING)
+    .filter(({ isForResourceManagers }) => !isForResourceManagers)
+    .map(({ message }) => message)
   for (const message of warnings) log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   const misplaced = findMisplacedEncryption(options, result.ok ? result.configuration : undefined)
   const problems = [

@@ -250,8 +250,10 @@ export class ExecutiveThread implements ExecutiveHandle {
       case 'left':
         this.#lastWord = { kind: 'left', reason: message.reason }
         break
-      case 'fatal':
-        this.#lastWord = { kind: 'fatal', code: message.code, message: message.message }
+      case 'fatal': {
+        const { type: kind, ...failure } = message
+        this.#lastWord = { kind, ...failure }
+      }
     }
   }
 

@@ -111,4 +111,4 @@ export type FromExecutive =
   | { readonly type: 'leaveWanted'; readonly reason: string }
   | { readonly type: 'killed'; readonly reason: string }
   | { readonly type: 'left'; readonly reason: string | undefined }
-  | { readonly type: 'fatal'; readonly code: number; readonly message: string }
+  | { readonly type: 'fatal'; readonly code: number; readonly message: string; readonly systemCode?: string }

@@ -11,12 +11,6 @@ import { compressionProblem } from '../crypto/compression.js'
 import { createPacketSecurity } from '../crypto/packet-security.js'
 import { UnavailableAlgorithmError } from '../crypto/primitives.js'
 
-/**
- * Matches the warnings, in libknet's wording, about values that knet rejects. Other warnings are advice on accepted
- * values.
- */
-const REJECTED_VALUE = /^knet_\w+ failed: [^.]*\. (.*?)(?:, which is used instead)?\.(?: |$)/
-
 /** Returns the reason why this host cannot encrypt packets with these keys, or undefined if it can. */
 export function cryptoBlocker(keys: PacketKeys): string | undefined {
   try {
@@ -61,13 +55,10 @@ function knetOf(map: ReadableMap, facts: TuningFacts): KnetTuning | undefined {
   return tuning.ok ? tuning.knet : undefined
 }
 
-/**
- * The first newly rejected value's warning, without the part that names a fallback, which a refused reload does not
- * use.
- */
+/** Why knet rejects the first value that it has not rejected before. */
 function rejectedValue(before: KnetTuning | undefined, after: KnetTuning): string | undefined {
-  const added = after.warnings.filter(warning => !before?.warnings.includes(warning))
-  return added.flatMap(warning => REJECTED_VALUE.exec(warning)?.[1] ?? [])[0]
+  const added = after.warnings.filter(({ message }) => !before?.warnings.some(old => old.message === message))
+  return added.flatMap(({ rejection }) => rejection ?? [])[0]
 }
 
 function newSctpLink(before: ReadableMap, after: ReadableMap): string | undefined {

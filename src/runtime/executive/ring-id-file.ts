@@ -13,13 +13,22 @@ const littleEndian = os.endianness() === 'LE'
 export class RingIdFileError extends Error {
   readonly code = 'RING_ID_FILE'
   readonly exitCode = ExitCode.RING_ID_FILE
+  /** The code of the system's error, such as ENOENT. */
+  readonly systemCode: string | undefined
 
   constructor(path: string, cause: unknown) {
     super(`Unable to store new ring id in ${path}: ${cause instanceof Error ? cause.message : String(cause)}`, {
       cause,
     })
     this.name = 'RingIdFileError'
+    this.systemCode = (cause as NodeJS.ErrnoException | undefined)?.code
   }
+}
+
+/** Looks among the causes of an error. From another thread, only these fields arrive. */
+export function ringIdFailureOf(error: unknown): Pick<RingIdFileError, 'exitCode' | 'systemCode'> | undefined {
+  const failure = error as RingIdFileError | undefined
+  return failure?.exitCode === ExitCode.RING_ID_FILE ? failure : failure && ringIdFailureOf(failure.cause)
 }
 
 export class RingIdFile {

@@ -18,7 +18,7 @@ export type ExecutiveEnd =
    */
   | { readonly kind: 'killed'; readonly reason: string }
   /** The executive stopped on a fatal error; `code` is that condition's exit code (spec: config 15.2). */
-  | { readonly kind: 'fatal'; readonly code: number; readonly message: string }
+  | { readonly kind: 'fatal'; readonly code: number; readonly message: string; readonly systemCode?: string }
   /** The worker exited without a report: an uncaught exception, or the thread was terminated. */
   | { readonly kind: 'died'; readonly error: Error | undefined; readonly exitCode: number }
 

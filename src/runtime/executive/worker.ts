@@ -36,9 +36,9 @@ function setUpNativeThread(): void {
 }
 
 function fatal(error: unknown): FromExecutive {
-  const code = (error as { exitCode?: unknown }).exitCode
+  const { exitCode: code, systemCode } = error as { exitCode?: unknown; systemCode?: string }
   if (!(error instanceof Error) || typeof code !== 'number') throw error
-  return { type: 'fatal', code, message: error.message }
+  return { type: 'fatal', code, message: error.message, ...(systemCode && { systemCode }) }
 }
 
 // Whatever the outcome, wake a main thread that is waiting for this one.

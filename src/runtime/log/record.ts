@@ -17,6 +17,11 @@ export interface LogRecord {
   readonly level: LogLevel
   readonly subsystem: Subsystem
   readonly message: string
+  /**
+   * Identifies a line that a program of this package treats specially.
+   * @internal
+   */
+  readonly code?: 'node_stops'
   /** The top stack frames of the logging call. Present only with `logging.fileline` or `logging.function_name`. */
   readonly callers?: readonly CallSite[]
 }

@@ -43,10 +43,29 @@ export interface VoteSettings {
   readonly device: DeviceSettings | undefined
 }
 
+/** The C daemon's wording for each invalid combination of settings. */
+const SETTINGS_ERRORS = {
+  no_expected_votes: 'nodelist or quorum.expected_votes must be configured!',
+  two_node_with_device: 'two_node and quorum device cannot be configured at the same time!',
+  odd_tie_breaker: 'auto_tie_breaker & last_man_standing not available in odd sized cluster',
+  device_with_last_man_standing: 'quorum.device is not compatible with last_man_standing',
+  device_with_tie_breaker: 'quorum.device is not compatible with auto_tie_breaker',
+  device_with_downscale: 'quorum.device is not compatible with allow_downscale',
+  device_with_expected_votes: 'quorum.device.votes must be specified when quorum.expected_votes is set',
+  device_with_unequal_votes: 'quorum.device.votes must be specified when not all nodes votes 1',
+  device_votes_too_high: 'quorum.device.votes is too high or expected_votes is too low',
+} as const
+
+export type SettingsErrorCode = keyof typeof SETTINGS_ERRORS
+
 export type SettingsResult =
   | { readonly ok: true; readonly settings: VoteSettings }
   /** The settings are invalid. `error` gives the reason in the C daemon's wording. */
-  | { readonly ok: false; readonly error: string }
+  | { readonly ok: false; readonly code: SettingsErrorCode; readonly error: string }
+
+function settingsError(code: SettingsErrorCode): SettingsResult & { readonly ok: false } {
+  return { ok: false, code, error: `configuration error: ${SETTINGS_ERRORS[code]}` }
+}
 
 /** The inputs to `readSettings` besides the map. */
 export interface SettingsContext {
@@ -100,17 +119,17 @@ export function readSettings(map: LiveMap, context: SettingsContext): SettingsRe
   const nodes = readNodeList(map)
   const expectedGiven = map.getNumber('quorum.expected_votes', 'u32') ?? 0
   if (nodes === undefined && expectedGiven === 0) {
-    return { ok: false, error: 'configuration error: nodelist or quorum.expected_votes must be configured!' }
+    return settingsError('no_expected_votes')
   }
-  const objections: string[] = []
+  const objections: SettingsErrorCode[] = []
   const deviceConfigured = (map.getString('quorum.device.model') ?? '') !== ''
   let canOperate = true
 
   let twoNode = flag(map, 'quorum.two_node')
   if (twoNode && deviceConfigured) {
-    const error = 'configuration error: two_node and quorum device cannot be configured at the same time!'
-    if (!running) return { ok: false, error }
-    log('crit', error)
+    const failure = settingsError('two_node_with_device')
+    if (!running) return failure
+    log('crit', failure.error)
     if (context.deviceRegistered) {
       log('crit', 'quorum device is registered, disabling two_node')
       twoNode = false
@@ -130,8 +149,7 @@ export function readSettings(map: LiveMap, context: SettingsContext): SettingsRe
   if (tieBreaker.kind !== 'none' && (nodes?.sum ?? 0) % 2 === 1 && !waitForAll) {
     if (features.lastManStanding) {
       for (const line of TIE_BREAKER_REFUSED) log('crit', line)
-      const error = 'configuration error: auto_tie_breaker & last_man_standing not available in odd sized cluster'
-      if (!running) return { ok: false, error }
+      if (!running) return settingsError('odd_tie_breaker')
     } else {
       for (const line of TIE_BREAKER_DISABLED) log('crit', line)
     }
@@ -141,27 +159,27 @@ export function readSettings(map: LiveMap, context: SettingsContext): SettingsRe
   const deviceVotesGiven = map.getNumber('quorum.device.votes', 'u32')
   const equalVotes = nodes?.equal ?? false
   if (deviceConfigured) {
-    if (features.lastManStanding) objections.push('quorum.device is not compatible with last_man_standing')
-    if (tieBreaker.kind !== 'none') objections.push('quorum.device is not compatible with auto_tie_breaker')
-    if (features.allowDownscale) objections.push('quorum.device is not compatible with allow_downscale')
+    if (features.lastManStanding) objections.push('device_with_last_man_standing')
+    if (tieBreaker.kind !== 'none') objections.push('device_with_tie_breaker')
+    if (features.allowDownscale) objections.push('device_with_downscale')
     if (deviceVotesGiven === undefined) {
       if (expectedGiven > 0) {
-        objections.push('quorum.device.votes must be specified when quorum.expected_votes is set')
+        objections.push('device_with_expected_votes')
       } else if (!equalVotes) {
-        objections.push('quorum.device.votes must be specified when not all nodes votes 1')
+        objections.push('device_with_unequal_votes')
       }
     } else if (
       deviceVotesGiven > 0 &&
       expectedGiven > 0 &&
       expectedGiven - deviceVotesGiven < VOTES_BESIDE_DEVICE_MIN
     ) {
-      objections.push('quorum.device.votes is too high or expected_votes is too low')
+      objections.push('device_votes_too_high')
     }
   }
   for (const objection of objections) {
-    const error = `configuration error: ${objection}`
-    if (!running) return { ok: false, error }
-    log('crit', error)
+    const failure = settingsError(objection)
+    if (!running) return failure
+    log('crit', failure.error)
     log('crit', 'disabling quorum device operations')
     canOperate = false
   }

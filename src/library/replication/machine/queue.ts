@@ -20,7 +20,7 @@ import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES, MAX_BACKLOG_BYTES } from '../con
 import { backlogLimitOf } from '../consensus/transfer/transfer-pace.js'
 import { MachineCalls } from './calls.js'
 import { StateDecoder } from './state-decoder.js'
-import { LOAD_FAILURE, StateLoader } from './state-loader.js'
+import { StateLoadError, StateLoader } from './state-loader.js'
 import type { GivenSnapshot, ServiceMachine, StateMachine } from './types.js'
 
 export interface MachineOwner<Result> {
@@ -158,7 +158,7 @@ export class MachineQueue<Result> {
       this.#stored !== undefined &&
       this.#workBytes + ENTRY_COST_BYTES * this.#work.length > backlogLimitOf(this.#stored.byteLength)
     ) {
-      this.#owner.failed(new Error(`${LOAD_FAILURE}: the disk cannot keep up with the commands`))
+      this.#owner.failed(new StateLoadError('the disk cannot keep up with the commands'))
     }
     // A state machine that hangs must not exhaust the memory.
     if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy && this.#service === undefined) {

@@ -7,7 +7,12 @@ import type { StateDecoder } from './state-decoder.js'
 
 /** A replica that cannot read its state must not stay in the group, where it may be the donor. */
 const READ_SECONDS_MAX = 30
-export const LOAD_FAILURE = 'its stored state cannot be loaded'
+
+export class StateLoadError extends Error {
+  constructor(reason: string, options?: ErrorOptions) {
+    super(`its stored state cannot be loaded: ${reason}`, options)
+  }
+}
 
 export interface LoaderOwner {
   /** A read has completed. */
@@ -60,14 +65,14 @@ export class StateLoader {
         this.#owner.settled()
       },
       (error: Error) => {
-        if (!this.#isDone) this.#owner.failed(new Error(`${LOAD_FAILURE}: ${error.message}`, { cause: error }))
+        if (!this.#isDone) this.#owner.failed(new StateLoadError(error.message, { cause: error }))
       },
     )
   }
 
   tick(): void {
     if (this.#readSeconds === undefined || ++this.#readSeconds !== READ_SECONDS_MAX) return
-    this.#owner.failed(new Error(`${LOAD_FAILURE}: a read has been pending for ${READ_SECONDS_MAX} s`))
+    this.#owner.failed(new StateLoadError(`a read has been pending for ${READ_SECONDS_MAX} s`))
   }
 
   close(): void {

@@ -22,7 +22,7 @@ import type { DatagramTaker } from './plain-receive.js'
 import type { RingLink } from './ring-link.js'
 import type { TransportEnvironment } from './transport.js'
 
-export const NO_ACTIVE_INTERFACE = 'no active interface has this address'
+const NO_ACTIVE_INTERFACE = 'no active interface has this address'
 /** With RoCE v2, the route header ends with an IPv4 header. */
 const IPV4 = { size: 20, firstByte: 0x45, protocol: 9, udp: 17, source: 12 }
 /** How long `close` lets the device send the leave message. */
@@ -70,6 +70,11 @@ export class IbaLink implements RingLink {
       report,
       log: (level, message) => host.log(level, 'TOTEM', message),
     })
+  }
+
+  /** True if an active interface had the address at the last update. */
+  get hasInterface(): boolean {
+    return this.#hasInterface
   }
 
   attach(taker: DatagramTaker): void {

@@ -11,7 +11,7 @@ import { IBA_ASSUMED_MTU, ibaFrameMtu, ringSizeProblem } from '../../../engine/i
 import type { TotemEvent } from '../../../engine/totem/events.js'
 import { TransportError } from '../../net/driver.js'
 import type { RingsTransportConfig } from '../../net/transport.js'
-import { IbaLink, type IbaLinkOptions, NO_ACTIVE_INTERFACE } from './iba-link.js'
+import { IbaLink, type IbaLinkOptions } from './iba-link.js'
 
 const REPEAT_MS = 60_000
 
@@ -50,9 +50,10 @@ export class IbaRings {
   open(interfaces: readonly InterfaceAddress[], netMtu: number): number {
     const { config, host, wire } = this.#options
     for (const link of this.links) link.update(host.clock(), interfaces)
-    const problems = this.links.map(link => link.state.problem)
-    const isHopeless = problems.every(problem => problem !== undefined && problem !== NO_ACTIVE_INTERFACE)
-    const refusal = isHopeless ? `transport iba: ${problems[0]}` : this.sizeProblem(config.members.length)
+    const isHopeless = this.links.every(link => link.state.problem !== undefined && link.hasInterface)
+    const refusal = isHopeless
+      ? `transport iba: ${this.links[0]!.state.problem}`
+      : this.sizeProblem(config.members.length)
     if (refusal !== undefined) {
       this.close()
       throw new TransportError(refusal)

@@ -248,8 +248,9 @@ export class KnetTransport implements RingTransport {
   tune({ knet, blockUnlistedIps }: TransportTuning): void {
     if (knet === undefined) return
     const { log, clock } = this.#host
-    for (const warning of knet.warnings) if (!this.#warned.includes(warning)) log('warning', 'TOTEM', warning)
-    this.#warned = knet.warnings
+    const warnings = knet.warnings.map(({ message }) => message)
+    for (const warning of warnings) if (!this.#warned.includes(warning)) log('warning', 'TOTEM', warning)
+    this.#warned = warnings
     for (const { link, port: old, paths } of this.#paths.ends(this.#local)) {
       const port = knet.ports[link]
       if (port === undefined || port === old || port === this.#ports[link] || paths.length === 0) continue

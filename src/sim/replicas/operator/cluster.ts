@@ -6,7 +6,6 @@ import type { HostReport } from '../../../base/wire/host-report.js'
 import type { ChangingList, NodeLists } from '../../../library/core/nodelist/configured-nodes.js'
 import { FEATURE_LEVEL } from '../../../library/replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
-import { LOAD_FAILURE } from '../../../library/replication/machine/state-loader.js'
 import type { Prng } from '../../prng.js'
 import { type BusHost, SafeBus } from '../bus.js'
 import { CommitViolation } from '../checker.js'
@@ -372,8 +371,8 @@ export class OperatedCluster {
     replica.hostsChanged()
   }
 
-  #failed(node: OperatedNode, { name, failure }: ServiceProcess): void {
-    if (node.hadDiskFault && failure?.startsWith(LOAD_FAILURE)) {
+  #failed(node: OperatedNode, { name, failure, hasLoadFailed }: ServiceProcess): void {
+    if (node.hadDiskFault && hasLoadFailed) {
       this.checker.sights.add('disk error while loading')
       this.kill(node, true)
       this.start(node)

@@ -9,6 +9,7 @@ import type { ServiceOptions } from '../../../library/replication/consensus/cont
 import { FEATURE_LEVEL } from '../../../library/replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import { type HandoverOptions, type HandoverSteps, handOver } from '../../../library/replication/handover.js'
+import { StateLoadError } from '../../../library/replication/machine/state-loader.js'
 import type {
   ReplicaOutput,
   ReplicationAlgorithm,
@@ -79,6 +80,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
   stalledUntil = 0
   /** The error with which the replica stopped, if any. */
   failure: string | undefined
+  hasLoadFailed = false
   readonly #front: UpgradingReplica<StateNode>
   readonly #checker: OperatorChecker
   readonly #commitsInMemory: boolean
@@ -177,6 +179,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
       discarded: () => {},
       failed: error => {
         this.failure = error instanceof Error ? error.message : String(error)
+        this.hasLoadFailed = error instanceof StateLoadError
         this.#front.close(new Error(this.failure))
       },
       lost: ({ kind }) => this.#checker.lossReported(this, kind),

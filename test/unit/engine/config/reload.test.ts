@@ -279,7 +279,7 @@ describe('knet settings in cmap', () => {
     start.map.set('totem.knet_mtu', { type: 'u32', value: 65536 })
     const tuned = tune(start.map, facts)
     assert.ok(tuned.ok)
-    assert.match(tuned.knet?.warnings.join() ?? '', /^knet_handle_pmtud_set failed/)
+    assert.match(tuned.knet?.warnings[0]?.message ?? '', /^knet_handle_pmtud_set failed/)
   })
 })
 

@@ -54,6 +54,7 @@ describe('expected votes', () => {
       const { result } = read({ nodes: [] }, { running })
       assert.deepEqual(result, {
         ok: false,
+        code: 'no_expected_votes',
         error: 'configuration error: nodelist or quorum.expected_votes must be configured!',
       })
     }
@@ -128,6 +129,7 @@ describe('auto_tie_breaker', () => {
     assert.equal(lines.length, 4)
     assert.deepEqual(result, {
       ok: false,
+      code: 'odd_tie_breaker',
       error: 'configuration error: auto_tie_breaker & last_man_standing not available in odd sized cluster',
     })
     assert.equal(settings(config, { running: true }).tieBreaker.kind, 'none')
@@ -163,24 +165,42 @@ describe('a quorum device', () => {
     assert.equal(settings({ nodes: [1, 2], quorum: { 'device.model': '' } }).device, undefined)
   })
 
-  const REFUSALS: readonly (readonly [string, VotequorumConfig])[] = [
-    ['quorum.device is not compatible with last_man_standing', { nodes: [1, 2], quorum: { last_man_standing: 1 } }],
-    ['quorum.device is not compatible with auto_tie_breaker', { nodes: [1, 2], quorum: { auto_tie_breaker: 1 } }],
-    ['quorum.device is not compatible with allow_downscale', { nodes: [1, 2], quorum: { allow_downscale: 1 } }],
+  const REFUSALS: readonly (readonly [string, string, VotequorumConfig])[] = [
     [
+      'device_with_last_man_standing',
+      'quorum.device is not compatible with last_man_standing',
+      { nodes: [1, 2], quorum: { last_man_standing: 1 } },
+    ],
+    [
+      'device_with_tie_breaker',
+      'quorum.device is not compatible with auto_tie_breaker',
+      { nodes: [1, 2], quorum: { auto_tie_breaker: 1 } },
+    ],
+    [
+      'device_with_downscale',
+      'quorum.device is not compatible with allow_downscale',
+      { nodes: [1, 2], quorum: { allow_downscale: 1 } },
+    ],
+    [
+      'device_with_expected_votes',
       'quorum.device.votes must be specified when quorum.expected_votes is set',
       { nodes: [1, 2], quorum: { expected_votes: 3 } },
     ],
-    ['quorum.device.votes must be specified when not all nodes votes 1', { nodes: [1, 2], votes: { 1: 2 } }],
     [
+      'device_with_unequal_votes',
+      'quorum.device.votes must be specified when not all nodes votes 1',
+      { nodes: [1, 2], votes: { 1: 2 } },
+    ],
+    [
+      'device_votes_too_high',
       'quorum.device.votes is too high or expected_votes is too low',
       { nodes: [1, 2], quorum: { expected_votes: 3, 'device.votes': 2 } },
     ],
   ]
-  for (const [error, config] of REFUSALS) {
+  for (const [code, error, config] of REFUSALS) {
     it(`ends the start, or its own operation: ${error}`, () => {
       const withDevice = { ...config, quorum: { ...config.quorum, ...DEVICE } }
-      assert.deepEqual(read(withDevice).result, { ok: false, error: `configuration error: ${error}` })
+      assert.deepEqual(read(withDevice).result, { ok: false, code, error: `configuration error: ${error}` })
       const { lines, result } = read(withDevice, { running: true })
       assert.ok(result.ok)
       assert.equal(result.settings.device?.canOperate, false)
@@ -193,6 +213,7 @@ describe('a quorum device', () => {
     const { result } = read(config)
     assert.deepEqual(result, {
       ok: false,
+      code: 'two_node_with_device',
       error: 'configuration error: two_node and quorum device cannot be configured at the same time!',
     })
     const unregistered = settings(config, { running: true })
