@@ -486,3 +486,76 @@ describe('explain', () => {
     assert.deepEqual(side.obey(), TAKEOVER)
   })
 })
+
+describe('evidence on which a decision depends', () => {
+  const DOWN = { state: 'stopped', evidence: 'the node was fenced or confirmed down' }
+  const REPORTED = { state: 'unknown', evidence: 'its agent has reported a possible copy' }
+  const textOf = (manager: AmfManager) => Buffer.from(manager.snapshot()).toString()
+  const storedOf = (manager: AmfManager) => new Map(JSON.parse(textOf(manager)).observations.map)
+  const OTHER = `safComp=a,${unitOn(2)}`
+
+  /** n3 was confirmed down, and n2 may have a copy. */
+  function withEvidence(level: number): ManagerSide {
+    const side = started(SERVICE, level)
+    report(side, RUNNING)
+    outlastLease(side)
+    side.submit(2, { do: 'confirm-down', node: 'n3' })
+    side.submit(2, { do: 'copies', copies: [OTHER] })
+    return side
+  }
+
+  function restored(snapshot: Uint8Array, level: number): AmfManager {
+    const manager = new AmfManager()
+    manager.featureLevelChanged(level)
+    manager.restore(snapshot)
+    return manager
+  }
+
+  it('is stored as only a sentence at level 6', () => {
+    const stored = storedOf(withEvidence(6).manager)
+    assert.equal(JSON.stringify([stored.get(COPY), stored.get(OTHER)]), JSON.stringify([DOWN, REPORTED]))
+  })
+
+  it('is stored with its code and its sentence at level 7', () => {
+    const stored = storedOf(withEvidence(7).manager)
+    assert.deepEqual(stored.get(COPY), { ...DOWN, code: 'node_down' })
+    assert.deepEqual(stored.get(OTHER), { ...REPORTED, code: 'reported_copy' })
+  })
+
+  it('is the same after a replay and after a snapshot from either side of the change to level 7', () => {
+    const { manager } = withEvidence(6)
+    const loaded = [restored(manager.snapshot(), 6), restored(manager.snapshot(), 7)]
+    assert.equal(textOf(loaded[0]!), textOf(manager))
+    for (const each of [manager, ...loaded]) each.featureLevelChanged(7)
+    for (const each of [...loaded, restored(manager.snapshot(), 7)]) {
+      assert.deepEqual(each.state!.observations, manager.state!.observations)
+      assert.equal(textOf(each), textOf(manager))
+    }
+  })
+
+  it('keeps its stored code, whatever the sentence', () => {
+    const text = textOf(withEvidence(7).manager).replace(DOWN.evidence, 'it is down')
+    assert.equal(restored(Buffer.from(text), 7).state!.observations!.get(COPY)!.code, 'node_down')
+  })
+
+  it('cannot be claimed by a code in a report, which version 0.3.0 would ignore', () => {
+    const side = started(SERVICE, 6)
+    report(side, { ...UNKNOWN, code: 'reported_copy' })
+    assert.deepEqual(side.manager.state!.observations!.get(COPY), UNKNOWN)
+  })
+})
+
+describe('a stop that fails while its processes still run', () => {
+  for (const [level, isKillDue] of [
+    [6, undefined],
+    [7, true],
+  ] as const) {
+    it(`has ${isKillDue ? 'a' : 'no'} flag in the history at level ${level}`, () => {
+      const side = started(SERVICE, level)
+      side.submit(1, { do: 'administer', operation: 'lock', name: unitOn(1) })
+      const [{ number }] = side.manager.ordersOf({ nodeId: 1, pid: 1 }) as [never]
+      side.submit(1, { do: 'answer', number, isDone: false, reason: 'it hangs', isKillDue: true })
+      assert.equal(side.manager.state!.events.find(({ what }) => what === 'refused')!.isKillDue, isKillDue)
+    })
+  }
+})

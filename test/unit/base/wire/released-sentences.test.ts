@@ -1,0 +1,96 @@
+// The texts below are copied from the releases 0.1.0 to 0.3.0. If a test fails, restore the sentence in src/.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import * as released from '../../../../src/base/wire/released-sentences.js'
+import { survivorError, withKillNotice } from '../../../../src/library/availability/agent/components/kill-notice.js'
+import { callFailureOf, errorOfCallFailure } from '../../../../src/library/call-protocol/messages.js'
+import { decodeFrame, encodeFrame } from '../../../../src/library/coordination/common/server-frames.js'
+import {
+  conditionOf,
+  NoQuorumError,
+  quorumFailureOf,
+  unknownWithoutQuorum,
+  WriteSkippedError,
+  withCondition,
+} from '../../../../src/library/core/errors.js'
+
+const ERRORS = {
+  grants_paused: 'no lock is granted until holders from before a restart have timed out',
+  mark_lost: 'the mark of this write was replaced or dropped',
+  no_majority: 'not in a majority',
+  no_quorum: 'no quorum: ',
+  no_room_for_list: 'this connection has too many unread lists and events; read or close them first',
+  unknown_call: 'there is no call ',
+  unknown_service: 'there is no service ',
+}
+
+describe('the sentences of errors', () => {
+  it('are those that released clients compare', () => {
+    assert.deepEqual(released.ERROR_SENTENCES, ERRORS)
+    assert.equal(new NoQuorumError(0, 0, 'x').message, 'no quorum: x; the command was not applied')
+    assert.equal(unknownWithoutQuorum('x').message, 'no quorum: x; the command may have been applied')
+  })
+
+  for (const [condition, sentence] of Object.entries(ERRORS)) {
+    it(`become the condition ${condition} in both protocols`, () => {
+      const message = `${sentence}...`
+      assert.equal(conditionOf(errorOfCallFailure({ name: 'ClusterError', number: 6, message })), condition)
+      const frame = decodeFrame(encodeFrame({ kind: 'failed', number: 1, error: new Error(message) }).subarray(4))
+      assert.equal(conditionOf(frame?.kind === 'failed' && frame.error), condition)
+    })
+  }
+
+  it('give the reason for a missing quorum of a released server', () => {
+    const message = 'no quorum: x; the command may have been applied'
+    assert.equal(quorumFailureOf(errorOfCallFailure({ name: 'ResultUnknownError', number: 16, message })), 'x')
+  })
+
+  it('are not needed if the server sends a condition', () => {
+    const error = new WriteSkippedError('wait')
+    assert.equal(conditionOf(errorOfCallFailure(callFailureOf(error))), undefined)
+    assert.equal(conditionOf(errorOfCallFailure(callFailureOf(withCondition(error, 'grants_paused')))), 'grants_paused')
+  })
+
+  it('include the phrases that released tools look for in a reason', () => {
+    const phrases = ['--force-recovery', 'may be frozen', 'has not been read', 'in another folder']
+    assert.deepEqual(Object.values(released.BLOCKING_PHRASES), phrases)
+    assert.equal(released.blockingCodeOf('node 2 has a state directory that has not been read: start it'), 'unread')
+    assert.equal(released.blockingCodeOf('1 of 2 nodes are present'), undefined)
+  })
+})
+
+describe('the sentences of the availability manager', () => {
+  it('are the evidence that snapshots of level 6 store', () => {
+    assert.equal(released.evidenceCodeOf('the node was fenced or confirmed down'), 'node_down')
+    assert.equal(released.evidenceCodeOf('its agent has reported a possible copy'), 'reported_copy')
+    assert.equal(released.evidenceCodeOf('its monitor succeeds'), undefined)
+  })
+
+  it('announce a kill in the history exactly if the error has the flag', () => {
+    const notice = 'x; its processes still run, and get SIGKILL unless the cleanup stops them first'
+    for (const [error, message, isKillDue] of [
+      [withKillNotice(new Error('x')), notice, true],
+      [survivorError(7, 50, 'SIGTERM'), 'process 7 or one of its descendants still runs 50 ms after SIGTERM', true],
+      [survivorError(7, 50, 'SIGKILL'), 'process 7 or one of its descendants still runs 50 ms after SIGKILL', false],
+    ] as const)
+      assert.deepEqual(
+        [error.message, error.isKillDue, released.announcesKill(message)],
+        [message, isKillDue, isKillDue],
+      )
+  })
+
+  it('report a taken address', () => {
+    const sentence =
+      'its host has the address 192.0.2.1, which the manager has not added. No node adds the address until you remove it there, or load a free one'
+    assert.ok(released.reportsTaken(sentence, '192.0.2.1'))
+    assert.ok(!released.reportsTaken(sentence, '192.0.2.2'))
+  })
+})
+
+describe('the sentences of flight data', () => {
+  it('mark a dump and a clean exit', () => {
+    assert.equal(released.flightCodeOf('Writing flight data to /var/lib/corosync/fdata-1'), 'dump')
+    assert.equal(released.flightCodeOf('Corosync Cluster Engine exiting normally'), 'clean_exit')
+  })
+})
