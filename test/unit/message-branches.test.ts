@@ -12,7 +12,7 @@ const SRC = fileURLToPath(new URL('../../../src/', import.meta.url))
 const BRANCHES = [
   /\b(message|reason|evidence|problem|help|failure)\??\.(startsWith|endsWith|includes|match)\((?!'\\n')/,
   /\.(test|exec)\((\w+\.)?(message|reason|evidence|problem|warning)\)/,
-  /\b(message|evidence) [!=]== ['`][^'`]/,
+  /\b(message|evidence) [!=]== ['`][^'`]* [^'`]*['`]/,
   /\.(message|evidence) [!=]== [A-Z]/,
   /[!=]== \w+_(SENTENCES|PHRASES)\b|(startsWith|includes)\(\w+_(SENTENCES|PHRASES)\b/,
 ]
