@@ -25,6 +25,7 @@ export type ProblemStage = 'parser' | 'logging' | 'validation'
 export type ProblemCode = 'no_local_node' | 'needs_wire_24'
 
 export interface ConfigProblem extends Place {
+  /** @internal */
   readonly code?: ProblemCode
   readonly stage: ProblemStage
   /** The key at fault, as a cmap path, where there is one. */
