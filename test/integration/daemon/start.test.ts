@@ -36,6 +36,7 @@ afterEach(async () => {
 
 interface Parts {
   readonly totem?: string
+  readonly stateDir?: string
   readonly system?: string
   readonly logging?: string
 }
@@ -56,7 +57,8 @@ ring0_addr: 127.0.0.1
 }
 }
 system {
-${parts.system ?? `state_dir: ${join(folder, 'state')}`}
+state_dir: ${parts.stateDir ?? join(folder, 'state')}
+${parts.system ?? ''}
 }
 logging {
 to_syslog: no
@@ -235,7 +237,7 @@ describe('a daemon that fails to start', { skip: unless('binding') }, () => {
     )
   })
   it('exits with 16 if the state directory is missing', async () => {
-    const { code, text } = await refused(['-c', configuration({ system: 'state_dir: /nonexistent' })])
+    const { code, text } = await refused(['-c', configuration({ stateDir: '/nonexistent' })])
     assert.equal(code, 16)
     assert.match(
       text,
@@ -247,7 +249,7 @@ describe('a daemon that fails to start', { skip: unless('binding') }, () => {
     mkdirSync(locked)
     chmodSync(locked, 0o555)
     chmodSync(folder, 0o755)
-    const path = configuration({ system: `state_dir: ${locked}` })
+    const path = configuration({ stateDir: locked })
     const { code, text } = await refused(['-c', path, '-l', join(folder, 'pid')], isRoot ? { uid: NOBODY } : {})
     assert.equal(code, 16)
     assert.match(
