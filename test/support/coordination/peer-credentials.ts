@@ -3,7 +3,8 @@
 import { hasNativeBinding } from '../../../src/base/sys/native.js'
 import type { CoordinationServerOptions } from '../../../src/library/coordination/server/server.js'
 
-/** Options for a server. Without the binding, its clients are unknown, as they are to corosync-services. */
+/** Options for a server. Without the binding, every client counts as this process. */
 export function peerCredentials(): Pick<CoordinationServerOptions, 'credentialsOf'> {
-  return hasNativeBinding() ? {} : { credentialsOf: () => ({ pid: 0, uid: -1, gid: -1 }) }
+  const own = { pid: process.pid, uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 }
+  return hasNativeBinding() ? {} : { credentialsOf: () => own }
 }
