@@ -1,6 +1,6 @@
 // Everything beyond Node.js that a test may need. A test declares it with `{ skip: unless('binding', 'python3') }`.
 // The reason for a skip names what is missing, and its Debian package, which the runner's summary collects
-// (scripts/test-outcomes.mjs). The full run of CI allows no skip, so scripts/install-interop.sh must provide each entry.
+// (scripts/test-outcomes.mjs). The full run of CI allows no skip, so its machine must meet every requirement.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
