@@ -54,6 +54,11 @@ await runNamed(
       args: ['replicas', '--resume'],
     },
     {
+      name: 'elections',
+      what: 'every schedule of three replicas within bounds, and random ones of three and five, in each way to commit',
+      file: 'dist/test/support/replication/search/campaign.js',
+    },
+    {
       name: 'operator',
       what: 'built-in services during restarts, upgrades, restores and disk damage; resumable',
       file: SIMULATOR,

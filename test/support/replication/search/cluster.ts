@@ -1,0 +1,321 @@
+// A state of the whole cluster: its processes, the network, the paused actors and the checker. An *actor* takes one
+// kind of step for one replica or node, such as reading a message. Faults and calls are in moves.ts.
+
+import { blockingOf, majorityOf } from '../../../../src/library/replication/consensus/voters.js'
+import { Checker, Violation } from './checker.js'
+import type { ReplicaCode } from './code.js'
+import { Hasher } from './hash.js'
+import {
+  DISK,
+  describeInput,
+  type Input,
+  inputOf,
+  KILL,
+  type Message,
+  OVERFLOW,
+  SEND,
+  TICK,
+  TIMEOUT,
+} from './inputs.js'
+import { isWitness, type Mode, nameOf } from './modes.js'
+import { memberOf, Network, type RingEnd } from './network.js'
+import type { Summary } from './process.js'
+import { type ProcessState, ProcessStates } from './process-states.js'
+
+/** In the order in which they run by default. */
+const ACTOR_KINDS = ['send', 'order', 'quorum', 'read', 'disk'] as const
+
+export interface Actor {
+  readonly kind: (typeof ACTOR_KINDS)[number]
+  readonly slot: number
+  readonly name: string
+  readonly bit: number
+}
+
+/** More steps without a timer than any exchange needs. */
+const STEPS_MAX = 5000
+/** The time in which a cluster must become ready after the last fault. */
+const RECOVERY_SECONDS = 30
+
+/** What all states of one search share. */
+export class Setup {
+  readonly mode: Mode
+  readonly releases: readonly ReplicaCode[]
+  readonly slots: readonly number[]
+  readonly names: readonly string[]
+  readonly actors: readonly Actor[]
+  /** By slot. */
+  readonly senders: readonly Actor[]
+  /** By slot: the bits of the actors that run in its process. */
+  readonly threads: readonly number[]
+  readonly states: readonly ProcessStates[]
+  /** Called for each message that is sent. */
+  onSent: ((message: Message) => void) | undefined
+  /** Receives a line for each step that a reader of a history needs. */
+  trace: ((line: string) => void) | undefined
+
+  constructor(mode: Mode, releases: readonly ReplicaCode[], mergesStates: boolean) {
+    this.mode = mode
+    this.releases = releases
+    this.slots = mode.nodes.map((_, slot) => slot)
+    this.names = this.slots.map(slot => nameOf(mode, slot))
+    const exists = (kind: Actor['kind'], slot: number) =>
+      (kind !== 'order' || memberOf(mode, slot).pid === 1) &&
+      (kind !== 'quorum' || mode.service?.followsQuorum) &&
+      (kind !== 'disk' || mode.hasDisks)
+    this.actors = ACTOR_KINDS.flatMap(kind =>
+      this.slots.filter(slot => exists(kind, slot)).map(slot => ({ kind, slot, name: `${kind} ${this.names[slot]}` })),
+    ).map((actor, i) => ({ ...actor, bit: 1 << i }))
+    this.senders = this.actors.filter(({ kind }) => kind === 'send')
+    this.threads = this.slots.map(slot =>
+      this.actors.reduce((bits, actor) => (actor.slot === slot && actor.kind !== 'order' ? bits | actor.bit : bits), 0),
+    )
+    this.states = this.slots.map(
+      index => new ProcessStates({ index, self: memberOf(mode, index), mode, releases }, mergesStates),
+    )
+  }
+}
+
+export class Cluster {
+  readonly setup: Setup
+  readonly network: Network
+  readonly #states: ProcessState[]
+  checker: Checker
+  /** The bits of the actors that take no steps. */
+  paused: number
+  /** The bits of the actors whose process is stalled. */
+  #stalled: number
+  /** The bits of the senders whose replicas may have messages. */
+  #unsent: number
+  /** The number of writes so far. */
+  writes: number
+  /** The bits of the slots whose replica has lost its memory, and has not served since. */
+  #forgetful: number
+  /** True after faults for which the manual requires an operator. */
+  needsOperator: boolean
+
+  constructor(setup: Setup, from?: Cluster) {
+    this.setup = setup
+    this.network = new Network(setup.mode, from?.network)
+    this.#states = from === undefined ? setup.states.map(({ initial }) => initial) : from.#states.slice()
+    this.checker = from?.checker ?? new Checker()
+    this.paused = from?.paused ?? 0
+    this.#stalled = from === undefined ? 0 : from.#stalled
+    this.#unsent = from === undefined ? 0 : from.#unsent
+    this.writes = from?.writes ?? 0
+    this.#forgetful = from === undefined ? 0 : from.#forgetful
+    this.needsOperator = from?.needsOperator ?? false
+  }
+
+  copy(): Cluster {
+    return new Cluster(this.setup, this)
+  }
+
+  get hash(): Hasher {
+    const hasher = new Hasher()
+    for (const { id } of this.#states) hasher.add(id)
+    hasher.addAll([this.paused, this.#stalled, this.#unsent, this.writes, this.#forgetful, Number(this.needsOperator)])
+    this.network.addTo(hasher)
+    this.checker.addTo(hasher)
+    return hasher
+  }
+
+  /** Undefined if no process runs in that slot. */
+  summary(slot: number): Summary | undefined {
+    return this.#states[slot]!.summary
+  }
+
+  get running(): readonly number[] {
+    return this.setup.slots.filter(slot => this.summary(slot) !== undefined)
+  }
+
+  // Steps of actors.
+
+  /** The first of these actors that can take a step. */
+  nextActor(actors = this.setup.actors): Actor | undefined {
+    const idle = this.paused | this.#stalled
+    for (const actor of actors) if ((idle & actor.bit) === 0 && this.hasWork(actor)) return actor
+    return undefined
+  }
+
+  isStalled(slot: number): boolean {
+    return (this.#stalled & this.setup.threads[slot]!) !== 0
+  }
+
+  setStalled(slot: number, isStalled: boolean): void {
+    const bits = this.setup.threads[slot]!
+    this.#stalled = isStalled ? this.#stalled | bits : this.#stalled & ~bits
+  }
+
+  hasWork(actor: Actor): boolean {
+    if (actor.kind === 'send') return (this.#unsent & actor.bit) !== 0
+    if (actor.kind === 'order') return this.network.hasQueued(this.setup.mode.nodes[actor.slot]!)
+    return this.#inputFor(actor) !== undefined
+  }
+
+  #inputFor({ kind, slot }: Actor): Input | undefined {
+    if (kind === 'read') return this.network.nextEvent(slot)
+    if (kind === 'quorum') return this.network.nextDecision(slot)
+    return kind === 'disk' && this.summary(slot)?.hasWrites ? DISK : undefined
+  }
+
+  /** True if the next step of this actor would send a message. It needs a setup that merges states. */
+  isAboutToSend(actor: Actor): boolean {
+    const { slot } = actor
+    const input = this.#inputFor(actor)
+    if (input === undefined || (this.paused & this.setup.senders[slot]!.bit) !== 0) return false
+    return this.setup.states[slot]!.step(this.#states[slot]!, input, true).sent.length > 0
+  }
+
+  step(actor: Actor): void {
+    const { kind, slot } = actor
+    const input = this.#inputFor(actor)
+    if (kind === 'read') this.network.takeEvent(slot)
+    if (kind === 'quorum') this.network.takeDecision(slot)
+    if (kind === 'order') this.network.order(this.setup.mode.nodes[slot]!)
+    else this.input(slot, input ?? SEND)
+  }
+
+  /** Gives an input to a process. Unless its sender is paused, the process then sends its messages. */
+  input(slot: number, input: Input): void {
+    const { states, senders, names, onSent, trace } = this.setup
+    const before = this.summary(slot)
+    const { bit } = senders[slot]!
+    const sends = (this.paused & bit) === 0
+    const { next, sent, facts } = states[slot]!.step(this.#states[slot]!, input, sends)
+    const { summary } = next
+    this.#states[slot] = next
+    this.#unsent = sends || summary === undefined ? this.#unsent & ~bit : this.#unsent | bit
+    if (sent.length > 0) this.network.send(slot, sent)
+    if (onSent !== undefined) for (const message of sent) onSent(message)
+    const name = names[slot]!
+    if (trace !== undefined) {
+      const results = [...sent.map(describeInput), ...facts.map(({ kind }) => kind)]
+      const from = input.kind === 'message' ? ` from ${input.from.nodeId}` : ''
+      if (results.length > 0) trace(`  ${name}: ${describeInput(input)}${from} -> ${results.join(' ')}`)
+    }
+    for (const fact of facts) this.checker = this.checker.withFact(name, slot, fact)
+    if (summary === undefined) return
+    if (summary.applied !== before?.applied) this.checker = this.checker.withApplied(name, summary.applied)
+    if (summary.isServing) this.#forgetful &= ~(1 << slot)
+    if (summary.hasDeparted) this.exit(slot)
+  }
+
+  start(slot: number, release = 0): void {
+    this.input(slot, inputOf({ kind: 'start', release }))
+    this.network.join(slot)
+  }
+
+  exit(slot: number): void {
+    this.#forget(slot)
+    this.input(slot, KILL)
+    this.network.leave(slot)
+    this.paused &= ~this.setup.threads[slot]!
+    this.setStalled(slot, false)
+    this.checker = this.checker.withRead(slot, false)
+  }
+
+  /** The group drops the unread events of a process, which joins it again. */
+  overflow(slot: number): void {
+    this.#forget(slot)
+    this.network.leave(slot)
+    this.input(slot, OVERFLOW)
+    this.network.join(slot)
+  }
+
+  /** Forms a new ring for each side. The first one has the cluster's quorum. */
+  reform(sides: readonly (readonly number[])[], end: RingEnd): void {
+    this.network.reform(sides, this.running, end)
+    this.#allowRecoveries()
+  }
+
+  /** Records that a replica is about to lose what it has only in memory. */
+  #forget(slot: number): void {
+    this.needsOperator ||= this.#isNeededInMemory(slot)
+    if (this.setup.mode.service?.commitsInMemory) this.#forgetful |= 1 << slot
+    this.#allowRecoveries()
+  }
+
+  /** The manual: locks may be lost if the voters on a ring are a majority, and those that remember them are not. */
+  #allowRecoveries(): void {
+    const { mode, slots } = this.setup
+    if (
+      !mode.service?.commitsInMemory ||
+      (this.#forgetful === 0 && !slots.some(slot => this.summary(slot)?.keepsState))
+    )
+      return
+    const hasMemory = (slot: number) => (this.#forgetful & (1 << slot)) === 0 && this.summary(slot)?.keepsState
+    const majority = majorityOf(mode.nodes)
+    const mayRecover = (side: readonly number[]) =>
+      side.length >= majority &&
+      slots.filter(slot => side.includes(mode.nodes[slot]!) && hasMemory(slot)).length < majority
+    if (this.network.sides.some(mayRecover)) this.checker = this.checker.withRecoveries('lossy')
+  }
+
+  /**
+   * The manual requires a forced recovery of a state in memory if too few voters remember it, or if only a witness
+   * has taken part in the last term.
+   */
+  #isNeededInMemory(slot: number): boolean {
+    const { mode } = this.setup
+    const keeping = this.running.filter(each => this.summary(each)!.keepsState)
+    if (this.summary(slot)!.isDurable || keeping.every(each => this.summary(each)!.isDurable)) return false
+    const others = new Set(keeping.filter(each => each !== slot).map(each => mode.nodes[each]))
+    if (others.size < blockingOf([...new Set(mode.nodes)])) return true
+    return mode.hasWitness === true && !isWitness(mode, slot) && !this.network.isFirstRing
+  }
+
+  write(slot: number): void {
+    this.input(slot, inputOf({ kind: 'write', command: String.fromCharCode(97 + this.writes++) }))
+  }
+
+  // Runs without further choices.
+
+  /** Runs the actors that are not paused until they have no work. */
+  run(): void {
+    for (let steps = 0, actor = this.nextActor(); actor !== undefined; actor = this.nextActor()) {
+      if (++steps > STEPS_MAX) throw new Violation('livelock: the replicas never stop sending')
+      this.step(actor)
+    }
+  }
+
+  /** Fires the timers of all processes that read their messages. */
+  passSecond(): void {
+    for (const { kind, slot, bit } of this.setup.actors) {
+      if (kind !== 'read' || ((this.paused | this.#stalled) & bit) !== 0) continue
+      if (this.summary(slot)?.awaitsReplies) this.input(slot, TIMEOUT)
+      if (this.summary(slot) !== undefined) this.input(slot, TICK)
+    }
+    this.run()
+  }
+
+  /**
+   * Checks that the cluster becomes ready, has lost nothing, and commits a write. All processes must run, on one ring.
+   * Returns false if it waits for an operator, as the manual says it must.
+   */
+  finish(): boolean {
+    const { slots, names, mode } = this.setup
+    const full = slots.filter(slot => !isWitness(mode, slot))
+    if (!this.#becomesReady()) return false
+    for (const slot of full) this.checker.checkComplete(names[slot]!, this.summary(slot)!.applied)
+    this.write(full.at(-1)!)
+    if (!this.#becomesReady()) return false
+    const states = new Set(full.map(slot => this.summary(slot)!.applied))
+    if (states.size > 1) throw new Violation(`agreement: the replicas are at rest with '${[...states].join("', '")}'`)
+    return true
+  }
+
+  #becomesReady(): boolean {
+    const { slots, names } = this.setup
+    this.run()
+    for (let seconds = 0; ; seconds++) {
+      // A process that was closing may have exited only now.
+      for (const slot of slots) if (this.summary(slot) === undefined) this.start(slot)
+      const waiting = slots.filter(slot => !this.summary(slot)!.isReady || this.summary(slot)!.hasCalls)
+      if (waiting.length === 0) return true
+      if (seconds < RECOVERY_SECONDS) this.passSecond()
+      else if (this.needsOperator) return false
+      else throw new Violation(`outage: ${waiting.map(slot => `${names[slot]} is ${this.summary(slot)!.reason}`)}`)
+    }
+  }
+}

@@ -1,0 +1,49 @@
+// Loads the replica of a build for the search. Private members become properties, as they do in the shipped bundle, so
+// that the search can hash the whole state of a replica. Each call yields separate classes, so one process can mix
+// releases and mutants.
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { build } from 'esbuild'
+import type { MajorityReplica } from '../../../../src/library/replication/majority/replica.js'
+import type { SimDirectory } from '../../../../src/sim/replicas/disk.js'
+import type { MutatedModule } from '../../mutants/mutant-hooks.js'
+import { THIS_BUILD } from '../../releases/release.js'
+
+export interface ReplicaCode {
+  readonly MajorityReplica: typeof MajorityReplica
+  readonly SimDirectory: typeof SimDirectory
+  readonly FEATURE_LEVEL: number
+}
+
+export async function loadCode(checkout = THIS_BUILD, mutation?: MutatedModule): Promise<ReplicaCode> {
+  const { withPlainMembers } = await import(pathToFileURL(join(THIS_BUILD, 'scripts/private-members.mjs')).href)
+  const from = (root: string, module: string) => `from ${JSON.stringify(join(root, 'dist/src', module))}\n`
+  const textOf = (path: string) =>
+    pathToFileURL(path).href === mutation?.url ? mutation.source : readFileSync(path, 'utf8')
+  const { outputFiles } = await build({
+    stdin: {
+      contents:
+        `export { MajorityReplica } ${from(checkout, 'library/replication/majority/replica.js')}` +
+        `export { FEATURE_LEVEL } ${from(checkout, 'library/replication/consensus/feature-rules.js')}` +
+        `export { SimDirectory } ${from(THIS_BUILD, 'sim/replicas/disk.js')}`,
+      resolveDir: THIS_BUILD,
+    },
+    bundle: true,
+    write: false,
+    format: 'esm',
+    platform: 'node',
+    plugins: [
+      {
+        name: 'plain members',
+        setup: ({ onLoad }) =>
+          onLoad({ filter: /\.js$/ }, ({ path }) => ({ contents: withPlainMembers(textOf(path)) })),
+      },
+    ],
+  })
+  const { text } = outputFiles[0]!
+  const hidden = /\.#\w+/.exec(text)
+  if (hidden !== null) throw new Error(`the search cannot hash the private member ${hidden[0]}`)
+  return import(`data:text/javascript,${encodeURIComponent(`${text}//# sourceURL=replica-bundle.js`)}`)
+}

@@ -1,0 +1,249 @@
+// The choices of a search, apart from the default step: delays, timers, calls, faults, and the ends of faults. The
+// assumptions of each mode restrict the faults here. The checker knows of no exceptions.
+
+import { majorityOf } from '../../../../src/library/replication/consensus/voters.js'
+import { Cluster, type Setup } from './cluster.js'
+import { DEPART, inputOf, READ, TICK, TIMEOUT } from './inputs.js'
+import { isWitness } from './modes.js'
+import { RING_ENDS } from './network.js'
+
+export const COSTS = ['stalls', 'delays', 'timeouts', 'waits', 'calls', 'faults'] as const
+export type Cost = (typeof COSTS)[number]
+
+export interface Move {
+  readonly name: string
+  /** The bound that it counts against. The end of a delay or fault is free. */
+  readonly cost: Cost | undefined
+  isPossible(cluster: Cluster): boolean
+  apply(cluster: Cluster): void
+}
+
+/** Longer than the longest timeout of a view or an election. */
+const WAIT_SECONDS = 7
+
+function move(name: string, cost: Move['cost'], isPossible: Move['isPossible'], apply: Move['apply']): Move {
+  return { name, cost, isPossible, apply }
+}
+
+export function pausesOf({ actors }: Setup): readonly Move[] {
+  return actors.map(({ name, bit }) =>
+    move(
+      `pause ${name}`,
+      'delays',
+      cluster => (cluster.paused & bit) === 0,
+      cluster => (cluster.paused |= bit),
+    ),
+  )
+}
+
+/** A stalled process reads nothing, and does not learn of completed writes. What it has sent is still ordered. */
+export function stallsOf({ slots, names }: Setup): readonly Move[] {
+  return slots.map(slot =>
+    move(
+      `stall ${names[slot]}`,
+      'stalls',
+      cluster => cluster.summary(slot) !== undefined && !cluster.isStalled(slot),
+      cluster => cluster.setStalled(slot, true),
+    ),
+  )
+}
+
+export function resumptionsOf({ actors, slots, names }: Setup): readonly Move[] {
+  return [
+    ...actors.map(({ name, bit }) =>
+      move(
+        `resume ${name}`,
+        undefined,
+        cluster => (cluster.paused & bit) !== 0,
+        cluster => (cluster.paused &= ~bit),
+      ),
+    ),
+    ...slots.map(slot =>
+      move(
+        `wake ${names[slot]}`,
+        undefined,
+        cluster => cluster.isStalled(slot),
+        cluster => cluster.setStalled(slot, false),
+      ),
+    ),
+  ]
+}
+
+export function recoveriesOf({ slots, names, releases, mode }: Setup): readonly Move[] {
+  const stopped = (cluster: Cluster) => slots.filter(slot => cluster.summary(slot) === undefined)
+  return [
+    ...slots.flatMap(slot =>
+      releases.map((_, release) =>
+        move(
+          `start ${names[slot]}${release === 0 ? '' : ' old'}`,
+          undefined,
+          cluster => cluster.summary(slot) === undefined,
+          cluster => cluster.start(slot, release),
+        ),
+      ),
+    ),
+    move(
+      'start all',
+      undefined,
+      cluster => stopped(cluster).length > 1,
+      cluster => {
+        for (const slot of stopped(cluster)) cluster.start(slot)
+      },
+    ),
+    move(
+      'merge',
+      undefined,
+      cluster => cluster.network.sides.length > 1,
+      cluster => cluster.reform([[...new Set(mode.nodes)]], 'safe'),
+    ),
+  ]
+}
+
+export function timersOf({ slots, names }: Setup): readonly Move[] {
+  return [
+    ...slots.flatMap(slot => [
+      move(
+        `timeout ${names[slot]}`,
+        'timeouts',
+        cluster => cluster.summary(slot)?.awaitsReplies === true,
+        cluster => cluster.input(slot, TIMEOUT),
+      ),
+      move(
+        `tick ${names[slot]}`,
+        'waits',
+        cluster => cluster.summary(slot) !== undefined,
+        cluster => cluster.input(slot, TICK),
+      ),
+    ]),
+    move(
+      'wait',
+      'waits',
+      cluster => cluster.running.length > 0,
+      cluster => {
+        for (let i = 0; i < WAIT_SECONDS; i++) cluster.passSecond()
+      },
+    ),
+  ]
+}
+
+export function callsOf({ slots, names, mode }: Setup): readonly Move[] {
+  const callers = slots.filter(slot => !isWitness(mode, slot))
+  return callers.flatMap(slot => {
+    const runs = (cluster: Cluster) => cluster.summary(slot) !== undefined
+    const read = (cluster: Cluster) => {
+      cluster.checker = cluster.checker.withRead(slot, true)
+      cluster.input(slot, READ)
+    }
+    const toggleVoter = (nodeId: number) => (cluster: Cluster) =>
+      cluster.input(slot, inputOf({ kind: 'voter', nodeId, isVoter: !cluster.summary(slot)!.voters.includes(nodeId) }))
+    return [
+      move(`write ${names[slot]}`, 'calls', runs, cluster => cluster.write(slot)),
+      move(`read ${names[slot]}`, 'calls', cluster => runs(cluster) && !cluster.checker.isReading(slot), read),
+      ...(mode.changesVoters ? mode.nodes : []).map(node =>
+        move(`${names[slot]} toggles voter ${node}`, 'calls', runs, toggleVoter(node)),
+      ),
+    ]
+  })
+}
+
+/** The assumption for a state in memory: a process exits only while another one has the state. */
+function mayExit(cluster: Cluster, slots: readonly number[]): boolean {
+  const { mode } = cluster.setup
+  const isKeptBy = (slot: number) => !isWitness(mode, slot) && cluster.summary(slot)!.keepsState
+  const isAtRisk = slots.some(slot => isKeptBy(slot) && !cluster.summary(slot)!.isDurable)
+  return !isAtRisk || cluster.running.some(slot => !slots.includes(slot) && isKeptBy(slot))
+}
+
+/** The ways to split the nodes in two. With `followsQuorum`, either side may get the vote of the quorum device. */
+function partitionsOf({ mode }: Setup): readonly (readonly (readonly number[])[])[] {
+  const nodes = [...new Set(mode.nodes)]
+  const sides = (mask: number) => [1, 0].map(bit => nodes.filter((_, i) => ((mask >> i) & 1) === bit))
+  const splits = Array.from({ length: 2 ** nodes.length - 2 }, (_, i) => sides(i + 1))
+  return [[nodes], ...splits.filter(([first]) => mode.service?.followsQuorum || first!.length >= majorityOf(nodes))]
+}
+
+export function faultsOf(setup: Setup): readonly Move[] {
+  const { slots, names, mode } = setup
+  const nodes = [...new Set(mode.nodes)]
+  const ends = RING_ENDS.filter(end => end !== 'uncertain' || !mode.isAgreed)
+  const runningOn = (cluster: Cluster, node: number) => cluster.running.filter(slot => mode.nodes[slot] === node)
+  const cutPower = (cluster: Cluster, node: number) => {
+    const others = cluster.network.sides.map(side => side.filter(each => each !== node)).filter(side => side.length > 0)
+    for (const slot of runningOn(cluster, node)) cluster.exit(slot)
+    cluster.network.dropQueue(node)
+    cluster.reform([...others, [node]], 'lost')
+  }
+  return [
+    ...slots.flatMap(slot => [
+      move(
+        `kill ${names[slot]}`,
+        'faults',
+        cluster => cluster.summary(slot) !== undefined && mayExit(cluster, [slot]),
+        cluster => cluster.exit(slot),
+      ),
+      move(
+        `overflow ${names[slot]}`,
+        'faults',
+        cluster => cluster.summary(slot) !== undefined && mayExit(cluster, [slot]),
+        cluster => cluster.overflow(slot),
+      ),
+      move(
+        `close ${names[slot]}`,
+        'faults',
+        cluster => cluster.summary(slot)?.mayDepart === true && mayExit(cluster, [slot]),
+        cluster => cluster.input(slot, DEPART),
+      ),
+    ]),
+    ...nodes.map(node =>
+      move(
+        `cut power ${node}`,
+        'faults',
+        cluster => runningOn(cluster, node).length > 0 && mayExit(cluster, runningOn(cluster, node)),
+        cluster => cutPower(cluster, node),
+      ),
+    ),
+    ...partitionsOf(setup).flatMap(sides =>
+      ends.map(end =>
+        move(
+          `ring ${sides.map(side => side.join('')).join('|')} ${end}`,
+          'faults',
+          cluster => cluster.running.length > 0,
+          cluster => cluster.reform(sides, end),
+        ),
+      ),
+    ),
+  ]
+}
+
+export function allMovesOf(setup: Setup): readonly Move[] {
+  return [pausesOf, stallsOf, faultsOf, callsOf, timersOf, resumptionsOf, recoveriesOf].flatMap(list => list(setup))
+}
+
+export const STARTS = ['new', 'running', 'restarted'] as const
+export type Start = (typeof STARTS)[number]
+
+/** Only a cluster with disks can be restarted. */
+export function startsOf({ hasDisks }: Setup['mode']): readonly Start[] {
+  return STARTS.filter(start => start !== 'restarted' || hasDisks)
+}
+
+/** A cluster that has never run, one that has committed a write, or one whose processes have all exited since. */
+export function startCluster(setup: Setup, start: Start): Cluster {
+  const cluster = new Cluster(setup)
+  if (start === 'new') return cluster
+  for (const slot of setup.slots) cluster.start(slot)
+  cluster.finish()
+  if (start === 'running') return cluster
+  for (const slot of setup.slots) cluster.exit(slot)
+  cluster.reform(cluster.network.sides, 'safe')
+  if (setup.mode.service?.commitsInMemory) cluster.checker = cluster.checker.withRecoveries('complete')
+  return cluster
+}
+
+/** Ends all delays and faults, and checks the result. */
+export function finish(cluster: Cluster): void {
+  const { setup } = cluster
+  for (const move of [...resumptionsOf(setup), ...recoveriesOf(setup)])
+    if (move.isPossible(cluster)) move.apply(cluster)
+  cluster.finish()
+}

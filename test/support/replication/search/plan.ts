@@ -1,0 +1,109 @@
+// Spends a budget of CPU time on one mode: first on the systematic search with growing bounds, then on random
+// schedules of three and five nodes.
+
+import { Setup } from './cluster.js'
+import type { ReplicaCode } from './code.js'
+import { type Mode, onFiveNodes } from './modes.js'
+import { type Start, startsOf } from './moves.js'
+import { runRandom } from './random.js'
+import { type Bounds, search } from './systematic.js'
+
+export interface Finding {
+  readonly text: string
+  /** The argument of `--replay`. */
+  readonly history: string
+}
+
+/** The part of the time that the systematic search may use. */
+const SYSTEMATIC_SHARE = 0.8
+const SEEDS_AT_A_TIME = 20
+
+/** Roughly in the order of their cost. Nothing happens in a running cluster without a fault or a call. */
+const LADDER: readonly (readonly ['starting' | 'running', Bounds])[] = [
+  ['running', { faults: 1, calls: 1 }],
+  ['starting', { stalls: 1, timeouts: 1 }],
+  ['running', { faults: 1, delays: 1 }],
+  ['starting', { delays: 1 }],
+  ['running', { faults: 1, stalls: 1, waits: 1 }],
+  ['running', { faults: 2 }],
+  ['starting', { stalls: 2, timeouts: 2 }],
+  ['starting', { faults: 1 }],
+  ['running', { faults: 1, calls: 2 }],
+  ['running', { faults: 1, calls: 1, stalls: 1, timeouts: 1 }],
+  ['starting', { delays: 1, timeouts: 1, calls: 1 }],
+  ['running', { faults: 2, calls: 1 }],
+  ['running', { faults: 2, calls: 2 }],
+]
+
+export function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1e6
+}
+
+function countsText(counts: Readonly<Record<string, number | undefined>>): string {
+  return Object.entries(counts)
+    .map(([name, count]) => `${name} ${count ?? 0}`)
+    .join(', ')
+}
+
+export function searchBounds(
+  mode: Mode,
+  releases: readonly ReplicaCode[],
+  start: Start,
+  bounds: Bounds,
+  deadline = Number.POSITIVE_INFINITY,
+  report: (line: string) => void = () => {},
+): Finding | undefined {
+  const outcome = search(new Setup(mode, releases, true), start, bounds, () => cpuSeconds() > deadline)
+  const { states, isComplete, violation, messages } = outcome
+  const { OPEN, MARKER = 0, CATCH_UP = 0 } = messages
+  const reached = countsText({ openings: OPEN, transfers: MARKER + CATCH_UP, commits: outcome.commits })
+  report(`${start}, ${countsText(bounds)}: ${isComplete ? 'complete' : 'INCOMPLETE'}, ${states} states; ${reached}`)
+  return violation && { text: violation.text, history: `${start}: ${violation.history}` }
+}
+
+/** Odd seeds run on three nodes, and even ones on five. */
+export function searchSeeds(
+  mode: Mode,
+  releases: readonly ReplicaCode[],
+  first: number,
+  count: number,
+): Finding | undefined {
+  for (let seed = first; seed < first + count; seed++) {
+    const text = runSeed(mode, releases, seed)
+    if (text !== undefined) return { text, history: String(seed) }
+  }
+  return undefined
+}
+
+export function runSeed(
+  mode: Mode,
+  releases: readonly ReplicaCode[],
+  seed: number,
+  trace?: (line: string) => void,
+): string | undefined {
+  return runRandom(new Setup(seed % 2 === 0 ? onFiveNodes(mode) : mode, releases, false), seed, trace)
+}
+
+export function searchMode(
+  mode: Mode,
+  releases: readonly ReplicaCode[],
+  seconds: number,
+  report: (line: string) => void,
+): Finding | undefined {
+  const began = cpuSeconds()
+  const deadline = began + SYSTEMATIC_SHARE * seconds
+  for (const [kind, bounds] of LADDER) {
+    for (const start of startsOf(mode).filter(each => (each === 'running') === (kind === 'running'))) {
+      const found = cpuSeconds() < deadline ? searchBounds(mode, releases, start, bounds, deadline, report) : undefined
+      if (found !== undefined) return found
+    }
+  }
+  let seed = 1
+  for (; cpuSeconds() < began + seconds; seed += SEEDS_AT_A_TIME) {
+    const found = searchSeeds(mode, releases, seed, SEEDS_AT_A_TIME)
+    if (found !== undefined) return found
+  }
+  report(`${seed - 1} random schedules`)
+  return undefined
+}
