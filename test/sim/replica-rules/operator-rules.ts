@@ -2,6 +2,7 @@
 // mutation and the script that detects it.
 
 import { type Change, force, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
+import { ANY_REPLICA_OPENS, ANY_WINNER_OPENS } from './joining-rules.js'
 import type { BrokenRule } from './rules.js'
 
 const STRAY_NODE = 'a stray node meets a working cluster'
@@ -12,7 +13,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   [
     'a replica returns to an earlier term',
     'the only voter restarts beside a busy non-voter',
-    force('earlier-term-restarts-election', false),
+    [...ANY_REPLICA_OPENS, ...force('earlier-term-restarts-election', false)],
   ],
   [
     'a late member needs a snapshot after a takeover',
@@ -52,7 +53,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   [
     'two states stay active in one term',
     'a server starts late after both sides have continued',
-    skip('rival-opening-restarts-election'),
+    [...ANY_REPLICA_OPENS, ...skip('rival-opening-restarts-election')],
     255,
   ],
   [
@@ -260,7 +261,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   [
     'any replica may answer the request for a takeover',
     'a stale replica joins during a takeover',
-    force('takeover-needs-report', true),
+    [...ANY_WINNER_OPENS, ...force('takeover-needs-report', true)],
     4,
   ],
   [

@@ -277,10 +277,14 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
 
   'a majority that restarts while the last one gives its state': () => {
     const stage = new ReplicaStage(4, 3, true, true).submit(1, 'a').kill(4).settle()
-    stage.program(1).finishSnapshot = () => {}
+    const donor = stage.program(1)
+    const { finishSnapshot } = donor
+    donor.finishSnapshot = () => {}
     stage.start(4, { isEmpty: true }).kill(2).kill(3).settle().start(2).start(3)
-    // They have opened their own term, because node 1 has nothing for them yet.
-    assert.deepEqual(stage.submit(2, 'b').submit(1, 'c').shown, ['1 2 3 4: a b c'])
+    // They have caused another term, because node 1 has nothing for them yet.
+    assert.match(stage.submit(2, 'b').submit(1, 'c').shown[0]!, /^1 2 3( 4)?: a b c$/)
+    donor.finishSnapshot = finishSnapshot
+    assert.deepEqual(stage.settle().shown, ['1 2 3 4: a b c'])
   },
 
   'a voter that starts in an empty directory, and in its old one again': () => {

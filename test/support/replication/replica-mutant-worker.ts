@@ -18,11 +18,15 @@ export interface ReplicaMutantTask {
   readonly isScript?: true | undefined
   /** Where a search among seeds starts. */
   readonly firstSeed?: number | undefined
+  /** The number of seeds for a script. */
+  readonly timings?: number
 }
 
 /** No fault: nothing was found. */
 export interface ReplicaMutantAnswer {
   readonly fault?: string
+  /** The seed with which a script has failed. */
+  readonly seed?: number
 }
 
 async function run({
@@ -31,15 +35,16 @@ async function run({
   deliveries,
   isScript,
   firstSeed = 1,
+  timings = TIMINGS,
 }: ReplicaMutantTask): Promise<ReplicaMutantAnswer> {
   installMutation(mutation)
   if (isScript) {
     const { playOperatorScript } = await import('./operator-scripts.js')
     const { MEMBERSHIP_SCRIPTS, playMembershipScript } = await import('./membership-scripts.js')
     const play = shown in MEMBERSHIP_SCRIPTS ? playMembershipScript : playOperatorScript
-    for (let seed = firstSeed; seed < firstSeed + TIMINGS; seed++) {
+    for (let seed = firstSeed; seed < firstSeed + timings; seed++) {
       const fault = await play(String(shown), seed)
-      if (fault !== undefined) return { fault }
+      if (fault !== undefined) return { fault, seed }
     }
     return {}
   }

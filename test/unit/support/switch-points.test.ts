@@ -7,6 +7,7 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runInNewContext } from 'node:vm'
 import { TABLE } from '../../mutations/engine/table.js'
+import { BROKEN_JOINING_RULES } from '../../sim/replica-rules/joining-rules.js'
 import { BROKEN_MEMBERSHIP_RULES } from '../../sim/replica-rules/membership-rules.js'
 import { BROKEN_OPERATOR_RULES } from '../../sim/replica-rules/operator-rules.js'
 import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
@@ -37,9 +38,15 @@ describe('the switch points in src/', () => {
   const changes = [
     RESET_ON_JOIN,
     ...GATE_RULES.map(({ change }) => change),
-    ...[...tables, BROKEN_MEMBERSHIP_RULES, TIMED_RULES, SESSION_RULES, MAINTENANCE_RULES, TESTED_MUTATIONS].flatMap(
-      table => table.map(({ change }) => change),
-    ),
+    ...[
+      ...tables,
+      BROKEN_JOINING_RULES,
+      BROKEN_MEMBERSHIP_RULES,
+      TIMED_RULES,
+      SESSION_RULES,
+      MAINTENANCE_RULES,
+      TESTED_MUTATIONS,
+    ].flatMap(table => table.map(({ change }) => change)),
   ]
 
   it('are those that the mutations use, once each', () => {

@@ -197,6 +197,8 @@ export interface ReplicaContext {
   readonly nodes: readonly number[]
   /** True while every delivered message is known to have reached all nodes of the ring. */
   readonly isCertain: boolean
+  /** False if this replica has joined its view after the start, so that it may have missed an OPEN. */
+  readonly hasSeenWholeView: boolean
   /** While the ring ends: its nodes that move on with this one. Undefined if the members have changed since. */
   readonly survivors: readonly number[] | undefined
   readonly send: (message: AnyGroupMessage) => void

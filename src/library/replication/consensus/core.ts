@@ -10,7 +10,7 @@
 // - Commands: a safely delivered command is committed while the holders cover a majority of the voters.
 //
 // A replica that joins later receives the state without interrupting the others. If all holders leave while the ring
-// stays, the remaining replicas choose a log again in a new round.
+// stays, the remaining replicas choose a log again in a new round. docs/internals/safety.md has the safety argument.
 
 import { atBaseLevel } from './command-parts.js'
 import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
@@ -80,6 +80,12 @@ export type VoterChangeAnswer = 'proposed' | 'not now' | 'not one step' | 'no re
  */
 export type HandoverState = 'done' | 'busy' | 'last'
 
+/**
+ * How a replica enters a view: as the first of a Totem ring, as the successor of its last view there, or by joining a
+ * view that has started without it.
+ */
+export type ViewEntry = 'first' | 'successor' | 'joined'
+
 export class ConsensusCore implements ReplicaContext {
   readonly options: ConsensusOptions
   readonly journal: Journal
@@ -90,11 +96,14 @@ export class ConsensusCore implements ReplicaContext {
   nodes: readonly number[] = []
   survivors: readonly number[] | undefined
   isCertain = false
+  hasSeenWholeView = true
   isQuorate = true
   /** `ringChanged` gets the number of a view, of which one Totem ring may have several. */
   totemRingSeq = 0
   /** True if messages may be missing from here until the next ring. */
   #isTorn = false
+  /** True if this replica has been readmitted to a view that it had left. It waits for the next one. */
+  #hasReturned = false
   /** The id of the current ring, with the round of its election. */
   #ring: Term | undefined
   #election: Election | undefined
@@ -221,6 +230,11 @@ export class ConsensusCore implements ReplicaContext {
     if (!this.follows || !this.isCertain || this.#isDeparting || this.#isUnfit) return undefined
     const isHealthy = this.memory.log.isOpenCommitted && !this.awaitsDisks && this.blockingReason === undefined
     return isHealthy ? this.#term?.id : undefined
+  }
+
+  /** True if this replica has missed a part of its view, and has either won an election or returned to that view. */
+  get needsView(): boolean {
+    return !this.#isUnfit && (this.#hasReturned || (this.#election?.needsView === true && !this.#isDeparting))
   }
 
   get hasOpenTerm(): boolean {
@@ -526,17 +540,29 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   /** Starts a new ring. Call it after `membershipChanged` for that ring. */
-  ringChanged(ring: { readonly nodeId: number; readonly seq: number }, nodes: readonly number[]): void {
+  ringChanged(
+    ring: { readonly nodeId: number; readonly seq: number },
+    nodes: readonly number[],
+    entry: ViewEntry = 'first',
+  ): void {
+    this.#control.length = 0
+    // Messages from before its absence may still name this replica, so it cannot tell which OPEN is the first.
+    // rule: no-return-to-view
+    this.#hasReturned = entry === 'joined' && ring.seq === this.#ring?.seq && ring.nodeId === this.#ring.nodeId
+    if (this.#hasReturned) return
+    const won = entry === 'successor' && this.#election?.needsView ? this.#election : undefined
+    // rule: open-needs-whole-view
+    this.hasSeenWholeView = entry !== 'joined'
     this.memory.leaveRing()
     this.nodes = nodes
     this.survivors = nodes
     this.isCertain = true
     this.#isTorn = false
-    this.#control.length = 0
     this.#mustReportRelease = true
     this.group.ringChanged()
     this.memory.copies.ringStarts(this.group.members)
     this.#beginRound({ era: 0, seq: ring.seq, nodeId: ring.nodeId, round: 0 })
+    if (won !== undefined) this.#election!.repeat(won)
     if (this.#isDeparting) this.#announceDeparture()
   }
 
@@ -557,7 +583,7 @@ export class ConsensusCore implements ReplicaContext {
   /** Handles a message from the group, and takes ownership of the bytes. */
   deliver({ nodeId, pid }: ReplicaAddress, bytes: Uint8Array): void {
     const ring = this.#ring
-    if (ring === undefined || this.#isTorn || this.#isUnfit) return
+    if (ring === undefined || this.#isTorn || this.#hasReturned || this.#isUnfit) return
     const message = decodeGroupMessage(bytes)
     if (message === undefined || message.term.seq !== ring.seq || message.term.nodeId !== ring.nodeId) return
     const sender = { nodeId, pid, incarnation: message.incarnation }
@@ -600,8 +626,8 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   /**
-   * Starts a new round on seeing a competing term. Replicas that joined after a term opened may form a majority, and
-   * open another one before they learn of the first.
+   * Starts a new round on seeing a competing term. Replicas of releases before 0.4.0 that joined after a term opened
+   * may form a majority, and open another one before they learn of the first.
    */
   #hearOther(term: Term): void {
     const { round } = this.#ring!
@@ -678,7 +704,7 @@ export class ConsensusCore implements ReplicaContext {
   #open(sender: ReplicaId, message: OpenMessage): void {
     const { round } = message.term
     const current = this.#ring!.round
-    // A replica that joined after the first OPEN follows its own, which may have the same term and another state.
+    // Before 0.4.0, a replica that joined after the first OPEN may send and follow its own, with another state.
     const isRival = this.group.cameLate(sender) && !sameFingerprint(message.stateId, this.memory.log.stateId)
     // rule: rival-opening-restarts-election
     if (round === current && this.follows && this.isCertain && isRival) {
@@ -699,7 +725,7 @@ export class ConsensusCore implements ReplicaContext {
     const isOther = known === undefined || compareTerms(message.term, known.id) !== 0
     const isFree = round > current || /* rule: leave-void-term */ !(this.follows || this.isReceiving)
     if (isOther && !isFree) return
-    // Replicas that restart within a ring count rounds from 0, and may have committed in a later term of their own.
+    // Replicas before 0.4.0 that restart within a ring may have committed in a later term of their own.
     // rule: earlier-term-restarts-election
     if (known?.follows && compareTerms(message.term, known.id) < 0) {
       if (this.isCertain) this.#beginRound({ ...this.#ring!, round: round + 1 })

@@ -6,10 +6,11 @@
 //   a ring with its own id.
 // - Messages: held back until all members of the view have confirmed them (CONFIRM), unless the group delivers safely.
 // - Unresponsive member: a new view opens without it. When it responds again, another view readmits it.
+// - Joining member: the view is extended. If that member then wins an election, it opens a new view first.
 // - End of a ring: messages still held back are passed to the core as uncertain.
 
 import type { ConsensusCore } from '../core.js'
-import { decodeGroupMessage } from '../messages.js'
+import { decodeGroupMessage, GroupMessage } from '../messages.js'
 import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from '../replica-id.js'
 import {
   type AnyViewMessage,
@@ -68,7 +69,9 @@ export class ConfirmedDelivery {
   #viewNodes: readonly number[] = []
   /** The views that others have tried to extend, tracked while the latest view is unknown. */
   #extended: ViewId[] = []
+  /** The highest number of a view, and its ring. It outlasts an overflow, so that no view id is used twice. */
   #highest = 0
+  #highestOf: RingId | undefined
   /** The last view that this replica has seen announced. */
   #heard: ViewId = NO_VIEW
   /** True if this replica has missed a view, and waits for a new one that is not an extension. */
@@ -133,7 +136,8 @@ export class ConfirmedDelivery {
     this.#view = undefined
     this.#isLost = false
     this.#extended = []
-    this.#highest = 0
+    if (this.#highestOf?.seq !== ring.seq || this.#highestOf.nodeId !== ring.nodeId) this.#highest = 0
+    this.#highestOf = ring
     this.#heard = NO_VIEW
     this.#waiting = []
     this.#isOpening = false
@@ -194,9 +198,10 @@ export class ConfirmedDelivery {
 
   /** Returns the next message to send, if any. The caller must send every returned message, in order. */
   take(): Uint8Array | undefined {
+    const view = this.#view
+    if (view?.isOwn && this.#core.needsView) this.#open([...view.participants, ...this.#roster.greeted])
     const control = this.#control.shift()
     if (control !== undefined) return control
-    const view = this.#view
     if (this.#isEnding || !view?.isOwn) return undefined
     if (view.isAsked && !this.#isConfirming && this.#confirmed < view.length) {
       this.#isConfirming = true
@@ -212,7 +217,11 @@ export class ConfirmedDelivery {
 
   #keep(from: ReplicaAddress, bytes: Uint8Array): void {
     const view = this.#view
-    if (!view?.isOwn) return
+    if (!view?.isOwn) {
+      // rule: excluded-replica-abstains
+      if (this.#mayMakeSiblingHolder(bytes)) this.#core.memory.stayBehind(true)
+      return
+    }
     if (!view.hear(from) && !this.#isEnding && /* rule: missed-view-steps-out */ this.#isOfView(bytes)) {
       this.#stepOut()
       return
@@ -224,6 +233,14 @@ export class ConfirmedDelivery {
     }
     this.#waiting.push({ place, from, bytes })
     this.#passOn()
+  }
+
+  /** True if, after this message, another replica on this node may commit entries in a view without this one. */
+  #mayMakeSiblingHolder(bytes: Uint8Array): boolean {
+    if (!this.#view?.participants.some(({ nodeId }) => nodeId === this.#self.nodeId)) return false
+    const type = decodeGroupMessage(bytes)?.type
+    // rule: idle-sibling-takes-no-vote
+    return type === GroupMessage.OPEN || type === GroupMessage.READY
   }
 
   /** True if a message may go to the core: all other members have it, or this replica can no longer find out. */
@@ -311,12 +328,6 @@ export class ConfirmedDelivery {
       const isEntering = view.isOwn && !this.#view?.isOwn
       if (isNew || isEntering || this.#view === undefined) this.#begin(view, message.first, isNew)
       else this.#extend(this.#view, id, participants)
-      // Another replica on this node may commit entries in that view without this one. This step comes last, because
-      // the messages held back may complete a state transfer.
-      // rule: excluded-replica-abstains
-      if (!view.isOwn && participants.some(({ nodeId }) => nodeId === this.#self.nodeId)) {
-        this.#core.memory.stayBehind(true)
-      }
     }
     this.#review()
   }
@@ -339,7 +350,7 @@ export class ConfirmedDelivery {
     const isIn = (member: ReplicaAddress) => participants.some(other => compareAddresses(member, other) === 0)
     for (const member of this.#view?.participants ?? []) if (!isIn(member)) this.#roster.leftOut(member)
     // An excluded member may have entries that the others lack, so its node counts as absent.
-    const outside = nodesOf(this.#roster.candidates.filter(member => !isIn(member)))
+    const outside = nodesOf(this.#roster.candidates.filter(member => !isIn(member) && !this.#isArriving(member)))
     const core = this.#core
     // rule: excluded-nodes-are-absent
     this.#viewNodes = this.#nodes.filter(node => !outside.includes(node))
@@ -347,6 +358,7 @@ export class ConfirmedDelivery {
     const survivors = view.isOwn ? this.#viewNodes : [this.#self.nodeId]
     // rule: view-end-is-uncertain
     core.uncertain(survivors)
+    const entry = !isNew ? 'joined' : this.#view?.isOwn ? 'successor' : 'first'
     // rule: flush-old-view
     if (this.#view?.isOwn) this.#flush()
     this.#view = view
@@ -358,9 +370,17 @@ export class ConfirmedDelivery {
       return
     }
     core.membershipChanged(participants)
-    core.ringChanged(this.#viewRing, this.#viewNodes)
+    core.ringChanged(this.#viewRing, this.#viewNodes, entry)
     // rule: view-at-ring-end-is-uncertain
     if (this.#isEnding) core.uncertain(this.#along)
+  }
+
+  /** True for a member that has joined the group during this replica's view. It might as well have joined later. */
+  #isArriving(member: ReplicaAddress): boolean {
+    const view = this.#view
+    if (!view?.isOwn || !this.#viewNodes.includes(member.nodeId)) return false
+    // rule: arriving-member-is-not-absent
+    return !view.participants.some(other => compareAddresses(member, other) === 0)
   }
 
   /** The ring id under which the core sees the current view. */
@@ -400,7 +420,10 @@ export class ConfirmedDelivery {
     // rule: overflow-forgets
     this.#forget()
     this.#core.membershipChanged([])
-    return new ConfirmedDelivery(this.#core, this.#isSafe, this.barriers)
+    const next = new ConfirmedDelivery(this.#core, this.#isSafe, this.barriers)
+    next.#highest = this.#highest
+    next.#highestOf = this.#highestOf
+    return next
   }
 
   /** Adds members to the view without interrupting the existing ones. */

@@ -26,7 +26,9 @@ export class Election {
   /** Members that have replied to this replica's request to create a new state. */
   readonly #answered = new Set<string>()
   #hasAsked = false
-  #timeouts = 0
+  #ownTimeouts = 0
+  /** The election of the previous view that this one repeats. */
+  #repeated: Election | undefined
   #isForced = false
   #isTakeoverRequested = false
   #hasProposed = false
@@ -46,6 +48,28 @@ export class Election {
   get isComplete(): boolean {
     const kind = this.#blockingReason?.kind
     return (kind === 'nodes' || kind === 'voters') && this.#statuses.size === this.#context.group.members.length
+  }
+
+  /** True if this replica has won, but must not send OPEN in this view. */
+  get needsView(): boolean {
+    // rule: winner-needs-whole-view
+    return this.#hasProposed && !this.#context.hasSeenWholeView
+  }
+
+  /** Continues an election that has needed a new view, with its forced recovery or its timeouts. */
+  repeat(election: Election): void {
+    // A forced recovery needs no majority, so it waits for silent members again.
+    // rule: new-view-keeps-forced-recovery
+    if (election.#isForced) this.#context.reportStatus({ forcesRecovery: true })
+    else this.#repeated = election
+  }
+
+  /** The timeouts of a repeated election count once all members that had reported in it have done so again. */
+  get #timeouts(): number {
+    const repeated = this.#repeated
+    if (!repeated?.statuses.every(({ replica }) => this.#statuses.has(addressKey(replica)))) return this.#ownTimeouts
+    // rule: new-view-keeps-timeouts
+    return this.#ownTimeouts + repeated.#ownTimeouts
   }
 
   /** The status reports received so far. */
@@ -87,7 +111,7 @@ export class Election {
   }
 
   repliesTimedOut(): void {
-    this.#timeouts++
+    this.#ownTimeouts++
     this.#choose()
   }
 
@@ -179,6 +203,8 @@ export class Election {
 
   #propose(choice: Proposal): void {
     this.#hasProposed = true
+    // A term may have opened before this replica joined, and the reports may be older than that.
+    if (this.needsView) return
     const { options, memory, group, send } = this.#context
     const { log } = memory
     const { nodeId, pid, incarnation } = options.self

@@ -1,0 +1,59 @@
+// The search of elections on the shipped code, and on mutants of it. Its work is fixed, and does not depend on time.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { ANY_REPLICA_OPENS, BROKEN_JOINING_RULES } from '../sim/replica-rules/joining-rules.js'
+import { mutate } from '../support/mutants/mutate.js'
+import { Violation } from '../support/replication/search/checker.js'
+import { Setup } from '../support/replication/search/cluster.js'
+import { loadCode } from '../support/replication/search/code.js'
+import { JOINING_HISTORIES } from '../support/replication/search/histories.js'
+import { MODES } from '../support/replication/search/modes.js'
+import { searchSeeds } from '../support/replication/search/plan.js'
+import { replay, search } from '../support/replication/search/systematic.js'
+
+const SEEDS = 100
+const code = await loadCode()
+
+for (const [name, mode] of Object.entries(MODES)) {
+  describe(`replicas in the mode '${name}' are safe and become ready`, () => {
+    const starting = mode.hasDisks ? 'restarted' : 'new'
+    for (const [words, start, bounds] of [
+      ['after any one fault', 'running', { faults: 1 }],
+      [`in any order of the starts of a ${starting} cluster, with a stall`, starting, { stalls: 1 }],
+    ] as const) {
+      it(words, () => {
+        const { violation, isComplete, messages, commits } = search(new Setup(mode, [code], true), start, bounds)
+        assert.equal(violation, undefined)
+        assert.ok(isComplete && commits > 0 && messages.OPEN! > 0 && (messages.MARKER ?? messages.CATCH_UP)! > 0)
+      })
+    }
+
+    it(`in ${SEEDS} random schedules of three and five nodes`, () => {
+      assert.equal(searchSeeds(mode, [code], 1, SEEDS), undefined)
+    })
+  })
+}
+
+describe('if any replica may open a term', () => {
+  it('the search finds a second opening with two stalls and two timeouts, and can replay it', async () => {
+    const mode = MODES.durable!
+    const mutant = await loadCode(undefined, mutate(ANY_REPLICA_OPENS))
+    const { violation } = search(new Setup(mode, [mutant], true), 'restarted', { stalls: 2, timeouts: 2 })
+    assert.match(violation?.text ?? '', /^one opening/)
+    assert.equal(replay(mode, [mutant], 'restarted', violation!.history), violation!.text)
+    assert.equal(replay(mode, [code], 'restarted', violation!.history), undefined)
+  })
+})
+
+describe('a history detects a mutant in which', () => {
+  for (const { words, history, change } of BROKEN_JOINING_RULES) {
+    it(words, async () => {
+      const mutant = await loadCode(undefined, mutate(change))
+      assert.throws(
+        () => JOINING_HISTORIES[history](mutant),
+        (error: Error) => error instanceof Violation || error.message.startsWith('the replica is'),
+      )
+    })
+  }
+})

@@ -1,0 +1,48 @@
+// The rules for replicas that join a view, each with a mutation and the history that detects it.
+
+import { type Change, force, rewrite, skip } from '../../support/mutants/edits.js'
+import type { JOINING_HISTORIES } from '../../support/replication/search/histories.js'
+
+/** Any replica may open a term, as in the releases before 0.4.0. */
+export const ANY_REPLICA_OPENS: Change = force('open-needs-whole-view', true)
+/** The same, for a mutation of election.ts. */
+export const ANY_WINNER_OPENS: Change = force('winner-needs-whole-view', false)
+
+interface JoiningRule {
+  readonly words: string
+  readonly history: keyof typeof JOINING_HISTORIES
+  readonly change: Change
+}
+
+export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
+  {
+    words: 'a replica opens a term in a view that it has joined',
+    history: 'a replica that joins an open term and hears an old report has the write of that term',
+    change: ANY_REPLICA_OPENS,
+  },
+  {
+    words: 'a replica returns to a view that it has left',
+    history: 'a replica that returns after an overflow follows no OPEN that was sent before',
+    change: force('no-return-to-view', false),
+  },
+  {
+    words: 'a new view drops a forced recovery',
+    history: 'a forced recovery succeeds if the replica with the best log has joined last',
+    change: skip('new-view-keeps-forced-recovery'),
+  },
+  {
+    words: 'a new view waits for its timeouts again',
+    history: 'a replica that has joined creates the state after one timeout for an absent voter',
+    change: rewrite('new-view-keeps-timeouts', 'return this.#ownTimeouts'),
+  },
+  {
+    words: 'the node of an arriving process counts as absent',
+    history: 'a process that arrives during the new view of a replica does not block the first state',
+    change: force('arriving-member-is-not-absent', false),
+  },
+  {
+    words: 'an excluded replica gives up its vote to a replica without a log',
+    history: 'a replica keeps its state while a second one on its node is in a view without a term',
+    change: force('idle-sibling-takes-no-vote', true),
+  },
+]
