@@ -175,6 +175,14 @@ export class FieldReader {
     return 0
   }
 
+  /** Like `u53`, for a number that may exceed the safe integers. Not every integer of that size can be represented. */
+  wideInteger(max: number): number {
+    const value = this.#has(8) ? this.#double(this.#at - 8) : 0
+    if (Number.isInteger(value) && value >= 0 && value <= max) return value
+    this.#isMalformed = true
+    return 0
+  }
+
   fingerprint(): readonly [number, number] {
     return [this.u32(), this.u32()]
   }

@@ -7,7 +7,7 @@ export const POSITION_PATTERN = /^[\d.]{1,32}\/[\d.]{0,64}\/\d{1,15}$/
 
 function termTextAt(log: ReplicaLog, index: number): string {
   const term = log.terms.termAt(index)
-  return term === undefined ? '' : `${term.era}.${term.seq}.${term.nodeId}.${term.round}`
+  return term === undefined ? '' : `${term.era}.${BigInt(term.seq)}.${term.nodeId}.${term.round}`
 }
 
 /** The position of the last committed command. */

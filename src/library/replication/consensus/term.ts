@@ -6,6 +6,7 @@ import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 export interface Term {
   /** Starts at 0, and increases when ring sequence numbers are reset or a recovery is forced. */
   readonly era: number
+  /** From `termSequence`. It may exceed the safe integers, so compare it, but do not count with it. */
   readonly seq: number
   readonly nodeId: number
   /** Increases when the same ring needs another election, for example after all holders of the log have left. */
@@ -13,6 +14,24 @@ export interface Term {
 }
 
 export const NO_TERM: Term = { era: 0, seq: 0, nodeId: 0, round: 0 }
+
+/** The term sequence numbers that are reserved between one ring sequence number and the next. */
+const VIEWS_PER_RING = 2 ** 20
+/** The first ring whose terms exceed the safe integers. A node without a state directory starts there in 2038. */
+const FIRST_WIDE_RING = 2 ** 53 / VIEWS_PER_RING
+/** The terms of all rings stay below this, because ring sequence numbers are safe integers. */
+const SEQUENCE_MAX = 2 ** 53 * VIEWS_PER_RING
+
+/**
+ * The `seq` of the terms in a view of a ring. It increases with both arguments. Above 2^53, the distance between
+ * doubles grows with each power of two, so views are spaced by that distance: by 2 from 2038 on, and by 4 from 2106 on.
+ * Wrapping around instead would start an era, which elections take for a forced recovery (election/precedence.ts).
+ */
+export function termSequence(ringSeq: number, view: number): number {
+  let step = 1
+  while (ringSeq >= FIRST_WIDE_RING * step) step *= 2
+  return ringSeq * VIEWS_PER_RING + view * step
+}
 
 /** Below 0 when `a` is the earlier term. */
 export function compareTerms(a: Term, b: Term): number {
@@ -34,7 +53,7 @@ export function writeTerm(fields: FieldWriter, term: Term): void {
 export function readTerm(fields: FieldReader): Term {
   const era = fields.u32()
   const nodeId = fields.u32()
-  const seq = fields.u53()
+  const seq = fields.wideInteger(SEQUENCE_MAX)
   return { era, nodeId, seq, round: fields.u32() }
 }
 

@@ -17,9 +17,8 @@ import { CsError } from '../../../base/cs-errors.js'
 import { callError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, keyOf, sameMember } from '../../core/members.js'
-import { VIEWS_PER_RING } from '../consensus/confirmed/delivery.js'
 import { INHERITED_STATE } from '../consensus/log.js'
-import { addToFingerprint } from '../consensus/term.js'
+import { addToFingerprint, termSequence } from '../consensus/term.js'
 import { MAX_BACKLOG_BYTES } from '../consensus/transfer/transfer.js'
 import type { ReplicaObstacle } from '../machine/blocking-reason.js'
 import type { MajorityControl, ReplicaState, ReplicationAlgorithm } from '../machine/types.js'
@@ -525,7 +524,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
       stateId: INHERITED_STATE,
       origin: {
         // This term ranks below any real term of the same ring, and below that of a longer history.
-        term: { era: 0, seq: this.#activeIn.seq * VIEWS_PER_RING, nodeId: 0, round: Math.min(count, 2 ** 32 - 1) },
+        term: { era: 0, seq: termSequence(this.#activeIn.seq, 0), nodeId: 0, round: Math.min(count, 2 ** 32 - 1) },
         fingerprint: addToFingerprint(INHERITED_STATE, [count >>> 0, ...hash]),
       },
       index: count,

@@ -12,6 +12,7 @@
 import type { ConsensusCore } from '../core.js'
 import { decodeGroupMessage, GroupMessage } from '../messages.js'
 import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from '../replica-id.js'
+import { termSequence } from '../term.js'
 import {
   type AnyViewMessage,
   type Confirmation,
@@ -29,8 +30,6 @@ import {
 import { Roster } from './roster.js'
 import { View } from './view.js'
 
-/** The number of view numbers reserved between one ring sequence number and the next. */
-export const VIEWS_PER_RING = 2 ** 20
 /** A replica that may have missed the opening of a view waits this many extra timeouts before it opens one itself. */
 const OUTSIDER_TIMEOUTS = 3
 
@@ -385,7 +384,7 @@ export class ConfirmedDelivery {
 
   /** The ring id under which the core sees the current view. */
   get #viewRing(): RingId {
-    return { nodeId: this.#first.opener, seq: this.#ring!.seq * VIEWS_PER_RING + this.#first.number }
+    return { nodeId: this.#first.opener, seq: termSequence(this.#ring!.seq, this.#first.number) }
   }
 
   #isOfView(bytes: Uint8Array): boolean {
