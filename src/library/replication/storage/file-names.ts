@@ -7,6 +7,8 @@ export const MANIFEST_FILE = 'manifest'
 export const RESERVE_FILE = 'reserve'
 /** Exists while damaged files are being set aside. */
 export const REPLACING_FILE = 'replacing'
+/** Exists while intact files that were set aside are being put back. */
+export const REINSTATING_FILE = 'reinstating'
 /** Exists while an image is written in place of outdated files. No commit needs the state and log files then. */
 export const OUTDATED_FILE = 'outdated'
 /** The prefix of files that were set aside. */

@@ -33,6 +33,7 @@ import {
   PROMISE,
   type RecordCodec,
 } from './records.js'
+import { reinstate } from './reinstate.js'
 import { writeImage } from './state-file.js'
 import type { VolumeFiles } from './volume-files.js'
 
@@ -87,6 +88,13 @@ export async function recover(files: StorageFiles, options: RecoveryOptions): Pr
 }
 
 async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Promise<Recovered> {
+  if (await reinstate(files, options)) {
+    options.log?.(
+      'notice',
+      `The files ${files.path}/${DAMAGED_PREFIX}* are intact, and the replica '${options.name}' uses them again. ` +
+        'An earlier release had set them aside, because it could not read the term of a ring with a very high number.',
+    )
+  }
   const names = await files.list()
   // rule: damage-outlasts-crash
   if (names.includes(REPLACING_FILE)) throw new Damage(`${REPLACING_FILE} shows that damage was found before`)

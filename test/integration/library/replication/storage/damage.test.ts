@@ -112,6 +112,50 @@ async function* crashes(
   }
 }
 
+describe('a directory that 0.3.0 has set aside because its promise exceeds the safe integers', () => {
+  const WIDE = { ...TERM, seq: 8_835_955_221 * 2 ** 20 + 1 }
+  const options = { replacesDamaged: true, self: { ...SELF, incarnation: 4 } }
+
+  /** `lost`: a file that the set lacks. */
+  async function setAside(promised = WIDE, lost = ''): Promise<{ intact: Contents; contents: Contents }> {
+    const { files, writer } = await written(['c'])
+    writer.directory.promise(promised)
+    await settle()
+    const intact = files.contents
+    const replaced = new SimulatedFiles(without(intact, 'promise'))
+    await open(replaced, options)
+    return { intact, contents: without(replaced.contents.set('damaged-promise', intact.get('promise')!), lost) }
+  }
+
+  it('gets its files and its id back, despite a crash at any point', async () => {
+    const { intact, contents } = await setAside()
+    const expected = (await savedOf(intact))!
+    assert.deepEqual([expected.promised, expected.entries.length], [WIDE, 3])
+    for await (const files of crashes(new SimulatedFiles(contents), each => open(each, options))) {
+      const { found, writer } = await open(files, options)
+      assert.deepEqual([found.saved, writer.directory.directoryId], [expected, SELF])
+      assert.doesNotMatch([...files.contents.keys()].join(), /damaged-|reinstating/)
+    }
+  })
+
+  it('stays replaced if the files are damaged too, or had another promise', async () => {
+    const lost = ['replica', 'promise', 'manifest', 'state-2', 'log-3'].map(name => setAside(WIDE, `damaged-${name}`))
+    for (const { contents } of await Promise.all([...lost, setAside(LATER)])) {
+      const { found, writer } = await open(new SimulatedFiles(contents), options)
+      assert.deepEqual([found.saved.isDamaged, writer.directory.directoryId], [true, options.self])
+    }
+  })
+
+  it('keeps a state that it has stored since', async () => {
+    const { contents } = await setAside()
+    const files = new SimulatedFiles(without(contents, 'damaged-promise'))
+    ;(await open(files, options)).writer.begin().append('new')
+    await settle()
+    const both = files.contents.set('damaged-promise', contents.get('damaged-promise')!)
+    assert.deepEqual((await open(new SimulatedFiles(both), options)).commands, ['new'])
+  })
+})
+
 describe('a damaged directory', () => {
   for (const [how, last] of [
     ['closed', ['c', LONG]],
