@@ -3,6 +3,7 @@
 // floor in microseconds. ../coordination/state/grant-gate.ts keeps tokens below that bound.
 
 import { traitsOf } from '../../base/service-traits.js'
+import { JUMP_LIMIT_MICROS } from '../coordination/common/clock.js'
 import type { ConnectedMachine } from '../coordination/state/connections.js'
 import { RESTORE_LEAD_MICROS } from '../coordination/state/grant-gate.js'
 import { hasRule } from '../replication/consensus/feature-rules.js'
@@ -27,8 +28,9 @@ export function counterFloor(
   if (counter === 'job ids') return restoredAt + RESTORE_LEAD_MICROS
   if (counter !== 'fencing tokens') return restoredAt
   const lead = gate!.bound - Math.max(takenAt, time.timeOfDay)
+  const leading = Math.min(restoredAt + lead, Math.max(gate!.bound, JUMP_LIMIT_MICROS))
   // rule: restore-keeps-greater-lead
-  if (lead > RESTORE_LEAD_MICROS + TOLERANCE_MICROS) return restoredAt + lead + RESTORE_LEAD_MICROS
+  if (lead > RESTORE_LEAD_MICROS + TOLERANCE_MICROS) return leading + RESTORE_LEAD_MICROS
   // From level 5 on, the cluster raises the tokens when it starts, and does not depend on the clock of this node.
   // rule: restored-tokens-lead
   return hasRule(featureLevel, 'clockedTokenCeiling') ? 0 : restoredAt + RESTORE_LEAD_MICROS

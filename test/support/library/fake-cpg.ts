@@ -264,8 +264,9 @@ export class FakeCpg {
   readonly nodes = new Map<number, FakeNode>()
   #seq = 0
 
-  /** A node that has just started, alone. */
-  start(id: number): FakeNode {
+  /** A node that has just started, alone. All later rings have higher numbers than `ringSequence`. */
+  start(id: number, ringSequence = 0): FakeNode {
+    this.#seq = Math.max(this.#seq, ringSequence)
     const node = new FakeNode(id)
     this.nodes.set(id, node)
     this.#install([node])

@@ -32,8 +32,8 @@ export class SimulatedRing {
     this.#scheduler = options.scheduler
   }
 
-  start(nodeId: number): SimulatedDaemon {
-    const daemon = new SimulatedDaemon(this.#cpg.start(nodeId), { ...this.#options, wake: this.#wake })
+  start(nodeId: number, ringSequence = 0): SimulatedDaemon {
+    const daemon = new SimulatedDaemon(this.#cpg.start(nodeId, ringSequence), { ...this.#options, wake: this.#wake })
     this.#daemons.set(nodeId, daemon)
     this.#formAfter(1 + this.#options.prng.int(MERGE_MS))
     return daemon

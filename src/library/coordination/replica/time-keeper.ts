@@ -9,7 +9,7 @@ import type { Timer, Timers } from '../../core/timers.js'
 import { relayCommand, submitCommand, syncReplica } from '../../replication/commands.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
-import { clock } from '../common/clock.js'
+import { clock, JUMP_LIMIT_MICROS } from '../common/clock.js'
 import { ServiceClock } from '../common/service-clock.js'
 import type { ConnectedMachine, MachineObserver } from '../state/connections.js'
 import type { ControlCommand } from '../state/control-commands.js'
@@ -251,14 +251,17 @@ export class TimeKeeper implements MachineObserver {
     const poll = await this.wallClocks.poll({ offsetOf: nodeId => clockOffsetOf(machine, nodeId), isObsolete })
     if (isObsolete()) return
     const measured = [...poll.readings.values()].map(reading => reading - time.micros)
-    const downtime = agreedDowntime(measured, this.wallClocks.needed)
+    const agreed = agreedDowntime(measured, this.wallClocks.needed)
     // rule: silent-clocks-refuse-calls
-    if (downtime === undefined && !poll.hasReply && poll.silent.length > 0) throw silentClocksError(poll)
+    if (agreed === undefined && !poll.hasReply && poll.silent.length > 0) throw silentClocksError(poll)
+    const isTooLong = agreed !== undefined && Math.max(time.micros, time.timeOfDay) + agreed > JUMP_LIMIT_MICROS
+    const downtime = isTooLong && time.micros > 0 ? 0 : agreed
     const isDoubtful = downtime === undefined || measured.some(each => Math.abs(each - downtime) > WARNING_MICROS)
     if (isDoubtful && time.micros > 0) {
       const seconds = (micros: number): string => `${Math.round(micros / 1e6)} s`
       const list = [...poll.readings].map(([nodeId, reading]) => `node ${nodeId}: ${seconds(reading - time.micros)}`)
-      const fault = measured.every(each => each < -WARNING_MICROS) ? 'have gone back' : 'disagree'
+      const isBack = measured.every(each => each < -WARNING_MICROS)
+      const fault = isTooLong ? 'are too far ahead' : isBack ? 'have gone back' : 'disagree'
       const cause = downtime === undefined ? 'no second wall clock confirms a longer time' : `the wall clocks ${fault}`
       this.#warn(
         `The replicas '${this.#driver.name}' count ${seconds(downtime ?? 0)} since their last command, and deadlines ` +

@@ -100,6 +100,8 @@ export class Host implements SimulatedHost {
   readonly listed: ListedNodesMap
   readonly disks = new Map<string, SimulatedFiles>()
   clockStartMs = START_OF_TIME
+  /** The ring sequence number with which its daemon starts. */
+  ringSequence = 0
   wallRate = 1
   monotonicRate = 1
   /** Until this time, the host's processes may not have noticed that their monotonic clocks were suspended. */
@@ -179,7 +181,7 @@ export class Deployment {
   async start(host: Host): Promise<void> {
     const hasServer = this.#setup.kind === 'server'
     const pid = this.#setup.reusesPids ? host.nodeId : undefined
-    host.daemon ??= this.ring.start(host.nodeId)
+    host.daemon ??= this.ring.start(host.nodeId, host.ringSequence)
     if (host.keeper === undefined) await this.#spawn(host, pid, cluster => this.#keep(host, cluster, hasServer))
     if (host.client === undefined) {
       await this.#spawn(host, undefined, cluster => {
