@@ -60,6 +60,7 @@ const SLOW_FILES = {
   'integration/library/coordination/replica/short-removals': 5,
   'integration/library/coordination/server/server': 6,
   'integration/library/coordination/stop-of-all': 14,
+  'integration/library/coordination/wrong-clocks': 25,
   'integration/library/coordination/stores': 26,
   'integration/library/coordination/trouble': 7,
   'integration/library/embedded/local-peers': 8,

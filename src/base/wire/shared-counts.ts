@@ -17,7 +17,7 @@ export const SHARED_COUNTS = [
 
 export type SharedCounts = Readonly<Record<(typeof SHARED_COUNTS)[number], number>>
 
-/** The key for the time of the last report, in seconds since 1970 (u32). */
+/** The key for the time of the last report, in seconds since 1970 (u32, which wraps in 2106). */
 export const SHARED_TIME_KEY = 'services.shared.time'
 /** After this many seconds without a report, the coordination server is considered dead. */
 export const SHARED_COUNTS_LAST_S = 30

@@ -137,7 +137,7 @@ export class SnmpTraps implements WayOut {
     const trap = trapOf(event)
     if (trap === undefined) return
     // Like the C tool, send seconds since 1970 instead of the standard hundredths of a second since startup.
-    const upTime = Math.floor(Date.now() / 1000)
+    const upTime = Math.floor(Date.now() / 1000) >>> 0
     const session = this.#connect()
     this.#last = this.#last.then(async () => {
       try {

@@ -11,7 +11,7 @@ export async function publishSharedCounts(cluster: Cluster): Promise<void> {
   const counts = countsOf(cluster)
   for (const name of SHARED_COUNTS)
     await cluster.cmap.set(sharedCountKey(name), { type: 'u32', value: counts[name] ?? 0 })
-  await cluster.cmap.set(SHARED_TIME_KEY, { type: 'u32', value: Math.floor(Date.now() / MS_PER_S) })
+  await cluster.cmap.set(SHARED_TIME_KEY, { type: 'u32', value: Math.floor(Date.now() / MS_PER_S) >>> 0 })
 }
 
 /** Marks the counts as no longer valid when the coordination server exits. */

@@ -133,7 +133,7 @@ function groupsOf({ cpg }: ClusterNode): { name: string; members: number }[] {
 
 function sharedCounts({ map }: ClusterNode, timeMs: number): SharedCounts | undefined {
   const told = map.getNumber(SHARED_TIME_KEY, 'u32')
-  if (told === undefined || Math.abs(timeMs / 1000 - told) > SHARED_COUNTS_LAST_S) return undefined
+  if (told === undefined || Math.abs((timeMs / 1000 - told) | 0) > SHARED_COUNTS_LAST_S) return undefined
   const counts = SHARED_COUNTS.map(name => [name, map.getNumber(sharedCountKey(name), 'u32') ?? 0])
   return Object.fromEntries(counts) as SharedCounts
 }

@@ -43,7 +43,8 @@ export interface ViewListener {
 }
 
 export class Memberships implements Closable {
-  readonly #exchange = new MembershipExchange(Math.round(Date.now() / 1000 - uptime()))
+  /** A clock that was set to 1970 puts the boot before it. The boot time is then 0, which means unknown. */
+  readonly #exchange = new MembershipExchange(Math.max(0, Math.round(Date.now() / 1000 - uptime())))
   readonly #names: NodeDirectory
   readonly #listeners = new Set<ViewListener>()
   #group: Group | undefined
