@@ -32,6 +32,7 @@ describe('an embedded node that listens', () => {
   it('serves a private socket and TLS, and lets its clients leave before it closes', async t => {
     const node = await start({ ...secrets.listen, certFile, keyFile, socket })
     t.after(() => node.close())
+    await node.ready()
     const remote = new NetworkClient(node.listenAddress!, secrets.ca, tokenHandshake(secrets.app.token))
     await remote.call('map.set', { map: 'm', key: 'k', value: '7' })
     assert.equal(await node.map('m').get('k'), 7)
@@ -43,7 +44,6 @@ describe('an embedded node that listens', () => {
     const local = new CallClient(socket)
     assert.equal((await local.call<{ credentials: [] }>('credential.list')).credentials.length, 2)
     local.close()
-    await node.ready()
     const status = await askServerStatus(socket, t.signal)
     assert(typeof status === 'object' && status.services.every(({ isReady }) => isReady))
     assert.equal(await forceQuorumOnServer(socket, 'maps'), false)
