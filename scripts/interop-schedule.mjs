@@ -5,10 +5,12 @@ import { basename } from 'node:path'
 
 /** The approximate duration of each file in seconds, and the average number of cores that it uses. */
 const COSTS = {
-  // Its clients must keep their leases during restarts under load, which other files can starve for longer. It is
-  // listed as the longest, so that it starts while the pool is empty.
-  upgrade: [300, 2],
+  // Their clients must keep their leases during restarts under load, which other files can starve for longer.
+  'upgrade-daemons': [240, 2],
+  upgrade: [95, 2],
   tools: [239, 0.4],
+  'upgrade-files': [120, 0.6],
+  'upgrade-primary': [75, 1.2],
   votequorum: [131, 0.2],
   'floating-address': [116, 0.4],
   // It starts 72 daemons at once, which starves rings with short timers.
@@ -39,7 +41,6 @@ const COSTS = {
   manual: [47, 0.3],
   'knet-links': [45, 0.15],
   'first-cluster': [45, 0.15],
-  'upgrade-files': [45, 0.5],
   'old-files': [44, 0.3],
   'cpg-transcripts': [44, 0.35],
   operations: [44, 0.6],

@@ -141,7 +141,7 @@ const SLOW_FILES = {
   'sim/workloads': 7,
 }
 
-/** Interoperation tests. The upgrades and the core of interoperation with the C daemon are absent on purpose. */
+/** Interoperation tests. One upgrade and the core of interoperation with the C daemon are absent on purpose. */
 const INTEROP_FILES = `
   access alerts augeas availability availability-page blackbox c-confdb-sam c-groups c-libraries capture
   changing-members client client-faults client-programs cmapctl comparison configuration-module container
@@ -151,7 +151,8 @@ const INTEROP_FILES = `
   operations package portable portable-daemon primary-component private-node programs python-client python-install
   qdevice rdma-layout readiness reconnect record reload replicas rings rings-link rpm services-access sharing shell-data
   shell-detached shell-failover shell-lock shutdown slow-links standalone statefulset status-page status-tls
-  status-usage stream-socket testbed timeline together-example tools tshark tutorial-service two-nodes udpu-ipv6 voters
+  status-usage stream-socket testbed timeline together-example tools tshark tutorial-service two-nodes udpu-ipv6
+  upgrade-daemons upgrade-files upgrade-primary voters
 `
   .trim()
   .split(/\s+/)

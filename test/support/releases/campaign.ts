@@ -1,14 +1,17 @@
-// `npm run campaign upgrade`: the tests of interop/upgrade, from the oldest release or a given one. Needs root.
+// `npm run campaign upgrade`: the tests of interop/upgrade*, from the oldest release or a given one. Needs root.
 
 import { interopSkip } from '../testbed/testbed.js'
-import { isReleased, RELEASED_VERSIONS, RELEASES } from './release.js'
+import { testPrimaryUpgrade } from './primary.js'
+import { isReleased, RELEASED_VERSIONS, RELEASES, releaseHas } from './release.js'
 import { testRollbackFiles, testUpgradeFrom } from './upgrade.js'
 import { testWorkerUpgrade } from './workers.js'
 
 const [version = '0.1.0'] = process.argv.slice(2)
 const missing = interopSkip()
 if (isReleased(version) && !missing) {
-  testUpgradeFrom(version)
+  testUpgradeFrom(version, 'embedded nodes')
+  testUpgradeFrom(version, 'daemons')
+  if (releaseHas(version, 'primaryComponent')) testPrimaryUpgrade(version)
   testRollbackFiles(version)
   if (RELEASES[version].hasSessions) testWorkerUpgrade(version)
 } else {

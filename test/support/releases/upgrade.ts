@@ -2,18 +2,21 @@
 // rollback to it.
 
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
-import { testStoredAgents, writeAgents } from './agents.js'
+import { testStoredAgents } from './agents.js'
 import { Nodes, storedFiles } from './nodes.js'
-import { testPrimaryUpgrade, testStoredPrimary, writePrimary } from './primary.js'
+import { testStoredPrimary, writePrimary } from './primary.js'
 import { nodesOnCopy, testStoredBackup, testStoredState } from './read-state.js'
 import { loadRelease, previousBuild, RELEASES, type ReleasedVersion, releaseHas, THIS_BUILD } from './release.js'
 import { UpgradeSite } from './site.js'
 import { writeState } from './write-state.js'
+
+const AGENTS_WRITER = join(THIS_BUILD, 'dist/test/support/releases/agents-writer.js')
 
 /** `level` is the feature level after the step. Version 0.1.0 does not report it. */
 type Step = readonly [name: string, step: (site: UpgradeSite) => Promise<void>, level?: number]
@@ -31,30 +34,27 @@ function stepsOf(heldLevel: number): readonly Step[] {
   ]
 }
 
-export function testUpgradeFrom(version: ReleasedVersion): void {
+export function testUpgradeFrom(version: ReleasedVersion, kind: 'embedded nodes' | 'daemons'): void {
   const released = RELEASES[version]
 
   describe(`an upgrade from ${version} under load, with a rollback`, () => {
-    for (const kind of ['embedded nodes', 'daemons'] as const) {
-      it(`loses no acknowledged write on ${kind}`, async t => {
-        const site = await UpgradeSite.create(kind, version)
-        t.after(() => site.down())
-        for (const [name, step, level] of stepsOf(released.level)) {
-          const began = performance.now()
-          try {
-            await step(site)
-            const verified = await site.verify()
-            if (level !== undefined) await site.reached(level)
-            t.diagnostic(`${name} (${Math.round(performance.now() - began)} ms): verified ${verified}`)
-          } catch (cause) {
-            // The TAP reporter of a campaign omits the cause.
-            throw new Error(`the step '${name}' has failed: ${cause}\nThe log ends with:\n${site.logTail}`, { cause })
-          }
+    it(`loses no acknowledged write on ${kind}`, async t => {
+      const site = await UpgradeSite.create(kind, version)
+      t.after(() => site.down())
+      for (const [name, step, level] of stepsOf(released.level)) {
+        const began = performance.now()
+        try {
+          await step(site)
+          const verified = await site.verify()
+          if (level !== undefined) await site.reached(level)
+          t.diagnostic(`${name} (${Math.round(performance.now() - began)} ms): verified ${verified}`)
+        } catch (cause) {
+          // The TAP reporter of a campaign omits the cause.
+          throw new Error(`the step '${name}' has failed: ${cause}\nThe log ends with:\n${site.logTail}`, { cause })
         }
-      })
-    }
+      }
+    })
   })
-  if (releaseHas(version, 'primaryComponent')) testPrimaryUpgrade(version)
 }
 
 export function testRollbackFiles(version: ReleasedVersion): void {
@@ -67,7 +67,7 @@ export function testRollbackFiles(version: ReleasedVersion): void {
     const reader = () => loadRelease(previousBuild(version))
     before(async () => {
       process.env.COROSYNC_MAX_FEATURE_LEVEL = `${released.level}`
-      if (hasAgents) await writeAgents(await loadRelease(THIS_BUILD), folder)
+      if (hasAgents) execFileSync(process.execPath, [AGENTS_WRITER, folder])
       if (hasPrimary) await writePrimary(THIS_BUILD, folder, released.level)
       await writeState(await loadRelease(THIS_BUILD), folder, version)
       delete process.env.COROSYNC_MAX_FEATURE_LEVEL

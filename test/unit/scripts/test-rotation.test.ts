@@ -27,8 +27,10 @@ describe('the rotating jobs of CI', () => {
     assert.deepEqual(SHARES.flatMap(share => jobsOfRun(jobs, share, [])).sort(), jobs.sort())
   })
 
-  it('make shares that differ by less than 5 %', () => {
-    const seconds = SHARES.map(share => secondsOf(jobsOfRun([], share, [])))
+  it('make shares that differ by less than 5 %, unless one job fills a share', () => {
+    const seconds = SHARES.map(share => jobsOfRun([], share, []))
+      .filter(jobs => jobs.length > 1)
+      .map(secondsOf)
     assert.ok(Math.max(...seconds) < 1.05 * Math.min(...seconds), String(seconds))
   })
 })
@@ -42,8 +44,8 @@ describe('every run of CI', () => {
     runsEachTime(['unit', 'isolated', 'sim', 'integration', 'mutations', 'interop'].map(tier => `test/${tier}/new`))
   })
 
-  it('has the upgrades, and the core of interoperation with the C daemon', () => {
-    const upgrades = ['upgrade', 'upgrade-files', 'worker-upgrade']
+  it('has an upgrade, and the core of interoperation with the C daemon', () => {
+    const upgrades = ['upgrade', 'worker-upgrade']
     const core = ['daemon', 'knet', 'udp', 'udpu', 'votequorum', 'ipc', 'libraries', 'pacemaker']
     runsEachTime([...upgrades, ...core].map(name => `test/interop/${name}`))
   })
