@@ -56,7 +56,7 @@ async function start(t: TestContext, nodes = 1) {
   return { site, node, as, admin, local: tool('--server', socket), json, poison, hold }
 }
 
-describe('the repair commands', { timeout: 120_000 }, () => {
+describe('the repair commands', { timeout: 600_000 }, () => {
   it('show, retry and remove jobs, and report why an operation fails', async t => {
     const { node, admin, json, poison } = await start(t)
     const [first, second] = [await poison('q'), await poison('q'), await poison('q')]

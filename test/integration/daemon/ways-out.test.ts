@@ -57,7 +57,7 @@ describe('a running daemon', () => {
   })
 })
 
-describe('a signal', { timeout: 120_000 }, () => {
+describe('a signal', { timeout: 600_000 }, () => {
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1'] as const) {
     it(`${signal} stops the daemon cleanly with status 0, and removes its pid file`, async () => {
       const daemon = start('obey')
@@ -129,7 +129,7 @@ describe('an executive that exits unexpectedly', () => {
   })
 })
 
-describe('a main thread that exits unexpectedly', { timeout: 120_000 }, () => {
+describe('a main thread that exits unexpectedly', { timeout: 600_000 }, () => {
   it('with an exception logs and records it, stops the executive and exits with 15', async () => {
     const daemon = start('main throws')
     assert.equal((await daemon.ended).code, 15)

@@ -51,7 +51,9 @@ export class Programs {
   /** The working directory is also the daemon's state directory. */
   async startDaemon(node: NodeDescription, moreSections = ''): Promise<void> {
     const sections = `system {\nstate_dir: ${this.#folder}\nsched_rr: no\nmove_to_root_cgroup: no\n}\nlogging {\nto_syslog: no\n}\n`
-    writeFileSync(join(this.#folder, 'conf'), configurationText(node) + sections + moreSections)
+    const uid = process.getuid?.() ?? 0
+    const access = uid === 0 ? '' : `uidgid {\nuid: ${uid}\n}\n`
+    writeFileSync(join(this.#folder, 'conf'), configurationText(node) + sections + access + moreSections)
     await this.start(`corosync -f -c ${this.#folder}/conf -l ${this.#folder}/pid`, READY)
   }
 

@@ -4,8 +4,8 @@ import { SYSTEM_TIMERS } from '../../core/timers.js'
 
 const MICROSECONDS_PER_MS = 1000
 /**
- * Differences of wall clocks never move a time or a counter beyond this. Such jumps add up, and the safe integers end in
- * 2255. The rest is room for deadlines, and for the time that really passes.
+ * Differences of wall clocks never move a time or a counter beyond this. Such jumps add up, and the safe integers end
+ * in 2255. The rest is room for deadlines, and for the time that really passes.
  */
 export const JUMP_LIMIT_MICROS = Date.UTC(2220, 0) * MICROSECONDS_PER_MS
 

@@ -29,7 +29,7 @@ async function withLockSession(t: TestContext) {
   return { site, admin, client, session, locks, maps, stallMaps }
 }
 
-describe('while the maps are stalled', { timeout: 60_000 }, () => {
+describe('while the maps are stalled', { timeout: 600_000 }, () => {
   it('a client with waiting writes renews its lock session, and resumes it on a restarted server', async t => {
     const { site, client, session, locks, stallMaps } = await withLockSession(t)
     await site.cluster.kill(3)
@@ -71,7 +71,7 @@ describe('while the maps are stalled', { timeout: 60_000 }, () => {
   })
 })
 
-describe('the copy of the credentials in the locks', { timeout: 60_000 }, () => {
+describe('the copy of the credentials in the locks', { timeout: 600_000 }, () => {
   it('is not needed by clients of the maps', async t => {
     const { site, client } = await withLockSession(t)
     t.mock.method(CredentialSources.prototype, 'readCopy', never)

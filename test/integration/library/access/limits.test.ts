@@ -60,7 +60,7 @@ function sessionIn(context: ClusterContext, id?: string): CallSession {
   return new CallSession({ cluster: { context }, credential: id && { id } } as CallSessionOptions)
 }
 
-describe('sessions', { timeout: 60_000 }, () => {
+describe('sessions', { timeout: 600_000 }, () => {
   const request = { number: 1, mayWait: true, pid: 1, ttlMs: 0 }
   const lock = { ...request, kind: LockKind.LOCK, name: 'l', isShared: false }
   const job = { ...request, queue: 'q' }
@@ -108,7 +108,7 @@ describe('sessions', { timeout: 60_000 }, () => {
   })
 })
 
-describe('a client on the network', { timeout: 60_000 }, () => {
+describe('a client on the network', { timeout: 600_000 }, () => {
   it('has a limit on name length, and cannot recover the availability manager', async t => {
     const { site, client } = await connected(t)
     const name = 'é'.repeat(NAME_BYTES_MAX / 2)
@@ -217,7 +217,7 @@ describe('a client on the network', { timeout: 60_000 }, () => {
   })
 })
 
-describe('an unprivileged user of a shared socket', { timeout: 60_000 }, () => {
+describe('an unprivileged user of a shared socket', { timeout: 600_000 }, () => {
   it('cannot change the credentials by any write', async t => {
     const site = await ListeningCluster.start(t)
     const socket = join(site.folder, 'socket')

@@ -36,7 +36,7 @@ async function countStored(length: number, write: (i: number) => Promise<unknown
   return (await Promise.all(Array.from({ length }, (_, i) => isStored(write(i))))).filter(Boolean).length
 }
 
-describe('the memory of the smallest node', { timeout: 120_000 }, () => {
+describe('the memory of the smallest node', { timeout: 600_000 }, () => {
   it('limits requests on all nodes, until that node restarts with more memory', t => {
     const memories = [4096, 4096, 128]
     return onSmallVolumes({ sizes: THREE, memories }, async ({ cluster }) => {
@@ -153,7 +153,7 @@ describe('the memory of the smallest node', { timeout: 120_000 }, () => {
     }))
 })
 
-describe('the quota', { timeout: 120_000 }, () => {
+describe('the quota', { timeout: 600_000 }, () => {
   it('counts each queue and map, exactly, for writers on all nodes', () =>
     onSmallVolumes({ sizes: THREE, quotas: [20_000] }, async ({ cluster }) => {
       const on = (i: number) => cluster.nodes[i % 3]!

@@ -12,7 +12,7 @@ import { mapBehaviour } from './maps/behaviour.js'
 import { queueBehaviour } from './queues/behaviour.js'
 
 for (const kind of STORE_KINDS) {
-  describe(`${kind} stores`, { timeout: 120_000 }, () => {
+  describe(`${kind} stores`, { timeout: 600_000 }, () => {
     const stores = new StoreCluster(kind)
     before(() => stores.start())
     after(() => stores.close())

@@ -175,7 +175,7 @@ export class Network {
     this.#queues = this.#queues.with(node, [])
   }
 
-  /** Forms a new ring for each side. The first side has the cluster's quorum. `running` lists the slots of processes. */
+  /** Forms a new ring for each side. The first side has the cluster's quorum. `running` lists the used slots. */
   reform(sides: readonly (readonly number[])[], running: readonly number[], end: RingEnd): void {
     const { nodes: nodeOf } = this.#mode
     const rings = sides.map((nodes, i): Ring => {

@@ -43,7 +43,7 @@ export interface Outcome {
 }
 
 const DEPTH_MAX = 5000
-/** Bounds are packed into one number, four bits for each. The highest of these bits shows whether a subtraction fits. */
+/** Bounds are packed into one number, four bits for each. The highest of them shows whether a subtraction fits. */
 const GUARDS = 0x888888
 const unitOf = (cost: Cost | undefined) => (cost === undefined ? 0 : 1 << (4 * COSTS.indexOf(cost)))
 const covers = (left: number, needed: number) => (((left | GUARDS) - (needed & ~GUARDS)) & GUARDS) === GUARDS
