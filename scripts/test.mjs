@@ -217,7 +217,8 @@ const outcomes = results.flatMap(result => result.outcomes)
 for (const line of skipSummary(outcomes)) console.log(line)
 for (const text of failureSummary(outcomes)) console.log(`\n${withSourcePlaces(text)}`)
 if (failedFiles.length > 0) console.log(`failed: ${failedFiles.join(', ')}`)
-for (const line of [...costs, countSummary(outcomes)]) console.log(line)
+if (outcomes.length > 0) for (const line of [...costs, countSummary(outcomes)]) console.log(line)
+else if (status !== 0) console.error('no test ran: the runner has failed, as it does for an unknown option')
 
 if (status === 0 && forbidden.size > 0) {
   console.error(`CI=true: a skipped test is a failure: ${[...forbidden].join('; ')}`)
