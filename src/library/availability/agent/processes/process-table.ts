@@ -30,7 +30,7 @@ const EXIT_CODE = 49
 const SIGNAL_BITS = 0x7f
 
 /** Only Linux has /proc/PID/stat. */
-const hasTable = existsSync('/proc/self/stat')
+export const hasProcessTable = existsSync('/proc/self/stat')
 
 /** Reads a file in /proc/PID. Returns an empty text if that fails. */
 export function readProcessFile(pid: number, name: string): string {
@@ -46,7 +46,7 @@ export function listProcessIds(): readonly number[] | undefined {
   try {
     return readdirSync('/proc').map(Number).filter(Number.isInteger)
   } catch {
-    return hasTable ? undefined : []
+    return hasProcessTable ? undefined : []
   }
 }
 
@@ -117,7 +117,7 @@ export class GroupLife {
 
   get isThere(): boolean {
     if (!this.#exists) return false
-    if (!hasTable || this.#runs(readProcess(this.#member))) return true
+    if (!hasProcessTable || this.#runs(readProcess(this.#member))) return true
     const members = [...readProcesses()].filter(([, { group }]) => group === this.#group)
     // Members that /proc does not show, for example with `hidepid`, may be running.
     if (members.length === 0) return this.#exists

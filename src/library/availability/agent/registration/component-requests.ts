@@ -6,6 +6,7 @@ import { type Component, ERROR_RECOVERIES, type ErrorRecovery } from '../../../.
 import { ClusterError } from '../../../core/errors.js'
 import type { AmfManager } from '../../manager/manager.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
+import { hasProcessTable } from '../processes/process-table.js'
 import type { ComponentReply, ComponentRequest, ProtectionMember } from './component-frames.js'
 import { HealthWatch } from './component-health.js'
 import { ProcessWatches } from './component-processes.js'
@@ -238,6 +239,7 @@ export class ComponentRequests {
     if (!this.#host.isLocal(component) || !['instantiating', 'instantiated', 'restarting'].includes(presence)) {
       throw refusal(CsError.FAILED_OPERATION, `'${component}' does not run on this node`)
     }
+    if (!hasProcessTable) throw refusal(CsError.NOT_SUPPORTED, 'passive monitoring needs the /proc of Linux')
     if (!this.#processes.start(watch)) throw refusal(CsError.INVALID_PARAM, `there is no process ${pid}`)
     return NOTHING
   }

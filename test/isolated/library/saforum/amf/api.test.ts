@@ -4,8 +4,10 @@ import assert from 'node:assert/strict'
 import { afterEach, describe, it } from 'node:test'
 import * as sa from '../../../../../src/sa.js'
 import { AmfStage, type StagedModel } from '../../../../support/availability/amf-stage.js'
+import { unless } from '../../../../support/requirements.js'
 
 const VERSION = { releaseCode: 'B', majorVersion: 1, minorVersion: 1 }
+const canMonitor = !unless('linux')
 const WORK = 'safCsi=p,safSi=w,safApp=a'
 const unitDn = (unit: string) => `safSu=${unit},safSg=g,safApp=a`
 const componentDn = (unit: string) => `safComp=c,${unitDn(unit)}`
@@ -86,7 +88,9 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
     assert.match(events.find(({ what }) => what === 'failed')?.reason ?? '', /healthcheck: no answer within 200 ms/)
   })
 
-  it('fails over if its process is killed, but may exit with any status when asked to stop (AMF-10)', async () => {
+  it('fails over if its process is killed, but may exit with any status when asked to stop (AMF-10)', {
+    skip: unless('linux'),
+  }, async () => {
     const stage = start(2)
     const [, pid] = await stage.until(/u1 pm 1 pid (\d+)/)
     await bothAnswered(stage)
@@ -113,7 +117,8 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
 
   it('finishes its work when it is shut down (AMF-14)', async () => {
     const stage = start(2, 'busy')
-    const [, pid] = await stage.until(/u1 pm 1 pid (\d+)/)
+    const [, result, pid] = await stage.until(/u1 pm (\d+) pid (\d+)/)
+    assert.equal(Number(result), canMonitor ? sa.SA_AIS_OK : sa.SA_AIS_ERR_NOT_SUPPORTED)
     await bothAnswered(stage)
     await stage.idle()
     const before = stage.lines.length
@@ -280,10 +285,16 @@ saAmfCSTypeName = driving
       [sa.SA_AIS_OK, sa.saAmfHealthcheckStop(handle, name, { key: 'compInvoked...', keyLen: 11 })],
       [sa.SA_AIS_ERR_NOT_EXIST, sa.saAmfPmStart(handle, 'x', process.pid, 0, 7, 1)],
       [sa.SA_AIS_ERR_INVALID_PARAM, sa.saAmfPmStart(handle, name, 0, 0, 7, 1)],
-      [sa.SA_AIS_ERR_INVALID_PARAM, sa.saAmfPmStart(handle, name, 2 ** 31, 0, 7, 1)],
+      [
+        canMonitor ? sa.SA_AIS_ERR_INVALID_PARAM : sa.SA_AIS_ERR_NOT_SUPPORTED,
+        sa.saAmfPmStart(handle, name, 2 ** 31, 0, 7, 1),
+      ],
       [sa.SA_AIS_ERR_INVALID_PARAM, sa.saAmfPmStart(handle, name, process.pid, 0, 8, 1)],
       [sa.SA_AIS_ERR_NOT_EXIST, sa.saAmfPmStop(handle, name, sa.SA_AMF_PM_PROC, process.pid, 7)],
-      [sa.SA_AIS_OK, sa.saAmfPmStop(handle, name, sa.SA_AMF_PM_ALL_PROCESSES, 0, 7)],
+      [
+        canMonitor ? sa.SA_AIS_OK : sa.SA_AIS_ERR_NOT_EXIST,
+        sa.saAmfPmStop(handle, name, sa.SA_AMF_PM_ALL_PROCESSES, 0, 7),
+      ],
       [sa.SA_AIS_ERR_NOT_EXIST, sa.saAmfHAStateGet(handle, name, 'safCsi=x,safSi=w,safApp=a')],
       [sa.SA_AIS_ERR_INVALID_PARAM, sa.saAmfCSIQuiescingComplete(handle, 1n, sa.SA_AIS_OK)],
       [sa.SA_AIS_ERR_INVALID_PARAM, sa.saAmfResponse(handle, 1n, sa.SA_AIS_OK)],
