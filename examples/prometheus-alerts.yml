@@ -82,6 +82,14 @@ groups:
           summary: "{{ $labels.instance }} cannot write replicated state to disk."
           description: Its disk does not count toward a majority. /readyz on this node shows the error.
 
+      - alert: CorosyncReplicaDiverged
+        expr: corosync_replica_diverged == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: The history of {{ $labels.name }} on {{ $labels.instance }} differs from that of another node.
+          description: Either side may have acknowledged writes that the other lacks. Keep all directories, and see /readyz on this node.
+
       - alert: CorosyncInvariantViolated
         expr: corosync_replica_invariant_violations_total > 0 or corosync_amf_invariant_violations_total > 0
         labels:

@@ -2,11 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { BROKEN_DIVERGENCE_RULES } from '../sim/replica-rules/divergence-rules.js'
 import { ANY_REPLICA_OPENS, BROKEN_JOINING_RULES } from '../sim/replica-rules/joining-rules.js'
 import { mutate } from '../support/mutants/mutate.js'
 import { Violation } from '../support/replication/search/checker.js'
 import { Setup } from '../support/replication/search/cluster.js'
 import { loadCode } from '../support/replication/search/code.js'
+import { DIVERGENCE_HISTORIES } from '../support/replication/search/divergence-histories.js'
 import { JOINING_HISTORIES } from '../support/replication/search/histories.js'
 import { MODES } from '../support/replication/search/modes.js'
 import { searchSeeds } from '../support/replication/search/plan.js'
@@ -54,6 +56,13 @@ describe('a history detects a mutant in which', () => {
         () => JOINING_HISTORIES[history](mutant),
         (error: Error) => error instanceof Violation || error.message.startsWith('the replica is'),
       )
+    })
+  }
+
+  for (const [words, history, change] of BROKEN_DIVERGENCE_RULES) {
+    it(words, async () => {
+      const mutant = await loadCode(undefined, mutate(change))
+      assert.throws(() => DIVERGENCE_HISTORIES[history](mutant), { name: 'AssertionError', operator: /trictEqual/ })
     })
   }
 })

@@ -25,16 +25,18 @@ const REPLY_MS = 2000
 export async function serviceReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
   const storage = storageOf(cluster)
   const readings = [...loadedReplicas(cluster)].flatMap(
-    ([name, { driver, status, expectations, violations }]): ReplicaReading[] => {
+    ([name, { driver, status, expectations, violations, hasDiverged }]): ReplicaReading[] => {
+      const halt = hasDiverged && { hasDiverged }
       if (driver === undefined) {
         const diskError = storage.stallOf(name)?.message ?? storage.failureOf(name)
-        return status === undefined ? [] : [{ ...readingOfStatus(status), diskError }]
+        return status === undefined ? [] : [{ ...readingOfStatus(status), diskError, ...halt }]
       }
       const { stateId, featureLevel } = driver.status
       const level = stateId === undefined ? undefined : { current: featureLevel, supported: FEATURE_LEVEL }
       return [
         {
           ...readingOf(name, driver, expectations),
+          ...halt,
           level,
           violations: violations.count,
           size: sizeOf(cluster, name),
@@ -120,6 +122,7 @@ function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Repli
     notReadyReason: whyNotReady(driver, expected),
     isDurable: driver.status.isDurable,
     diskError,
+    ...(driver.algorithm.blockingReason?.kind === 'diverged' && { hasDiverged: true }),
     syncLatency: durationsOf(driver.syncLatency),
     commitLatency: durationsOf(driver.commitLatency),
   }

@@ -68,6 +68,7 @@ export class TokenPacer {
   #length = 0
   #lengthBefore = 0
   #receipts = 0
+  #receiptSender = 0
   /** The time from the record to the submission of the local receipt; Infinity until then. */
   #diskMs = Number.POSITIVE_INFINITY
   /** True after a timeout, at the end of a batch, and after the submission of any message but a receipt. */
@@ -213,7 +214,10 @@ export class TokenPacer {
     const isTrial = this.#phase >= 0 && this.#phase < TRIAL_WRITES
     if (isTrial) this.#receiptSenders.add(sender)
     if (length > this.#length) this.#length = length
-    if (length <= this.#lengthBefore) return
+    // Beside an older release, a replica repeats each receipt in the old format.
+    const isRepeated = this.#receipts > 0 && sender === this.#receiptSender
+    if (length <= this.#lengthBefore || isRepeated) return
+    this.#receiptSender = sender
     this.#receipts++
     if (!isTrial || this.#receipts !== this.#majority) return
     this.#meanCommitMs += (this.#host.now() - this.#recordAt) / TRIAL_WRITES

@@ -26,6 +26,8 @@ export interface ReplicaReading {
   readonly notReadyReason?: string | undefined
   readonly isDurable: boolean
   readonly diskError?: string | undefined
+  /** True if the replica has stopped or waits, because its committed history differs from that of another. */
+  readonly hasDiverged?: boolean | undefined
   /** Set for a coordination service whose state this node has. */
   readonly level?: { readonly current: number; readonly supported: number } | undefined
   /** Set for a coordination service that counts its data. */
@@ -219,6 +221,11 @@ function healthMetrics(out: Writer, { ring, hasMajority, isReady, replicas }: He
     'corosync_replica_disk_error',
     '1 when the replica cannot use its directory.',
     each => each.diskError !== undefined,
+  )
+  family(
+    'corosync_replica_diverged',
+    '1 when the committed history of the replica differs from that of another node.',
+    each => each.hasDiverged === true,
   )
   const levels = replicas.flatMap(({ name, level }) => (level === undefined ? [] : [{ name, ...level }]))
   out.family(

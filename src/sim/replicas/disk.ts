@@ -44,6 +44,7 @@ export class SimDirectory implements ReplicaStorage {
   #writes: Write[] = []
   #reader: StorageListener | undefined
   #isBroken = false
+  #hasDiverged = false
   /** The number of entries in the last write, or 0 if something else was written since. */
   #lastBatch = 0
 
@@ -60,7 +61,7 @@ export class SimDirectory implements ReplicaStorage {
     this.#reader = reader
     const { image, entries, length } = this.#current
     this.#current = { log: 0, image, entries, length }
-    return { promised: this.#promised, image, entries, committed: 0 }
+    return { promised: this.#promised, image, entries, committed: 0, hasDiverged: this.#hasDiverged }
   }
 
   /** Breaks the disk. Pending writes are lost, as are new ones until `repair`. */
@@ -154,6 +155,10 @@ export class SimDirectory implements ReplicaStorage {
 
   promise(term: Term): void {
     this.#promises.push(term)
+  }
+
+  markDiverged(hasDiverged: boolean): void {
+    if (!this.#isBroken) this.#hasDiverged = hasDiverged
   }
 
   append(stored: StoredEntry): void {

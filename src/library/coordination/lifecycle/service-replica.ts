@@ -15,7 +15,7 @@ import type { Timers } from '../../core/timers.js'
 import { BASE_LEVEL, type FeatureRule, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import { isAheadError, isOtherClusterError } from '../../replication/majority/halt-errors.js'
+import { isAheadError, isDivergedError, isOtherClusterError } from '../../replication/majority/halt-errors.js'
 import { Lease, type LeaseHolder } from '../common/lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
 import type { ServiceView, StateListener } from '../common/store-access.js'
@@ -154,6 +154,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     if (this.#isActive) return undefined
     const reason = this.driver?.algorithm.blockingReason?.text ?? this.#serverReason ?? this.#failure?.message
     return reason ?? 'this node does not have the state yet'
+  }
+
+  /** True from a halt because of a differing history until the service is active again. */
+  get hasDiverged(): boolean {
+    const { failure } = this.lifecycle
+    return failure !== undefined && isDivergedError(failure)
   }
 
   get diskError(): Error | undefined {

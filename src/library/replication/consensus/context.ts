@@ -2,6 +2,7 @@
 
 import type { HostReport } from '../../../base/wire/host-report.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
+import type { LogComparison } from './comparison.js'
 import type { ReplicaGroup } from './group.js'
 import type { Journal, ReplicaStorage, StoredState } from './journal.js'
 import type { CommittedEntry } from './log.js'
@@ -193,10 +194,13 @@ export interface ReplicaContext {
   readonly memory: ReplicaMemory
   readonly group: ReplicaGroup
   readonly pending: PendingCommands
+  readonly comparison: LogComparison
   /** The nodes in the current ring. */
   readonly nodes: readonly number[]
   /** True while every delivered message is known to have reached all nodes of the ring. */
   readonly isCertain: boolean
+  /** False if all members have safe delivery, so that no log can have missed a message at the end of a ring. */
+  readonly mayHaveGaps: boolean
   /** False if this replica has joined its view after the start, so that it may have missed an OPEN. */
   readonly hasSeenWholeView: boolean
   /** While the ring ends: its nodes that move on with this one. Undefined if the members have changed since. */

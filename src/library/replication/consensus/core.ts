@@ -13,6 +13,7 @@
 // stays, the remaining replicas choose a log again in a new round. docs/internals/safety.md has the safety argument.
 
 import { atBaseLevel } from './command-parts.js'
+import { LogComparison } from './comparison.js'
 import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
 import { type BlockingReason, nextTerm } from './election/choice.js'
 import { Election } from './election/election.js'
@@ -31,6 +32,8 @@ import { ReplicaMemory } from './memory.js'
 import {
   type AnyGroupMessage,
   type CatchUpMarker,
+  type ChecksumMessage,
+  type ConflictMessage,
   decodeGroupMessage,
   encodeGroupMessage,
   GroupMessage,
@@ -92,10 +95,12 @@ export class ConsensusCore implements ReplicaContext {
   readonly memory: ReplicaMemory
   readonly group: ReplicaGroup
   readonly pending = new PendingCommands()
+  readonly comparison: LogComparison = new LogComparison(this)
   readonly stalled = new StalledVoters()
   nodes: readonly number[] = []
   survivors: readonly number[] | undefined
   isCertain = false
+  mayHaveGaps = true
   hasSeenWholeView = true
   isQuorate = true
   /** `ringChanged` gets the number of a view, of which one Totem ring may have several. */
@@ -206,7 +211,8 @@ export class ConsensusCore implements ReplicaContext {
   get blockingReason(): BlockingReason | undefined {
     if (this.#election !== undefined) return this.#election.blockingReason
     const { voters, directoryIds } = this.memory.log
-    if (!this.follows) return undefined
+    const { refusedNodes } = this.comparison
+    if (!this.follows) return refusedNodes && { kind: 'diverged', nodes: refusedNodes }
     if (!this.group.isQuorate(voters)) return { kind: 'voters', nodes: this.group.withoutHolder(voters) }
     if (!this.mayCommit) return { kind: 'quorum', nodes: this.options.service?.primary?.missing ?? [] }
     if (!this.awaitsDisks || !this.#haveDisksTimedOut) return undefined
@@ -527,6 +533,7 @@ export class ConsensusCore implements ReplicaContext {
     const before = this.group.members.length
     const left = this.group.update(members)
     this.#mustReportRelease ||= members.length > before - left.length
+    this.comparison.membersLeft(left)
     // The next ring starts with the full member list.
     if (!this.isCertain) {
       this.survivors = undefined
@@ -560,6 +567,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#isTorn = false
     this.#mustReportRelease = true
     this.group.ringChanged()
+    this.comparison.viewChanged()
     this.memory.copies.ringStarts(this.group.members)
     this.#beginRound({ era: 0, seq: ring.seq, nodeId: ring.nodeId, round: 0 })
     if (won !== undefined) this.#election!.repeat(won)
@@ -602,6 +610,8 @@ export class ConsensusCore implements ReplicaContext {
     }
     if (message.type === GroupMessage.READY) this.#hearHolder(sender)
     if (message.type === GroupMessage.STATUS) this.#status(sender, message)
+    else if (message.type === GroupMessage.CHECKSUM) this.#hearChecksum(sender, message)
+    else if (message.type === GroupMessage.CONFLICT) this.#hearConflict(sender, message)
     else if (message.type === GroupMessage.RELEASE) this.group.reportedRelease(sender, message)
     else if (message.type === GroupMessage.DISK) this.group.sickDisks.hear(sender, message.isSick)
     else if (message.type === GroupMessage.OPEN) this.#open(sender, message)
@@ -618,9 +628,22 @@ export class ConsensusCore implements ReplicaContext {
     } else this.#term.append(sender, message)
   }
 
+  #hearChecksum(sender: ReplicaId, message: ChecksumMessage): void {
+    this.comparison.hearChecksum(sender, message)
+    if (message.follows) this.#term?.compare(message)
+  }
+
+  #hearConflict(sender: ReplicaId, message: ConflictMessage): void {
+    // A replica that has joined an open term does not know its round yet.
+    if (message.term.round < this.#ring!.round) return
+    this.comparison.hearConflict(sender, message)
+    this.#election?.review()
+  }
+
   /** Gives up this node's vote to another local replica that holds the log, even if the term seems abandoned here. */
   #hearHolder(sender: ReplicaId): void {
     const { self } = this.options
+    this.comparison.logReplaced(sender)
     if (this.transferPhase === 'catching up') return
     if (sender.nodeId === self.nodeId && !sameReplica(sender, self) && !this.follows) this.memory.stayBehind(true)
   }
@@ -640,6 +663,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#ring = ring
     this.#term = undefined
     this.group.termEnded()
+    this.comparison.reset()
     this.#election = new Election(this, ring)
     this.memory.expect(nextTerm(ring, [this.memory]))
     this.reportStatus()
@@ -659,6 +683,11 @@ export class ConsensusCore implements ReplicaContext {
       this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
     }
     if (next > this.#ring!.round && this.isCertain) this.#beginRound({ ...this.#ring!, round: next })
+    const isConflict = this.comparison.hearStatus(sender, report, this.#ring!)
+    const isLate = this.group.cameLate(sender) && !report.inTerm && this.follows && this.isCertain
+    // The new member may complete a majority against this log.
+    // rule: late-conflict-restarts-election
+    if (isConflict && isLate && !this.group.isQuorate(this.memory.log.voters)) this.electAgain()
     if (report.forcesRecovery) this.#election?.forceRecovery(report.isTakeover)
     if (this.#term !== undefined) {
       if (!report.inTerm && this.follows) this.#term.reported(sender)
@@ -713,6 +742,8 @@ export class ConsensusCore implements ReplicaContext {
     }
     if (round < current || (round === current && this.#term !== undefined)) return
     const statuses = this.#election?.statuses ?? []
+    // rule: forced-recovery-replaces-diverged-log
+    if (this.#election?.isForced) this.comparison.overrule()
     this.#enter(message.term).open(sender, message, statuses)
   }
 
@@ -732,8 +763,19 @@ export class ConsensusCore implements ReplicaContext {
       return
     }
     const term = isOther ? this.#enter(message.term) : known
-    if (message.type === GroupMessage.MARKER) term.marked(sender, message)
+    if (this.#mayBeSecondLog(sender, term)) this.electAgain()
+    else if (message.type === GroupMessage.MARKER) term.marked(sender, message)
     else term.catchUpMarked(sender, message)
+  }
+
+  /**
+   * Replicas before 0.4.0 may follow two logs in one term, each of which claims a majority, and do not compare them. A
+   * replica that returns to such a term must not take either.
+   */
+  #mayBeSecondLog(donor: ReplicaId, term: OpenTerm): boolean {
+    const { comparison, memory } = this
+    if (term.follows || term.isReceiving || !this.isCertain || comparison.isComparing(donor)) return false
+    return memory.remembers && compareTerms(memory.log.point.term, term.id) === 0
   }
 
   #enter(id: Term): OpenTerm {
@@ -762,10 +804,12 @@ export class ConsensusCore implements ReplicaContext {
   readonly halt = (reason: HaltReason): void => {
     this.#isUnfit = true
     this.#control.length = 0
+    if (reason === 'diverged' || reason === 'ahead') this.memory.hasDiverged = true
     this.options.output.halted?.(reason)
   }
 
   reportStatus(extra: Parameters<ReplicaContext['reportStatus']>[0] = {}): void {
+    if (this.memory.log.tail.length > 0) this.comparison.report(this.#ring!, false)
     for (const report of statusReports(this, this.#ring!, { ...extra, inTerm: this.#term !== undefined })) {
       this.send(report)
     }

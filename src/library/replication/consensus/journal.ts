@@ -6,6 +6,7 @@ import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { ConsensusOutput } from './context.js'
 import { InvariantError } from './invariant.js'
 import type { CommittedEntry, LogEntry, ReplicaLog } from './log.js'
+import type { RecentChecksums } from './recent-checksums.js'
 import { encodeHistory } from './stored-history.js'
 import { compareTerms, type LogPoint, NO_TERM, type Term } from './term.js'
 import type { RecentEntries } from './transfer/recent-entries.js'
@@ -53,7 +54,9 @@ export interface SavedReplica {
   /** The latest image. Undefined if the replica never had a log. */
   readonly image: ReplicaImage | undefined
   /** Set for a large directory. It stands for `image.state`, which is empty, and the entries up to the image. */
-  readonly deferred?: { readonly state: StoredState; readonly recent: RecentEntries } | undefined
+  readonly deferred?:
+    | { readonly state: StoredState; readonly recent: RecentEntries; readonly checksums: RecentChecksums }
+    | undefined
   /** The entries written after the image. */
   readonly entries: readonly StoredEntry[]
   /** The commit index when the storage was closed; 0 if it is unknown. */
@@ -62,6 +65,8 @@ export interface SavedReplica {
   readonly unreadable?: LogBound | undefined
   /** This directory has replaced a damaged one, and has no image yet. */
   readonly isDamaged?: boolean
+  /** See `ReplicaStorage.markDiverged`. */
+  readonly hasDiverged?: boolean | undefined
 }
 
 /**
@@ -74,6 +79,8 @@ export interface ReplicaStorage {
   append(stored: StoredEntry): void
   /** Notes the commit index. It is written at close, for a replica that restarts alone. */
   committed?(length: number): void
+  /** Records whether the log must not be replaced. After a restart, its difference may be too old to be found again. */
+  markDiverged?(hasDiverged: boolean): void
   /**
    * Starts an image of the log at this length; later entries follow it. Pass the image to the returned function. With a
    * new `log` number, the image replaces all earlier data, but only once it is stored. With the same number, the
@@ -210,6 +217,10 @@ export class Journal {
     if (compareTerms(term, this.#lastPromise) < 0) this.#stop('the promised term decreases')
     this.#lastPromise = term
     this.#storage?.promise(term)
+  }
+
+  markDiverged(hasDiverged: boolean): void {
+    this.#storage?.markDiverged?.(hasDiverged)
   }
 
   promiseStored(term: Term): void {

@@ -8,6 +8,7 @@ import { isBookkeeping } from './command-parts.js'
 import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
 import { LogFeatures } from './features.js'
 import { LoggedMembers, type LoggedMembersChange } from './logged-members.js'
+import { RecentChecksums } from './recent-checksums.js'
 import {
   REPLICA_ID_BYTES,
   type ReplicaId,
@@ -98,6 +99,7 @@ const SESSION_LEAST_BYTES = 16
 export class ReplicaLog {
   features = new LogFeatures()
   terms = new TermIndex()
+  checksums = new RecentChecksums(0, NO_FINGERPRINT)
   /** The term of the last command that stores data. */
   #written: Term = NO_TERM
   /** The index of the last committed command; 0 if there is none. */
@@ -200,12 +202,17 @@ export class ReplicaLog {
     return Math.max(0, lastWrite - common)
   }
 
+  /** The checksum of the first `length` entries; undefined if it is no longer known. */
+  checksumAt(length: number): Fingerprint | undefined {
+    return this.checksums.at(length) ?? this.terms.checksumAt(length)
+  }
+
   /** True if this log is fully committed, and the other log has a different checksum at the same index. */
   differsFrom(other: ReplicaLog): boolean {
     if (this.#tail.length > 0) return false
     const { term, length, fingerprint } = this.#point
     const otherTerm = other.terms.termAt(length)
-    const checksum = other.#point.length === length ? other.#point.fingerprint : other.terms.checksumAt(length)
+    const checksum = other.checksumAt(length)
     if (otherTerm === undefined || checksum === undefined || compareTerms(term, otherTerm) !== 0) return false
     return !sameFingerprint(fingerprint, checksum)
   }
@@ -293,6 +300,7 @@ export class ReplicaLog {
     this.#directoryIds = directoryIds
     this.#directoryIdsAt = 0
     this.#point = { term: NO_TERM, length: 0, fingerprint: stateId }
+    this.checksums = new RecentChecksums(0, stateId)
     this.#committed = 0
     this.#openedAt = 0
     this.#tail = []
@@ -309,6 +317,7 @@ export class ReplicaLog {
   inherit(beginning: LogBeginning, origin: LogPoint): void {
     this.begin(beginning)
     this.#point = origin
+    this.checksums = new RecentChecksums(origin.length, origin.fingerprint)
     this.#committed = origin.length
     this.#written = origin.term
     this.#writtenAt = 1
@@ -323,6 +332,7 @@ export class ReplicaLog {
     this.#directoryIds = directoryIds
     this.#directoryIdsAt = this.#point.length + 1
     this.#point = { ...this.#point, fingerprint: addToFingerprint(this.#point.fingerprint, stateId) }
+    this.checksums.replaceLast(this.#point.fingerprint)
     this.#voters = voters
     this.#votersAt = this.#point.length + 1
     this.#announced = undefined
@@ -337,6 +347,7 @@ export class ReplicaLog {
     // At the base feature level, omit the payload: witnesses and older replicas must get the same checksum without it.
     if (hasRule(this.features.level, 'payloadChecksums')) words.push(checksumOfBytes(entry.data))
     this.#point = { term, length, fingerprint: addToFingerprint(this.#point.fingerprint, words) }
+    this.checksums.add(this.#point.fingerprint, this.#committed)
     this.#tail.push(entry)
     return true
   }
@@ -501,6 +512,7 @@ export class ReplicaLog {
     const node = (): number => fields.u32()
     log.#stateId = fields.fingerprint()
     log.#point = readPoint(fields)
+    log.checksums = new RecentChecksums(log.#point.length, log.#point.fingerprint)
     log.#committed = fields.u53()
     log.#openedAt = fields.u53()
     log.#tail = fields.list(ENTRY_LEAST_BYTES, () => readEntry(fields))

@@ -34,6 +34,7 @@ export class ReplicaMemory {
   #resumedLength = 0
   readonly #keepsRecent: boolean
   readonly #journal: Journal
+  #hasDiverged = false
   #remembers = false
   #sawBeginning = false
   readonly #continuousPeers = new ContinuousPeers()
@@ -85,6 +86,22 @@ export class ReplicaMemory {
     return this.log.committed < this.#resumedLength
   }
 
+  /** True from when this replica has stopped because its log differs from a majority's, until it commits again. */
+  get hasDiverged(): boolean {
+    return this.#hasDiverged
+  }
+
+  set hasDiverged(hasDiverged: boolean) {
+    // rule: divergence-outlasts-restart
+    if (hasDiverged !== this.#hasDiverged) this.#journal.markDiverged(hasDiverged)
+    this.#hasDiverged = hasDiverged
+  }
+
+  /** The checksum of the first `length` entries of the log; undefined if it is no longer known. */
+  checksumAt(length: number): Fingerprint | undefined {
+    return this.log.checksumAt(length) ?? this.recent.checksumAt(length)
+  }
+
   get seen(): Term {
     return this.#seen
   }
@@ -100,6 +117,7 @@ export class ReplicaMemory {
   ): readonly CommittedEntry[] {
     this.log = log
     if (this.#keepsRecent && saved.deferred !== undefined) this.recent = saved.deferred.recent
+    if (saved.deferred !== undefined) log.checksums = saved.deferred.checksums
     let { committed } = saved
     for (const stored of entries) {
       this.#appendToLog(stored.entry)
@@ -112,6 +130,7 @@ export class ReplicaMemory {
     this.#resumedLength = this.#remembers ? log.point.length : 0
     this.unreadable = this.#remembers ? saved.unreadable : undefined
     this.isDamaged = saved.isDamaged ?? false
+    this.#hasDiverged = saved.hasDiverged ?? false
     this.see(promised)
     this.see(log.point.term)
     return log.commit(committed)

@@ -10,6 +10,7 @@
 //                sync, and the supported feature level in the highest byte. Optional: level u32, restored at f64,
 //                root 8, written 20, unreadable u32, its term 20, its length f64
 //                Flags from the host's marker: 32768 unread state, 65536 was durable
+//                131072: the whole log is committed
 //                Bits 20 to 23 of the flags: the number of levels that a hold keeps back
 //                Without the optional fields, the root is the last of the directories, as a directory of node 0
 //   OPEN     34  new state u32, state id 8, point 36, voters, directories, holders, members
@@ -20,15 +21,17 @@
 //   CHUNK    38  counter u32, offset f64, total f64, bytes
 //   READY    39
 //   SYNC     40  number f64
-//   STORED   41  directory 12, length f64
+//   STORED   41  directory 12, optional checksum 8, length f64
 //   LEAVE    42  sure u32, point 36
 //   CATCH_UP 43  counter u32, receiver 12, point 36
 //   RECORD   44  a COMMAND of a state that waits for disks, from feature level 4 on
 //   RELEASE  45  supported level u32, levels held back u32, version as text
 //   DISK     47  sick u32
 //   DECODED  48  counter u32, offset f64
+//   CHECKSUM 49  follows u32, state id 8, commit index f64, checksum 8
+//   CONFLICT 50  replica 12, settled u32
 //
-// Replicas that predate feature levels ignore unknown flags, unknown types, and messages with the optional fields.
+// Older releases ignore unknown flags, unknown types, and messages with optional fields that they do not know.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
@@ -53,6 +56,7 @@ import {
 export const MESSAGE_PREFIX = 0x4d52 | (2 << 16)
 const HEADER_BYTES = 28
 const COMMAND_BYTES = HEADER_BYTES + 8
+const PLAIN_STORED_BYTES = HEADER_BYTES + REPLICA_ID_BYTES + 8
 const CHUNK_BYTES = HEADER_BYTES + 20
 
 export const GroupMessage = {
@@ -71,6 +75,8 @@ export const GroupMessage = {
   RELEASE: 45,
   DISK: 47,
   DECODED: 48,
+  CHECKSUM: 49,
+  CONFLICT: 50,
 } as const
 
 /** The wire type of a COMMAND message that has `isRecord` set. */
@@ -97,6 +103,7 @@ const StatusFlag = {
   RECOVERING: 16384,
   UNREAD_STATE: 32768,
   WAS_DURABLE: 65536,
+  COMMITTED: 131072,
 } as const
 const HELD_SHIFT = 20
 const HELD_MASK = 15
@@ -162,6 +169,8 @@ export interface StatusReport extends Header {
   /** These two come from the marker of the sender's host; see `StoredStateFacts`. */
   readonly hasUnreadState?: boolean
   readonly wasDurable?: boolean
+  /** True if all of the log is committed. Otherwise a CHECKSUM precedes the report, from version 0.4.0 on. */
+  readonly isCommitted?: boolean
   /** Optional fields, sent only above the base feature level or if the sender's last batch on disk is unreadable. */
   readonly details?: StatusDetails | undefined
   /** The state's original id, in a report without `details`. Older releases do not send it. */
@@ -275,7 +284,28 @@ export interface HolderMessage extends Header {
 export interface StoredMessage extends Header {
   readonly type: typeof GroupMessage.STORED
   readonly directoryId: ReplicaId
+  /** The checksum at that length. Releases before 0.4.0 drop such a report. Daemons expect the length to come last. */
+  readonly fingerprint?: Fingerprint | undefined
   readonly length: number
+}
+
+/** The checksum of the first `length` entries of a log; NO_FINGERPRINT if the sender no longer knows it. */
+export type LogChecksum = Pick<LogPoint, 'length' | 'fingerprint'>
+
+export interface ChecksumMessage extends Header {
+  readonly type: typeof GroupMessage.CHECKSUM
+  /** True if the sender follows the log of the term. */
+  readonly follows: boolean
+  readonly stateId: Fingerprint
+  readonly committed: LogChecksum
+}
+
+/** The sender's log lacks an entry that another replica of the same state has committed. */
+export interface ConflictMessage extends Header {
+  readonly type: typeof GroupMessage.CONFLICT
+  readonly other: ReplicaId
+  /** True if the sender has committed in a later term than the other's last, so a majority has had its log since. */
+  readonly isSettled: boolean
 }
 
 /** The sender's release. Unlike a status report, it is repeated for members that join an open term. */
@@ -291,6 +321,8 @@ export interface DiskMessage extends Header {
 }
 
 export type AnyGroupMessage =
+  | ChecksumMessage
+  | ConflictMessage
   | DiskMessage
   | ReleaseMessage
   | StatusReport
@@ -377,8 +409,19 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       fields.u32(message.counter)
       fields.u53(message.offset)
       break
+    case GroupMessage.CHECKSUM:
+      fields.u32(message.follows ? 1 : 0)
+      fields.fingerprint(message.stateId)
+      fields.u53(message.committed.length)
+      fields.fingerprint(message.committed.fingerprint)
+      break
+    case GroupMessage.CONFLICT:
+      writeReplicaId(fields, message.other)
+      fields.u32(message.isSettled ? 1 : 0)
+      break
     case GroupMessage.STORED:
       writeReplicaId(fields, message.directoryId)
+      if (message.fingerprint !== undefined) fields.fingerprint(message.fingerprint)
       fields.u53(message.length)
   }
   return fields.finish()
@@ -403,6 +446,7 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
       (status.isDamaged ? StatusFlag.DAMAGED : 0) |
       (status.hasUnreadState ? StatusFlag.UNREAD_STATE : 0) |
       (status.wasDurable ? StatusFlag.WAS_DURABLE : 0) |
+      (status.isCommitted ? StatusFlag.COMMITTED : 0) |
       (status.isInSync ? StatusFlag.IN_SYNC : 0) |
       ((status.heldBack ?? 0) << HELD_SHIFT) |
       (status.supportedLevel << LEVEL_SHIFT),
@@ -434,11 +478,11 @@ export function decodeGroupMessage(bytes: Uint8Array): AnyGroupMessage | undefin
   const first = fields.u32()
   if ((first & 0xff_ffff) !== MESSAGE_PREFIX) return undefined
   const header = { incarnation: fields.u32(), term: readTerm(fields) }
-  const message = readBody(fields, first >>> 24, header)
+  const message = readBody(fields, first >>> 24, header, bytes.length)
   return fields.isWhole ? message : undefined
 }
 
-function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMessage | undefined {
+function readBody(fields: FieldReader, type: number, header: Header, size: number): AnyGroupMessage | undefined {
   const readReplicas = () => fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
   switch (type) {
     case GroupMessage.STATUS:
@@ -461,8 +505,16 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
     }
     case GroupMessage.STORED: {
       const { incarnation, term } = header
-      return { type, incarnation, term, directoryId: readReplicaId(fields), length: fields.u53() }
+      const directoryId = readReplicaId(fields)
+      if (size === PLAIN_STORED_BYTES) return { type, incarnation, term, directoryId, length: fields.u53() }
+      return { type, incarnation, term, directoryId, fingerprint: fields.fingerprint(), length: fields.u53() }
     }
+    case GroupMessage.CHECKSUM: {
+      const head = { type, ...header, follows: fields.u32() !== 0, stateId: fields.fingerprint() }
+      return { ...head, committed: { length: fields.u53(), fingerprint: fields.fingerprint() } }
+    }
+    case GroupMessage.CONFLICT:
+      return { type, ...header, other: readReplicaId(fields), isSettled: fields.u32() !== 0 }
     case GroupMessage.SYNC:
       return { type, ...header, number: fields.u53() }
     case GroupMessage.ENTRY: {
@@ -529,6 +581,7 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     promised: readTerm(fields),
     supportedLevel: flags >>> LEVEL_SHIFT,
     ...(heldBack > 0 && { heldBack }),
+    ...((flags & StatusFlag.COMMITTED) !== 0 && { isCommitted: true }),
     isUnused: (flags & StatusFlag.UNUSED) !== 0,
     hasRestarted: (flags & StatusFlag.RESTARTED) !== 0,
     isTakeover: (flags & StatusFlag.TAKEOVER) !== 0,

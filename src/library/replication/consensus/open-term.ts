@@ -10,6 +10,7 @@ import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import {
   type CatchUpMarker,
+  type ChecksumMessage,
   type DecodedMessage,
   type EntryMessage,
   GroupMessage,
@@ -26,6 +27,7 @@ import { keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './
 import {
   areInOrder,
   compareTerms,
+  type Fingerprint,
   type LogPoint,
   NO_FINGERPRINT,
   NO_TERM,
@@ -70,8 +72,11 @@ export class OpenTerm {
   #replaced = -1
   /** The index of the directory list to which this replica has proposed a change. */
   #proposedDirectoriesAt = -1
-  /** The stored log length that this replica last reported. */
+  /** The stored log length that this replica last reported, with a checksum and without one. */
   #reportedLength = 0
+  #plainLength = 0
+  /** The highest index whose checksum this replica has sent. */
+  #comparedLength = 0
   /** True if all members reported in the election of this term, and this replica's state did not win over theirs. */
   #hasLostElection = false
 
@@ -107,6 +112,24 @@ export class OpenTerm {
   tick(): void {
     this.pace.tick()
     this.#giving.tick()
+    const { comparison, memory, isCertain } = this.#context
+    // rule: followers-send-checksums
+    if (!this.follows || !isCertain || memory.log.committed <= this.#comparedLength) return
+    this.#comparedLength = memory.log.committed
+    comparison.report(this.id, true)
+  }
+
+  /** Handles the checksum of a follower. */
+  compare({ term, stateId, committed }: ChecksumMessage): void {
+    const { comparison, memory } = this.#context
+    if (!this.follows || compareTerms(term, this.id) !== 0 || !sameFingerprint(stateId, memory.log.stateId)) return
+    if (comparison.compare(committed) === 'different') this.#differs()
+  }
+
+  /** The election finds out whether the difference is in committed entries, and which log continues. */
+  #differs(): void {
+    // rule: difference-restarts-election
+    if (this.follows && this.#context.isCertain) this.#context.electAgain()
   }
 
   /** Nothing more is sent in this term, but the last chunks of a transfer may still arrive. */
@@ -293,6 +316,7 @@ export class OpenTerm {
     if (!this.#hasNotedCopies && log.isOpenCommitted && group.isHolder(options.self)) {
       this.#hasNotedCopies = true
       memory.copies.reset(group.staying)
+      memory.hasDiverged = false
     }
     for (const number of pending.takeVoid()) options.output.refused(number)
     if (log.announced !== undefined) this.#replaceVoters()
@@ -398,23 +422,39 @@ export class OpenTerm {
   // Reports of stored log lengths.
 
   takeStored(): StoredMessage | undefined {
-    const { journal, memory, options } = this.#context
+    const { comparison, journal, memory, options } = this.#context
     const { directoryId, self } = options
     if (directoryId === undefined || !memory.log.isDurable) return undefined
     // The others may commit on this report and close, so this replica must be able to commit the same entries.
     // rule: stored-report-needs-quorum
     if (!this.#context.mayCommit) return undefined
     const length = journal.storedLength < memory.log.openedAt ? 0 : journal.storedLength
-    if (length === this.#reportedLength) return undefined
-    this.#reportedLength = length
-    return { type: GroupMessage.STORED, incarnation: self.incarnation, term: this.id, directoryId, length }
+    let fingerprint: Fingerprint | undefined
+    if (length !== this.#reportedLength) {
+      this.#reportedLength = length
+      this.#comparedLength = Math.max(this.#comparedLength, length)
+      fingerprint = memory.checksumAt(length) ?? NO_FINGERPRINT
+    } else if (length !== this.#plainLength && !comparison.areAllComparing) this.#plainLength = length
+    else return undefined
+    return { type: GroupMessage.STORED, incarnation: self.incarnation, term: this.id, directoryId, fingerprint, length }
   }
 
-  stored(sender: ReplicaId, { directoryId, length }: StoredMessage): void {
-    const { group } = this.#context
-    this.#changeGroup(() => group.addStored({ replica: sender, directoryId, length }))
+  stored(sender: ReplicaId, { directoryId, fingerprint, length }: StoredMessage): void {
+    const { comparison, group, memory } = this.#context
+    // The same report has come with a checksum. An older donor has dropped that one, so a receiver needs this copy.
+    if (fingerprint === undefined && this.follows && comparison.isComparing(sender)) return
+    if (fingerprint !== undefined) comparison.heard(sender)
+    let isDifferent = false
+    this.#changeGroup(() => {
+      const result = fingerprint === undefined ? 'equal' : comparison.compare({ length, fingerprint })
+      isDifferent = result === 'different'
+      // rule: report-must-match-log
+      const counts = result === 'equal' || (result === 'unknown' && length <= memory.log.committed)
+      if (counts) group.addStored({ replica: sender, directoryId, length })
+    })
     this.#recordNewDirectory()
     this.#upgrade()
+    if (isDifferent) this.#differs()
   }
 
   /**
@@ -473,14 +513,17 @@ export class OpenTerm {
   }
 
   marked(sender: ReplicaId, { counter, isForWitnesses }: TransferMarker): void {
-    const { group, options } = this.#context
+    const { comparison, group, memory, options } = this.#context
+    // The report of this replica causes another transfer.
+    // rule: transfer-follows-comparison
+    const isCompared = comparison.isReported || !memory.remembers
     const served = group.transferBegan(replica => keepsState(replica) !== isForWitnesses)
     if (sameReplica(sender, options.self)) this.#giving.sendSnapshot(counter, isForWitnesses, served)
-    else if (keepsState(options.self) !== isForWitnesses) this.#expect(sender, counter, false)
+    else if (keepsState(options.self) !== isForWitnesses && isCompared) this.#expect(sender, counter, false)
   }
 
   catchUpMarked(sender: ReplicaId, marker: CatchUpMarker): void {
-    const { group, memory, options, halt } = this.#context
+    const { comparison, group, memory, options } = this.#context
     const { target, base, counter } = marker
     const { point } = memory.log
     group.transferBegan(replica => sameReplica(replica, target))
@@ -488,9 +531,22 @@ export class OpenTerm {
     if (!sameReplica(target, options.self) || this.follows || !memory.remembers) return
     if (point.length !== base.length || compareTerms(point.term, base.term) !== 0) return
     if (sameLog(point, base)) this.#expect(sender, counter, true)
-    // Without safe delivery, uncommitted entries may differ after a message gap. Ask again, which yields a snapshot.
-    else if (/* rule: only-committed-entries-diverge */ memory.log.tail.length > 0) this.#context.reportStatus()
-    else halt('diverged')
+    else {
+      if (!this.#mayDifferInTailOnly(sender)) comparison.contradictedBy(sender)
+      // Ask again, which yields a snapshot and the holders of the log.
+      this.#context.reportStatus()
+    }
+  }
+
+  /**
+   * Uncommitted entries may differ: those of a term that has committed nothing here, and those after a message gap. A
+   * donor from version 0.4.0 on has compared the committed ones, and has reported any conflict.
+   */
+  #mayDifferInTailOnly(donor: ReplicaId): boolean {
+    const { comparison, memory, mayHaveGaps } = this.#context
+    const { tail, isOpenCommitted } = memory.log
+    // rule: only-committed-entries-diverge
+    return tail.length > 0 && (mayHaveGaps || !isOpenCommitted || comparison.isComparing(donor))
   }
 
   #expect(sender: ReplicaId, counter: number, hasEntries: boolean): void {
@@ -553,10 +609,11 @@ export class OpenTerm {
   }
 
   #begin(): void {
-    const { memory, options, pending } = this.#context
+    const { comparison, memory, options, pending } = this.#context
     const { self, output } = options
     const { log } = memory
     this.#hasLog = true
+    comparison.reset()
     memory.caughtUp()
     const wasOtherInUse = memory.usedState !== undefined && !sameFingerprint(memory.usedState, log.stateId)
     // rule: report-emptied-state

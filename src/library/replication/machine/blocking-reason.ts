@@ -13,6 +13,7 @@ export interface ReplicaObstacle {
    * - `nodes`: no replica has a state, and a missing node may have one.
    * - `unread`: these nodes have a directory that has not been read, and that may have the latest state.
    * - `states`: two states were created independently.
+   * - `diverged`: these nodes have committed different entries of one state, and neither side is a majority.
    * - `witness`: only a witness knows of the last commands.
    * - `answers`: replicas have not replied.
    * - `damaged`: a directory is damaged, and no replica here is known to have the entries that it lost.
@@ -60,7 +61,10 @@ export function toBlockingReason(
   const nodes = [...new Set(votes)]
   // Nothing is known about the state of a replica that has not answered.
   const unheard = nodes.filter(node => silent.includes(node) || advice.excluded.includes(node))
-  const isCause = kind === 'voters' ? unheard.length === nodes.length : kind !== 'states' && kind !== 'restored'
+  const isCause =
+    kind === 'voters'
+      ? unheard.length === nodes.length
+      : kind !== 'states' && kind !== 'restored' && kind !== 'diverged'
   if (unheard.length > 0 && isCause) return { kind: 'answers', nodes: unheard, text: unresponsive(unheard) }
   return { kind, nodes, text: textOf(kind, nodes, advice) }
 }
@@ -111,6 +115,11 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
       )
     case 'states':
       return `${list} ${has} a state that was created independently: close the replicas of one state`
+    case 'diverged':
+      return (
+        `the committed histories of ${list} differ, and no majority of the voters agrees: start any absent voter; ` +
+        `otherwise make a backup of each node, stop the nodes whose state you do not want, and ${recoveryHint}`
+      )
     case 'witness':
       return `only a witness knows of the last commands, and ${list} may have had them: ${remedy}`
     case 'damaged': {

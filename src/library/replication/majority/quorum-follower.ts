@@ -169,7 +169,10 @@ export class QuorumFollower {
     const isVoid = !core.isCertain && core.group.holders.length === 1 && core.group.isHolder(self)
     const isBehind = core.hasOpenTerm && !core.follows && !isVoid
     const mayTakeOver = core.options.service?.followsQuorum && log.voters.includes(self.nodeId)
-    if (isExcluded || isBehind || !mayTakeOver) this.#core.memory.isInSync = false
+    // A takeover after the other side has left would replace its state in the merge.
+    // rule: divergence-ends-sync
+    const hasDiverged = core.blockingReason?.kind === 'diverged'
+    if (isExcluded || isBehind || hasDiverged || !mayTakeOver) this.#core.memory.isInSync = false
     else if (core.isCertain && core.follows && core.followsQuorum && core.blockingReason === undefined) {
       // Events from before a pause may still be queued, so only a later entry shows that this replica is up to date.
       // rule: sync-needs-entry-after-pause

@@ -44,6 +44,9 @@ const MAX_RETRY_MS = 60_000
 /** Each attempt takes a snapshot, so only a large state needs a long delay: one second for each 4 MB. */
 const RETRY_BYTES_PER_MS = 4000
 
+/** Queued to write the manifest without a change of files. */
+const MANIFEST_UPDATE = { isUpdate: true } as const
+
 /** The callbacks through which the storage reports to the replica's core. */
 export interface StoredCore {
   /** For a durable state: the length of the log that a majority has on disk. */
@@ -114,7 +117,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   #listener: DirectoryListener | undefined
 
   /** All work on log files and on the manifest, in order. */
-  #queue: (StoredEntry | Turn | WrittenImage)[] = []
+  #queue: (StoredEntry | Turn | WrittenImage | typeof MANIFEST_UPDATE)[] = []
   #waitingBytes = 0
   #committed = 0
   #writing: Promise<void> | undefined
@@ -138,6 +141,8 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   readonly #manifestRecord: MirroredRecord<Manifest>
   #manifest: Manifest
+  /** Every manifest has the latest value, so a disk error only delays it. */
+  #hasDiverged: boolean
   /** Files that the manifest on disk may list. After a failed write, it is either the old one or the new one. */
   #listed: ReadonlySet<string>
   /** The number of the log that the manifest lists. Only that log counts as stored. */
@@ -220,6 +225,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#lastPromise = saved.promised
     this.#manifestRecord = manifest
     this.#manifest = { ...manifest.found, unreadable: saved.unreadable }
+    this.#hasDiverged = saved.hasDiverged ?? false
     this.#listed = new Set(listedFiles(manifest.found))
     this.#logFiles = manifest.found.logs
     this.#startNumber = (this.#logFiles.at(-1) ?? manifest.found.state) + 1
@@ -273,6 +279,9 @@ export class ReplicaDirectory implements ReplicaStorage {
     await this.#writing
     // Wait for the removal of old files.
     await this.#imaging
+    // A disk error may have dropped this update.
+    if (this.#hasDiverged && !this.#manifest.hasDiverged && !this.#isRemoved)
+      await this.#writeManifest({}).catch(() => {})
     // If the clean shutdown cannot be recorded, the next start recovers as after a crash.
     await this.#markClosed().catch(() => {})
     await this.#writer?.close()
@@ -327,6 +336,13 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#committed = length
   }
 
+  markDiverged(hasDiverged: boolean): void {
+    this.#hasDiverged = hasDiverged
+    if (this.#isIdle) return
+    this.#queue.push(MANIFEST_UPDATE)
+    this.#write()
+  }
+
   promise(term: Term): void {
     if (this.#isClosed) return
     this.#lastPromise = term
@@ -360,7 +376,8 @@ export class ReplicaDirectory implements ReplicaStorage {
         if ('entry' in next) await this.#writeEntries()
         else {
           this.#queue.shift()
-          const change = 'turn' in next ? this.#listImage(next) : this.#turnTo(next)
+          const change =
+            'turn' in next ? this.#listImage(next) : 'number' in next ? this.#turnTo(next) : this.#writeManifest({})
           this.#fileChange = change.catch(() => {})
           await change
         }
@@ -536,7 +553,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   }
 
   async #writeManifest(changes: Partial<Manifest>): Promise<void> {
-    const manifest = { ...this.#manifest, ...changes }
+    const manifest = { ...this.#manifest, ...changes, hasDiverged: this.#hasDiverged }
     this.#listed = new Set([...this.#listed, ...listedFiles(manifest)])
     await this.#manifestRecord.write(manifest)
     this.#manifest = manifest

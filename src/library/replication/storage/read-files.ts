@@ -52,7 +52,7 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
   const promise = await MirroredRecord.read(files, PROMISE_FILE, PROMISE)
   const manifest = await MirroredRecord.read(files, MANIFEST_FILE, MANIFEST)
   checkPresent(/* rule: listed-file-must-exist */ listedFiles(manifest.found))
-  const { state, logs, closed, isDamaged } = manifest.found
+  const { state, logs, closed, isDamaged, hasDiverged } = manifest.found
   const image = state === 0 ? undefined : await readImage(files, state, inlineBytes)
   const imageLength = image?.length ?? 0
 
@@ -98,7 +98,15 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
     if (unreadable === undefined || reaches({ term, length }, unreadable)) unreadable = { term, length }
   }
   const content = savedLog?.finish(savedFiles(files, state, listed)) ?? { image: undefined, entries: [] }
-  const saved = { promised: promise.found, ...content, committed: closed?.committed ?? 0, unreadable, isDamaged }
+  const committed = closed?.committed ?? 0
+  const saved = {
+    promised: promise.found,
+    ...content,
+    committed,
+    unreadable,
+    isDamaged,
+    ...(hasDiverged && { hasDiverged }),
+  }
   const stateBytes = image?.stateBytes ?? 0
   return { saved, length: intactLength, promise, manifest, stateBytes, logBytes, lastLog: last, unclosed }
 }

@@ -48,6 +48,8 @@ export interface Manifest {
   readonly unreadable: LogBound | undefined
   /** The directory replaced a damaged one, and has not received a state yet. */
   readonly isDamaged: boolean
+  /** The replica has stopped because its log differs from a majority's. Releases before 0.4.0 ignore this. */
+  readonly hasDiverged?: boolean | undefined
 }
 
 /** Describes a batch: its place in the file, and its last entry. */
@@ -114,8 +116,8 @@ export const PROMISE: RecordCodec<Term> = { kind: BlockKind.PROMISE, write: writ
 
 export const MANIFEST: RecordCodec<Manifest> = {
   kind: BlockKind.MANIFEST,
-  write(fields, { state, logs, closed, unreadable, isDamaged }) {
-    fields.u32((closed ? 1 : 0) | (unreadable ? 2 : 0) | (isDamaged ? 4 : 0))
+  write(fields, { state, logs, closed, unreadable, isDamaged, hasDiverged }) {
+    fields.u32((closed ? 1 : 0) | (unreadable ? 2 : 0) | (isDamaged ? 4 : 0) | (hasDiverged ? 8 : 0))
     fields.u53(state)
     fields.u53(closed?.length ?? 0)
     fields.u53(closed?.committed ?? 0)
@@ -138,6 +140,7 @@ export const MANIFEST: RecordCodec<Manifest> = {
       closed: flags & 1 ? closed : undefined,
       unreadable: flags & 2 ? unreadable : undefined,
       isDamaged: (flags & 4) !== 0,
+      ...((flags & 8) !== 0 && { hasDiverged: true }),
     }
   },
 }

@@ -70,6 +70,7 @@ export class SavedLog {
       deferred: {
         state: { level: first.features.levelOf(first.committed), byteLength: stateBytes, read },
         recent: this.#recent,
+        checksums: this.#folded.checksums,
       },
     }
   }

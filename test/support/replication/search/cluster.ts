@@ -198,7 +198,7 @@ export class Cluster {
     if (summary === undefined) return
     if (summary.applied !== before?.applied) this.checker = this.checker.withApplied(name, summary.applied)
     if (summary.isServing) this.#forgetful &= ~(1 << slot)
-    if (summary.hasDeparted) this.exit(slot)
+    if (summary.hasDeparted || facts.some(({ kind }) => kind === 'failed')) this.exit(slot)
   }
 
   start(slot: number, release = 0): void {
@@ -213,6 +213,11 @@ export class Cluster {
     this.paused &= ~this.setup.threads[slot]!
     this.setStalled(slot, false)
     this.checker = this.checker.withRead(slot, false)
+  }
+
+  /** Gives a slot the disk that it has in another cluster. No process may run there in either. */
+  takeDisk(slot: number, from: Cluster): void {
+    this.#states[slot] = from.#states[slot]!
   }
 
   /** The group drops the unread events of a process, which joins it again. */

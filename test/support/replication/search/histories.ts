@@ -1,73 +1,15 @@
 // Schedules in which a replica joins a view. Each names the moves of the search and the messages to wait for, so it
 // fails if the replicas no longer reach its ordering.
 
-import assert from 'node:assert/strict'
-import { type Cluster, Setup } from './cluster.js'
 import type { ReplicaCode } from './code.js'
-import { describeInput, inputOf } from './inputs.js'
-import { MODES, type Mode, onFiveNodes } from './modes.js'
-import { allMovesOf, finish, type Start, startCluster } from './moves.js'
+import { MODES, onFiveNodes } from './modes.js'
+import { Script } from './script.js'
 
-class Script {
-  readonly #cluster: Cluster
-  /** The messages since the last `until`, each as `NODE: MESSAGE`. */
-  #sent: string[] = []
-
-  constructor(code: ReplicaCode, mode: Mode, start: Start) {
-    const setup = new Setup(mode, [code], false)
-    this.#cluster = startCluster(setup, start)
-    setup.onSent = message => this.#sent.push(`${message.from.nodeId}: ${describeInput(message)}`)
-  }
-
-  /** Makes these moves without a step between them. */
-  move(...names: readonly string[]): this {
-    const moves = allMovesOf(this.#cluster.setup)
-    for (const name of names) {
-      const move = moves.find(each => each.name === name)
-      assert.ok(move?.isPossible(this.#cluster), `'${name}' is not possible`)
-      move!.apply(this.#cluster)
-    }
-    return this
-  }
-
-  /** Makes these moves, and runs until no actor has work. */
-  run(...names: readonly string[]): this {
-    this.move(...names).#cluster.run()
-    return this
-  }
-
-  /** Runs until `count` messages that match have been sent. */
-  until(pattern: RegExp, count = 1): this {
-    while (this.#sent.filter(text => pattern.test(text)).length < count) {
-      const actor = this.#cluster.nextActor()
-      assert.ok(actor !== undefined, `${pattern} is not sent: ${this.#sent.join(', ')}`)
-      this.#cluster.step(actor)
-    }
-    this.#sent = []
-    return this
-  }
-
-  forceRecovery(slot: number): this {
-    this.#cluster.input(slot, inputOf({ kind: 'recover' }))
-    return this.run()
-  }
-
-  assertServing(slot: number): void {
-    const { isServing, reason } = this.#cluster.summary(slot)!
-    assert.ok(isServing, `the replica is ${reason}`)
-  }
-
-  finish(): void {
-    finish(this.#cluster)
-    assert.ok(!this.#cluster.needsOperator)
-  }
-}
-
-const { durable, memory, siblings } = MODES as Record<'durable' | 'memory' | 'siblings', Mode>
+const { durable, memory, siblings } = MODES
 
 export const JOINING_HISTORIES = {
   'a replica that joins an open term and hears an old report has the write of that term': (code: ReplicaCode) =>
-    new Script(code, durable, 'restarted')
+    new Script([code], durable, 'restarted')
       .run('start 1', 'write 1')
       .move('start 3')
       // The second report says that its promise is on disk.
@@ -81,7 +23,7 @@ export const JOINING_HISTORIES = {
       .finish(),
 
   'a replica that returns after an overflow follows no OPEN that was sent before': (code: ReplicaCode) =>
-    new Script(code, durable, 'restarted')
+    new Script([code], durable, 'restarted')
       .move('start all')
       .until(/^1: VIEW.*new: 1 2 3/)
       .run('stall 1')
@@ -99,13 +41,17 @@ export const JOINING_HISTORIES = {
       .finish(),
 
   'a forced recovery succeeds if the replica with the best log has joined last': (code: ReplicaCode) =>
-    new Script(code, onFiveNodes(durable), 'restarted').run('start 2').run('start 1').forceRecovery(0).assertServing(0),
+    new Script([code], onFiveNodes(durable), 'restarted')
+      .run('start 2')
+      .run('start 1')
+      .forceRecovery(0)
+      .assertServing(0),
 
   'a replica that has joined creates the state after one timeout for an absent voter': (code: ReplicaCode) =>
-    new Script(code, memory, 'new').run('start 2').run('start 1').run('timeout 1').assertServing(0),
+    new Script([code], memory, 'new').run('start 2').run('start 1').run('timeout 1').assertServing(0),
 
   'a process that arrives during the new view of a replica does not block the first state': (code: ReplicaCode) =>
-    new Script(code, memory, 'new')
+    new Script([code], memory, 'new')
       .run('start 2')
       .run('start 1')
       .run('start 3', 'stall 3')
@@ -113,7 +59,7 @@ export const JOINING_HISTORIES = {
       .assertServing(0),
 
   'a replica keeps its state while a second one on its node is in a view without a term': (code: ReplicaCode) =>
-    new Script(code, siblings, 'running')
+    new Script([code], siblings, 'running')
       .run('kill 1', 'kill 2b')
       .move('stall 2', 'stall 3', 'start 2b')
       .run()

@@ -17,7 +17,7 @@ export interface Mode {
 
 const nodes = [1, 2, 3]
 
-export const MODES: Readonly<Record<string, Mode>> = {
+const NAMED = {
   memory: { nodes },
   durable: { nodes, hasDisks: true },
   maps: { nodes, hasDisks: true, service: {} },
@@ -27,7 +27,9 @@ export const MODES: Readonly<Record<string, Mode>> = {
   witness: { nodes, hasWitness: true },
   voters: { nodes, hasDisks: true, changesVoters: true },
   siblings: { nodes: [1, 2, 2, 3] },
-}
+} satisfies Record<string, Mode>
+
+export const MODES: Readonly<Record<string, Mode> & Record<keyof typeof NAMED, Mode>> = NAMED
 
 /** The same mode with two more nodes. */
 export function onFiveNodes(mode: Mode): Mode {

@@ -52,6 +52,8 @@ export interface Summary {
 export interface Remains {
   readonly starts: number
   readonly disk: object | undefined
+  /** The commit index, after a clean shutdown. */
+  readonly committed?: number
 }
 
 const encoder = new TextEncoder()
@@ -73,10 +75,11 @@ export class ReplicaProcess {
   #applied = ''
   #calls = 0
   #isDeparting = false
+  #hasFailed = false
   #members: readonly Member[] | undefined
   #survivors: readonly number[] = []
 
-  constructor(slot: Slot, release: number, { starts, disk }: Remains) {
+  constructor(slot: Slot, release: number, { starts, disk, committed = 0 }: Remains) {
     const { index, self, mode, releases } = slot
     const code = releases[release]!
     this.#slot = slot
@@ -86,13 +89,16 @@ export class ReplicaProcess {
       this.#disk = Object.assign(new code.SimDirectory({ ...self, incarnation: 1 }), structuredClone(disk))
     const nodes = [...new Set(mode.nodes)]
     const heldLevel = Math.min(...releases.map(({ FEATURE_LEVEL }) => FEATURE_LEVEL))
-    const fail = (error: unknown) => this.#facts.push({ kind: 'failed', reason: String(error) })
+    const fail = (error: unknown) => {
+      this.#hasFailed = true
+      this.#facts.push({ kind: 'failed', reason: String(error) })
+    }
     const replica = new code.MajorityReplica<string>({
       self,
       incarnation: 10 * this.#starts + index + 1 + (isWitness(mode, index) ? FIRST_WITNESS : 0),
       configured: nodes,
       configuration: mode.service && (() => ({ nodes, voters: nodes })),
-      directory: this.#disk && directoryOn(this.#disk),
+      directory: this.#disk && directoryOn(this.#disk, committed),
       service: mode.service && {
         level: code.FEATURE_LEVEL,
         maxLevel: () => heldLevel,
@@ -236,10 +242,13 @@ export class ReplicaProcess {
     this.#replica.membershipChanged(members, left, changes(members, before, isOfRing ? 'nodeup' : 'join'))
   }
 
-  /** Ends the process. Writes that have not completed are lost. */
+  /** Ends the process. Writes that have not completed are lost, unless it has departed or halted. */
   kill(): Remains {
+    const isClean = this.#disk !== undefined && (this.#hasFailed || (this.#isDeparting && this.#replica.hasDeparted))
+    if (isClean) this.#disk.write(Number.POSITIVE_INFINITY)
     this.#disk?.close()
-    return { starts: this.#starts, disk: this.#disk && structuredClone({ ...this.#disk }) }
+    const committed = isClean ? this.#core.memory.log.committed : 0
+    return { starts: this.#starts, disk: this.#disk && structuredClone({ ...this.#disk }), committed }
   }
 
   /** Equal for processes that behave alike from here on. Undefined during a transfer, whose state is in closures. */
@@ -271,7 +280,7 @@ export class ReplicaProcess {
   }
 }
 
-function directoryOn(disk: SimDirectory): StateDirectory {
+function directoryOn(disk: SimDirectory, committed: number): StateDirectory {
   let core: Parameters<SimDirectory['open']>[0]
   return {
     directoryId: disk.directoryId,
@@ -279,8 +288,9 @@ function directoryOn(disk: SimDirectory): StateDirectory {
     attach: attached => {
       core = attached
     },
-    takeFound: () => ({ saved: disk.open(core) }),
+    takeFound: () => ({ saved: { ...disk.open(core), committed } }),
     promise: term => disk.promise(term),
+    markDiverged: hasDiverged => disk.markDiverged(hasDiverged),
     append: stored => disk.append(stored),
     startImage: (log, length) => disk.startImage(log, length),
   }

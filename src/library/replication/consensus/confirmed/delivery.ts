@@ -368,6 +368,7 @@ export class ConfirmedDelivery {
       this.#greet()
       return
     }
+    core.mayHaveGaps = participants.some(({ isSafe }) => !isSafe)
     core.membershipChanged(participants)
     core.ringChanged(this.#viewRing, this.#viewNodes, entry)
     // rule: view-at-ring-end-is-uncertain
@@ -432,6 +433,7 @@ export class ConfirmedDelivery {
     this.#waiting = this.#waiting.map(item => ({ ...item, place: item.place - shift }))
     this.#waiting.push({ place: 0, members: participants })
     this.#confirmed = -1
+    this.#core.mayHaveGaps ||= participants.some(({ isSafe }) => !isSafe)
     this.#passOn()
     // A replica that has entered by an extension may count more nodes as absent than the opener does.
     if (participants.some(({ nodeId }) => !this.#viewNodes.includes(nodeId))) this.#open(participants)

@@ -60,6 +60,7 @@ export interface ChoiceInput extends PrecedenceRules {
  * - `nodes`: no replica here holds a state, and one of these nodes may.
  * - `unread`: these nodes have a directory that no replica has read, and that may have the latest state.
  * - `states`: two states were created independently.
+ * - `diverged`: these nodes have committed different entries of one state, and neither side is a majority.
  * - `witness`: only witnesses know of the last commands, which these nodes may have.
  * - `damaged`: a directory is damaged, and these nodes may have the entries that it lost.
  * - `replaced`: the directories of these nodes were damaged, and no replica has the state.
@@ -75,6 +76,7 @@ export interface BlockingReason {
     | 'nodes'
     | 'unread'
     | 'states'
+    | 'diverged'
     | 'witness'
     | 'damaged'
     | 'replaced'

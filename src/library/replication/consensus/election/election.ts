@@ -8,6 +8,7 @@ import { addressKey, type ReplicaAddress, type ReplicaId } from '../replica-id.j
 import { addToFingerprint, NO_FINGERPRINT, type Term } from '../term.js'
 import { commonLevel, directoryIdsOf, durableDirectoryIds, nodesWithoutDirectory } from '../upgrade.js'
 import { type BlockingReason, type Choice, chooseLog, nextTerm, type ReplicaStatus } from './choice.js'
+import { unlessDiverged, withoutOutvoted } from './conflicts.js'
 
 /**
  * A service with a directory waits this many timeouts, about 3 s, for the replicas of all voters before it starts a
@@ -72,6 +73,10 @@ export class Election {
     return this.#ownTimeouts + repeated.#ownTimeouts
   }
 
+  get isForced(): boolean {
+    return this.#isForced
+  }
+
   /** The status reports received so far. */
   get statuses(): readonly ReplicaStatus[] {
     return [...this.#statuses.values()]
@@ -105,7 +110,7 @@ export class Election {
     this.#choose()
   }
 
-  /** Chooses again, because the cluster's quorum or the host reports have changed. */
+  /** Chooses again, because the cluster's quorum, the host reports or the conflicts have changed. */
   review(): void {
     this.#choose()
   }
@@ -144,17 +149,20 @@ export class Election {
   }
 
   #choose(): void {
-    const { group, nodes, options, isCertain } = this.#context
+    const { comparison, group, nodes, options, isCertain } = this.#context
     const { members } = group
     if (this.#hasProposed || !isCertain || members.length === 0) return
     const { configured, voters, self, service } = options
+    const conflicts = this.#isForced ? [] : comparison.conflicts
+    const statuses = withoutOutvoted(this.#statuses, conflicts)
+    const isOverdue = this.#timeouts >= (this.#isSickTakeover ? SICK_TAKEOVER_TIMEOUTS : 1)
     const best = chooseLog({
       members,
-      statuses: this.#statuses,
+      statuses,
       nodes,
       configured,
       voters,
-      isOverdue: this.#timeouts >= (this.#isSickTakeover ? SICK_TAKEOVER_TIMEOUTS : 1),
+      isOverdue,
       waitsForVoters:
         service !== undefined && directoryIdsOf(this.statuses).length > 0 && this.#timeouts < DURABLE_START_TIMEOUTS,
       isQuorate: this.#context.isQuorate,
@@ -167,7 +175,7 @@ export class Election {
       isRecoveryForced: this.#isRecoveryForced,
       term: this.#nextTerm,
     })
-    const choice = this.#withinPrimary(best)
+    const choice = this.#withinPrimary(unlessDiverged(best, statuses, conflicts, isOverdue))
     this.#blockingReason = choice.kind === 'none' ? choice.blockingReason : undefined
     if (choice.kind === 'none') return
     const proposer = choice.kind === 'log' ? choice.best.replica : choice.founder

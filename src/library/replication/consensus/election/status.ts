@@ -92,6 +92,7 @@ export function statusReports(
     seen,
     hasRestarted,
     isDamaged,
+    isCommitted: log.tail.length === 0,
     // Other replicas rely on this, so it waits until the ring has been checked for quorum and for pauses.
     isInSync: memory.isInSync && /* rule: report-sync-after-check */ isQuorate,
     ...options.service?.hosts?.local,

@@ -144,6 +144,8 @@ export class Donor {
     const nextTransfer = group.nextTransfer(level)
     if (this.#isGiving || nextTransfer === undefined) return
     this.#isGiving = true
+    // This shows the receivers that their committed entries are compared.
+    this.#context.comparison.report(this.#term, true)
     const counter = ++this.#transfers | (log.isUnused ? 0 : MarkerFlag.IN_USE)
     for (const status of group.awaitingState(level)) {
       const base = this.#baseOf(status)

@@ -19,6 +19,7 @@ import {
   sameReplica,
 } from '../replica-id.js'
 import { areInOrder, sameFingerprint, type Term } from '../term.js'
+import { countVoters, majorityOf } from '../voters.js'
 import { IncomingTransfer, type ReceivedSnapshot } from './incoming-transfer.js'
 import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES } from './transfer.js'
 import { decodeTransferHistory, type Holders, type MissedEntries } from './transfer-history.js'
@@ -202,9 +203,10 @@ export class TransferReceiver {
     // election.
     const logs = [reportedLog(own), reportedLog(log)] as const
     if (memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
-    const reason = this.#haltReason(log)
+    const reason = this.#haltReason(log, given.holders)
     if (reason !== undefined) {
-      if (reason !== 'other cluster') halt(reason)
+      if (reason === 'diverged' || reason === 'ahead') this.#refuseDiverged(reason, log, given.holders)
+      else if (reason !== 'other cluster') halt(reason)
       else if (!this.#awaitsVotersAgainst(log)) this.#term.refuseOtherCluster()
       return undefined
     }
@@ -251,8 +253,8 @@ export class TransferReceiver {
   }
 
   /** Returns the reason why this replica must not replace its log with the given one, if there is any. */
-  #haltReason(log: ReplicaLog): HaltReason | undefined {
-    const { memory, options } = this.#context
+  #haltReason(log: ReplicaLog, holders: readonly ReplicaId[]): HaltReason | undefined {
+    const { comparison, memory, options } = this.#context
     const own = memory.log
     if (!supportsLevel(options.service?.level ?? BASE_LEVEL, log.features.level)) return 'outdated'
     const byRestore = own.features.restoredAt - log.features.restoredAt
@@ -262,11 +264,28 @@ export class TransferReceiver {
     if (byRestore < 0 && hasDurableWrites(this.#context.memory)) return 'old cluster'
     // rule: refuse-other-cluster
     if (byRestore === 0 && hasDurableWrites(this.#context.memory) && this.#isOfOtherCluster(log)) return 'other cluster'
-    if (!sameFingerprint(own.stateId, log.stateId)) return undefined
+    // rule: conflict-stops-transfer
+    const isContradicted = comparison.isContradictedBy(holders) || (memory.hasDiverged && !this.#isKnownPrefixOf(log))
+    if (!sameFingerprint(own.stateId, log.stateId)) return isContradicted ? 'diverged' : undefined
     const common = Math.min(own.committedIn(log), log.point.length)
     const reason = common < own.writtenAt ? 'ahead' : 'diverged'
     // rule: stop-when-diverged
-    return common < own.committed || own.differsFrom(log) ? reason : undefined
+    return common < own.committed || own.differsFrom(log) || isContradicted ? reason : undefined
+  }
+
+  #isKnownPrefixOf(log: ReplicaLog): boolean {
+    const { comparison, memory } = this.#context
+    const length = memory.log.committed
+    const fingerprint = log.checksumAt(length)
+    return fingerprint !== undefined && comparison.compare({ length, fingerprint }) === 'equal'
+  }
+
+  /** Stops only before a majority. Otherwise this log may be the one that continues, and the replica asks again. */
+  #refuseDiverged(reason: HaltReason, { voters }: ReplicaLog, holders: readonly ReplicaId[]): void {
+    const { comparison, memory, options, halt } = this.#context
+    const nodes = new Set(holders.map(({ nodeId }) => nodeId))
+    if (memory.hasDiverged || countVoters(voters, nodes) >= majorityOf(voters)) halt(reason)
+    else comparison.refusedNodes = [...nodes.add(options.self.nodeId)].sort((a, b) => a - b)
   }
 
   /**

@@ -1,0 +1,160 @@
+// Compares this replica's log with those of the other members, so that divergence is never silent. In: the checksums
+// in their messages. Out: conflicts for the election (election/conflicts.ts), and whether a transfer would overwrite
+// committed entries. A difference within an open term only starts an election, which then decides.
+
+import type { ReplicaContext } from './context.js'
+import type { Conflict } from './election/conflicts.js'
+import {
+  type ChecksumMessage,
+  type ConflictMessage,
+  GroupMessage,
+  type LogChecksum,
+  type StatusReport,
+} from './messages.js'
+import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import { compareLogs, compareTerms, NO_FINGERPRINT, NO_TERM, sameFingerprint, type Term } from './term.js'
+
+/** `unknown`: one of the two replicas no longer has the checksum at that index. */
+export type ComparisonResult = 'equal' | 'different' | 'unknown'
+
+interface ComparingMember {
+  readonly replica: ReplicaId
+  /** The last checksum of its committed entries. */
+  committed: LogChecksum | undefined
+}
+
+const includes = (list: readonly ReplicaId[], replica: ReplicaId): boolean =>
+  list.some(each => sameReplica(each, replica))
+
+export class LogComparison {
+  /** The nodes of a term whose log this replica has refused, although their holders are no majority. */
+  refusedNodes: readonly number[] | undefined
+  /** True once this replica's report of this round is delivered. Any conflict then precedes a later snapshot. */
+  isReported = false
+  readonly #context: ReplicaContext
+  /** The members that have sent a checksum in this view. Releases before 0.4.0 send none. */
+  #members: readonly ComparingMember[] = []
+  #conflicts: readonly Conflict[] = []
+  /** The members whose log lacks an entry that this replica has committed. Undefined after a forced recovery. */
+  #contradicting: readonly ReplicaId[] | undefined = []
+
+  constructor(context: ReplicaContext) {
+    this.#context = context
+  }
+
+  /** The conflicts that members have found in this round. */
+  get conflicts(): readonly Conflict[] {
+    return this.#conflicts
+  }
+
+  /** True if no member needs the messages of older releases. */
+  get areAllComparing(): boolean {
+    return this.#members.length >= this.#context.group.members.length
+  }
+
+  isComparing(replica: ReplicaId): boolean {
+    return this.#members.some(member => sameReplica(member.replica, replica))
+  }
+
+  /** Records that a member sends checksums. */
+  heard(replica: ReplicaId): ComparingMember {
+    for (const member of this.#members) if (sameReplica(member.replica, replica)) return member
+    const member = { replica, committed: undefined }
+    this.membersLeft([replica])
+    this.#members = [...this.#members, member]
+    return member
+  }
+
+  membersLeft(left: readonly ReplicaAddress[]): void {
+    this.#members = this.#members.filter(({ replica }) => !left.some(each => compareAddresses(each, replica) === 0))
+  }
+
+  viewChanged(): void {
+    this.#members = []
+  }
+
+  /** Call this when a round begins, in which all members report again, and when this replica has the term's log. */
+  reset(): void {
+    this.#conflicts = []
+    this.#contradicting = []
+    this.refusedNodes = undefined
+    this.isReported = false
+  }
+
+  /** An administrator has chosen one of the logs, so the others may be replaced. */
+  overrule(): void {
+    this.#contradicting = undefined
+  }
+
+  compare({ length, fingerprint }: LogChecksum): ComparisonResult {
+    const { memory } = this.#context
+    if (length > memory.log.point.length) return 'different'
+    const own = memory.checksumAt(length)
+    if (own === undefined || sameFingerprint(fingerprint, NO_FINGERPRINT)) return 'unknown'
+    return sameFingerprint(own, fingerprint) ? 'equal' : 'different'
+  }
+
+  /** Sends the checksum of the committed entries. */
+  report(term: Term, follows: boolean): void {
+    const { memory, options, send } = this.#context
+    const { stateId, committed: length } = memory.log
+    const committed = { length, fingerprint: memory.checksumAt(length) ?? NO_FINGERPRINT }
+    send({ type: GroupMessage.CHECKSUM, incarnation: options.self.incarnation, term, follows, stateId, committed })
+  }
+
+  hearChecksum(sender: ReplicaId, { committed }: ChecksumMessage): void {
+    this.heard(sender).committed = committed
+  }
+
+  /** Returns true, and tells the group, if this replica's log lacks an entry that the sender has committed. */
+  hearStatus(sender: ReplicaId, report: StatusReport, term: Term): boolean {
+    const { memory, options, send } = this.#context
+    const { log } = memory
+    const isOwn = sameReplica(sender, options.self)
+    this.isReported ||= isOwn
+    if (report.isCommitted) this.heard(sender).committed = report.point
+    const committed = this.#members.find(({ replica }) => sameReplica(replica, sender))?.committed
+    if (committed === undefined || committed.length === 0 || isOwn) return false
+    if (!memory.remembers || !report.remembers || !sameFingerprint(report.stateId, log.stateId)) return false
+    const isOwnCommitted = committed.length <= log.committed
+    // It is normal for a worse log to lack entries, or to have others that were never committed.
+    // rule: better-log-has-committed-entries
+    const mustHaveEntry = isOwnCommitted || compareLogs(log.point, report.point) >= 0
+    const isInLaterTerm = (index: number): boolean =>
+      compareTerms(log.terms.termAt(index) ?? NO_TERM, report.point.term) > 0
+    // rule: elections-compare-checksums
+    const lacksEntry = this.compare(committed) === 'different' || isInLaterTerm(committed.length)
+    if (!mustHaveEntry || !lacksEntry) return false
+    const conflict = { other: sender, isSettled: isInLaterTerm(log.committed) }
+    this.#add({ sender: options.self, ...conflict })
+    if (isOwnCommitted) this.contradictedBy(sender)
+    send({ type: GroupMessage.CONFLICT, incarnation: options.self.incarnation, term, ...conflict })
+    return true
+  }
+
+  hearConflict(sender: ReplicaId, { other, isSettled }: ConflictMessage): void {
+    this.#add({ sender, other, isSettled })
+    if (sameReplica(other, this.#context.options.self)) this.contradictedBy(sender)
+  }
+
+  #add(conflict: Conflict): void {
+    const isSame = ({ sender, other }: Conflict): boolean =>
+      sameReplica(sender, conflict.sender) && sameReplica(other, conflict.other)
+    this.#conflicts = [...this.#conflicts.filter(known => !isSame(known)), conflict]
+  }
+
+  /** Records that the log of a member lacks an entry that this replica has committed. */
+  contradictedBy(replica: ReplicaId): void {
+    const known = this.#contradicting
+    if (known !== undefined && !includes(known, replica)) this.#contradicting = [...known, replica]
+  }
+
+  /** A member has replaced its log with that of the term. */
+  logReplaced(replica: ReplicaId): void {
+    this.#contradicting = this.#contradicting?.filter(each => !sameReplica(each, replica))
+  }
+
+  isContradictedBy(holders: readonly ReplicaId[]): boolean {
+    return this.#contradicting?.some(replica => includes(holders, replica)) ?? false
+  }
+}

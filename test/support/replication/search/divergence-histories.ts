@@ -1,0 +1,134 @@
+// Histories in which logs of one state differ. Two runs of a cluster have the same terms, so a disk from one run has
+// diverged from the other as it would after a second opening. Every state starts with the command `a`.
+
+import assert from 'node:assert/strict'
+import type { ReplicaCode } from './code.js'
+import { DivergedCluster } from './diverged-cluster.js'
+import { MODES, type Mode, onFiveNodes } from './modes.js'
+
+const { durable, maps, locks, memory, quorum, witness } = MODES
+
+/** A stopped cluster in which `node` has written these commands. */
+function runOf(code: ReplicaCode, mode: Mode, node: number, commands: string, how?: 'kill'): DivergedCluster {
+  return new DivergedCluster([code], mode).write(node, commands).stop(mode.nodes, how)
+}
+
+/** A stopped cluster with the state `abcd`, but with `a` and the given commands on the node `odd`. */
+export function withOddDisk(
+  code: ReplicaCode,
+  mode: Mode,
+  odd: number,
+  commands: string,
+  how?: 'kill',
+): DivergedCluster {
+  return runOf(code, mode, 1, 'bcd', how).takeDisk(odd, runOf(code, mode, 2, commands, how))
+}
+
+export const DIVERGENCE_HISTORIES = {
+  'two equal logs continue although the third is longer': (code: ReplicaCode) => {
+    const cluster = withOddDisk(code, maps, 1, 'VWXYZ').start([1, 2])
+    cluster.assertOutcomes('waits for diverged', 'waits for diverged', 'stopped')
+    cluster.start([3]).write(2, 'e').assertOutcomes('halted', 'serves abcde', 'serves abcde')
+    assert.equal(cluster.storedStateOf(1), 'aVWXYZ')
+  },
+
+  'two equal logs continue although the third has other entries that it does not know to be committed': (
+    code: ReplicaCode,
+  ) => {
+    const odd = new DivergedCluster([code], maps).run('pause disk 2', 'pause disk 3').write(1, 'VWXYZ')
+    const cluster = runOf(code, maps, 2, 'bcd').takeDisk(1, odd.stop([1, 2, 3], 'kill'))
+    cluster.start([1, 2, 3]).assertOutcomes('serves abcd', 'serves abcd', 'serves abcd')
+  },
+
+  'two equal logs continue although the third is that of the open term': (code: ReplicaCode) => {
+    const others = runOf(code, maps, 1, 'bcd')
+    const cluster = new DivergedCluster([code], maps).write(2, 'VWXYZ').stop([1, 3])
+    cluster.takeDisk(1, others).takeDisk(3, others).start([1, 3]).assertOutcomes('serves abcd', 'halted', 'serves abcd')
+  },
+
+  'three different logs wait for a forced recovery': (code: ReplicaCode) => {
+    const cluster = withOddDisk(code, durable, 2, 'VWXYZ').takeDisk(3, runOf(code, durable, 3, 'pq'))
+    cluster.start([1, 2, 3]).assertOutcomes('waits for diverged', 'waits for diverged', 'waits for diverged')
+    cluster.forceRecovery(0).settle().assertOutcomes('serves aVWXYZ', 'serves aVWXYZ', 'serves aVWXYZ')
+  },
+
+  'a replica that has halted keeps its log when the others can no longer compare it': (code: ReplicaCode) => {
+    const odd = runOf(code, locks, 2, 'XY')
+    const cluster = new DivergedCluster([code], locks).write(1, 'bcd').stop([2]).takeDisk(2, odd).start([2])
+    cluster.assertOutcomes('serves abcd', 'halted', 'serves abcd')
+    // The others continue under another state id.
+    cluster.stop([1, 3]).start([1, 3, 2]).assertOutcomes('serves abcd', 'halted', 'serves abcd')
+    assert.equal(cluster.storedStateOf(2), 'aXY')
+  },
+
+  'a majority continues although only one of its replicas can compare the third': (code: ReplicaCode) => {
+    const odd = runOf(code, locks, 2, 'XY')
+    const cluster = new DivergedCluster([code], locks).write(1, 'bcd').stop([2]).newRing()
+    // Node 3 gets a snapshot, and later misses a write.
+    cluster.stop([3]).start([3]).run('stall 3').write(1, 'e').stop([3], 'kill').takeDisk(2, odd)
+    cluster.move('start 2', 'start 3').newRing().assertOutcomes('serves abcde', 'halted', 'serves abcde')
+  },
+
+  'a replica that follows the quorum does not take over from one that differs': (code: ReplicaCode) => {
+    const cluster = new DivergedCluster([code], {
+      ...locks,
+      nodes: [1, 2],
+      service: { ...locks.service, ...quorum.service },
+    })
+    cluster.run('pause disk 1', 'pause disk 2').writeWithout(2, 1, 'b').write(1, 'c')
+    cluster.run('resume disk 1', 'resume disk 2').settle().assertOutcomes('waits for diverged', 'waits for diverged')
+    cluster.stop([2]).settle().start([2]).assertOutcomes('waits for diverged', 'waits for diverged')
+  },
+
+  'a replica that has halted continues once the others have its log': (code: ReplicaCode) => {
+    const cluster = withOddDisk(code, maps, 2, 'XY').start([1, 3, 2]).stop([1, 3])
+    const others = runOf(code, maps, 2, 'XY')
+    cluster.takeDisk(1, others).takeDisk(3, others).newRing().start([1, 2, 3])
+    cluster.assertOutcomes('serves aXY', 'serves aXY', 'serves aXY')
+  },
+
+  'a replica that differs does not take the snapshot for another member': (code: ReplicaCode) => {
+    const mode = onFiveNodes(locks)
+    const odd = runOf(code, mode, 2, 'XY')
+    const cluster = new DivergedCluster([code], mode).write(1, 'bcd').stop([4, 5]).takeDisk(5, odd)
+    cluster
+      .move('start 5')
+      .until(/^1: VIEW.*extended/)
+      .run('pause send 5')
+      .run('start 4')
+      .run('resume send 5')
+    cluster.settle().assertOutcomes('serves abcd', 'serves abcd', 'serves abcd', 'serves abcd', 'halted')
+  },
+
+  'a replica in memory that has missed a command halts': (code: ReplicaCode) => {
+    new DivergedCluster([code], memory)
+      .writeWithout(1, 2, 'b')
+      .write(2, 'c')
+      .settle()
+      .assertOutcomes('halted', 'serves abc', 'serves abc')
+  },
+
+  'a witness completes the majority against a replica that has missed a command': (code: ReplicaCode) => {
+    new DivergedCluster([code], witness)
+      .writeWithout(1, 2, 'b')
+      .write(2, 'c')
+      .settle()
+      .assertOutcomes('halted', 'serves abc', 'serves ')
+  },
+
+  'a report about another log commits nothing, and its uncommitted entries are replaced': (code: ReplicaCode) => {
+    const cluster = new DivergedCluster([code], durable).run('pause disk 1', 'pause disk 2', 'pause disk 3')
+    // Node 2 has `c` at the index of `b`. Node 1 has stored both when it gets that report.
+    cluster
+      .writeWithout(2, 1, 'b')
+      .write(1, 'c')
+      .move('pause read 2', 'pause read 3')
+      .run('resume disk 1', 'resume disk 2')
+    assert.equal(cluster.acknowledged, '')
+    cluster
+      .run('resume read 2', 'resume read 3', 'resume disk 3')
+      .settle()
+      .assertOutcomes('serves abc', 'serves abc', 'serves abc')
+    assert.equal(cluster.acknowledged, 'bc')
+  },
+} as const

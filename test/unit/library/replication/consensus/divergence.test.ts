@@ -1,0 +1,46 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import {
+  COMPARABLE_ENTRIES,
+  RecentChecksums,
+} from '../../../../../src/library/replication/consensus/recent-checksums.js'
+import { loadCode } from '../../../../support/replication/search/code.js'
+import { DIVERGENCE_HISTORIES, withOddDisk } from '../../../../support/replication/search/divergence-histories.js'
+import { MODES } from '../../../../support/replication/search/modes.js'
+
+const code = await loadCode()
+
+describe('with logs that have diverged', () => {
+  for (const [name, play] of Object.entries(DIVERGENCE_HISTORIES)) it(name, () => play(code))
+
+  for (const name of ['durable', 'maps', 'locks', 'c-daemon', 'quorum']) {
+    it(`the odd replica halts and keeps its files, in the mode '${name}'`, () => {
+      for (const commands of ['XY', 'XYZ', 'VWXYZ']) {
+        for (const [odd, how] of [
+          [1, undefined],
+          [2, 'kill'],
+          [3, undefined],
+        ] as const) {
+          const cluster = withOddDisk(code, MODES[name]!, odd, commands, how)
+          const stored = cluster.storedStateOf(odd)
+          // Without it, the locks would recover under another state id, which replaces all logs from before.
+          cluster.newRing().start(name === 'locks' ? [...new Set([odd, 1, 2, 3])] : [1, 2, 3])
+          cluster.assertOutcomes(...[1, 2, 3].map(node => (node === odd ? 'halted' : 'serves abcd')))
+          assert.equal(cluster.storedStateOf(odd), stored)
+        }
+      }
+    })
+  }
+})
+
+describe('the recent checksums of a log', () => {
+  it('cover all uncommitted entries, and a bounded number of committed ones', () => {
+    const checksums = new RecentChecksums(5, [5, 0])
+    const last = 10 * COMPARABLE_ENTRIES
+    const committed = last - 3 * COMPARABLE_ENTRIES
+    for (let index = 6; index <= last; index++) checksums.add([index, 0], Math.min(index - 1, committed))
+    for (let index = committed - COMPARABLE_ENTRIES; index <= last; index++)
+      assert.equal(checksums.at(index)?.[0], index)
+    assert.deepEqual([checksums.at(COMPARABLE_ENTRIES), checksums.at(last + 1)], [undefined, undefined])
+  })
+})
