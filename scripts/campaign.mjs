@@ -59,6 +59,11 @@ await runNamed(
       file: 'dist/test/support/replication/search/campaign.js',
     },
     {
+      name: 'starts',
+      what: 'staggered starts of three real durable replicas, under writes and random pauses of their threads',
+      file: 'dist/test/support/replication/starts-campaign.js',
+    },
+    {
       name: 'operator',
       what: 'built-in services during restarts, upgrades, restores and disk damage; resumable',
       file: SIMULATOR,
