@@ -26,6 +26,11 @@ export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
     change: force('no-return-to-view', false),
   },
   {
+    words: 'a replica enters a view for a HELLO from before its overflow',
+    history: 'a replica that returns after an overflow is in no view that was opened before',
+    change: skip('view-needs-hello-since-join'),
+  },
+  {
     words: 'a new view drops a forced recovery',
     history: 'a forced recovery succeeds if the replica with the best log has joined last',
     change: skip('new-view-keeps-forced-recovery'),

@@ -40,6 +40,15 @@ export const JOINING_HISTORIES = {
       .run()
       .finish(),
 
+  'a replica that returns after an overflow is in no view that was opened before': (code: ReplicaCode) =>
+    new Script([code], memory, 'running')
+      .move('ring 12|3 safe')
+      .until(/^1: VIEW/)
+      .run('pause order 1', 'overflow 2', 'pause send 2')
+      .run('resume order 1')
+      .run('resume send 2')
+      .finish(),
+
   'a forced recovery succeeds if the replica with the best log has joined last': (code: ReplicaCode) =>
     new Script([code], onFiveNodes(durable), 'restarted')
       .run('start 2')

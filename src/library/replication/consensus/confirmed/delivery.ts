@@ -143,6 +143,9 @@ export class ConfirmedDelivery {
     this.#isConfirming = false
     this.#waitedTimeouts = 0
     this.#roster.ringChanged()
+    // After an overflow, a view may list this replica because of a HELLO from before.
+    // rule: view-needs-hello-since-join
+    if (!this.#isInformed) this.#roster.joined(this.#self)
     this.#control.length = 0
     this.#greet()
   }

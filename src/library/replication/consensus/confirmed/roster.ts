@@ -43,6 +43,11 @@ export class Roster {
     this.#allowedTimeouts.clear()
   }
 
+  /** The other members admit this replica only after its first message since it has joined, so it does the same. */
+  joined(self: ReplicaAddress): void {
+    this.#incarnations.set(addressKey(self), undefined)
+  }
+
   /**
    * Doubles the timeout of a replica that was excluded as unresponsive. Otherwise a slow replica might never stay in a
    * view long enough to receive the state.
