@@ -34,7 +34,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
 
   it('pass promtool check rules', async () => {
     const { isOk, output } = await promtool(['check', 'rules', '--lint-fatal', ALERT_RULES])
-    assert.ok(isOk && output.includes('26 rules found'), output)
+    assert.ok(isOk && output.includes('27 rules found'), output)
   })
 
   it('fire only for the partitioned node, even beside a healthy cluster', async () => {
@@ -88,6 +88,12 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
         'CorosyncLinkAvoided instance="b" node_id="3" link="1"',
       )
       .verify()
+  })
+
+  it('report a diverged replica at once', async () => {
+    const diverged = (value: number) => ({ a: `corosync_replica_diverged{name="maps"} ${value}` })
+    const timeline = new AlertTimeline().hold(2, diverged(0)).expect()
+    await timeline.hold(1, diverged(1)).expect('CorosyncReplicaDiverged instance="a" name="maps"').verify()
   })
 
   it('cover the limits of the state, slow disks, an unready node, a dead server and memory-only state', async () => {

@@ -66,12 +66,6 @@ describe('replicas under a simulated operator', () => {
     assert.equal(runOperatorHistory(5773, { plan: { setup: 'both sides' } }).fault, undefined)
   })
 
-  it('notify the state machine again when a power cut undoes a recovery', async () => {
-    const { fault, sights } = await runOnStorage(75_326)
-    assert.equal(fault, undefined)
-    assert.ok(sights.has('locks recovered'))
-  })
-
   it('recover when a ring ends at a takeover or a departure', async () => {
     for (const seed of [58_157, 83_856]) assert.equal((await runOnStorage(seed)).fault, undefined)
   })

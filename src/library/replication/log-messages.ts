@@ -9,7 +9,7 @@ import type { ReplicaOutput } from './machine/types.js'
 type ReplicaLogMessages = Required<
   Pick<
     ReplicaOutput,
-    'ignored' | 'outdated' | 'upgraded' | 'tooLarge' | 'diskTroubled' | 'droppedBatch' | 'refusedOlder'
+    'ignored' | 'outdated' | 'upgraded' | 'tooLarge' | 'diskTroubled' | 'droppedBatch' | 'differed' | 'refusedOlder'
   >
 >
 
@@ -53,6 +53,11 @@ export function replicaLogMessages(
       ),
     droppedBatch: () =>
       warn(`The last batch in ${directory} is unreadable, and is dropped because no other replica '${name}' has it.`),
+    differed: ({ nodeId }) =>
+      cluster.context.log(
+        'error',
+        `The log of the replica '${name}' differs from that on node ${nodeId}. The replicas now compare their committed entries. This is a bug: please report it.`,
+      ),
     refusedOlder: (member, version) => {
       if (keyOf(member) === lastRefused) return
       lastRefused = keyOf(member)

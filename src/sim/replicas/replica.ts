@@ -8,7 +8,7 @@ import { type CommittedEntry, EntryKind, type LogEntry } from '../../library/rep
 import type { LoggedMembersChange } from '../../library/replication/consensus/logged-members.js'
 import { FIRST_WITNESS, keepsState, type ReplicaId } from '../../library/replication/consensus/replica-id.js'
 import type { BusEvent, BusProgram } from './bus.js'
-import type { CheckedReplica, CommitChecker, StateContent } from './checker.js'
+import { type CheckedReplica, type CommitChecker, CommitViolation, type StateContent } from './checker.js'
 import type { SimDirectory } from './disk.js'
 
 /** How messages reach the core: directly with safe delivery, or through the view layer with safe or agreed delivery. */
@@ -209,6 +209,10 @@ export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusO
 
   halted(reason: HaltReason): void {
     this.keepsUncommittedLog = reason === 'other cluster' && !this.#checker.hasCommitted(this.stateId)
+  }
+
+  differed({ nodeId }: ReplicaId): void {
+    throw new CommitViolation(`the log on node ${this.core.options.self.nodeId} differs from that on node ${nodeId}`)
   }
 
   unfit(): void {

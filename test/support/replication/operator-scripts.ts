@@ -330,6 +330,8 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     *play(operator, [one, two]) {
       const { cluster } = operator
       yield* operator.stop([one])
+      // Otherwise 2 takes this for a stop of all nodes, and waits for none.
+      yield* operator.expect('2 is alone', () => two.process!.replica.members.length === 1)
       cluster.replaceDisk(one)
       cluster.start(one)
       yield* operator.expect('1 starts', () => one.process !== undefined)

@@ -183,7 +183,9 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
 
   'a log that is longer, and one of a later term': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').reach(1).submit(1, 'b', 'c', 'd', 'e').rings([1], [2, 3])
-    stage.submit(2, 'f').rings([1, 2, 3])
+    stage.submit(2, 'f').rings([1, 2], [3])
+    assert.equal(stage.shown[0], '1 2: a f')
+    stage.rings([1, 2, 3])
     assert.deepEqual(stage.shown, ['1 2 3: a f'])
   },
 

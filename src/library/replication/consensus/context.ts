@@ -56,6 +56,8 @@ export interface ConsensusOutput {
   lost?(loss: WriteLoss): void
   /** The last batch in the directory was unreadable, and no other replica has it. */
   droppedBatch?(): void
+  /** Another follower of the term has a different log, which is always a fault. An election follows. */
+  differed?(replica: ReplicaId): void
   /** A member does not support the feature level of the log, and has been refused. */
   refusedOlder?(replica: ReplicaId): void
   /** This replica must not join the group's state. It sends no further messages. */

@@ -43,6 +43,7 @@ import {
   type StatusReport,
   type TransferMarker,
 } from './messages.js'
+import { isCompetingTerm, isEarlierTerm, isRivalOpening, mayHaveTwoLogs } from './older-peers.js'
 import { OpenTerm, type TransferPhase } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
 import {
@@ -448,7 +449,7 @@ export class ConsensusCore implements ReplicaContext {
     if (control !== undefined) return control
     const term = this.#term
     if (term === undefined || !term.follows || !this.isCertain || this.#isDeparting) return undefined
-    const stored = term.takeStored()
+    const stored = term.reports.takeStored()
     if (stored !== undefined) return encodeGroupMessage(stored)
     this.#chunkNext = !this.#chunkNext
     const message = this.#chunkNext
@@ -630,7 +631,7 @@ export class ConsensusCore implements ReplicaContext {
 
   #hearChecksum(sender: ReplicaId, message: ChecksumMessage): void {
     this.comparison.hearChecksum(sender, message)
-    if (message.follows) this.#term?.compare(message)
+    if (message.follows) this.#term?.compare(sender, message)
   }
 
   #hearConflict(sender: ReplicaId, message: ConflictMessage): void {
@@ -648,14 +649,8 @@ export class ConsensusCore implements ReplicaContext {
     if (sender.nodeId === self.nodeId && !sameReplica(sender, self) && !this.follows) this.memory.stayBehind(true)
   }
 
-  /**
-   * Starts a new round on seeing a competing term. Replicas of releases before 0.4.0 that joined after a term opened
-   * may form a majority, and open another one before they learn of the first.
-   */
   #hearOther(term: Term): void {
-    const { round } = this.#ring!
-    if (!this.isCertain || !this.follows || term.round !== round || compareTerms(term, this.#term!.id) < 0) return
-    this.#beginRound({ ...this.#ring!, round: round + 1 })
+    if (isCompetingTerm(this, this.#term!, term)) this.#beginRound({ ...this.#ring!, round: term.round + 1 })
   }
 
   #beginRound(ring: Term): void {
@@ -733,10 +728,8 @@ export class ConsensusCore implements ReplicaContext {
   #open(sender: ReplicaId, message: OpenMessage): void {
     const { round } = message.term
     const current = this.#ring!.round
-    // Before 0.4.0, a replica that joined after the first OPEN may send and follow its own, with another state.
-    const isRival = this.group.cameLate(sender) && !sameFingerprint(message.stateId, this.memory.log.stateId)
     // rule: rival-opening-restarts-election
-    if (round === current && this.follows && this.isCertain && isRival) {
+    if (isRivalOpening(this, this.#term, sender, message)) {
       this.#beginRound({ ...this.#ring!, round: round + 1 })
       return
     }
@@ -756,26 +749,15 @@ export class ConsensusCore implements ReplicaContext {
     const isOther = known === undefined || compareTerms(message.term, known.id) !== 0
     const isFree = round > current || /* rule: leave-void-term */ !(this.follows || this.isReceiving)
     if (isOther && !isFree) return
-    // Replicas before 0.4.0 that restart within a ring may have committed in a later term of their own.
     // rule: earlier-term-restarts-election
-    if (known?.follows && compareTerms(message.term, known.id) < 0) {
+    if (isEarlierTerm(known, message.term)) {
       if (this.isCertain) this.#beginRound({ ...this.#ring!, round: round + 1 })
       return
     }
     const term = isOther ? this.#enter(message.term) : known
-    if (this.#mayBeSecondLog(sender, term)) this.electAgain()
+    if (mayHaveTwoLogs(this, term, sender)) this.electAgain()
     else if (message.type === GroupMessage.MARKER) term.marked(sender, message)
     else term.catchUpMarked(sender, message)
-  }
-
-  /**
-   * Replicas before 0.4.0 may follow two logs in one term, each of which claims a majority, and do not compare them. A
-   * replica that returns to such a term must not take either.
-   */
-  #mayBeSecondLog(donor: ReplicaId, term: OpenTerm): boolean {
-    const { comparison, memory } = this
-    if (term.follows || term.isReceiving || !this.isCertain || comparison.isComparing(donor)) return false
-    return memory.remembers && compareTerms(memory.log.point.term, term.id) === 0
   }
 
   #enter(id: Term): OpenTerm {

@@ -8,6 +8,7 @@ import { hasDurableWrites } from './election/status.js'
 import { winsOverUnrelated } from './election/unrelated.js'
 import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
+import { LogReports } from './log-reports.js'
 import {
   type CatchUpMarker,
   type ChecksumMessage,
@@ -27,7 +28,6 @@ import { keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './
 import {
   areInOrder,
   compareTerms,
-  type Fingerprint,
   type LogPoint,
   NO_FINGERPRINT,
   NO_TERM,
@@ -53,6 +53,7 @@ export type TransferPhase = 'sending' | 'receiving' | 'catching up'
 export class OpenTerm {
   readonly id: Term
   readonly pace = new TransferPace()
+  readonly reports: LogReports
   readonly #context: ReplicaContext
   /** The end of the continued log before this term opened. */
   #continued: LogPoint | undefined
@@ -72,17 +73,13 @@ export class OpenTerm {
   #replaced = -1
   /** The index of the directory list to which this replica has proposed a change. */
   #proposedDirectoriesAt = -1
-  /** The stored log length that this replica last reported, with a checksum and without one. */
-  #reportedLength = 0
-  #plainLength = 0
-  /** The highest index whose checksum this replica has sent. */
-  #comparedLength = 0
   /** True if all members reported in the election of this term, and this replica's state did not win over theirs. */
   #hasLostElection = false
 
   constructor(context: ReplicaContext, id: Term) {
     this.#context = context
     this.id = id
+    this.reports = new LogReports(context, id)
     this.#giving = new Donor(context, id, this.pace)
   }
 
@@ -112,24 +109,23 @@ export class OpenTerm {
   tick(): void {
     this.pace.tick()
     this.#giving.tick()
-    const { comparison, memory, isCertain } = this.#context
-    // rule: followers-send-checksums
-    if (!this.follows || !isCertain || memory.log.committed <= this.#comparedLength) return
-    this.#comparedLength = memory.log.committed
-    comparison.report(this.id, true)
+    if (this.follows && this.#context.isCertain) this.reports.sendChecksum()
   }
 
   /** Handles the checksum of a follower. */
-  compare({ term, stateId, committed }: ChecksumMessage): void {
+  compare(sender: ReplicaId, { term, stateId, committed }: ChecksumMessage): void {
     const { comparison, memory } = this.#context
     if (!this.follows || compareTerms(term, this.id) !== 0 || !sameFingerprint(stateId, memory.log.stateId)) return
-    if (comparison.compare(committed) === 'different') this.#differs()
+    if (comparison.compare(committed) === 'different') this.#differs(sender)
   }
 
   /** The election finds out whether the difference is in committed entries, and which log continues. */
-  #differs(): void {
+  #differs(sender: ReplicaId): void {
+    const context = this.#context
+    if (!this.follows || !context.isCertain) return
+    context.options.output.differed?.(sender)
     // rule: difference-restarts-election
-    if (this.follows && this.#context.isCertain) this.#context.electAgain()
+    context.electAgain()
   }
 
   /** Nothing more is sent in this term, but the last chunks of a transfer may still arrive. */
@@ -421,40 +417,22 @@ export class OpenTerm {
 
   // Reports of stored log lengths.
 
-  takeStored(): StoredMessage | undefined {
-    const { comparison, journal, memory, options } = this.#context
-    const { directoryId, self } = options
-    if (directoryId === undefined || !memory.log.isDurable) return undefined
-    // The others may commit on this report and close, so this replica must be able to commit the same entries.
-    // rule: stored-report-needs-quorum
-    if (!this.#context.mayCommit) return undefined
-    const length = journal.storedLength < memory.log.openedAt ? 0 : journal.storedLength
-    let fingerprint: Fingerprint | undefined
-    if (length !== this.#reportedLength) {
-      this.#reportedLength = length
-      this.#comparedLength = Math.max(this.#comparedLength, length)
-      fingerprint = memory.checksumAt(length) ?? NO_FINGERPRINT
-    } else if (length !== this.#plainLength && !comparison.areAllComparing) this.#plainLength = length
-    else return undefined
-    return { type: GroupMessage.STORED, incarnation: self.incarnation, term: this.id, directoryId, fingerprint, length }
-  }
-
-  stored(sender: ReplicaId, { directoryId, fingerprint, length }: StoredMessage): void {
-    const { comparison, group, memory } = this.#context
+  stored(sender: ReplicaId, message: StoredMessage): void {
+    const { comparison, group } = this.#context
+    const { directoryId, fingerprint, length } = message
     // The same report has come with a checksum. An older donor has dropped that one, so a receiver needs this copy.
     if (fingerprint === undefined && this.follows && comparison.isComparing(sender)) return
     if (fingerprint !== undefined) comparison.heard(sender)
     let isDifferent = false
     this.#changeGroup(() => {
-      const result = fingerprint === undefined ? 'equal' : comparison.compare({ length, fingerprint })
+      const result = this.reports.check(message)
       isDifferent = result === 'different'
       // rule: report-must-match-log
-      const counts = result === 'equal' || (result === 'unknown' && length <= memory.log.committed)
-      if (counts) group.addStored({ replica: sender, directoryId, length })
+      if (result === 'counts') group.addStored({ replica: sender, directoryId, length })
     })
     this.#recordNewDirectory()
     this.#upgrade()
-    if (isDifferent) this.#differs()
+    if (isDifferent) this.#differs(sender)
   }
 
   /**

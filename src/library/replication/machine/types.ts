@@ -109,6 +109,8 @@ export interface ReplicaOutput {
   lost?(loss: WriteLoss): void
   /** The last batch in the directory was unreadable, and no other replica has it. */
   droppedBatch?(): void
+  /** The log of this member differs from the local one. An election follows. */
+  differed?(member: Member): void
   /** A member does not support the feature level of the state, and has been refused. */
   refusedOlder?(member: Member, version: string): void
 }

@@ -723,6 +723,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#options.output.droppedBatch?.()
   }
 
+  differed(replica: ReplicaId): void {
+    this.#options.output.differed?.(replica)
+  }
+
   refusedOlder(replica: ReplicaId): void {
     this.#options.output.refusedOlder?.(replica, versionOfMember(this.#core, replica))
   }

@@ -183,6 +183,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
         this.#front.close(new Error(this.failure))
       },
       lost: ({ kind }) => this.#checker.lossReported(this, kind),
+      differed: ({ nodeId }) => this.#checker.violated(`the log of ${this.name} differs from that on node ${nodeId}`),
       droppedBatch: () => this.#checker.sights.add('last batch dropped'),
     }
   }

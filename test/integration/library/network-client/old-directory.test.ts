@@ -77,6 +77,8 @@ it('writes that an old directory has lost are reported, and can be restored', { 
   const [{ message }] = await once(nodes.get(1)!, 'stateLost')
   assert.match(message, /'maps'.*committed writes that the other nodes lack.*backup first.*--stopped-node/)
   assert.match((await nodes.get(1)!.health.readiness()).reasons.join(), /(maps|all services).*committed writes/)
+  for (const id of [1, 2])
+    assert.match(await nodes.get(id)!.health.metrics(), new RegExp(`replica_diverged\\{name="maps"\\} ${2 - id}`))
   assert.deepEqual(losses.sort(), ['reader maps', 'writer maps'])
   await Promise.all(clients.map(client => client.close()))
   await stop(1, 2, 3)

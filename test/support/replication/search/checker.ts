@@ -93,6 +93,8 @@ export class Checker {
         if (histories.some(history => history.split(' ').includes(fact.command)))
           throw new Violation(`refusal: ${name} reports that '${fact.command}' was not applied, but it was`)
         return this.#with({ refused: [...refused, fact.command] })
+      case 'differed':
+        throw new Violation(`matching logs: ${name} has found a log that differs from its own`)
       case 'failed':
         throw new Violation(`halt: ${name} stops with ${fact.reason}`)
     }

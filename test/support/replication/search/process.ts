@@ -9,7 +9,7 @@ import type { MajorityReplica, StateDirectory } from '../../../../src/library/re
 import type { SimDirectory } from '../../../../src/sim/replicas/disk.js'
 import type { ReplicaCode } from './code.js'
 import { hashObject } from './hash.js'
-import { type Input, type Message, messageOf, termText } from './inputs.js'
+import { type Input, type Message, messageOf, termText, typeOf } from './inputs.js'
 import { isWitness, type Mode } from './modes.js'
 
 /** The place of a replica in the cluster. It is the same for all processes that run there one after the other. */
@@ -25,6 +25,7 @@ export type Fact =
   | { readonly kind: 'committed' | 'opened'; readonly position: string; readonly entry: string }
   | { readonly kind: 'acknowledged' | 'read'; readonly applied: string }
   | { readonly kind: 'refused'; readonly command: string }
+  | { readonly kind: 'differed' }
   | { readonly kind: 'failed'; readonly reason: string }
 
 /** What the scheduler and the checker may know of a running process. */
@@ -59,6 +60,7 @@ export interface Remains {
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 const ignore = () => {}
+const DIFFERED: Fact = { kind: 'differed' }
 
 function privateMember<Value>(object: object, name: string): Value {
   return object[`#${name}` as keyof object]
@@ -112,7 +114,13 @@ export class ReplicaProcess {
         snapshot: () => encoder.encode(this.#applied),
         restore: snapshot => (this.#applied = decoder.decode(snapshot)),
       },
-      output: { wake: ignore, changed: ignore, discarded: ignore, failed: fail },
+      output: {
+        wake: ignore,
+        changed: ignore,
+        discarded: ignore,
+        failed: fail,
+        differed: () => this.#facts.push(DIFFERED),
+      },
     })
     this.#replica = replica
     this.#core = privateMember(replica, 'core')
@@ -157,6 +165,7 @@ export class ReplicaProcess {
     } catch (error) {
       this.#facts.push({ kind: 'failed', reason: (error as Error).stack ?? String(error) })
     }
+    if (sent.some(message => typeOf(message) === 'CONFLICT')) this.#facts.push(DIFFERED)
     const facts = this.#facts
     this.#facts = []
     return { sent, facts }

@@ -52,6 +52,10 @@ export class Script {
     return this.run()
   }
 
+  appliedOn(slot: number): string {
+    return this.cluster.summary(slot)!.applied
+  }
+
   assertServing(slot: number): void {
     const { isServing, reason } = this.cluster.summary(slot)!
     assert.ok(isServing, `the replica is ${reason}`)

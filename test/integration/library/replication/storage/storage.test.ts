@@ -178,6 +178,26 @@ describe('the files of a replica', () => {
     assert.ok(failures > 20, `${failures} failures`)
   })
 
+  it('record a divergence and its end, even if that write fails at first', async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    for (const fails of [false, true]) {
+      const files = new SimulatedFiles()
+      for (const hasDiverged of [true, false]) {
+        const { writer } = await open(files)
+        await live(writer)
+        if (fails) files.failsAt = { call: files.calls + 1, isForEver: false }
+        writer.directory.markDiverged(hasDiverged)
+        await settle()
+        // A replica that has diverged closes at once. Otherwise it rewrites its files.
+        if (!hasDiverged) t.mock.timers.tick(10_000)
+        await settle()
+        await writer.directory.close()
+        for (const left of files.powerCuts())
+          assert.equal((await open(left)).found.saved.hasDiverged ?? false, hasDiverged)
+      }
+    }
+  })
+
   it('are compacted when the log has grown, while commands continue', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))

@@ -5,6 +5,7 @@ import { ConfirmedDelivery } from '../../../../../src/library/replication/consen
 import { ConsensusCore } from '../../../../../src/library/replication/consensus/core.js'
 import { Prng } from '../../../../../src/sim/prng.js'
 import { CommitChecker } from '../../../../../src/sim/replicas/checker.js'
+import { CommittingProgram } from '../../../../../src/sim/replicas/replica.js'
 import { runReplicaHistory } from '../../../../../src/sim/replicas/run.js'
 
 const HISTORIES = 8
@@ -52,6 +53,7 @@ for (const { words, receiver, deliveries } of KINDS) {
       for (const method of ['committed', 'restored', 'refused', 'claimed', 'synced'] as const) {
         replace(t, CommitChecker.prototype, method, () => {})
       }
+      replace(t, CommittingProgram.prototype, 'differed', () => {})
       for (let seed = 1; seed <= HISTORIES; seed++) runReplicaHistory(seed, undefined, deliveries)
       assert.ok(count > 100 * HISTORIES, `${count} forged messages`)
     })
