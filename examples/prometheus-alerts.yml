@@ -83,11 +83,11 @@ groups:
           description: Its disk does not count toward a majority. /readyz on this node shows the error.
 
       - alert: CorosyncReplicaDiverged
-        expr: corosync_replica_diverged == 1
+        expr: max without (name) (corosync_replica_diverged) == 1
         labels:
           severity: critical
         annotations:
-          summary: The history of {{ $labels.name }} on {{ $labels.instance }} differs from that of another node.
+          summary: The replicated state on {{ $labels.instance }} differs from that of another node.
           description: Either side may have acknowledged writes that the other lacks. Keep all directories, and see /readyz on this node.
 
       - alert: CorosyncInvariantViolated

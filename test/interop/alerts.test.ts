@@ -93,7 +93,7 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
   it('report a diverged replica at once', async () => {
     const diverged = (value: number) => ({ a: `corosync_replica_diverged{name="maps"} ${value}` })
     const timeline = new AlertTimeline().hold(2, diverged(0)).expect()
-    await timeline.hold(1, diverged(1)).expect('CorosyncReplicaDiverged instance="a" name="maps"').verify()
+    await timeline.hold(1, diverged(1)).expect('CorosyncReplicaDiverged instance="a"').verify()
   })
 
   it('cover the limits of the state, slow disks, an unready node, a dead server and memory-only state', async () => {

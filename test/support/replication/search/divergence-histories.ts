@@ -46,6 +46,17 @@ export const DIVERGENCE_HISTORIES = {
     cluster.takeDisk(1, others).takeDisk(3, others).start([1, 3]).assertOutcomes('serves abcd', 'halted', 'serves abcd')
   },
 
+  'two equal logs continue although the third has committed in a later term': (code: ReplicaCode) => {
+    const mixed = () => {
+      const odd = new DivergedCluster([code], maps).newRing().write(2, 'XY').stop([1, 2, 3]).newRing()
+      const others = runOf(code, maps, 1, 'bcd')
+      return odd.takeDisk(1, others).takeDisk(2, others)
+    }
+    mixed().move('start all').settle().assertOutcomes('serves abcd', 'serves abcd', 'halted')
+    const cluster = mixed().start([3, 1]).assertOutcomes('waits for diverged', 'stopped', 'waits for diverged')
+    cluster.start([2]).assertOutcomes('serves abcd', 'serves abcd', 'halted')
+  },
+
   'three different logs wait for a forced recovery': (code: ReplicaCode) => {
     const cluster = withOddDisk(code, durable, 2, 'VWXYZ').takeDisk(3, runOf(code, durable, 3, 'pq'))
     cluster.start([1, 2, 3]).assertOutcomes('waits for diverged', 'waits for diverged', 'waits for diverged')

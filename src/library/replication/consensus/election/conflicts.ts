@@ -26,19 +26,23 @@ function opponentsOf(own: ReplicaStatus, statuses: Statuses, conflicts: readonly
   )
 }
 
-/** Clears `remembers` for each replica that has a majority against it: a settled conflict, or opponents that agree. */
+/** Clears `remembers` for each replica that has a majority of the voters against it. */
 export function withoutOutvoted(statuses: Statuses, conflicts: readonly Conflict[]): Statuses {
   if (conflicts.length === 0) return statuses
+  const all = [...statuses.values()].filter(({ report }) => report.remembers)
   const opponents = (status: ReplicaStatus): readonly ReplicaStatus[] => opponentsOf(status, statuses, conflicts)
-  const hasMajorityAgainst = (status: ReplicaStatus): boolean => {
-    const side = opponents(status)
-    const isAgainst = ({ sender, other }: Conflict): boolean =>
-      sameReplica(other, status.replica) && side.some(({ replica }) => sameReplica(replica, sender))
-    // rule: later-commit-outvotes-diverged-log
-    if (conflicts.some(conflict => conflict.isSettled && isAgainst(conflict))) return true
+  const isMajority = (side: readonly ReplicaStatus[]): boolean => {
     const agreeing = side.filter(each => !opponents(each).some(other => side.includes(other)))
     const nodes = new Set(agreeing.map(({ replica }) => replica.nodeId))
     return agreeing.some(({ report: { voters } }) => countVoters(voters, nodes) >= majorityOf(voters))
+  }
+  const hasMajorityAgainst = (status: ReplicaStatus): boolean => {
+    const settled = conflicts.filter(({ other, isSettled }) => isSettled && sameReplica(other, status.replica))
+    const later = all.find(({ replica }) => settled.some(({ sender }) => sameReplica(sender, replica)))
+    // A majority has had that later log, so a replica without a conflict counts for it, even if it cannot compare.
+    // rule: later-commit-outvotes-diverged-log
+    if (later !== undefined && isMajority(all.filter(each => !opponents(later).includes(each)))) return true
+    return isMajority(opponents(status))
   }
   const counted = new Map(statuses)
   for (const status of statuses.values()) {
@@ -62,5 +66,5 @@ export function unlessDiverged(
   // rule: diverged-logs-wait
   if (opponents.length === 0) return choice
   const nodes = [...new Set([choice.best, ...opponents].map(({ replica }) => replica.nodeId))].sort((a, b) => a - b)
-  return { kind: 'none', blockingReason: isOverdue ? { kind: 'diverged', nodes } : { kind: 'answers', nodes: [] } }
+  return { kind: 'none', blockingReason: { kind: isOverdue ? 'diverged' : 'answers', nodes } }
 }
