@@ -10,7 +10,7 @@ const COSTS = {
   upgrade: [95, 2],
   tools: [239, 0.4],
   'upgrade-files': [120, 0.6],
-  'upgrade-diverged': [40, 1],
+  'upgrade-diverged': [20, 1.3],
   'upgrade-primary': [75, 1.2],
   votequorum: [131, 0.2],
   'floating-address': [116, 0.4],

@@ -8,9 +8,9 @@ import { mutate } from '../support/mutants/mutate.js'
 import { Violation } from '../support/replication/search/checker.js'
 import { Setup } from '../support/replication/search/cluster.js'
 import { loadCode } from '../support/replication/search/code.js'
-import { DIVERGENCE_HISTORIES } from '../support/replication/search/divergence-histories.js'
+import { DIVERGENCE_HISTORIES, playMixedDisks } from '../support/replication/search/divergence-histories.js'
 import { JOINING_HISTORIES } from '../support/replication/search/histories.js'
-import { MODES } from '../support/replication/search/modes.js'
+import { MODES, onFiveNodes } from '../support/replication/search/modes.js'
 import { searchSeeds } from '../support/replication/search/plan.js'
 import { replay, search } from '../support/replication/search/systematic.js'
 
@@ -36,6 +36,13 @@ for (const [name, mode] of Object.entries(MODES)) {
     })
   })
 }
+
+describe('with disks from two random runs', () => {
+  it('the majority continues, and the others halt and keep their state', () => {
+    for (const mode of [MODES.durable, MODES['c-daemon'], onFiveNodes(MODES.maps)])
+      for (let seed = 1; seed <= 20; seed++) playMixedDisks(code, mode, seed)
+  })
+})
 
 describe('if any replica may open a term', () => {
   it('the search finds a second opening with two stalls and two timeouts, and can replay it', async () => {

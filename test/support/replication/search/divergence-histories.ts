@@ -2,6 +2,7 @@
 // diverged from the other as it would after a second opening. Every state starts with the command `a`.
 
 import assert from 'node:assert/strict'
+import { Prng } from '../../../../src/sim/prng.js'
 import type { ReplicaCode } from './code.js'
 import { DivergedCluster } from './diverged-cluster.js'
 import { MODES, type Mode, onFiveNodes } from './modes.js'
@@ -22,6 +23,45 @@ export function withOddDisk(
   how?: 'kill',
 ): DivergedCluster {
   return runOf(code, mode, 1, 'bcd', how).takeDisk(odd, runOf(code, mode, 2, commands, how))
+}
+
+/** Writes the commands between random restarts and new rings, and stops the nodes in a random way. */
+function randomRun(code: ReplicaCode, mode: Mode, commands: string, prng: Prng): DivergedCluster {
+  const cluster = new DivergedCluster([code], mode)
+  const how = () => prng.pick(['close', 'kill'] as const)
+  for (const command of commands) {
+    const node = prng.pick(mode.nodes)
+    if (prng.chance(0.2)) cluster.newRing()
+    if (prng.chance(0.2)) cluster.stop([node], how()).start([node])
+    // Checksums at the base level omit the payload, so each run has its own writer.
+    cluster.write(command < 'a' ? 1 : 2, command)
+  }
+  for (const node of prng.chance(0.5) ? prng.shuffled(mode.nodes) : []) {
+    cluster.stop([node], how())
+    if (prng.chance(0.5)) cluster.newRing()
+  }
+  return cluster.stop(mode.nodes, how())
+}
+
+/** Starts a majority with the disks of one random run, and the rest with those of another, in a random order. */
+export function playMixedDisks(code: ReplicaCode, mode: Mode, seed: number): void {
+  const prng = new Prng(seed, 'mixed disks')
+  const cluster = randomRun(code, mode, 'bcd', prng)
+  const other = randomRun(code, mode, prng.pick(['XY', 'XYZ', 'VWXYZ']), prng)
+  const odd = prng.shuffled(mode.nodes).slice(0, mode.nodes.length >> 1)
+  for (const node of odd) cluster.takeDisk(node, other)
+  const stored = odd.map(node => cluster.storedStateOf(node))
+  if (prng.chance(0.5)) cluster.newRing()
+  for (const node of prng.shuffled(mode.nodes)) {
+    cluster.move(`start ${node}`)
+    const pause = prng.pick(['none', 'none', 'run', 'settle'] as const)
+    if (pause !== 'none') cluster[pause]()
+  }
+  cluster.settle().assertOutcomes(...mode.nodes.map(node => (odd.includes(node) ? 'halted' : 'serves abcd')))
+  assert.deepEqual(
+    odd.map(node => cluster.storedStateOf(node)),
+    stored,
+  )
 }
 
 export const DIVERGENCE_HISTORIES = {
