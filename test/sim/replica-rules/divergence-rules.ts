@@ -35,7 +35,7 @@ export const BROKEN_DIVERGENCE_RULES: readonly (readonly [words: string, history
   [
     'only a majority of conflicts outvotes a log',
     'a majority continues although only one of its replicas can compare the third',
-    force('later-commit-outvotes-diverged-log', false),
+    set('later-term-outvotes-diverged-log', '() => false'),
   ],
   [
     'a replica stays in sync beside a differing one',

@@ -120,27 +120,24 @@ export class LogComparison {
     // It is normal for a worse log to lack entries, or to have others that were never committed.
     // rule: better-log-has-committed-entries
     const mustHaveEntry = isOwnCommitted || compareLogs(log.point, report.point) >= 0
-    const isInLaterTerm = (index: number): boolean =>
-      compareTerms(log.terms.termAt(index) ?? NO_TERM, report.point.term) > 0
+    const isOfLaterTerm = compareTerms(log.terms.termAt(committed.length) ?? NO_TERM, report.point.term) > 0
     // rule: elections-compare-checksums
-    const lacksEntry = this.compare(committed) === 'different' || isInLaterTerm(committed.length)
+    const lacksEntry = this.compare(committed) === 'different' || isOfLaterTerm
     if (!mustHaveEntry || !lacksEntry) return false
-    const conflict = { other: sender, isSettled: isInLaterTerm(log.committed) }
-    this.#add({ sender: options.self, ...conflict })
+    this.#add([options.self, sender])
     if (isOwnCommitted) this.contradictedBy(sender)
-    send({ type: GroupMessage.CONFLICT, incarnation: options.self.incarnation, term, ...conflict })
+    send({ type: GroupMessage.CONFLICT, incarnation: options.self.incarnation, term, other: sender })
     return true
   }
 
-  hearConflict(sender: ReplicaId, { other, isSettled }: ConflictMessage): void {
-    this.#add({ sender, other, isSettled })
+  hearConflict(sender: ReplicaId, { other }: ConflictMessage): void {
+    this.#add([sender, other])
     if (sameReplica(other, this.#context.options.self)) this.contradictedBy(sender)
   }
 
   #add(conflict: Conflict): void {
-    const isSame = ({ sender, other }: Conflict): boolean =>
-      sameReplica(sender, conflict.sender) && sameReplica(other, conflict.other)
-    this.#conflicts = [...this.#conflicts.filter(known => !isSame(known)), conflict]
+    if (!this.#conflicts.some(known => conflict.every(replica => includes(known, replica))))
+      this.#conflicts = [...this.#conflicts, conflict]
   }
 
   /** Records that the log of a member lacks an entry that this replica has committed. */

@@ -29,7 +29,7 @@
 //   DISK     47  sick u32
 //   DECODED  48  counter u32, offset f64
 //   CHECKSUM 49  follows u32, state id 8, commit index f64, checksum 8
-//   CONFLICT 50  replica 12, settled u32
+//   CONFLICT 50  replica 12
 //
 // Older releases ignore unknown flags, unknown types, and messages with optional fields that they do not know.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
@@ -304,8 +304,6 @@ export interface ChecksumMessage extends Header {
 export interface ConflictMessage extends Header {
   readonly type: typeof GroupMessage.CONFLICT
   readonly other: ReplicaId
-  /** True if the sender has committed in a later term than the other's last, so a majority has had its log since. */
-  readonly isSettled: boolean
 }
 
 /** The sender's release. Unlike a status report, it is repeated for members that join an open term. */
@@ -417,7 +415,6 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       break
     case GroupMessage.CONFLICT:
       writeReplicaId(fields, message.other)
-      fields.u32(message.isSettled ? 1 : 0)
       break
     case GroupMessage.STORED:
       writeReplicaId(fields, message.directoryId)
@@ -514,7 +511,7 @@ function readBody(fields: FieldReader, type: number, header: Header, size: numbe
       return { ...head, committed: { length: fields.u53(), fingerprint: fields.fingerprint() } }
     }
     case GroupMessage.CONFLICT:
-      return { type, ...header, other: readReplicaId(fields), isSettled: fields.u32() !== 0 }
+      return { type, ...header, other: readReplicaId(fields) }
     case GroupMessage.SYNC:
       return { type, ...header, number: fields.u53() }
     case GroupMessage.ENTRY: {

@@ -118,7 +118,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
     case 'diverged':
       return (
         `the committed histories of ${list} differ, and no majority of the voters agrees: start any absent voter; ` +
-        `otherwise make a backup of each node, stop the nodes whose state you do not want, and ${recoveryHint}`
+        `otherwise make a backup of each node, stop the nodes whose state you do not want, move their directories away, and ${recoveryHint}`
       )
     case 'witness':
       return `only a witness knows of the last commands, and ${list} may have had them: ${remedy}`

@@ -97,6 +97,18 @@ export const DIVERGENCE_HISTORIES = {
     cluster.start([2]).assertOutcomes('serves abcd', 'serves abcd', 'halted')
   },
 
+  'a log from before the difference does not decide between two others': (code: ReplicaCode) => {
+    const cluster = new DivergedCluster([code], maps).newRing().write(2, 'XY').stop([1, 2, 3]).newRing()
+    cluster.takeDisk(1, runOf(code, maps, 1, 'bcd')).takeDisk(3, runOf(code, maps, 1, ''))
+    cluster.start([1, 2, 3]).assertOutcomes('waits for diverged', 'waits for diverged', 'waits for diverged')
+  },
+
+  'three equal logs continue beside two that also differ from each other': (code: ReplicaCode) => {
+    const mode = onFiveNodes(maps)
+    const cluster = withOddDisk(code, mode, 1, 'VWXYZ').takeDisk(2, runOf(code, mode, 3, 'pqrs'))
+    cluster.move('start all').settle().assertOutcomes('halted', 'halted', 'serves abcd', 'serves abcd', 'serves abcd')
+  },
+
   'three different logs wait for a forced recovery': (code: ReplicaCode) => {
     const cluster = withOddDisk(code, durable, 2, 'VWXYZ').takeDisk(3, runOf(code, durable, 3, 'pq'))
     cluster.start([1, 2, 3]).assertOutcomes('waits for diverged', 'waits for diverged', 'waits for diverged')

@@ -1,16 +1,13 @@
 // Decides an election among logs of one state that have diverged. In: the status reports, and the conflicts that the
 // replicas have found (../comparison.ts). Out: the reports that count, and whether the chosen log may continue.
 
-import type { ConflictMessage } from '../messages.js'
 import { addressKey, type ReplicaId, sameReplica } from '../replica-id.js'
-import { sameLog } from '../term.js'
+import { compareTerms, sameLog } from '../term.js'
 import { countVoters, majorityOf } from '../voters.js'
 import type { Choice, ReplicaStatus } from './choice.js'
 
-/** A CONFLICT message with its sender. */
-export interface Conflict extends Pick<ConflictMessage, 'other' | 'isSettled'> {
-  readonly sender: ReplicaId
-}
+/** Two replicas of which one has committed an entry that the log of the other lacks. */
+export type Conflict = readonly [ReplicaId, ReplicaId]
 
 type Statuses = ReadonlyMap<string, ReplicaStatus>
 
@@ -20,9 +17,7 @@ function opponentsOf(own: ReplicaStatus, statuses: Statuses, conflicts: readonly
   const hasLogOf = ({ report }: ReplicaStatus, replica: ReplicaId): boolean =>
     all.some(other => sameReplica(other.replica, replica) && sameLog(other.report.point, report.point))
   return all.filter(other =>
-    conflicts.some(
-      ({ sender: a, other: b }) => (hasLogOf(own, a) && hasLogOf(other, b)) || (hasLogOf(own, b) && hasLogOf(other, a)),
-    ),
+    conflicts.some(([a, b]) => (hasLogOf(own, a) && hasLogOf(other, b)) || (hasLogOf(own, b) && hasLogOf(other, a))),
   )
 }
 
@@ -30,25 +25,32 @@ function opponentsOf(own: ReplicaStatus, statuses: Statuses, conflicts: readonly
 export function withoutOutvoted(statuses: Statuses, conflicts: readonly Conflict[]): Statuses {
   if (conflicts.length === 0) return statuses
   const all = [...statuses.values()].filter(({ report }) => report.remembers)
-  const opponents = (status: ReplicaStatus): readonly ReplicaStatus[] => opponentsOf(status, statuses, conflicts)
+  const table = new Map(all.map(status => [status, opponentsOf(status, statuses, conflicts)]))
+  const opponents = (status: ReplicaStatus): readonly ReplicaStatus[] => table.get(status)!
   const isMajority = (side: readonly ReplicaStatus[]): boolean => {
     const agreeing = side.filter(each => !opponents(each).some(other => side.includes(other)))
     const nodes = new Set(agreeing.map(({ replica }) => replica.nodeId))
     return agreeing.some(({ report: { voters } }) => countVoters(voters, nodes) >= majorityOf(voters))
   }
-  const hasMajorityAgainst = (status: ReplicaStatus): boolean => {
-    const settled = conflicts.filter(({ other, isSettled }) => isSettled && sameReplica(other, status.replica))
-    const later = all.find(({ replica }) => settled.some(({ sender }) => sameReplica(sender, replica)))
-    // A majority has had that later log, so a replica without a conflict counts for it, even if it cannot compare.
-    // rule: later-commit-outvotes-diverged-log
-    if (later !== undefined && isMajority(all.filter(each => !opponents(later).includes(each)))) return true
-    return isMajority(opponents(status))
+  const majorityAgainst = (status: ReplicaStatus): readonly ReplicaStatus[] | undefined => {
+    const known = opponents(status)
+    // A log of a later term would win anyway, so it counts even if it cannot be compared.
+    // rule: later-term-outvotes-diverged-log
+    const isLater = ({ report }: ReplicaStatus): boolean =>
+      compareTerms(report.point.term, status.report.point.term) > 0
+    const against = all.filter(each => known.includes(each) || isLater(each))
+    const sideOf = (opponent: ReplicaStatus): readonly ReplicaStatus[] => {
+      const rivals = opponents(opponent)
+      return against.filter(each => !rivals.includes(each))
+    }
+    return known.map(sideOf).find(isMajority)
   }
+  const majorities = new Map(all.map(status => [status, majorityAgainst(status)]))
   const counted = new Map(statuses)
-  for (const status of statuses.values()) {
+  for (const [status, majority] of majorities) {
     // Both sides have a majority if they have recorded different voters, or if one node has a replica of each.
     // rule: majority-outvotes-diverged-log
-    if (!hasMajorityAgainst(status) || opponents(status).some(hasMajorityAgainst)) continue
+    if (majority === undefined || majority.some(each => majorities.get(each) !== undefined)) continue
     counted.set(addressKey(status.replica), { ...status, report: { ...status.report, remembers: false } })
   }
   return counted
