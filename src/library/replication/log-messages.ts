@@ -9,12 +9,21 @@ import type { ReplicaOutput } from './machine/types.js'
 type ReplicaLogMessages = Required<
   Pick<
     ReplicaOutput,
-    'ignored' | 'outdated' | 'upgraded' | 'tooLarge' | 'diskTroubled' | 'droppedBatch' | 'differed' | 'refusedOlder'
+    | 'ignored'
+    | 'outdated'
+    | 'upgraded'
+    | 'tooLarge'
+    | 'diskTroubled'
+    | 'droppedBatch'
+    | 'differed'
+    | 'conflicted'
+    | 'refusedOlder'
   >
 >
 
 /** A lasting disk error is logged at this interval, not at each retry. */
 const DISK_WARNING_MS = 60_000
+const CONFLICT_WARNING_MS = 60_000
 
 export function lossMessage(name: string, loss: WriteLoss): string {
   switch (loss.kind) {
@@ -36,6 +45,8 @@ export function replicaLogMessages(
   const note = (words: string): void => cluster.context.log('notice', words)
   /** The last refused process, remembered to avoid repeated warnings: it may rejoin every second. */
   let lastRefused = ''
+  /** When the next conflict with each node may be logged. Elections repeat it. */
+  const nextConflicts = new Map<number, number>()
   let nextDiskWarning = Number.NEGATIVE_INFINITY
   return {
     ignored: ({ nodeId, pid }) =>
@@ -58,6 +69,14 @@ export function replicaLogMessages(
         'error',
         `The log of the replica '${name}' differs from that on node ${nodeId}. The replicas now compare their committed entries. This is a bug: please report it.`,
       ),
+    conflicted: ({ nodeId }) => {
+      const now = cluster.context.timers.now()
+      if (now < (nextConflicts.get(nodeId) ?? now)) return
+      nextConflicts.set(nodeId, now + CONFLICT_WARNING_MS)
+      warn(
+        `The replicas '${name}' on node ${nodeId} and on this node have diverged: one has committed entries that the other lacks. Only a side with a majority continues.`,
+      )
+    },
     refusedOlder: (member, version) => {
       if (keyOf(member) === lastRefused) return
       lastRefused = keyOf(member)

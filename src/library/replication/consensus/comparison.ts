@@ -13,6 +13,7 @@ import {
 } from './messages.js'
 import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { compareLogs, compareTerms, NO_FINGERPRINT, NO_TERM, sameFingerprint, type Term } from './term.js'
+import { countVoters, majorityOf } from './voters.js'
 
 /** `unknown`: one of the two replicas no longer has the checksum at that index. */
 export type ComparisonResult = 'equal' | 'different' | 'unknown'
@@ -94,6 +95,16 @@ export class LogComparison {
     return sameFingerprint(own, fingerprint) ? 'equal' : 'different'
   }
 
+  /** Call this after a durable commit. The reports of older releases count toward it, but compare nothing. */
+  noteCommit(hasWrites: boolean): void {
+    const { group, memory } = this.#context
+    if (memory.isCompared && (!hasWrites || this.areAllComparing)) return
+    const { voters, openedAt } = memory.log
+    const matching = group.stored.filter(({ replica, length }) => length >= openedAt && this.isComparing(replica))
+    const nodes = new Set(matching.map(({ replica }) => replica.nodeId))
+    memory.isCompared = countVoters(voters, nodes) >= majorityOf(voters)
+  }
+
   /** Sends the checksum of the committed entries. */
   report(term: Term, follows: boolean): void {
     const { memory, options, send } = this.#context
@@ -136,8 +147,14 @@ export class LogComparison {
   }
 
   #add(conflict: Conflict): void {
-    if (!this.#conflicts.some(known => conflict.every(replica => includes(known, replica))))
-      this.#conflicts = [...this.#conflicts, conflict]
+    if (this.#conflicts.some(known => conflict.every(replica => includes(known, replica)))) return
+    this.#conflicts = [...this.#conflicts, conflict]
+    const { memory, options } = this.#context
+    const others = conflict.filter(replica => !sameReplica(replica, options.self))
+    if (others.length !== 1) return
+    // A forced recovery may choose the other log, even after this replica has stopped.
+    memory.isCompared = false
+    options.output.conflicted?.(others[0]!)
   }
 
   /** Records that the log of a member lacks an entry that this replica has committed. */

@@ -58,6 +58,8 @@ export interface ConsensusOutput {
   droppedBatch?(): void
   /** Another follower of the term has a different log, which is always a fault. An election follows. */
   differed?(replica: ReplicaId): void
+  /** This replica or that one has committed an entry that the log of the other lacks. */
+  conflicted?(replica: ReplicaId): void
   /** A member does not support the feature level of the log, and has been refused. */
   refusedOlder?(replica: ReplicaId): void
   /** This replica must not join the group's state. It sends no further messages. */

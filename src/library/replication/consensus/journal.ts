@@ -67,7 +67,12 @@ export interface SavedReplica {
   readonly isDamaged?: boolean
   /** See `ReplicaStorage.markDiverged`. */
   readonly hasDiverged?: boolean | undefined
+  /** See `ReplicaStorage.markCompared`. */
+  readonly isUncompared?: boolean | undefined
 }
+
+/** `discarded`: a replaced log has committed writes that its successor lacks. `uncompared`: it may have some. */
+export type KeepReason = 'discarded' | 'uncompared'
 
 /**
  * Stores data asynchronously and in order, and reports completion with `ConsensusCore.stored` and
@@ -81,6 +86,10 @@ export interface ReplicaStorage {
   committed?(length: number): void
   /** Records whether the log must not be replaced. After a restart, its difference may be too old to be found again. */
   markDiverged?(hasDiverged: boolean): void
+  /** Records whether the committed writes are known to be those of a majority. */
+  markCompared?(isCompared: boolean): void
+  /** Keeps the stored log for the operator when the next image replaces it. */
+  keepReplaced?(reason: KeepReason): void
   /**
    * Starts an image of the log at this length; later entries follow it. Pass the image to the returned function. With a
    * new `log` number, the image replaces all earlier data, but only once it is stored. With the same number, the
@@ -221,6 +230,14 @@ export class Journal {
 
   markDiverged(hasDiverged: boolean): void {
     this.#storage?.markDiverged?.(hasDiverged)
+  }
+
+  markCompared(isCompared: boolean): void {
+    this.#storage?.markCompared?.(isCompared)
+  }
+
+  keepReplaced(reason: KeepReason): void {
+    this.#storage?.keepReplaced?.(reason)
   }
 
   promiseStored(term: Term): void {

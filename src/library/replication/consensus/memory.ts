@@ -35,6 +35,7 @@ export class ReplicaMemory {
   readonly #keepsRecent: boolean
   readonly #journal: Journal
   #hasDiverged = false
+  #isCompared = true
   #remembers = false
   #sawBeginning = false
   readonly #continuousPeers = new ContinuousPeers()
@@ -97,6 +98,16 @@ export class ReplicaMemory {
     this.#hasDiverged = hasDiverged
   }
 
+  /** False if this log may have committed writes that a majority lacks. It decides only whether files are kept. */
+  get isCompared(): boolean {
+    return this.#isCompared
+  }
+
+  set isCompared(isCompared: boolean) {
+    if (isCompared !== this.#isCompared) this.#journal.markCompared(isCompared)
+    this.#isCompared = isCompared
+  }
+
   /** The checksum of the first `length` entries of the log; undefined if it is no longer known. */
   checksumAt(length: number): Fingerprint | undefined {
     return this.log.checksumAt(length) ?? this.recent.checksumAt(length)
@@ -131,6 +142,7 @@ export class ReplicaMemory {
     this.unreadable = this.#remembers ? saved.unreadable : undefined
     this.isDamaged = saved.isDamaged ?? false
     this.#hasDiverged = saved.hasDiverged ?? false
+    this.#isCompared = !saved.isUncompared
     this.see(promised)
     this.see(log.point.term)
     return log.commit(committed)
@@ -225,6 +237,7 @@ export class ReplicaMemory {
   /** Replaces this replica's log with one received from the group. */
   adopt(log: ReplicaLog): void {
     this.log = log
+    this.isCompared = true
     this.#resumedLength = 0
     this.recent.clear()
     this.copies.end()

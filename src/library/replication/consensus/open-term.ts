@@ -307,8 +307,10 @@ export class OpenTerm {
     if (this.#isTakeoverUnstored) return
     // rule: commit-waits-for-disks
     const length = this.#waitsForDisks ? group.storedLength(log.voters, log.directoryIds) : log.point.length
+    const { writtenAt } = log
     // Stored lengths come from other members, and may be wrong.
     this.#apply(log.commit(Math.min(length, log.point.length)))
+    if (this.#waitsForDisks && this.follows) this.#context.comparison.noteCommit(log.writtenAt > writtenAt)
     if (!this.#hasNotedCopies && log.isOpenCommitted && group.isHolder(options.self)) {
       this.#hasNotedCopies = true
       memory.copies.reset(group.staying)

@@ -111,6 +111,8 @@ export interface ReplicaOutput {
   droppedBatch?(): void
   /** The log of this member differs from the local one. An election follows. */
   differed?(member: Member): void
+  /** This member or the local replica has committed an entry that the other lacks. */
+  conflicted?(member: Member): void
   /** A member does not support the feature level of the state, and has been refused. */
   refusedOlder?(member: Member, version: string): void
 }

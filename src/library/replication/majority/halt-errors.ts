@@ -10,11 +10,16 @@ const BACKUP_ADVICE =
   "'corosync-services backup FILE --stopped-node STATE_DIR'. Then either restore the cluster from it, or move the " +
   'directory away to get the state of the other nodes'
 
+const MEMORY_ADVICE =
+  'The state is in memory only, so export it before you restart this process: read your own state machine or, for the ' +
+  "coordination services, run 'corosync-services backup FILE --diverged' on this node. After the restart, the replica " +
+  'gets the state of the other nodes'
+
 const HALT_TEXTS: Record<HaltReason, string> = {
-  diverged: `its committed history differs from that of the other replicas, which may lack its writes. ${BACKUP_ADVICE}`,
+  diverged: 'its committed history differs from that of the other replicas, which may lack its writes',
   ahead:
     'it has committed writes that the other nodes lack, and may be their only copy. The committed history differs ' +
-    `like this if an old copy of a directory was put back, or a disk has lost synced data. ${BACKUP_ADVICE}`,
+    'like this if an old copy of a directory was put back, or a disk has lost synced data',
   outdated: `the state uses features of a later release. Upgrade this process, which runs version ${PACKAGE_VERSION}`,
   'old cluster':
     'the cluster was restored from a backup, and the directory of this replica belongs to the old cluster. Move the ' +
@@ -32,8 +37,10 @@ const HALT_TEXTS: Record<HaltReason, string> = {
 
 const reasons = new WeakMap<Error, HaltReason>()
 
-export function haltError(reason: HaltReason): ClusterError {
-  const error = new ClusterError(CsError.BAD_OPERATION, `the replica has stopped: ${HALT_TEXTS[reason]}`)
+export function haltError(reason: HaltReason, hasDirectory = true): ClusterError {
+  const isDiverged = reason === 'diverged' || reason === 'ahead'
+  const advice = isDiverged ? `. ${hasDirectory ? BACKUP_ADVICE : MEMORY_ADVICE}` : ''
+  const error = new ClusterError(CsError.BAD_OPERATION, `the replica has stopped: ${HALT_TEXTS[reason]}${advice}`)
   reasons.set(error, reason)
   return error
 }

@@ -727,12 +727,16 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#options.output.differed?.(replica)
   }
 
+  conflicted(replica: ReplicaId): void {
+    this.#options.output.conflicted?.(replica)
+  }
+
   refusedOlder(replica: ReplicaId): void {
     this.#options.output.refusedOlder?.(replica, versionOfMember(this.#core, replica))
   }
 
   halted(reason: HaltReason): void {
-    this.#halted = haltError(reason)
+    this.#halted = haltError(reason, this.#options.directory !== undefined)
   }
 
   violated(error: Error): void {

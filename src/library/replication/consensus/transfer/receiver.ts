@@ -225,6 +225,7 @@ export class TransferReceiver {
       : own.writesMissingIn(log, /* rule: report-tail-from-disk */ this.#mustReportTail(log))
     // rule: report-discarded-writes
     if (entries > 0) options.output.lost?.({ kind: 'discarded', entries })
+    this.#keepFiles(log, entries > 0)
     const isWitness = !keepsState(options.self)
     if (isWitness) log.forgetData()
     memory.adopt(log)
@@ -238,6 +239,17 @@ export class TransferReceiver {
     }
     journal.detach(log)
     return given
+  }
+
+  /** Keeps the files that the given log replaces, if they may be the only copy of an acknowledged write. */
+  #keepFiles(log: ReplicaLog, hasDiscarded: boolean): void {
+    const { journal, memory, options } = this.#context
+    // Such a state ends with the processes that own it, and loses entries in ordinary restarts.
+    if (options.service?.commitsInMemory) return
+    const length = memory.mayHaveAcknowledgedTail ? memory.log.point.length : memory.log.committed
+    if (hasDiscarded) journal.keepReplaced('discarded')
+    else if (!memory.isCompared && hasDurableWrites(memory) && !this.#isKnownPrefixOf(log, length))
+      journal.keepReplaced('uncompared')
   }
 
   /**
@@ -273,9 +285,8 @@ export class TransferReceiver {
     return common < own.committed || own.differsFrom(log) || isContradicted ? reason : undefined
   }
 
-  #isKnownPrefixOf(log: ReplicaLog): boolean {
-    const { comparison, memory } = this.#context
-    const length = memory.log.committed
+  #isKnownPrefixOf(log: ReplicaLog, length = this.#context.memory.log.committed): boolean {
+    const { comparison } = this.#context
     const fingerprint = log.checksumAt(length)
     return fingerprint !== undefined && comparison.compare({ length, fingerprint }) === 'equal'
   }
