@@ -8,19 +8,21 @@ import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
 import { InvariantError } from '../consensus/invariant.js'
-import type { ImageSource, ReplicaStorage, StoredEntry } from '../consensus/journal.js'
+import type { ImageSource, KeepReason, ReplicaStorage, StoredEntry } from '../consensus/journal.js'
 import { EntryKind } from '../consensus/log.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import type { Term } from '../consensus/term.js'
 import { DiskWatch, type DiskWatchOptions, type StallListener } from './disk-watch.js'
 import { fileNumber, listedFiles, logFile, OUTDATED_FILE, stateFile } from './file-names.js'
-import { isNearlyFull, type StorageFiles, writeFile } from './files.js'
+import { isNearlyFull, isOutOfSpace, type StorageFiles, writeFile } from './files.js'
+import type { KeptFiles } from './kept-files.js'
 import { LogWriter, type ResumableLog } from './log-file.js'
 import type { MirroredRecord } from './mirrored-record.js'
 import { type FoundFiles, stillUnreadable } from './read-files.js'
 import type { Identity, Manifest } from './records.js'
 import { lacksIdentity, type Recovered, type RecoveryOptions, recover, writeIdentity } from './recovery.js'
 import { writeImage } from './state-file.js'
+import { setUnrecordedDivergence } from './unrecorded-divergence.js'
 import type { VolumeFiles } from './volume-files.js'
 
 /** The size limit of one batch of entries. */
@@ -143,6 +145,8 @@ export class ReplicaDirectory implements ReplicaStorage {
   #manifest: Manifest
   /** Every manifest has the latest value, so a disk error only delays it. */
   #hasDiverged: boolean
+  #isCompared: boolean
+  readonly #kept: KeptFiles
   /** Files that the manifest on disk may list. After a failed write, it is either the old one or the new one. */
   #listed: ReadonlySet<string>
   /** The number of the log that the manifest lists. Only that log counts as stored. */
@@ -226,6 +230,9 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#manifestRecord = manifest
     this.#manifest = { ...manifest.found, unreadable: saved.unreadable }
     this.#hasDiverged = saved.hasDiverged ?? false
+    this.#isCompared = !saved.isUncompared
+    this.#kept = found.kept
+    if (this.space !== undefined) this.space.kept = found.kept
     this.#listed = new Set(listedFiles(manifest.found))
     this.#logFiles = manifest.found.logs
     this.#startNumber = (this.#logFiles.at(-1) ?? manifest.found.state) + 1
@@ -234,6 +241,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#goodLength = found.length
     this.#loggedBytes = found.logBytes
     this.#imageBytes = found.stateBytes
+    this.#trimKept()
     files.onRemoved?.(() => {
       this.#isRemoved = true
       this.#fail(new Error('the directory was removed'))
@@ -279,13 +287,28 @@ export class ReplicaDirectory implements ReplicaStorage {
     await this.#writing
     // Wait for the removal of old files.
     await this.#imaging
-    // A disk error may have dropped this update.
-    if (this.#hasDiverged && !this.#manifest.hasDiverged && !this.#isRemoved)
-      await this.#writeManifest({}).catch(() => {})
+    if (this.space !== undefined) this.space.kept = undefined
+    await this.#kept.trimming
+    await this.#recordDivergence()
     // If the clean shutdown cannot be recorded, the next start recovers as after a crash.
     await this.#markClosed().catch(() => {})
     await this.#writer?.close()
     await this.#files.unlock()
+  }
+
+  /** A disk error may have dropped that update of the manifest. */
+  async #recordDivergence(): Promise<void> {
+    try {
+      if (this.#hasDiverged && !this.#manifest.hasDiverged && !this.#isRemoved) await this.#writeManifest({})
+      setUnrecordedDivergence(this.path, this.directoryId, false)
+    } catch (error) {
+      setUnrecordedDivergence(this.path, this.directoryId, true)
+      this.#log?.(
+        'error',
+        `Cannot record in ${this.path} that its replica has diverged: ${(error as Error).message}. ` +
+          'Export its state before you start this node again, or it may be overwritten.',
+      )
+    }
   }
 
   async #markClosed(): Promise<void> {
@@ -338,6 +361,24 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   markDiverged(hasDiverged: boolean): void {
     this.#hasDiverged = hasDiverged
+    this.#updateManifest()
+  }
+
+  markCompared(isCompared: boolean): void {
+    this.#isCompared = isCompared
+    this.#updateManifest()
+  }
+
+  keepReplaced(reason: KeepReason): void {
+    this.#kept.request(reason, this.#lastNumber)
+  }
+
+  /** Leaves room for the log to grow until the next image, and for an image of twice the size. */
+  #trimKept(): void {
+    this.#kept.trim(Math.max(LEAST_LOG_BYTES, this.#imageBytes) + 2 * this.#imageBytes)
+  }
+
+  #updateManifest(): void {
     if (this.#isIdle) return
     this.#queue.push(MANIFEST_UPDATE)
     this.#write()
@@ -495,6 +536,7 @@ export class ReplicaDirectory implements ReplicaStorage {
       this.#write()
     } catch (error) {
       await this.#files.remove(name).catch(() => {})
+      if (isOutOfSpace(error)) this.#kept.dropAll()
       if (this.#isObsolete(turn) || !this.#views.has(turn)) return
       if (turn.log !== this.#goodLog) return this.#fail(error as Error)
       // The log is unchanged, so all data is still on disk without this image.
@@ -531,7 +573,9 @@ export class ReplicaDirectory implements ReplicaStorage {
     await this.#files.syncNames()
     // rule: only-another-log-resolves
     const resolved = turn.isReplaced ? { unreadable: undefined, isDamaged: false } : {}
-    await this.#writeManifest({ state: turn.number, logs, closed: undefined, ...resolved })
+    await this.#kept.replace(this.#manifest, turn.number, () =>
+      this.#writeManifest({ state: turn.number, logs, closed: undefined, ...resolved }),
+    )
     // Restore the identity file only now that the directory has every acknowledged entry. After an earlier crash, the
     // directory counts as damaged.
     if (this.#lacksIdentity) await writeIdentity(this.#files, this.#identity)
@@ -549,11 +593,13 @@ export class ReplicaDirectory implements ReplicaStorage {
       this.#retryMs = RETRY_MS
     }
     // Removing large files takes time, and entries do not wait for it.
-    this.#imaging = this.#imaging.then(() => this.#removeUnlisted(turn.number))
+    this.#imaging = this.#imaging.then(() => this.#removeUnlisted(turn.number)).then(() => this.#trimKept())
   }
 
   async #writeManifest(changes: Partial<Manifest>): Promise<void> {
-    const manifest = { ...this.#manifest, ...changes, hasDiverged: this.#hasDiverged }
+    // The core's flag is about its new log. After a crash, the files of the old one must still be kept.
+    const isCompared = this.#isCompared && !this.#kept.isRequestedFor(changes.state ?? this.#manifest.state)
+    const manifest = { ...this.#manifest, ...changes, hasDiverged: this.#hasDiverged, isCompared }
     this.#listed = new Set([...this.#listed, ...listedFiles(manifest)])
     await this.#manifestRecord.write(manifest)
     this.#manifest = manifest
@@ -563,7 +609,8 @@ export class ReplicaDirectory implements ReplicaStorage {
   async #removeUnlisted(before: number): Promise<void> {
     try {
       for (const name of await this.#files.list()) {
-        if ((fileNumber(name) ?? before) < before && !this.#listed.has(name)) await this.#files.remove(name)
+        if ((fileNumber(name) ?? before) < before && !this.#listed.has(name) && !this.#kept.needs(name))
+          await this.#files.remove(name)
       }
     } catch {
       // The next image or the next start removes the rest.
@@ -598,6 +645,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   #fail(error: Error): void {
     if (this.#trouble !== undefined) return
     this.#trouble = error
+    if (isOutOfSpace(error)) this.#kept.dropAll()
     // rule: disk-error-closes-views
     this.#abandonImages()
     this.#queue = []

@@ -13,6 +13,23 @@ export const REINSTATING_FILE = 'reinstating'
 export const OUTDATED_FILE = 'outdated'
 /** The prefix of files that were set aside. */
 export const DAMAGED_PREFIX = 'damaged-'
+/** Stands for the manifest of a kept set until all its files are renamed. */
+export const PENDING_FILE = 'pending'
+
+/** The name of a replaced state whose files are kept. */
+export function keptSet(number: number): string {
+  return `kept-${number}`
+}
+
+export function keptFile(number: number, name: string): string {
+  return `${keptSet(number)}-${name}`
+}
+
+/** The number of the set to which a kept file belongs; undefined for other files. */
+export function keptNumber(name: string): number | undefined {
+  const match = /^kept-([1-9]\d*)-(?:manifest|pending|(?:state|log)-\d+)$/.exec(name)
+  return match === null ? undefined : Number(match[1])
+}
 
 export function stateFile(number: number): string {
   return `state-${number}`

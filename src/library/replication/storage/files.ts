@@ -2,6 +2,7 @@
 // one directory.
 
 import { constants, type FSWatcher, watch } from 'node:fs'
+import { constants as system } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { Disk, type DiskFile, FREE_STEP_BYTES } from '../../../base/sys/disk.js'
 import { hasSyncedWrites, isSyncDue, renameFile, syncDirectory } from '../../../base/sys/durable-files.js'
@@ -237,6 +238,12 @@ export class DirectoryFiles implements StorageFiles {
   syncNames(): Promise<void> {
     return syncDirectory(this.path, this.#disk)
   }
+}
+
+/** True for the error of a full volume or quota. */
+export function isOutOfSpace(error: unknown): boolean {
+  const { code, errno } = error as NodeJS.ErrnoException
+  return code === 'ENOSPC' || errno === -system.errno.EDQUOT
 }
 
 /** True if a new log file may not fit, and another program may take any space that is freed. */

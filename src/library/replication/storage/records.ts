@@ -50,6 +50,8 @@ export interface Manifest {
   readonly isDamaged: boolean
   /** The replica has stopped because its log differs from a majority's. Releases before 0.4.0 ignore this. */
   readonly hasDiverged?: boolean | undefined
+  /** The committed writes are those of a majority. Releases before 0.4.0 clear this before they append an entry. */
+  readonly isCompared?: boolean | undefined
 }
 
 /** Describes a batch: its place in the file, and its last entry. */
@@ -116,8 +118,10 @@ export const PROMISE: RecordCodec<Term> = { kind: BlockKind.PROMISE, write: writ
 
 export const MANIFEST: RecordCodec<Manifest> = {
   kind: BlockKind.MANIFEST,
-  write(fields, { state, logs, closed, unreadable, isDamaged, hasDiverged }) {
-    fields.u32((closed ? 1 : 0) | (unreadable ? 2 : 0) | (isDamaged ? 4 : 0) | (hasDiverged ? 8 : 0))
+  write(fields, { state, logs, closed, unreadable, isDamaged, hasDiverged, isCompared }) {
+    fields.u32(
+      (closed ? 1 : 0) | (unreadable ? 2 : 0) | (isDamaged ? 4 : 0) | (hasDiverged ? 8 : 0) | (isCompared ? 16 : 0),
+    )
     fields.u53(state)
     fields.u53(closed?.length ?? 0)
     fields.u53(closed?.committed ?? 0)
@@ -141,6 +145,7 @@ export const MANIFEST: RecordCodec<Manifest> = {
       unreadable: flags & 2 ? unreadable : undefined,
       isDamaged: (flags & 4) !== 0,
       ...((flags & 8) !== 0 && { hasDiverged: true }),
+      ...((flags & 16) !== 0 && { isCompared: true }),
     }
   },
 }

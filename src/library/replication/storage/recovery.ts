@@ -20,6 +20,7 @@ import {
   REPLACING_FILE,
 } from './file-names.js'
 import { isNearlyFull, type StorageFiles, writeFile } from './files.js'
+import { KeptFiles } from './kept-files.js'
 import { persistLog, type ResumableLog, resumableLog } from './log-file.js'
 import { migrate } from './migration.js'
 import { decodeCopies, latestCopy, MirroredRecord } from './mirrored-record.js'
@@ -35,6 +36,7 @@ import {
 } from './records.js'
 import { reinstate } from './reinstate.js'
 import { writeImage } from './state-file.js'
+import { hasUnrecordedDivergence } from './unrecorded-divergence.js'
 import type { VolumeFiles } from './volume-files.js'
 
 export interface RecoveryOptions {
@@ -57,6 +59,7 @@ export interface Recovered extends FoundFiles {
   readonly directoryId: ReplicaId
   /** The log file to continue. The manifest on disk lists it as closed. */
   readonly resumable: ResumableLog | undefined
+  readonly kept: KeptFiles
 }
 
 /** Preallocated space up to this size is kept even if no reserve is known. */
@@ -120,13 +123,17 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
   // must stay detectable until the manifest records its term and index.
   // rule: rewrite-last-batch
   if (unclosed !== undefined && unclosed.tail.kind !== 'unreadable') await persistLog(files, unclosed.log)
+  const kept = new KeptFiles(files, options)
+  await kept.recover(names, manifest.found)
   const listed = new Set(listedFiles(manifest.found))
   for (const name of names) {
     if (isTemporary(name) || (fileNumber(name) !== undefined && !listed.has(name))) await files.remove(name)
   }
   const resumable = await reuseLastLog(files, found, options)
   report(files, found, options)
-  return { ...found, directoryId: identity.directoryId, resumable }
+  const { directoryId } = identity
+  const saved = hasUnrecordedDivergence(files.path, directoryId) ? { ...found.saved, hasDiverged: true } : found.saved
+  return { ...found, saved, directoryId, resumable, kept }
 }
 
 /**
@@ -262,7 +269,7 @@ export async function createWithImage(
   }
   try {
     await writeImage(files, 1, length, image)
-    await create(files, identity, { ...EMPTY, state: 1, closed: { length, committed: 0 } })
+    await create(files, identity, { ...EMPTY, state: 1, closed: { length, committed: 0 }, isCompared: true })
   } catch (error) {
     // Remove the partial files, so that the caller can try again.
     for (const name of await files.list()) if (isDataFile(name) || isTemporary(name)) await files.remove(name)

@@ -9,7 +9,6 @@ import { Damage, parseFile } from './damage.js'
 import {
   DAMAGED_PREFIX,
   IDENTITY_FILE,
-  isDataFile,
   MANIFEST_FILE,
   PROMISE_FILE,
   REINSTATING_FILE,
@@ -19,6 +18,7 @@ import { type StorageFiles, writeFile } from './files.js'
 import { MirroredRecord } from './mirrored-record.js'
 import { readFiles } from './read-files.js'
 import { decodeIdentity, MANIFEST, PROMISE } from './records.js'
+import { filesSetAside, namesSetAside } from './set-aside.js'
 
 interface DirectoryOwner {
   readonly name: string
@@ -33,7 +33,7 @@ export async function reinstate(files: StorageFiles, owner: DirectoryOwner): Pro
     await writeFile(files, REINSTATING_FILE, [])
   }
   await files.syncNames()
-  for (const name of namesSetAside(names)) await files.rename(DAMAGED_PREFIX + name, name)
+  for (const name of namesSetAside(names, DAMAGED_PREFIX)) await files.rename(DAMAGED_PREFIX + name, name)
   await files.syncNames()
   await files.remove(REINSTATING_FILE)
   // The marker must not survive a crash, or it would put back files that are found damaged later.
@@ -48,7 +48,7 @@ async function wasMistakenForDamage(
 ): Promise<boolean> {
   const needed = [MANIFEST_FILE, ...[IDENTITY_FILE, PROMISE_FILE].map(file => DAMAGED_PREFIX + file)]
   if (names.includes(REPLACING_FILE) || !needed.every(file => names.includes(file))) return false
-  const setAside = filesSetAside(files)
+  const setAside = filesSetAside(files, DAMAGED_PREFIX)
   try {
     const { state, isDamaged } = (await MirroredRecord.read(files, MANIFEST_FILE, MANIFEST)).found
     if (state > 0 || !isDamaged) return false
@@ -60,30 +60,5 @@ async function wasMistakenForDamage(
   } catch (error) {
     if (error instanceof Damage) return false
     throw error
-  }
-}
-
-function namesSetAside(names: readonly string[]): readonly string[] {
-  return names
-    .filter(name => name.startsWith(DAMAGED_PREFIX))
-    .map(name => name.slice(DAMAGED_PREFIX.length))
-    .filter(isDataFile)
-}
-
-/** A read-only view of the files that were set aside, under their original names. */
-function filesSetAside(files: StorageFiles): StorageFiles {
-  const refuse = (): Promise<never> => Promise.reject(new Error(`${files.path}/${DAMAGED_PREFIX}* are read-only`))
-  return {
-    path: files.path,
-    list: async () => namesSetAside(await files.list()),
-    read: name => files.read(DAMAGED_PREFIX + name),
-    openReader: name => files.openReader(DAMAGED_PREFIX + name),
-    space: () => files.space(),
-    open: refuse,
-    rename: refuse,
-    remove: refuse,
-    syncNames: refuse,
-    lock: refuse,
-    unlock: refuse,
   }
 }

@@ -42,6 +42,7 @@ function isImage(name: string): boolean {
 export class VolumeFiles implements StorageFiles, VolumeShare {
   readonly reserve: Reserve | undefined
   user: VolumeUser | undefined
+  kept: { readonly isEmpty: boolean; trim(): void } | undefined
   fileBytes = 0
   /** True from the removal of an outdated image until the next one is complete. */
   lacksImage = false
@@ -123,6 +124,21 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     if (!blocksCommits && snapshotBytes > this.fileBytes / 3) return false
     const lackingBytes = snapshotBytes + EMPTY_BYTES + RELEASE_BYTES_MIN - spareBytes
     return lackingBytes > 0 && lackingBytes + logReserveBytes / 2 <= this.fileBytes
+  }
+
+  get hasKeptFiles(): boolean {
+    return this.kept?.isEmpty === false
+  }
+
+  trimKept(): void {
+    this.kept?.trim()
+  }
+
+  async isShortOfSpace(): Promise<boolean> {
+    // The first call may join a measurement from before the last change of the files.
+    await this.#volume.measure()
+    await this.#volume.measure()
+    return this.#volume.isShort
   }
 
   limitHistory(): void {

@@ -22,6 +22,8 @@ const GARBAGE_BYTES_MIN = 64 << 10
 const SMALL_FILE_BYTES = 32 << 10
 /** A compaction creates two files, and several services may compact at once. */
 const INODES_MIN = 8
+/** Space is short once the data has this share of its limit. */
+const SHORT_SHARE = 0.75
 const MEASURE_MS = 1000
 const AMPLE_MEASURE_MS = 5000
 
@@ -37,8 +39,11 @@ export interface VolumeShare extends Pick<StorageFiles, 'space'> {
   /** True from the start of an image until the files that it replaces are removed. */
   readonly isCompacting: boolean
   readonly mayCompact: boolean
+  /** It has the files of replaced states, which `fileBytes` does not count. */
+  readonly hasKeptFiles: boolean
   readonly reserve: Reserve | undefined
   limitHistory(): void
+  trimKept(): void
   compact(): void
 }
 
@@ -113,6 +118,12 @@ export class Volume {
     // Free space is low during a compaction, and returns after it.
     this.#isStuck = this.freeBytes < this.#largestBytes && (this.#isStuck || !this.isCompacting)
     return this.#isStuck ? 0 : Math.max(0, Math.floor((this.capacityBytes - this.logReserveBytes - FIXED_BYTES) / 3))
+  }
+
+  /** True if files that no replica needs must go, before they cause writes to be refused. */
+  get isShort(): boolean {
+    if (this.lacksInodes || this.unreservedBytes < this.logReserveBytes / 2) return true
+    return this.#sum(share => share.compactedBytes) > SHORT_SHARE * this.dataBytesMax
   }
 
   get #largestBytes(): number {
@@ -234,7 +245,10 @@ export class Volume {
 
   /** Compacts the directory with the most garbage, if space will be short after `bytes` more. */
   review(bytes: number): void {
-    if (this.isAmple || this.lacksInodes) return
+    if (this.isAmple && !this.lacksInodes) return
+    if (this.#shares.some(share => share.hasKeptFiles) && this.isShort)
+      for (const share of this.#shares) share.trimKept()
+    if (this.lacksInodes) return
     for (const share of this.#shares) share.limitHistory()
     const { spareBytes } = this
     if (spareBytes - bytes > this.#largestBytes + this.capacityBytes / 6 + 2 * LOG_STEP_BYTES) return
