@@ -139,7 +139,7 @@ export type { StatusOptions } from './library/health/status-options.js'
 export { NotAMemberError } from './library/membership/errors.js'
 export type { ClusterMember } from './library/membership/node-list.js'
 export type { Coordinator, CoordinatorChannel } from './library/network-client/coordinator.js'
-export type { BackupInfo } from './library/operations/backup.js'
+export type { BackupInfo, BackupOptions } from './library/operations/backup.js'
 export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
 export type { AppliedCommand } from './library/replication/machine/history.js'
 export type {

@@ -30,14 +30,15 @@ export async function backupCommand(
     command === 'restore'
       ? { short: 'hc:', longWithArgument: RESTORE_OPTIONS }
       : { short: 'h', longWithArgument: ['stopped-node'] }
-  const { options, operands } = getopt(PROGRAM, args, { ...known, long: { help: 'h' } })
+  const long = { help: 'h', ...(command === 'backup' && { diverged: 'diverged' }) }
+  const { options, operands } = getopt(PROGRAM, args, { ...known, long })
   const values = new Map<string, string>()
   for (const { name, value } of options) {
     if (name === '?') throw new Failure(`${value}\n${usage}`)
     if (name === 'h') return terminal.out(usage)
-    const long = name === 'c' ? 'config' : name
-    if (value === '') throw wrong(`--${long} must not be empty`)
-    values.set(long, value)
+    const key = name === 'c' ? 'config' : name
+    if (value === '' && key !== 'diverged') throw wrong(`--${key} must not be empty`)
+    values.set(key, value)
   }
   const [path, extra] = operands
   if (!path) throw wrong(`${command} needs the name of a file`)
@@ -47,14 +48,21 @@ export async function backupCommand(
   const stateDir = values.get('stopped-node')
   if (stateDir !== undefined && given !== undefined)
     throw wrong('--stopped-node cannot be combined with --server or --credential-file')
+  const diverged = values.has('diverged')
+  if (stateDir !== undefined && diverged) throw wrong('--stopped-node cannot be combined with --diverged')
   const { bytes, services } = await (stateDir === undefined
-    ? backup(path, chooseTarget(given), terminal)
+    ? backup(path, diverged, chooseTarget(given), terminal)
     : backupStopped(path, stateDir, terminal))
   terminal.out(`wrote ${bytes} bytes to ${path}: ${services.join(', ')}`)
 }
 
-async function backup(path: string, target: Target | undefined, terminal: Terminal): Promise<BackupInfo> {
-  const info = await administer(target, cluster => cluster.backup(path))
+async function backup(
+  path: string,
+  diverged: boolean,
+  target: Target | undefined,
+  terminal: Terminal,
+): Promise<BackupInfo> {
+  const info = await administer(target, cluster => cluster.backup(path, { diverged }))
   if (info.omitted?.includes('amf')) {
     const advice = "If you use it, take the backup through a node's socket"
     terminal.err(`${PROGRAM}: a backup over the network omits the availability manager (amf). ${advice}`)

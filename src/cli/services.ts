@@ -118,6 +118,8 @@ ${CREDENTIAL_OPTIONS}
 
 options of backup:
   --stopped-node DIR    read the state directory of a stopped node instead; it may lack the latest writes
+                        DIR may also name a replaced state, such as .../maps/kept-1, even on a running node
+  --diverged            write only this node's memory-only services that have diverged from the other nodes
 
 options of restore:
   -c, --config PATH     the corosync.conf that names the node and its state directory

@@ -7,7 +7,7 @@ import type { Cluster } from '../../library/cluster/cluster.js'
 import { readHostReports } from '../../library/coordination/replica/disk/host-reports.js'
 import { nodesInWords } from '../../library/core/members.js'
 import { isDaemonAbsent } from '../../library/daemon-ipc/daemon-access.js'
-import type { BackupInfo } from '../../library/operations/backup.js'
+import type { BackupInfo, BackupOptions } from '../../library/operations/backup.js'
 import { connect } from '../../library/startup/connect.js'
 import { changeOn, nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
 import { servicesFailure } from './options.js'
@@ -22,7 +22,7 @@ interface Recovered {
 
 export interface ClusterAdministration extends Pick<Cluster, 'serviceStatus' | 'upgradeStatus' | 'finalizeUpgrade'> {
   overview(): Promise<SharedOverview>
-  backup(path: string): Promise<BackupInfo & { readonly omitted?: readonly string[] }>
+  backup(path: string, options?: BackupOptions): Promise<BackupInfo & { readonly omitted?: readonly string[] }>
   forceRecovery(): Promise<Recovered>
 }
 
@@ -50,7 +50,8 @@ function throughServer(server: CallClient): ClusterAdministration {
     serviceStatus: async () => (await nodeStatusOf(server)).services,
     upgradeStatus: async () => (await nodeStatusOf(server)).upgrade,
     finalizeUpgrade: async () => (await changeOn<{ services: string[] }>(server, 'cluster.finalizeUpgrade')).services,
-    backup: async path => (await import('../../library/operations/backup-calls.js')).backupByCalls(server, path),
+    backup: async (path, options) =>
+      (await import('../../library/operations/backup-calls.js')).backupByCalls(server, path, options),
     forceRecovery: () => changeOn(server, 'cluster.forceRecovery'),
   }
 }
@@ -61,7 +62,7 @@ function throughDaemon(cluster: Cluster): ClusterAdministration {
     serviceStatus: () => cluster.serviceStatus(),
     upgradeStatus: () => cluster.upgradeStatus(),
     finalizeUpgrade: () => cluster.finalizeUpgrade(),
-    backup: path => cluster.backup(path),
+    backup: (path, options) => cluster.backup(path, options),
     forceRecovery: () => recoverThroughDaemon(cluster),
   }
 }

@@ -1,7 +1,7 @@
 // A backup from the directories of one node that is not running. In: its state directory, which is only read. Out: a
 // backup file with every entry of its logs, because a node that has crashed does not know which ones were acknowledged.
 
-import { join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { disk } from '../../base/sys/disk.js'
 import { clock, dateOf } from '../coordination/common/clock.js'
@@ -18,17 +18,21 @@ import { NO_REPLICA } from '../replication/consensus/replica-id.js'
 import { decodeHistory } from '../replication/consensus/stored-history.js'
 import { MachineQueue } from '../replication/machine/queue.js'
 import { Damage, parseFile } from '../replication/storage/damage.js'
-import { IDENTITY_FILE } from '../replication/storage/file-names.js'
-import { DirectoryFiles } from '../replication/storage/files.js'
+import { IDENTITY_FILE, keptNumber, MANIFEST_FILE } from '../replication/storage/file-names.js'
+import { DirectoryFiles, type StorageFiles } from '../replication/storage/files.js'
 import { isLocked } from '../replication/storage/lock.js'
 import { readFiles } from '../replication/storage/read-files.js'
 import { decodeIdentity } from '../replication/storage/records.js'
+import { filesKept } from '../replication/storage/set-aside.js'
 import { type BackupInfo, newerBackup, writeBackupFile } from './file.js'
 import { BackupError, checkBackupPath, withFileErrors } from './file-system.js'
 import { emptyMachine, RESTORED_SERVICES } from './machines.js'
 
 export interface StoppedNodeOptions {
-  /** The node's state directory or, if several nodes share that, its folder `services-CLUSTER-NODEID`. */
+  /**
+   * The node's state directory or, if several nodes share that, its folder `services-CLUSTER-NODEID`. A path such as
+   * `FOLDER/maps/kept-1` names a replaced state of one service, which can be read while the node runs.
+   */
   readonly stateDir: string
 }
 
@@ -48,6 +52,8 @@ export async function backupStoppedNode(path: string, options: StoppedNodeOption
   checkOptions(options, { stateDir: checkText }, 'backupStoppedNode', { isStrict: true })
   const { stateDir } = options
   checkText('stateDir', stateDir)
+  const kept = keptStateAt(resolve(stateDir))
+  if (kept !== undefined) return backupKeptState(path, kept)
   const directories = await withFileErrors(`cannot back up ${stateDir}`, () => findDirectories(resolve(stateDir)))
   const lastWrites = new Map<string, number>()
   const info = await writeBackupFile(path, async sink => {
@@ -66,6 +72,31 @@ export async function backupStoppedNode(path: string, options: StoppedNodeOption
   if (absent.length > 0)
     parts.push(`the node has no state of these services, so they restore empty: ${absent.join(', ')}`)
   return { ...info, warning: parts.join('; ') }
+}
+
+interface KeptState {
+  readonly service: string
+  readonly prefix: string
+  readonly files: StorageFiles
+}
+
+/** Undefined unless the path is the common prefix of kept files in the directory of a service. */
+function keptStateAt(prefix: string): KeptState | undefined {
+  const number = keptNumber(`${basename(prefix)}-${MANIFEST_FILE}`)
+  const service = RESTORED_SERVICES.find(each => serviceFolderName(each) === basename(dirname(prefix)))
+  if (number === undefined || service === undefined) return undefined
+  return { service, prefix, files: filesKept(new DirectoryFiles(dirname(prefix)), number) }
+}
+
+async function backupKeptState(path: string, { service, prefix, files }: KeptState): Promise<StoppedNodeBackupInfo> {
+  const info = await writeBackupFile(path, async sink => {
+    sink.start([service])
+    return (await addService(sink, service, prefix, files)) || clock()
+  })
+  const warning =
+    `this backup has only a replaced state of the service '${service}', so all other services restore empty; ` +
+    'it may have writes that were never acknowledged'
+  return { ...info, warning }
 }
 
 /** The directories that have a state, by service. */
@@ -102,9 +133,14 @@ async function checkStopped(directories: Iterable<string>): Promise<void> {
 }
 
 /** Resolves with the time of day of the service's last command, or 0. */
-async function addService(sink: SnapshotSink, service: string, directory: string): Promise<number> {
+async function addService(
+  sink: SnapshotSink,
+  service: string,
+  directory: string,
+  files: StorageFiles = new DirectoryFiles(directory),
+): Promise<number> {
   const machine = emptyMachine(service)
-  const { features } = await load(directory, machine).catch(error => {
+  const { features } = await load(files, machine).catch(error => {
     throw error instanceof BackupError ? error : refused(CsError.MESSAGE_ERROR, directory, error.message)
   })
   const view = machine.openSnapshot()
@@ -113,15 +149,14 @@ async function addService(sink: SnapshotSink, service: string, directory: string
   return machine.time.timeOfDay
 }
 
-async function load(directory: string, machine: ConnectedMachine<unknown>): Promise<ReplicaLog> {
-  const files = new DirectoryFiles(directory)
+async function load(files: StorageFiles, machine: ConnectedMachine<unknown>): Promise<ReplicaLog> {
   if ((await parseFile(files, IDENTITY_FILE, decodeIdentity)) === undefined) throw Damage.at(IDENTITY_FILE, 0)
   const { image, deferred } = (await readFiles(files, 0)).saved
   if (image === undefined || deferred === undefined) throw new Error('it has not received the state yet')
   const log = decodeHistory(image.history)
   const { features } = log
   if (!supportsLevel(FEATURE_LEVEL, features.level))
-    throw newerBackup(directory, `it has feature level ${features.level}`)
+    throw newerBackup(files.path, `it has feature level ${features.level}`)
   const { state } = deferred
   async function* read(): AsyncGenerator<Uint8Array | readonly Replayed[], void> {
     yield* state.read()

@@ -30,7 +30,7 @@ import type { WaitOptions } from '../core/validation/wait-options.js'
 import { OpenGroups } from '../evs/api.js'
 import type { Health } from '../health/api.js'
 import type { ClusterMember } from '../membership/node-list.js'
-import type { BackupInfo } from '../operations/backup.js'
+import type { BackupInfo, BackupOptions } from '../operations/backup.js'
 import { ready, serviceStatus } from '../operations/readiness.js'
 import { forceQuorum, keepReplica } from '../operations/services.js'
 import { finalizeUpgrade, upgradeStatus } from '../operations/upgrade.js'
@@ -202,9 +202,9 @@ export class Cluster extends ClusterHandle {
    * written, and with the same errors as a read if there is no majority; an existing file is then left unchanged. Use
    * `restoreBackup` to restore it.
    */
-  async backup(path: string): Promise<BackupInfo> {
+  async backup(path: string, options?: BackupOptions): Promise<BackupInfo> {
     const { takeBackup } = await import('../operations/backup.js')
-    return takeBackup(this, path)
+    return takeBackup(this, path, options)
   }
 
   /** Open groups, to which a process can send without being a member. */

@@ -18,9 +18,11 @@ import {
   type SnapshotOrigin,
   snapshotServices,
 } from '../coordination/lifecycle/backup-snapshots.js'
+import { snapshotDiverged } from '../coordination/lifecycle/diverged-snapshots.js'
 import { ClusterError } from '../core/errors.js'
 import type { Timer, Timers } from '../core/timers.js'
-import { configuredServices, replicasNamed } from './backup.js'
+import { checkBoolean } from '../core/validation/arguments.js'
+import { type BackupOptions, configuredServices, replicasNamed } from './backup.js'
 
 /** A backup that is not read for this long is dropped, because its views retain old data. */
 const UNREAD_MS = 60_000
@@ -97,13 +99,15 @@ async function* partsOf(snapshots: readonly ServiceSnapshot[]): AsyncGenerator<B
 }
 
 export const BACKUP_CALLS: CallTable = {
-  ...defineCall('backup.start', {
-    async run(_, { session }): Promise<BackupStart> {
+  ...defineCall<BackupOptions>('backup.start', {
+    optional: { diverged: checkBoolean },
+    async run({ diverged }, { session }): Promise<BackupStart> {
       const { cluster, credential } = session
       if (credential === undefined) await session.authorize('amf')
       const all = await configuredServices(cluster)
       const names = all.filter(name => credential === undefined || !traitsOf(name).isPrivileged)
-      const snapshots = await snapshotServices(await replicasNamed(cluster, names))
+      const replicas = await replicasNamed(cluster, names)
+      const snapshots = diverged ? snapshotDiverged(replicas) : await snapshotServices(replicas)
       try {
         ServedBackup.of(session).start(snapshots)
       } catch (error) {
@@ -131,11 +135,13 @@ export const BACKUP_CALLS: CallTable = {
 export async function backupByCalls(
   server: Pick<CallClient, 'call'>,
   path: string,
+  { diverged }: BackupOptions = {},
 ): Promise<BackupInfo & Pick<BackupStart, 'omitted'>> {
   checkBackupPath(path)
   let omitted: readonly string[] = []
   const info = await writeBackupFile(path, async sink => {
-    const start = await server.call<BackupStart>('backup.start')
+    // Older servers refuse the argument.
+    const start = await server.call<BackupStart>('backup.start', diverged ? { diverged } : {})
     omitted = start.omitted
     sink.start(start.snapshots.map(({ service }) => service))
     for (const origin of start.snapshots) await sink.add(origin, readSnapshot(server))

@@ -12,23 +12,41 @@ import {
   type ServiceSnapshot,
   snapshotServices,
 } from '../coordination/lifecycle/backup-snapshots.js'
-import type { AnyServiceReplica } from '../coordination/lifecycle/service-replica.js'
+import { snapshotDiverged } from '../coordination/lifecycle/diverged-snapshots.js'
+import { type AnyServiceReplica, loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { isServiceConfigured } from '../coordination/replica/service-voters.js'
 import { snapshotsFromServer } from '../coordination/server/server-backup.js'
+import { askServerStatus } from '../coordination/server-connection/server-requests.js'
 import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { checkBoolean } from '../core/validation/arguments.js'
+import { checkOptions } from '../core/validation/options.js'
 import { runningServices, SERVICE_NAMES, serviceReplica } from './services.js'
 
 export type { BackupInfo }
 
+export interface BackupOptions {
+  /** Writes only this node's memory-only services that have diverged from the other nodes. It needs no majority. */
+  readonly diverged?: boolean
+}
+
+const STATUS_REPLY_MS = 10_000
+
 /** See `backup` of `Cluster`. */
-export async function takeBackup(cluster: ClusterHandle, path: string): Promise<BackupInfo> {
+export async function takeBackup(
+  cluster: ClusterHandle,
+  path: string,
+  options: BackupOptions = {},
+): Promise<BackupInfo> {
   checkBackupPath(path)
+  checkOptions(options, { diverged: checkBoolean }, 'backup', { isStrict: true })
+  const isDiverged = options.diverged === true
   return writeBackupFile(path, async sink => {
-    const all = await configuredServices(cluster)
     const { serverSocket } = cluster.context
-    if (serverSocket !== undefined && (await snapshotsFromServer(serverSocket, all, sink))) return clock()
-    const snapshots = await snapshotsOf(cluster, all)
+    const all = await (isDiverged ? divergedOnServer(serverSocket) : configuredServices(cluster))
+    const asksServer = serverSocket !== undefined && all.length > 0
+    if (asksServer && (await snapshotsFromServer(serverSocket, all, sink, isDiverged))) return clock()
+    const snapshots = isDiverged ? snapshotDiverged(loadedReplicas(cluster)) : await snapshotsOf(cluster, all)
     const takenAt = clock()
     try {
       sink.start(snapshots.map(({ service }) => service))
@@ -38,6 +56,12 @@ export async function takeBackup(cluster: ClusterHandle, path: string): Promise<
     }
     return takenAt
   })
+}
+
+async function divergedOnServer(socket: string | undefined): Promise<readonly string[]> {
+  const status = socket && (await askServerStatus(socket, AbortSignal.timeout(STATUS_REPLY_MS)))
+  const replicas = typeof status === 'object' ? (status.replicas ?? []) : []
+  return replicas.filter(({ hasDiverged }) => hasDiverged).map(({ name }) => name)
 }
 
 export async function configuredServices(cluster: ClusterHandle): Promise<readonly string[]> {

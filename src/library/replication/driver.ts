@@ -160,6 +160,10 @@ export class ReplicaDriver<Result> implements Leaver {
     })
   }
 
+  get hasDirectory(): boolean {
+    return this.#options.directory !== undefined
+  }
+
   get syncLatency(): IntervalHistogram | undefined {
     return this.#options.directory?.watch.syncLatency
   }

@@ -48,6 +48,8 @@ const SERVICE_REPLICAS = new FeatureKey<Map<string, AnyServiceReplica>>()
 const HALT_LISTENER = new FeatureKey<{ onOtherCluster?: (error: Error) => void }>()
 
 const PARTITIONED = 'this node is partitioned from the majority'
+/** Calls of a halted service fail after this time, so that a caller that retries at once cannot block the event loop. */
+const HALTED_CALL_MS = 100
 
 // biome-ignore lint/suspicious/noExplicitAny: code that relays commands does not know their results.
 export type AnyServiceReplica = ServiceReplica<any, any>
@@ -96,6 +98,8 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** Resolves when the previous replica has closed its directory. */
   #released: Promise<unknown> = Promise.resolve()
   #connected: ConnectedMachine<Result> | undefined
+  /** Set once the replica has diverged. No other one starts, because it would lose a state that is not on disk. */
+  #halt: { readonly error: Error; readonly machine: ConnectedMachine<Result> | undefined } | undefined
 
   constructor(cluster: ClusterHandle, service: string, create: () => Machine, listener: StateListener) {
     this.clients = new ServedClients(service, this)
@@ -156,10 +160,18 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return reason ?? 'this node does not have the state yet'
   }
 
-  /** True from a halt because of a differing history until the service is active again. */
+  /** True after a halt because of a differing history. */
   get hasDiverged(): boolean {
-    const { failure } = this.lifecycle
-    return failure !== undefined && isDivergedError(failure)
+    return this.#halt !== undefined
+  }
+
+  /** The state of a replica without a directory, if it has halted or waits because its history differs. */
+  get divergedMachine(): ConnectedMachine<Result> | undefined {
+    return this.driver?.algorithm.blockingReason?.kind === 'diverged' ? this.#unstoredMachine : this.#halt?.machine
+  }
+
+  get #unstoredMachine(): ConnectedMachine<Result> | undefined {
+    return this.driver?.hasDirectory ? undefined : this.#connected
   }
 
   get diskError(): Error | undefined {
@@ -384,6 +396,10 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   async #start(): Promise<ServiceBackend<Result>> {
     this.#copy = undefined
+    if (this.#halt !== undefined) {
+      await this.timers.pause(HALTED_CALL_MS)
+      throw this.#halt.error
+    }
     const { copy } = this
     this.#level = BASE_LEVEL
     this.#serverReason = undefined
@@ -501,6 +517,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       this.cluster.context.alert('error', message)
       if (isAheadError(error) && !traitsOf(this.#service).isTransient) this.#losses.report(message, true)
     }
+    if (isDivergedError(error)) this.#halt ??= { error, machine: this.#unstoredMachine }
     this.#connected = undefined
     this.clients.replica = undefined
     this.lifecycle.closed(error)

@@ -13,6 +13,7 @@ import {
   type SnapshotSink,
   snapshotServices,
 } from '../lifecycle/backup-snapshots.js'
+import { DIVERGED_QUERY, snapshotDiverged } from '../lifecycle/diverged-snapshots.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 
 /** A client that reads nothing for this long is disconnected, because its views retain old data. */
@@ -29,8 +30,9 @@ export async function serveSnapshots(
 ): Promise<void> {
   try {
     const replicas = new Map<string, AnyServiceReplica>()
-    for (const service of services) replicas.set(service, await replicaOf(service))
-    await sendSnapshots(socket, await snapshotServices(replicas))
+    const isDiverged = services[0] === DIVERGED_QUERY
+    for (const service of services.slice(isDiverged ? 1 : 0)) replicas.set(service, await replicaOf(service))
+    await sendSnapshots(socket, isDiverged ? snapshotDiverged(replicas) : await snapshotServices(replicas))
   } catch (error) {
     socket.end(encodeFrame({ kind: 'failed', number: 0, error: error as Error }))
   }
@@ -61,11 +63,12 @@ export async function snapshotsFromServer(
   path: string,
   services: readonly string[],
   sink: SnapshotSink,
+  isDiverged = false,
 ): Promise<boolean> {
   const socket = connect(path).on('error', () => {})
   if ((await once(socket, 'connect').catch(() => undefined)) === undefined) return false
   try {
-    socket.write(encodeFrame({ kind: 'backup', services }))
+    socket.write(encodeFrame({ kind: 'backup', services: isDiverged ? [DIVERGED_QUERY, ...services] : services }))
     sink.start(services)
     const reader = new ByteReader(socket)
     for (;;) {
