@@ -119,6 +119,8 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
       const winner = Number(await site.read(1))
       assert.equal(await site.read(2), `${winner}`)
       await site.logs(3 - winner, DISCARDED)
+      await site.logs(3 - winner, /Its files are kept as .*checkpoints\/kept-1-/)
+      assert.doesNotMatch(site.log(winner), /Its files are kept/)
       assert.doesNotMatch(site.log(winner), DISCARDED)
 
       // The side that has just won only opens and reads the checkpoint.

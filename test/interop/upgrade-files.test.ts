@@ -1,8 +1,12 @@
 // The previous release opens the files of this one. Unlike upgrade.test.ts, this can run beside other files.
 
 import { describe } from 'node:test'
+import { testKeptFiles } from '../support/releases/kept-files.js'
 import { PREVIOUS_RELEASE } from '../support/releases/release.js'
 import { testRollbackFiles } from '../support/releases/upgrade.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('the previous release', { skip: interopSkip() }, () => testRollbackFiles(PREVIOUS_RELEASE))
+describe('the previous release', { skip: interopSkip() }, () => {
+  testRollbackFiles(PREVIOUS_RELEASE)
+  testKeptFiles()
+})

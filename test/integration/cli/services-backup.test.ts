@@ -22,6 +22,7 @@ describe('the arguments of backup and restore', () => {
     ['backup', ['-'], /needs a regular file/],
     ['backup', ['a', 'b'], /unexpected argument: 'b'/],
     ['backup', ['a', '--state-dir', 'b'], /unrecognized option '--state-dir'/],
+    ['backup', ['a', '--diverged', '--stopped-node', 'b'], /cannot be combined with --diverged/],
     ['restore', ['a', '--state-dir='], /--state-dir must not be empty/],
     ['restore', ['a', '-c', '/none/corosync.conf'], /\/none\/corosync\.conf/],
     ['restore', ['a', '--node-id', '1'], /together replace --config/],

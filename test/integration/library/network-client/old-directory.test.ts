@@ -18,6 +18,7 @@ it('writes that an old directory has lost are reported, and can be restored', { 
   const ports = [await freePort(), await freePort(), await freePort()]
   const servers = ports.map(port => `127.0.0.1:${port}`)
   const nodes = new Map<number, Cluster>()
+  const lines: string[] = []
   const dir = (name: unknown) => join(folder, `${name}`)
   const optionsOf = (nodeId: number, ids = [1, 2, 3], stateDir = dir(nodeId)): StartOptions => {
     mkdirSync(stateDir, { recursive: true })
@@ -27,7 +28,7 @@ it('writes that an old directory has lost are reported, and can be restored', { 
       engine: 'dgram',
       listen: { ...secrets.listen, address: servers[nodeId - 1]! },
       stateDir,
-      log: () => {},
+      log: ({ message }) => lines.push(`${nodeId}: ${message}`),
     }
   }
   const start = (...ids: number[]) => Promise.all(ids.map(async id => nodes.set(id, await startNode(optionsOf(id)))))
@@ -80,6 +81,10 @@ it('writes that an old directory has lost are reported, and can be restored', { 
   for (const id of [1, 2])
     assert.match(await nodes.get(id)!.health.metrics(), new RegExp(`replica_diverged\\{name="maps"\\} ${2 - id}`))
   assert.deepEqual(losses.sort(), ['reader maps', 'writer maps'])
+  assert.match(lines.join('\n'), /^[23]: .*maps' on node 1 and on this node have diverged/m)
+  await assert.rejects(nodes.get(1)!.map('m').get('n'), /committed history differs/)
+  await assert.rejects(nodes.get(1)!.backup(dir('backup'), { diverged: true }), /use --stopped-node/)
+  assert.equal(await (await open('latecomer')).get('n'), 0)
   await Promise.all(clients.map(client => client.close()))
   await stop(1, 2, 3)
 
