@@ -48,6 +48,7 @@ const COSTS = {
   cuts: [41, 0.8],
   reconnect: [38, 1.1],
   'portable-daemon': [34, 0.45],
+  'interrupted-recovery': [6, 0.3],
   'c-confdb-sam': [30, 0.4],
   maintenance: [30, 0.5],
   'udpu-ipv6': [30, 0.6],

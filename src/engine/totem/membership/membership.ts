@@ -48,6 +48,7 @@ import { PeerFeatures } from './peer-features.js'
 import { Readmission } from './readmission.js'
 import { Restarts } from './restarts.js'
 import { RingSequence } from './ring-sequence.js'
+import { StaleCounters } from './stale-counters.js'
 import { Verdicts } from './verdicts.js'
 import {
   agreedWindow,
@@ -121,6 +122,7 @@ export class Membership {
   readonly #watcher: MembershipWatcher
   readonly #outsiders: Outsiders
   readonly #recovery = new Recovery()
+  readonly #staleCounters = new StaleCounters()
   /** True if this node failed to receive the ring's messages, and will next form a single-node ring. */
   #failedToReceive = false
   /** True once this node, as the representative, has sent the new ring's first token. */
@@ -353,6 +355,7 @@ export class Membership {
     if (this.#sets.proc.has(join.systemFrom)) {
       this.#accusations.joinCame(join)
       this.#connectivity.joinCame(join)
+      if (this.#state !== 'recovery') this.#staleCounters.joinCame(join)
     }
     switch (this.#state) {
       case 'operational':
@@ -693,7 +696,7 @@ export class Membership {
     this.#completeTokenSeq = token.tokenSeq
     this.#forwardCommitToken(token)
     this.#ordering.repeats.commitTokenSent()
-    this.#recovery.begin()
+    this.#recovery.begin(this.#staleCounters.recoveryBegins(token) && wire.behaviour.hasNotes)
     this.#lastTokenDueAt = undefined
     this.#recovery.chooseMembers(token, this.#members, this.#oldRing)
     this.#recovery.queueOldMessages(

@@ -23,6 +23,12 @@ export const RETRANS_QUEUE_SIZE = SORT_QUEUE_SIZE
 // rule: rotations-to-install
 const ROTATIONS_TO_INSTALL = 2
 
+/**
+ * In `retrans_flg` for one rotation: makes every member count its quiet visits from 0 (spec: totem 4.5.5). The value 1
+ * would not do, because the member that has set it clears it before counting.
+ */
+export const RECOUNT_FLAG = 8
+
 export class Recovery {
   /** Members that come from the same old ring as this node, in ring order. */
   transitionalMembers: Processor[] = []
@@ -34,9 +40,11 @@ export class Recovery {
   #rotations = 0
   #quietVisits = 0
   #flagSetByMe = false
+  #recount: 'none' | 'due' | 'circulating' = 'none'
 
-  /** Resets the counters for a new RECOVERY. */
-  begin(): void {
+  /** Resets the counters for a new RECOVERY. `needsRecount` is true if another member may not have reset its own. */
+  begin(needsRecount: boolean): void {
+    this.#recount = needsRecount ? 'due' : 'none'
     this.#installSeq = 0
     this.#rotations = 0
     this.#quietVisits = 0
@@ -101,6 +109,7 @@ export class Recovery {
    * `myAru` is this node's aru on the new ring. Returns true if this node should install the ring now.
    */
   visit(token: OrfToken, queued: number, myAru: number): boolean {
+    this.#advanceRecount(token)
     if (queued > 0) {
       if (token.retransFlag === 0) {
         token.retransFlag = 1
@@ -121,6 +130,17 @@ export class Recovery {
     this.#rotations = 0
     this.#quietVisits = 0
     return true
+  }
+
+  /** Sets RECOUNT_FLAG at the first visit, unless an earlier member has, and clears it at the second. */
+  #advanceRecount(token: OrfToken): void {
+    if (this.#recount === 'due' && (token.retransFlag & RECOUNT_FLAG) === 0) {
+      token.retransFlag |= RECOUNT_FLAG
+      this.#recount = 'circulating'
+      return
+    }
+    if (this.#recount === 'circulating') token.retransFlag &= ~RECOUNT_FLAG
+    this.#recount = 'none'
   }
 }
 
