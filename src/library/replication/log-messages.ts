@@ -18,6 +18,7 @@ type ReplicaLogMessages = Required<
     | 'differed'
     | 'conflicted'
     | 'refusedOlder'
+    | 'leaderTimedOut'
   >
 >
 
@@ -86,6 +87,10 @@ export function replicaLogMessages(
         `${process} is refused by the replicas '${name}', which use features that its release lacks. Upgrade it. ${versions}`,
       )
     },
+    leaderTimedOut: ({ nodeId, pid }) =>
+      warn(
+        `Process ${pid} on node ${nodeId} does not respond, and holds up the replicas '${name}'. They start a new election.`,
+      ),
     diskTroubled: error => {
       const now = cluster.context.timers.now()
       if (error !== undefined && now < nextDiskWarning) return

@@ -60,6 +60,8 @@ export interface ConsensusOutput {
   differed?(replica: ReplicaId): void
   /** This replica or that one has committed an entry that the log of the other lacks. */
   conflicted?(replica: ReplicaId): void
+  /** The others wait for this member, and it has sent nothing for too long. An election follows. */
+  leaderTimedOut?(replica: ReplicaId): void
   /** A member does not support the feature level of the log, and has been refused. */
   refusedOlder?(replica: ReplicaId): void
   /** This replica must not join the group's state. It sends no further messages. */

@@ -24,6 +24,7 @@ import {
 } from './election/new-directories.js'
 import { isBackup, isOfLaterEra, isOnePrimary, outlasts, winsMerge } from './election/precedence.js'
 import { reportedLevels, reportedLog, statusReports } from './election/status.js'
+import { ElectionTimeout } from './election-timeout.js'
 import { BASE_LEVEL, hasRule, supportsLevel } from './feature-rules.js'
 import { ReplicaGroup } from './group.js'
 import { Journal, type SavedReplica } from './journal.js'
@@ -114,6 +115,7 @@ export class ConsensusCore implements ReplicaContext {
   #ring: Term | undefined
   #election: Election | undefined
   #term: OpenTerm | undefined
+  readonly #electionTimeout = new ElectionTimeout()
   readonly #control: Uint8Array[] = []
   #chunkNext = false
   #haveDisksTimedOut = false
@@ -198,9 +200,22 @@ export class ConsensusCore implements ReplicaContext {
 
   /** To be called about once a second. */
   tick(): void {
-    this.#term?.tick()
+    this.#watchLeader()
+    this.#term?.tick(this.#electionTimeout.needsHeartbeat)
     // A log that commits in memory is written in the background.
     this.stalled.tick(this.options.service?.commitsInMemory ? [] : this.group.stored, this.memory.log.committed)
+  }
+
+  #watchLeader(): void {
+    const leader = this.isCertain ? (this.#election?.winner ?? this.#term?.awaitedLeader) : undefined
+    if (leader === undefined && this.follows) this.#electionTimeout.settle()
+    // rule: silent-leader-is-replaced
+    if (!this.#electionTimeout.tick(leader) || sameReplica(leader!, this.options.self)) return
+    this.options.output.leaderTimedOut?.(leader!)
+    // The others count this replica as a holder until they read its report, so it also stays in the term until then.
+    const next = { ...this.#ring!, round: this.#ring!.round + 1 }
+    // rule: holders-leave-term-together
+    for (const report of statusReports(this, next, { inTerm: true })) this.send(report)
   }
 
   /** Releases the snapshots of transfers. */
@@ -597,6 +612,7 @@ export class ConsensusCore implements ReplicaContext {
     if (message === undefined || message.term.seq !== ring.seq || message.term.nodeId !== ring.nodeId) return
     const sender = { nodeId, pid, incarnation: message.incarnation }
     if (!this.group.heard(sender)) return
+    this.#electionTimeout.heard(sender)
     if (message.type === GroupMessage.LEAVE) {
       this.#hearDeparture(sender, message)
       return

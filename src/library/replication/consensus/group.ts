@@ -225,11 +225,15 @@ export class ReplicaGroup {
     return this.#holders.some(holder => holder.nodeId === replica.nodeId && !sameReplica(holder, replica))
   }
 
-  /** True if the replica acts on behalf of all holders of the log: it is the lowest one that is not a witness. */
-  speaks(replica: ReplicaId): boolean {
+  /** The replica that acts on behalf of all holders of the log: the lowest one that is not a witness. */
+  get leader(): ReplicaId | undefined {
     // rule: donor-holds-state
-    const lowest = this.#holders.find(keepsState)
-    return lowest !== undefined && sameReplica(lowest, replica)
+    return this.#holders.find(keepsState)
+  }
+
+  speaks(replica: ReplicaId): boolean {
+    const { leader } = this
+    return leader !== undefined && sameReplica(leader, replica)
   }
 
   /** True if the holders cover a majority of the voters, and at least as many nodes as the `quorum` option requires. */

@@ -106,10 +106,20 @@ export class OpenTerm {
     this.#giving.step()
   }
 
-  tick(): void {
+  /** The donor of this replica, or the leader while it has a state to send or a change to record. */
+  get awaitedLeader(): ReplicaId | undefined {
+    const { group, memory } = this.#context
+    if (this.#receiver !== undefined) return this.#receiver.donor
+    const { members, announced } = memory.log
+    const isRecorded = (holder: ReplicaId): boolean => members.some(member => sameReplica(member, holder))
+    const hasAll = group.members.length === members.length && group.holders.filter(isRecorded).length === members.length
+    return hasAll && announced === undefined && this.#newDirectory === undefined ? undefined : group.leader
+  }
+
+  tick(needsHeartbeat: boolean): void {
     this.pace.tick()
     this.#giving.tick()
-    if (this.follows && this.#context.isCertain) this.reports.sendChecksum()
+    if (this.follows && this.#context.isCertain) this.reports.sendChecksum(needsHeartbeat)
   }
 
   /** Handles the checksum of a follower. */
@@ -443,19 +453,25 @@ export class OpenTerm {
    */
   #recordNewDirectory(): void {
     const { group, memory, options, securedLength } = this.#context
-    const { directoryIds, directoryIdsAt } = memory.log
+    const { directoryIdsAt } = memory.log
     if (!this.follows || !group.speaks(options.self) || this.#proposedDirectoriesAt === directoryIdsAt) return
     // rule: one-directory-change-at-a-time
     if (directoryIdsAt > securedLength) return
-    const { stored } = group
+    const directoryId = this.#newDirectory
+    if (directoryId === undefined) return
+    this.#proposedDirectoriesAt = directoryIdsAt
+    this.propose({ kind: EntryKind.DIRECTORY, number: directoryIdsAt, members: [directoryId] })
+  }
+
+  get #newDirectory(): ReplicaId | undefined {
+    const { stored } = this.#context.group
+    const { directoryIds } = this.#context.memory.log
     const directoryIdOf = (nodeId: number) => directoryIds.find(directoryId => directoryId.nodeId === nodeId)
     const isLost = (directoryId: ReplicaId) => !stored.some(other => sameReplica(other.directoryId, directoryId))
     // Add missing directories first, because the changes that follow may need their votes.
     const first = stored.find(({ replica }) => directoryIdOf(replica.nodeId) === undefined)
     const newcomer = first ?? stored.find(({ replica }) => isLost(directoryIdOf(replica.nodeId)!))
-    if (newcomer === undefined) return
-    this.#proposedDirectoriesAt = directoryIdsAt
-    this.propose({ kind: EntryKind.DIRECTORY, number: directoryIdsAt, members: [newcomer.directoryId] })
+    return newcomer?.directoryId
   }
 
   // Holders and state transfers.

@@ -113,6 +113,8 @@ export interface ReplicaOutput {
   differed?(member: Member): void
   /** This member or the local replica has committed an entry that the other lacks. */
   conflicted?(member: Member): void
+  /** The others wait for this member, and it has sent nothing for too long. An election follows. */
+  leaderTimedOut?(member: Member): void
   /** A member does not support the feature level of the state, and has been refused. */
   refusedOlder?(member: Member, version: string): void
 }

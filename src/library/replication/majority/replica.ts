@@ -686,6 +686,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#machine.snapshot(done)
   }
 
+  leaderTimedOut(replica: ReplicaId): void {
+    this.#options.output.leaderTimedOut?.(replica)
+  }
+
   tooLarge(bytes: number): void {
     this.#options.output.tooLarge?.(bytes)
   }

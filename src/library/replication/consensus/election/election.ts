@@ -34,6 +34,7 @@ export class Election {
   #isTakeoverRequested = false
   #hasProposed = false
   #blockingReason: BlockingReason | undefined
+  #winner: ReplicaId | undefined
 
   constructor(context: ReplicaContext, ring: Term) {
     this.#context = context
@@ -43,6 +44,11 @@ export class Election {
   /** Why no term is open, as far as this replica can tell. */
   get blockingReason(): BlockingReason | undefined {
     return this.#blockingReason
+  }
+
+  /** The replica that must send OPEN. A forced recovery names none, because another round would cancel it. */
+  get winner(): ReplicaId | undefined {
+    return this.#blockingReason === undefined && !this.#isForced ? this.#winner : undefined
   }
 
   /** True if all members have reported, and the election waits only for nodes that have no replica in the group. */
@@ -178,8 +184,8 @@ export class Election {
     const choice = this.#withinPrimary(unlessDiverged(best, statuses, conflicts, isOverdue))
     this.#blockingReason = choice.kind === 'none' ? choice.blockingReason : undefined
     if (choice.kind === 'none') return
-    const proposer = choice.kind === 'log' ? choice.best.replica : choice.founder
-    if (addressKey(proposer) !== addressKey(self)) return
+    this.#winner = choice.kind === 'log' ? choice.best.replica : choice.founder
+    if (addressKey(this.#winner) !== addressKey(self)) return
     const isRemembered = choice.kind === 'log' && !choice.isLeft
     // Before creating a state, wait for every member's reply: after replying, a member cannot receive another state
     // without this replica noticing.

@@ -61,6 +61,11 @@ export class TransferReceiver {
     return this.#catchUp !== undefined
   }
 
+  /** Undefined from the last chunk on. */
+  get donor(): ReplicaId | undefined {
+    return this.isCatchingUp ? undefined : this.#transfer.donor
+  }
+
   /** Buffers an event. If the buffer overflows, the state is requested again. */
   postpone(replay: () => void, bytes = 0): void {
     this.#backlog.push({ replay, bytes })
