@@ -6,6 +6,7 @@ import { loadCode } from './code.js'
 import { MODES, type Mode } from './modes.js'
 import { STARTS } from './moves.js'
 import { cpuSeconds, runSeed, searchMode } from './plan.js'
+import { REACHED_RULES } from './reach.js'
 import { searchMutants } from './rules.js'
 import { replay } from './systematic.js'
 
@@ -74,7 +75,10 @@ async function searchModes(names: readonly string[]): Promise<boolean> {
 
 if (values.help) console.log(USAGE)
 else if (values.rules) {
-  if (!(await searchMutants(positionals, seconds))) fail(`not all of these are rules: ${positionals.join(', ')}`)
+  const unknown = positionals.find(rule => !Object.hasOwn(REACHED_RULES, rule))
+  if (unknown !== undefined) fail(`'${unknown}' is no rule within the reach of the search`)
+  if (!(await searchMutants(positionals.length > 0 ? positionals : Object.keys(REACHED_RULES), seconds)))
+    process.exitCode = 1
 } else if (values.replay !== undefined) {
   if (positionals.length !== 1) fail('--replay needs one mode')
   if (!(await replayHistory(modeOf(positionals[0]!), values.replay))) process.exitCode = 1

@@ -1,14 +1,23 @@
 // The safety properties of docs/internals/safety.md. In: what the replicas commit, apply and answer. It throws at the
 // first violation. A checker is an immutable value, and part of the state of the cluster.
 
+import { compareLogs, compareTerms } from '../../../../src/library/replication/consensus/term.js'
+import type { Commit, Election, Fact } from './facts.js'
 import { Hasher, idOf } from './hash.js'
-import type { Fact } from './process.js'
+import { termText } from './inputs.js'
+import { Majorities } from './majorities.js'
 
 export class Violation extends Error {}
 
 interface Observed {
-  /** The committed entry at each position, and the opening of each term. */
+  /** The appended and the committed entry at each position, and the opening of each term. */
   readonly entries: ReadonlyMap<string, string>
+  /** A hash of `entries` that does not depend on their order. They determine the next two lists. */
+  readonly entriesHash: readonly [number, number]
+  readonly elections: readonly Election[]
+  /** The last commit of each term. */
+  readonly commits: readonly Commit[]
+  readonly majorities: Majorities
   /** The longest histories that a state machine has applied. There are several only after a reported loss. */
   readonly histories: readonly string[]
   /** The history up to the last acknowledged write. */
@@ -18,9 +27,34 @@ interface Observed {
   readonly refused: readonly string[]
   /**
    * The recoveries that the faults so far justify. A log that commits in memory needs one when no majority remembers
-   * it, which is `complete` if all entries were on disk.
+   * it, which is `complete` if all entries were on disk. After a `forced` one, even a refused command may be applied.
    */
-  readonly recoveries: 'none' | 'complete' | 'lossy'
+  readonly recoveries: 'none' | 'complete' | 'lossy' | 'forced'
+}
+
+const NOTHING: Observed = {
+  entries: new Map(),
+  entriesHash: [0, 0],
+  elections: [],
+  commits: [],
+  majorities: new Majorities(),
+  histories: [],
+  acknowledged: '',
+  reads: [],
+  refused: [],
+  recoveries: 'none',
+}
+
+const PROPERTIES = { opened: 'one opening', appended: 'matching logs', committed: 'agreement' } as const
+
+const isSameTerm = (a: Election | Commit, b: Election | Commit) =>
+  a.state === b.state && compareTerms(a.term, b.term) === 0
+
+/** With matching logs, a log that is at least as good as a committed one has all its entries. */
+function checkOverlap(property: string, { state, term, base }: Election, commit: Commit): void {
+  if (state !== commit.state || compareTerms(term, commit.term) <= 0 || compareLogs(base, commit) >= 0) return
+  const entry = `entry ${commit.length}, which term ${termText(commit.term)} commits`
+  throw new Violation(`${property}: the log of term ${termText(term)} lacks ${entry}`)
 }
 
 const isRecovery = (word: string | undefined) => word?.startsWith('!') === true
@@ -30,16 +64,8 @@ export class Checker {
   readonly #observed: Observed
   #hash: Hasher | undefined
 
-  constructor(observed: Partial<Observed> = {}) {
-    const initial = {
-      entries: new Map(),
-      histories: [],
-      acknowledged: '',
-      reads: [],
-      refused: [],
-      recoveries: 'none' as const,
-    }
-    this.#observed = { ...initial, ...observed }
+  constructor(observed = NOTHING) {
+    this.#observed = observed
   }
 
   #with(changes: Partial<Observed>): Checker {
@@ -48,10 +74,10 @@ export class Checker {
 
   addTo(hasher: Hasher): void {
     if (this.#hash === undefined) {
-      const { entries, ...others } = this.#observed
+      const { entriesHash, histories, acknowledged, reads, refused, recoveries } = this.#observed
       this.#hash = new Hasher()
-      this.#hash.add(idOf(JSON.stringify(others)))
-      for (const each of entries) this.#hash.add(idOf(each.join()))
+      this.#hash.add(idOf(JSON.stringify([histories, acknowledged, reads, refused, recoveries])))
+      this.#hash.addAll(entriesHash)
     }
     hasher.add(this.#hash.high)
     hasher.add(this.#hash.low)
@@ -73,31 +99,65 @@ export class Checker {
     return this.#with({ recoveries })
   }
 
+  /** An administrator gives up the writes that no replica remembers. `kept` is the longest history that one does. */
+  withForcedRecovery(kept: string): Checker {
+    const reads = this.#observed.reads.map(read => read && kept)
+    return this.#with({ recoveries: 'forced', histories: [kept], acknowledged: kept, reads })
+  }
+
   withFact(name: string, slot: number, fact: Fact): Checker {
-    const { entries, acknowledged, reads, refused, histories } = this.#observed
+    const { entries, elections, commits, acknowledged, reads, refused, histories, recoveries } = this.#observed
+    const { majorities } = this.#observed
+    const lack = fact.kind === 'elected' || fact.kind === 'advanced' ? majorities.faultOf(fact) : undefined
+    if (lack !== undefined) throw new Violation(`majority: ${lack}`)
     switch (fact.kind) {
+      case 'stored':
+        return this.#with({ majorities: majorities.withStored(fact) })
+      case 'restored':
+        if (recoveries !== 'none' || this.#covers(fact.applied, fact.before)) return this
+        throw new Violation(`rollback: ${name} has gone from '${fact.before}' to '${fact.applied}'`)
       case 'opened':
+      case 'appended':
       case 'committed': {
         const known = entries.get(fact.position)
         if (known === fact.entry) return this
-        if (known === undefined) return this.#with({ entries: new Map(entries).set(fact.position, fact.entry) })
-        const property = fact.kind === 'opened' ? 'one opening' : 'agreement'
+        if (known === undefined) return this.#withEntry(fact.position, fact.entry)
+        const property = PROPERTIES[fact.kind]
         throw new Violation(`${property}: ${name} has (${fact.entry}) as ${fact.position}, and another (${known})`)
       }
+      case 'elected':
+        for (const commit of commits) checkOverlap('completeness', fact, commit)
+        return elections.some(each => isSameTerm(each, fact)) ? this : this.#with({ elections: [...elections, fact] })
+      case 'advanced':
+        if (commits.some(each => isSameTerm(each, fact) && each.length >= fact.length)) return this
+        for (const election of elections) checkOverlap('final reports', election, fact)
+        return this.#with({ commits: [...commits.filter(each => !isSameTerm(each, fact)), fact] })
       case 'acknowledged':
         return acknowledged.startsWith(fact.applied) ? this : this.#with({ acknowledged: fact.applied })
       case 'read':
         if (this.#covers(fact.applied, reads[slot]!)) return this.withRead(slot, false)
         throw new Violation(`stale read: ${name} reads '${fact.applied}' after '${reads[slot]}' was acknowledged`)
       case 'refused':
-        if (histories.some(history => history.split(' ').includes(fact.command)))
+        if (recoveries !== 'forced' && histories.some(history => history.split(' ').includes(fact.command)))
           throw new Violation(`refusal: ${name} reports that '${fact.command}' was not applied, but it was`)
         return this.#with({ refused: [...refused, fact.command] })
       case 'differed':
         throw new Violation(`matching logs: ${name} has found a log that differs from its own`)
+      case 'kept':
+        throw new Violation(`false alarm: ${name} keeps its files for writes that the others may lack`)
       case 'failed':
         throw new Violation(`halt: ${name} stops with ${fact.reason}`)
     }
+  }
+
+  #withEntry(position: string, entry: string): Checker {
+    const { entries, entriesHash } = this.#observed
+    const hasher = new Hasher()
+    hasher.addAll([idOf(position), idOf(entry), 0])
+    return this.#with({
+      entries: new Map(entries).set(position, entry),
+      entriesHash: [(entriesHash[0] + hasher.high) | 0, (entriesHash[1] + hasher.low) | 0],
+    })
   }
 
   /** Call this when the state machine of a replica has changed. */
@@ -105,7 +165,8 @@ export class Checker {
     const { histories, refused, recoveries } = this.#observed
     if (histories.some(history => history.startsWith(applied))) return this
     const commands = applied.split(' ').filter(isCommand)
-    if (new Set(commands).size < commands.length || commands.some(command => refused.includes(command)))
+    const hasRefused = recoveries !== 'forced' && commands.some(command => refused.includes(command))
+    if (new Set(commands).size < commands.length || hasRefused)
       throw new Violation(`exactly once: ${name} has applied '${applied}'; refused: [${refused}]`)
     if (recoveries === 'none' && /[^ ] !/.test(applied.replace(/^(![^ ]* )*/, '')))
       throw new Violation(`needless recovery: ${name} has applied '${applied}'`)

@@ -4,6 +4,7 @@
 import { blockingOf, majorityOf } from '../../../../src/library/replication/consensus/voters.js'
 import { Checker, Violation } from './checker.js'
 import type { ReplicaCode } from './code.js'
+import type { Fact } from './facts.js'
 import { Hasher } from './hash.js'
 import {
   DISK,
@@ -13,17 +14,18 @@ import {
   KILL,
   type Message,
   OVERFLOW,
+  PROMISE,
   SEND,
   TICK,
   TIMEOUT,
 } from './inputs.js'
-import { isWitness, type Mode, nameOf } from './modes.js'
+import { isWitness, type Mode, nameOf, votersOf } from './modes.js'
 import { memberOf, Network, type RingEnd } from './network.js'
 import type { Summary } from './process.js'
 import { type ProcessState, ProcessStates } from './process-states.js'
 
 /** In the order in which they run by default. */
-const ACTOR_KINDS = ['send', 'order', 'quorum', 'read', 'disk'] as const
+const ACTOR_KINDS = ['send', 'order', 'quorum', 'read', 'promise', 'disk'] as const
 
 export interface Actor {
   readonly kind: (typeof ACTOR_KINDS)[number]
@@ -34,8 +36,18 @@ export interface Actor {
 
 /** More steps without a timer than any exchange needs. */
 const STEPS_MAX = 5000
-/** The time in which a cluster must become ready after the last fault. */
-const RECOVERY_SECONDS = 30
+
+const isTraced = (kind: Fact['kind']) => !['stored', 'elected', 'advanced'].includes(kind)
+
+/** The facts about a schedule on which its further faults and its availability depend. */
+interface Past {
+  /** All replicas have been ready once. */
+  readonly isFounded: boolean
+  /** The number of faults and merges; 2 stands for more, too. */
+  readonly changes: number
+  /** The slot that has started with another directory, or -1. */
+  readonly swapped: number
+}
 
 /** What all states of one search share. */
 export class Setup {
@@ -51,6 +63,8 @@ export class Setup {
   readonly states: readonly ProcessStates[]
   /** Called for each message that is sent. */
   onSent: ((message: Message) => void) | undefined
+  /** Called for each fact of a replica. */
+  onFact: ((fact: Fact, slot: number) => void) | undefined
   /** Receives a line for each step that a reader of a history needs. */
   trace: ((line: string) => void) | undefined
 
@@ -62,6 +76,7 @@ export class Setup {
     const exists = (kind: Actor['kind'], slot: number) =>
       (kind !== 'order' || memberOf(mode, slot).pid === 1) &&
       (kind !== 'quorum' || mode.service?.followsQuorum) &&
+      (kind !== 'promise' || mode.hasDisks) &&
       (kind !== 'disk' || mode.hasDisks)
     this.actors = ACTOR_KINDS.flatMap(kind =>
       this.slots.filter(slot => exists(kind, slot)).map(slot => ({ kind, slot, name: `${kind} ${this.names[slot]}` })),
@@ -93,6 +108,7 @@ export class Cluster {
   #forgetful: number
   /** True after faults for which the manual requires an operator. */
   needsOperator: boolean
+  past: Past
 
   constructor(setup: Setup, from?: Cluster) {
     this.setup = setup
@@ -105,6 +121,7 @@ export class Cluster {
     this.writes = from?.writes ?? 0
     this.#forgetful = from === undefined ? 0 : from.#forgetful
     this.needsOperator = from?.needsOperator ?? false
+    this.past = from?.past ?? { isFounded: false, changes: 0, swapped: -1 }
   }
 
   copy(): Cluster {
@@ -115,6 +132,7 @@ export class Cluster {
     const hasher = new Hasher()
     for (const { id } of this.#states) hasher.add(id)
     hasher.addAll([this.paused, this.#stalled, this.#unsent, this.writes, this.#forgetful, Number(this.needsOperator)])
+    hasher.add(4 * this.past.swapped + this.past.changes)
     this.network.addTo(hasher)
     this.checker.addTo(hasher)
     return hasher
@@ -142,6 +160,13 @@ export class Cluster {
     return (this.#stalled & this.setup.threads[slot]!) !== 0
   }
 
+  /** True unless the process is closing or stalled, or one of its steps is paused. */
+  isHealthy(slot: number): boolean {
+    const { actors, mode, threads } = this.setup
+    const order = actors.find(actor => actor.kind === 'order' && mode.nodes[actor.slot] === mode.nodes[slot])!
+    return ((this.paused | this.#stalled) & (threads[slot]! | order.bit)) === 0 && !this.summary(slot)!.isDeparting
+  }
+
   setStalled(slot: number, isStalled: boolean): void {
     const bits = this.setup.threads[slot]!
     this.#stalled = isStalled ? this.#stalled | bits : this.#stalled & ~bits
@@ -156,6 +181,7 @@ export class Cluster {
   #inputFor({ kind, slot }: Actor): Input | undefined {
     if (kind === 'read') return this.network.nextEvent(slot)
     if (kind === 'quorum') return this.network.nextDecision(slot)
+    if (kind === 'promise') return this.summary(slot)?.hasPromises ? PROMISE : undefined
     return kind === 'disk' && this.summary(slot)?.hasWrites ? DISK : undefined
   }
 
@@ -178,7 +204,7 @@ export class Cluster {
 
   /** Gives an input to a process. Unless its sender is paused, the process then sends its messages. */
   input(slot: number, input: Input): void {
-    const { states, senders, names, onSent, trace } = this.setup
+    const { states, senders, names, onSent, onFact, trace } = this.setup
     const before = this.summary(slot)
     const { bit } = senders[slot]!
     const sends = (this.paused & bit) === 0
@@ -188,9 +214,10 @@ export class Cluster {
     this.#unsent = sends || summary === undefined ? this.#unsent & ~bit : this.#unsent | bit
     if (sent.length > 0) this.network.send(slot, sent)
     if (onSent !== undefined) for (const message of sent) onSent(message)
+    if (onFact !== undefined) for (const fact of facts) onFact(fact, slot)
     const name = names[slot]!
     if (trace !== undefined) {
-      const results = [...sent.map(describeInput), ...facts.map(({ kind }) => kind)]
+      const results = [...sent.map(describeInput), ...new Set(facts.map(({ kind }) => kind).filter(isTraced))]
       const from = input.kind === 'message' ? ` from ${input.from.nodeId}` : ''
       if (results.length > 0) trace(`  ${name}: ${describeInput(input)}${from} -> ${results.join(' ')}`)
     }
@@ -228,10 +255,18 @@ export class Cluster {
     this.network.join(slot)
   }
 
+  countChange(): void {
+    this.past = { ...this.past, changes: Math.min(this.past.changes + 1, 2) }
+  }
+
   /** Forms a new ring for each side. The first one has the cluster's quorum. */
   reform(sides: readonly (readonly number[])[], end: RingEnd): void {
     this.network.reform(sides, this.running, end)
     this.#allowRecoveries()
+  }
+
+  hasMemory(slot: number): boolean {
+    return (this.#forgetful & (1 << slot)) === 0 && this.summary(slot)?.keepsState === true
   }
 
   /** Records that a replica is about to lose what it has only in memory. */
@@ -249,12 +284,13 @@ export class Cluster {
       (this.#forgetful === 0 && !slots.some(slot => this.summary(slot)?.keepsState))
     )
       return
-    const hasMemory = (slot: number) => (this.#forgetful & (1 << slot)) === 0 && this.summary(slot)?.keepsState
     const majority = majorityOf(mode.nodes)
     const mayRecover = (side: readonly number[]) =>
       side.length >= majority &&
-      slots.filter(slot => side.includes(mode.nodes[slot]!) && hasMemory(slot)).length < majority
-    if (this.network.sides.some(mayRecover)) this.checker = this.checker.withRecoveries('lossy')
+      slots.filter(slot => side.includes(mode.nodes[slot]!) && this.hasMemory(slot)).length < majority
+    // After a takeover, any one replica may be the only voter.
+    const mayHaveVotedAlone = mode.service.followsQuorum && this.#forgetful !== 0 && this.past.changes > 1
+    if (mayHaveVotedAlone || this.network.sides.some(mayRecover)) this.checker = this.checker.withRecoveries('lossy')
   }
 
   /**
@@ -266,12 +302,17 @@ export class Cluster {
     const keeping = this.running.filter(each => this.summary(each)!.keepsState)
     if (this.summary(slot)!.isDurable || keeping.every(each => this.summary(each)!.isDurable)) return false
     const others = new Set(keeping.filter(each => each !== slot).map(each => mode.nodes[each]))
-    if (others.size < blockingOf([...new Set(mode.nodes)])) return true
-    return mode.hasWitness === true && !isWitness(mode, slot) && !this.network.isFirstRing
+    // During a change of voters, a majority of each list must remember.
+    const needed = mode.changesVoters ? votersOf(mode).length : blockingOf(votersOf(mode))
+    if (others.size < needed) return true
+    return mode.witness !== undefined && !isWitness(mode, slot) && !this.network.isFirstRing
   }
 
-  write(slot: number): void {
-    this.input(slot, inputOf({ kind: 'write', command: String.fromCharCode(97 + this.writes++) }))
+  /** Returns the command. */
+  write(slot: number): string {
+    const command = (10 + this.writes++).toString(36)
+    this.input(slot, inputOf({ kind: 'write', command }))
+    return command
   }
 
   // Runs without further choices.
@@ -292,35 +333,5 @@ export class Cluster {
       if (this.summary(slot) !== undefined) this.input(slot, TICK)
     }
     this.run()
-  }
-
-  /**
-   * Checks that the cluster becomes ready, has lost nothing, and commits a write. All processes must run, on one ring.
-   * Returns false if it waits for an operator, as the manual says it must.
-   */
-  finish(): boolean {
-    const { slots, names, mode } = this.setup
-    const full = slots.filter(slot => !isWitness(mode, slot))
-    if (!this.#becomesReady()) return false
-    for (const slot of full) this.checker.checkComplete(names[slot]!, this.summary(slot)!.applied)
-    this.write(full.at(-1)!)
-    if (!this.#becomesReady()) return false
-    const states = new Set(full.map(slot => this.summary(slot)!.applied))
-    if (states.size > 1) throw new Violation(`agreement: the replicas are at rest with '${[...states].join("', '")}'`)
-    return true
-  }
-
-  #becomesReady(): boolean {
-    const { slots, names } = this.setup
-    this.run()
-    for (let seconds = 0; ; seconds++) {
-      // A process that was closing may have exited only now.
-      for (const slot of slots) if (this.summary(slot) === undefined) this.start(slot)
-      const waiting = slots.filter(slot => !this.summary(slot)!.isReady || this.summary(slot)!.hasCalls)
-      if (waiting.length === 0) return true
-      if (seconds < RECOVERY_SECONDS) this.passSecond()
-      else if (this.needsOperator) return false
-      else throw new Violation(`outage: ${waiting.map(slot => `${names[slot]} is ${this.summary(slot)!.reason}`)}`)
-    }
   }
 }

@@ -17,11 +17,15 @@ export interface ReplicaCode {
   readonly FEATURE_LEVEL: number
 }
 
+/** By source text, because mutants differ in one module only. */
+const converted = new Map<string, string>()
+
 export async function loadCode(checkout = THIS_BUILD, mutation?: MutatedModule): Promise<ReplicaCode> {
   const { withPlainMembers } = await import(pathToFileURL(join(THIS_BUILD, 'scripts/private-members.mjs')).href)
   const from = (root: string, module: string) => `from ${JSON.stringify(join(root, 'dist/src', module))}\n`
   const textOf = (path: string) =>
     pathToFileURL(path).href === mutation?.url ? mutation.source : readFileSync(path, 'utf8')
+  const convert = (text: string) => converted.get(text) ?? converted.set(text, withPlainMembers(text)).get(text)!
   const { outputFiles } = await build({
     stdin: {
       contents:
@@ -37,8 +41,7 @@ export async function loadCode(checkout = THIS_BUILD, mutation?: MutatedModule):
     plugins: [
       {
         name: 'plain members',
-        setup: ({ onLoad }) =>
-          onLoad({ filter: /\.js$/ }, ({ path }) => ({ contents: withPlainMembers(textOf(path)) })),
+        setup: ({ onLoad }) => onLoad({ filter: /\.js$/ }, ({ path }) => ({ contents: convert(textOf(path)) })),
       },
     ],
   })

@@ -4,10 +4,10 @@
 import assert from 'node:assert/strict'
 import { Checker } from './checker.js'
 import type { ReplicaCode } from './code.js'
+import type { Fact } from './facts.js'
 import { DEPART, inputOf, typeOf } from './inputs.js'
 import type { Mode } from './modes.js'
 import type { Start } from './moves.js'
-import type { Fact } from './process.js'
 import { Script } from './script.js'
 
 /** Longer than any exchange that needs timers. */

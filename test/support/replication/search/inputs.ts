@@ -25,9 +25,8 @@ type Event =
   | { readonly kind: 'start'; readonly release: number }
   | { readonly kind: 'write'; readonly command: string }
   | { readonly kind: 'voter'; readonly nodeId: number; readonly isVoter: boolean }
-  | {
-      readonly kind: 'torn' | 'send' | 'disk' | 'timeout' | 'tick' | 'read' | 'depart' | 'overflow' | 'recover' | 'kill'
-    }
+  | { readonly kind: 'torn' | 'send' | 'promise' | 'disk' | 'timeout' | 'tick' | 'read' }
+  | { readonly kind: 'depart' | 'overflow' | 'recover' | 'kill' | 'swap' }
 
 export type Input = Event & { readonly id: number }
 export type Message = Extract<Input, { kind: 'message' }>
@@ -55,13 +54,17 @@ export function messageOf(from: Member, bytes: Uint8Array): Message {
 
 export const TORN = inputOf({ kind: 'torn' })
 export const SEND = inputOf({ kind: 'send' })
+export const PROMISE = inputOf({ kind: 'promise' })
 export const DISK = inputOf({ kind: 'disk' })
 export const TIMEOUT = inputOf({ kind: 'timeout' })
 export const TICK = inputOf({ kind: 'tick' })
 export const READ = inputOf({ kind: 'read' })
 export const DEPART = inputOf({ kind: 'depart' })
 export const OVERFLOW = inputOf({ kind: 'overflow' })
+export const RECOVER = inputOf({ kind: 'recover' })
 export const KILL = inputOf({ kind: 'kill' })
+/** Exchanges the two directories of a stopped replica. */
+export const SWAP = inputOf({ kind: 'swap' })
 
 const TYPE_NAMES = new Map<number | undefined, string>(
   Object.entries({ ...GroupMessage, ...ViewMessage }).map(([name, type]) => [type, name]),

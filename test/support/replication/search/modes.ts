@@ -1,39 +1,54 @@
 // The ways to commit that the search covers. Each names its replicas and their options.
 
 export interface Mode {
-  /** The node of each replica. Every node is a voter at first. */
+  /** The node of each replica. */
   readonly nodes: readonly number[]
+  /** The node of a service that has no vote. */
+  readonly nonVoter?: number
   /** Each replica has a directory with `fsync`. */
   readonly hasDisks?: boolean
   /** Set for a coordination service. */
   readonly service?: { readonly commitsInMemory?: boolean; readonly followsQuorum?: boolean }
-  /** The group has agreed delivery only, as behind a C daemon. */
-  readonly isAgreed?: boolean
-  /** The last replica is a witness. */
-  readonly hasWitness?: boolean
+  /** The nodes with agreed delivery only, as behind a C daemon. */
+  readonly agreed?: readonly number[]
+  /** The node whose replica is a witness. */
+  readonly witness?: number
+  /** One replica may start with an empty directory, and with its earlier one again. */
+  readonly swapsDirectories?: boolean
+  /** Restricts the faults to those with such names, so that a search goes deeper in the same time. */
+  readonly faults?: RegExp | undefined
   /** Applications also add and remove voters. */
   readonly changesVoters?: boolean
 }
 
 const nodes = [1, 2, 3]
+const everywhere = [1, 2, 3, 4, 5]
 
 const NAMED = {
   memory: { nodes },
   durable: { nodes, hasDisks: true },
   maps: { nodes, hasDisks: true, service: {} },
   locks: { nodes, hasDisks: true, service: { commitsInMemory: true } },
-  'c-daemon': { nodes, hasDisks: true, service: {}, isAgreed: true },
+  'c-daemon': { nodes, hasDisks: true, service: {}, agreed: everywhere },
   quorum: { nodes, hasDisks: true, service: { followsQuorum: true } },
-  witness: { nodes, hasWitness: true },
+  witness: { nodes, witness: 3 },
   voters: { nodes, hasDisks: true, changesVoters: true },
   siblings: { nodes: [1, 2, 2, 3] },
+  // Combinations of the above.
+  'new-disk': { nodes, hasDisks: true, service: {}, swapsDirectories: true },
+  'two-nodes': { nodes, nonVoter: 3, hasDisks: true, service: { followsQuorum: true } },
+  'two-node-locks': { nodes: [1, 2], hasDisks: true, service: { followsQuorum: true, commitsInMemory: true } },
+  'mixed-daemons': { nodes, agreed: [1, 3] },
+  'c-siblings': { nodes: [1, 2, 2, 3], agreed: everywhere },
+  'memory-voters': { nodes, changesVoters: true },
+  'first-witness': { nodes, witness: 1 },
 } satisfies Record<string, Mode>
 
 export const MODES: Readonly<Record<string, Mode> & Record<keyof typeof NAMED, Mode>> = NAMED
 
-/** The same mode with two more nodes. */
+/** The same mode with more nodes. */
 export function onFiveNodes(mode: Mode): Mode {
-  return { ...mode, nodes: [...mode.nodes, 4, 5] }
+  return { ...mode, nodes: [...mode.nodes, ...everywhere.filter(node => !mode.nodes.includes(node))] }
 }
 
 /** The name of a replica in histories: its node, with a letter for a second replica there. */
@@ -41,6 +56,15 @@ export function nameOf({ nodes }: Mode, slot: number): string {
   return `${nodes[slot]}${nodes.indexOf(nodes[slot]!) === slot ? '' : 'b'}`
 }
 
-export function isWitness({ nodes, hasWitness }: Mode, slot: number): boolean {
-  return hasWitness === true && slot === nodes.length - 1
+export function isWitness({ nodes, witness }: Mode, slot: number): boolean {
+  return nodes[slot] === witness
+}
+
+export function isAgreed({ nodes, agreed }: Mode, slot: number): boolean {
+  return agreed?.includes(nodes[slot]!) ?? false
+}
+
+/** The voters of a new state. */
+export function votersOf({ nodes, nonVoter }: Mode): readonly number[] {
+  return [...new Set(nodes)].filter(node => node !== nonVoter)
 }

@@ -2,12 +2,13 @@
 // assumptions of each mode restrict the faults here. The checker knows of no exceptions.
 
 import { majorityOf } from '../../../../src/library/replication/consensus/voters.js'
+import { checkMajority, checkRecovery, healthyMajority } from './availability.js'
 import { Cluster, type Setup } from './cluster.js'
-import { DEPART, inputOf, READ, TICK, TIMEOUT } from './inputs.js'
-import { isWitness } from './modes.js'
+import { DEPART, inputOf, READ, SWAP, TICK, TIMEOUT } from './inputs.js'
+import { isAgreed, isWitness } from './modes.js'
 import { RING_ENDS } from './network.js'
 
-export const COSTS = ['stalls', 'delays', 'timeouts', 'waits', 'calls', 'faults'] as const
+export const COSTS = ['stalls', 'delays', 'timeouts', 'waits', 'calls', 'faults', 'idleFaults'] as const
 export type Cost = (typeof COSTS)[number]
 
 export interface Move {
@@ -24,6 +25,16 @@ const WAIT_SECONDS = 7
 function move(name: string, cost: Move['cost'], isPossible: Move['isPossible'], apply: Move['apply']): Move {
   return { name, cost, isPossible, apply }
 }
+
+function fault(name: string, isPossible: Move['isPossible'], apply: Move['apply']): Move {
+  return move(name, 'faults', isPossible, cluster => {
+    cluster.countChange()
+    apply(cluster)
+  })
+}
+
+/** Lets the current faults and delays last, and checks that the other replicas serve. */
+export const CHECK_MAJORITY = move('check majority', undefined, each => healthyMajority(each).length > 0, checkMajority)
 
 export function pausesOf({ actors }: Setup): readonly Move[] {
   return actors.map(({ name, bit }) =>
@@ -94,7 +105,10 @@ export function recoveriesOf({ slots, names, releases, mode }: Setup): readonly 
       'merge',
       undefined,
       cluster => cluster.network.sides.length > 1,
-      cluster => cluster.reform([[...new Set(mode.nodes)]], 'safe'),
+      cluster => {
+        cluster.countChange()
+        cluster.reform([[...new Set(mode.nodes)]], 'safe')
+      },
     ),
   ]
 }
@@ -165,7 +179,7 @@ function partitionsOf({ mode }: Setup): readonly (readonly (readonly number[])[]
 export function faultsOf(setup: Setup): readonly Move[] {
   const { slots, names, mode } = setup
   const nodes = [...new Set(mode.nodes)]
-  const ends = RING_ENDS.filter(end => end !== 'uncertain' || !mode.isAgreed)
+  const ends = RING_ENDS.filter(end => end !== 'uncertain' || slots.some(slot => !isAgreed(mode, slot)))
   const runningOn = (cluster: Cluster, node: number) => cluster.running.filter(slot => mode.nodes[slot] === node)
   const cutPower = (cluster: Cluster, node: number) => {
     const others = cluster.network.sides.map(side => side.filter(each => each !== node)).filter(side => side.length > 0)
@@ -173,50 +187,58 @@ export function faultsOf(setup: Setup): readonly Move[] {
     cluster.network.dropQueue(node)
     cluster.reform([...others, [node]], 'lost')
   }
+  const swap = (cluster: Cluster, slot: number) => {
+    if (cluster.summary(slot) !== undefined) cluster.exit(slot)
+    cluster.input(slot, SWAP)
+    cluster.past = { ...cluster.past, swapped: slot }
+  }
   return [
+    ...(mode.swapsDirectories ? slots : []).map(slot =>
+      fault(
+        `swap disk ${names[slot]}`,
+        ({ past }) => past.isFounded && (past.swapped < 0 || past.swapped === slot),
+        cluster => swap(cluster, slot),
+      ),
+    ),
     ...slots.flatMap(slot => [
-      move(
+      fault(
         `kill ${names[slot]}`,
-        'faults',
         cluster => cluster.summary(slot) !== undefined && mayExit(cluster, [slot]),
         cluster => cluster.exit(slot),
       ),
-      move(
+      fault(
         `overflow ${names[slot]}`,
-        'faults',
         cluster => cluster.summary(slot) !== undefined && mayExit(cluster, [slot]),
         cluster => cluster.overflow(slot),
       ),
-      move(
+      fault(
         `close ${names[slot]}`,
-        'faults',
         cluster => cluster.summary(slot)?.mayDepart === true && mayExit(cluster, [slot]),
         cluster => cluster.input(slot, DEPART),
       ),
     ]),
     ...nodes.map(node =>
-      move(
+      fault(
         `cut power ${node}`,
-        'faults',
         cluster => runningOn(cluster, node).length > 0 && mayExit(cluster, runningOn(cluster, node)),
         cluster => cutPower(cluster, node),
       ),
     ),
     ...partitionsOf(setup).flatMap(sides =>
       ends.map(end =>
-        move(
+        fault(
           `ring ${sides.map(side => side.join('')).join('|')} ${end}`,
-          'faults',
           cluster => cluster.running.length > 0,
           cluster => cluster.reform(sides, end),
         ),
       ),
     ),
-  ]
+  ].filter(({ name }) => mode.faults?.test(name) ?? true)
 }
 
 export function allMovesOf(setup: Setup): readonly Move[] {
-  return [pausesOf, stallsOf, faultsOf, callsOf, timersOf, resumptionsOf, recoveriesOf].flatMap(list => list(setup))
+  const lists = [pausesOf, stallsOf, faultsOf, callsOf, timersOf, resumptionsOf, recoveriesOf]
+  return [...lists.flatMap(list => list(setup)), CHECK_MAJORITY]
 }
 
 export const STARTS = ['new', 'running', 'restarted'] as const
@@ -232,7 +254,8 @@ export function startCluster(setup: Setup, start: Start): Cluster {
   const cluster = new Cluster(setup)
   if (start === 'new') return cluster
   for (const slot of setup.slots) cluster.start(slot)
-  cluster.finish()
+  checkRecovery(cluster)
+  cluster.past = { ...cluster.past, isFounded: true, changes: start === 'running' ? 0 : 2 }
   if (start === 'running') return cluster
   for (const slot of setup.slots) cluster.exit(slot)
   cluster.reform(cluster.network.sides, 'safe')
@@ -245,5 +268,5 @@ export function finish(cluster: Cluster): void {
   const { setup } = cluster
   for (const move of [...resumptionsOf(setup), ...recoveriesOf(setup)])
     if (move.isPossible(cluster)) move.apply(cluster)
-  cluster.finish()
+  checkRecovery(cluster)
 }

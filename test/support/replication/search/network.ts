@@ -5,7 +5,7 @@
 import type { Member } from '../../../../src/library/core/events.js'
 import type { Hasher } from './hash.js'
 import { type Input, inputOf, type Message, TORN } from './inputs.js'
-import type { Mode } from './modes.js'
+import { isAgreed, type Mode } from './modes.js'
 
 /**
  * What becomes of the messages that a replica has not read when its ring ends. `safe`: all nodes had them.
@@ -96,6 +96,12 @@ export class Network {
     return this.#rings.map(({ nodes }) => nodes)
   }
 
+  /** The nodes of the largest ring that has the cluster's quorum. */
+  get quorateSide(): readonly number[] {
+    const sides = this.#rings.filter(({ isQuorate }) => isQuorate).map(({ nodes }) => nodes)
+    return sides.reduce((a, b) => (b.length > a.length ? b : a))
+  }
+
   /** True if the first ring has never ended. */
   get isFirstRing(): boolean {
     return this.#rings[0]!.seq === RING_STEP
@@ -159,7 +165,7 @@ export class Network {
     const current = Math.min(inbox.current, events.length)
     this.#inboxes = this.#inboxes.with(slot, { events, current, decisions: inbox.decisions })
     const ring = this.#ringOf(this.#mode.nodes[slot]!)
-    const isSafe = !this.#mode.isAgreed && !(event.kind === 'message' && event.isRecord)
+    const isSafe = !isAgreed(this.#mode, slot) && !(event.kind === 'message' && event.isRecord)
     const unread = ring.members.map(member => this.#inboxes[member]?.current ?? 0)
     const unproven = isSafe && current < inbox.current ? current : Math.max(...unread)
     if (unproven < ring.unproven) this.#replace(ring, { ...ring, unproven })

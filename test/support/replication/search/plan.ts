@@ -25,13 +25,13 @@ const LADDER: readonly (readonly ['starting' | 'running', Bounds])[] = [
   ['running', { faults: 1, delays: 1 }],
   ['starting', { delays: 1 }],
   ['running', { faults: 1, stalls: 1, waits: 1 }],
-  ['running', { faults: 2 }],
   ['starting', { stalls: 2, timeouts: 2 }],
-  ['starting', { faults: 1 }],
+  ['running', { faults: 2 }],
   ['running', { faults: 1, calls: 2 }],
+  ['running', { idleFaults: 2, calls: 2 }],
+  ['starting', { faults: 1 }],
   ['running', { faults: 1, calls: 1, stalls: 1, timeouts: 1 }],
   ['starting', { delays: 1, timeouts: 1, calls: 1 }],
-  ['running', { faults: 2, calls: 1 }],
   ['running', { faults: 2, calls: 2 }],
 ]
 
@@ -62,7 +62,7 @@ export function searchBounds(
   return violation && { text: violation.text, history: `${start}: ${violation.history}` }
 }
 
-/** Odd seeds run on three nodes, and even ones on five. */
+/** Every fourth seed runs on five nodes, which takes about three times as long. */
 export function searchSeeds(
   mode: Mode,
   releases: readonly ReplicaCode[],
@@ -82,7 +82,7 @@ export function runSeed(
   seed: number,
   trace?: (line: string) => void,
 ): string | undefined {
-  return runRandom(new Setup(seed % 2 === 0 ? onFiveNodes(mode) : mode, releases, false), seed, trace)
+  return runRandom(new Setup(seed % 4 === 0 ? onFiveNodes(mode) : mode, releases, false), seed, trace)
 }
 
 export function searchMode(
@@ -99,8 +99,17 @@ export function searchMode(
       if (found !== undefined) return found
     }
   }
+  return searchRandomly(mode, releases, began + seconds, report)
+}
+
+export function searchRandomly(
+  mode: Mode,
+  releases: readonly ReplicaCode[],
+  deadline: number,
+  report: (line: string) => void = () => {},
+): Finding | undefined {
   let seed = 1
-  for (; cpuSeconds() < began + seconds; seed += SEEDS_AT_A_TIME) {
+  for (; cpuSeconds() < deadline; seed += SEEDS_AT_A_TIME) {
     const found = searchSeeds(mode, releases, seed, SEEDS_AT_A_TIME)
     if (found !== undefined) return found
   }

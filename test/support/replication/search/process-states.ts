@@ -1,9 +1,10 @@
 // The states of one replica's processes, as immutable values. A step runs the shipped code once for each pair of state
 // and input, and is a lookup afterwards. Replicas cannot be copied, so an earlier state is rebuilt by replaying inputs.
 
+import type { Fact } from './facts.js'
 import { hashObject } from './hash.js'
 import type { Input, Message } from './inputs.js'
-import { type Fact, type Remains, ReplicaProcess, type Slot, type Summary } from './process.js'
+import { type Remains, ReplicaProcess, type Slot, type Summary, swapDirectories } from './process.js'
 
 /** The latest processes are kept, because the search usually continues from their states. */
 const KEPT_PROCESSES = 256
@@ -53,11 +54,12 @@ export class ProcessStates {
   }
 
   #run(previous: ProcessState, input: Input, sends: boolean): Transition {
-    const process = this.#takeProcess(previous, input)
-    if (input.kind === 'kill') {
-      const remains = process.kill()
+    if (input.kind === 'kill' || input.kind === 'swap') {
+      const remains =
+        input.kind === 'kill' ? this.#takeProcess(previous, input).kill() : swapDirectories(previous.origin as Remains)
       return { next: this.#stateOf(this.#byHash && hashObject(remains), remains, undefined), sent: [], facts: [] }
     }
+    const process = this.#takeProcess(previous, input)
     const { sent, facts } = process.handle(input, sends)
     const next = this.#stateOf(this.#byHash && process.hash, { previous, input, sends }, process)
     if (this.#byHash !== undefined) this.#keep(next)

@@ -5,12 +5,15 @@ import type { Member, MemberChange } from '../../../../src/library/core/events.j
 import { includesMember } from '../../../../src/library/core/members.js'
 import type { ConsensusCore } from '../../../../src/library/replication/consensus/core.js'
 import { FIRST_WITNESS } from '../../../../src/library/replication/consensus/replica-id.js'
+import { decodeHistory } from '../../../../src/library/replication/consensus/stored-history.js'
+import { NO_TERM, type Term } from '../../../../src/library/replication/consensus/term.js'
 import type { MajorityReplica, StateDirectory } from '../../../../src/library/replication/majority/replica.js'
 import type { SimDirectory } from '../../../../src/sim/replicas/disk.js'
 import type { ReplicaCode } from './code.js'
+import type { Fact } from './facts.js'
 import { hashObject } from './hash.js'
 import { type Input, type Message, messageOf, termText, typeOf } from './inputs.js'
-import { isWitness, type Mode } from './modes.js'
+import { isAgreed, isWitness, type Mode, votersOf } from './modes.js'
 
 /** The place of a replica in the cluster. It is the same for all processes that run there one after the other. */
 export interface Slot {
@@ -20,13 +23,6 @@ export interface Slot {
   /** The releases that a process may run. */
   readonly releases: readonly ReplicaCode[]
 }
-
-export type Fact =
-  | { readonly kind: 'committed' | 'opened'; readonly position: string; readonly entry: string }
-  | { readonly kind: 'acknowledged' | 'read'; readonly applied: string }
-  | { readonly kind: 'refused'; readonly command: string }
-  | { readonly kind: 'differed' }
-  | { readonly kind: 'failed'; readonly reason: string }
 
 /** What the scheduler and the checker may know of a running process. */
 export interface Summary {
@@ -41,10 +37,14 @@ export interface Summary {
   /** So do all voters. */
   readonly isReady: boolean
   readonly hasCalls: boolean
+  readonly hasPromises: boolean
   readonly hasWrites: boolean
   readonly awaitsReplies: boolean
   readonly mayDepart: boolean
+  readonly isDeparting: boolean
   readonly hasDeparted: boolean
+  /** It reports a reason for blocking for which the manual advises a forced recovery. */
+  readonly asksForRecovery: boolean
   /** Why it is not ready. */
   readonly reason: string
 }
@@ -55,6 +55,12 @@ export interface Remains {
   readonly disk: object | undefined
   /** The commit index, after a clean shutdown. */
   readonly committed?: number
+  /** The directory that is not in use. Undefined stands for an empty one. */
+  readonly spare?: object | undefined
+}
+
+export function swapDirectories({ starts, disk, spare }: Remains): Remains {
+  return { starts, disk: spare, spare: disk }
 }
 
 const encoder = new TextEncoder()
@@ -71,6 +77,8 @@ export class ReplicaProcess {
   readonly #starts: number
   readonly #release: number
   readonly #disk: SimDirectory | undefined
+  readonly #spare: object | undefined
+  readonly #isAgreed: boolean
   readonly #replica: MajorityReplica<string>
   readonly #core: ConsensusCore
   #facts: Fact[] = []
@@ -81,26 +89,31 @@ export class ReplicaProcess {
   #members: readonly Member[] | undefined
   #survivors: readonly number[] = []
 
-  constructor(slot: Slot, release: number, { starts, disk, committed = 0 }: Remains) {
+  constructor(slot: Slot, release: number, { starts, disk, committed = 0, spare }: Remains) {
     const { index, self, mode, releases } = slot
     const code = releases[release]!
     this.#slot = slot
     this.#starts = starts + 1
     this.#release = release
+    this.#spare = spare
+    this.#isAgreed = isAgreed(mode, index)
     if (mode.hasDisks)
-      this.#disk = Object.assign(new code.SimDirectory({ ...self, incarnation: 1 }), structuredClone(disk))
+      this.#disk = Object.assign(new code.SimDirectory({ ...self, incarnation: this.#starts }), structuredClone(disk))
     const nodes = [...new Set(mode.nodes)]
+    const lists = { nodes, voters: votersOf(mode) }
     const heldLevel = Math.min(...releases.map(({ FEATURE_LEVEL }) => FEATURE_LEVEL))
     const fail = (error: unknown) => {
       this.#hasFailed = true
       this.#facts.push({ kind: 'failed', reason: String(error) })
     }
+    // Beside an older release, a replica may be unable to compare its log.
+    const onKept = releases.length > 1 ? ignore : () => this.#facts.push({ kind: 'kept' })
     const replica = new code.MajorityReplica<string>({
       self,
       incarnation: 10 * this.#starts + index + 1 + (isWitness(mode, index) ? FIRST_WITNESS : 0),
       configured: nodes,
-      configuration: mode.service && (() => ({ nodes, voters: nodes })),
-      directory: this.#disk && directoryOn(this.#disk, committed),
+      configuration: mode.service && (() => lists),
+      directory: this.#disk && directoryOn(this.#disk, committed, onKept),
       service: mode.service && {
         level: code.FEATURE_LEVEL,
         maxLevel: () => heldLevel,
@@ -112,7 +125,11 @@ export class ReplicaProcess {
         apply: command => (this.#applied += `${decoder.decode(command)} `),
         recovered: term => (this.#applied += `!${termText(term)} `),
         snapshot: () => encoder.encode(this.#applied),
-        restore: snapshot => (this.#applied = decoder.decode(snapshot)),
+        restore: snapshot => {
+          const before = this.#applied
+          this.#applied = decoder.decode(snapshot)
+          this.#facts.push({ kind: 'restored', before, applied: this.#applied })
+        },
       },
       output: {
         wake: ignore,
@@ -124,7 +141,7 @@ export class ReplicaProcess {
     })
     this.#replica = replica
     this.#core = privateMember(replica, 'core')
-    if (mode.isAgreed) replica.confirmByMessage()
+    if (this.#isAgreed) replica.confirmByMessage()
     this.#observeLog()
     // This applies the entries from the disk.
     replica.hostsChanged()
@@ -132,22 +149,48 @@ export class ReplicaProcess {
 
   #observeLog(): void {
     const replica = this.#replica
-    const { memory } = this.#core
+    const core = this.#core
+    const { memory } = core
+    // A C daemon does not report a gap at the end of a ring, and nothing is committed after one.
+    const isBeforeGap = () => core.isCertain || !this.#isAgreed
+    const append = memory.append.bind(memory)
     const [committed, follow] = [replica.committed.bind(replica), memory.follow.bind(memory)]
     replica.committed = each => {
       const { kind, term, from, number } = each.entry
       const position = `entry ${each.index} of state ${memory.log.stateId[0]}`
       const entry = `kind ${kind}, number ${number} of ${from.incarnation}, term ${termText(term)}`
       this.#facts.push({ kind: 'committed', position, entry })
+      const { log } = memory
+      if (core.follows && each.index === log.committed) {
+        const needsDisks = log.isDurable && !this.#slot.mode.service?.commitsInMemory
+        const decision = { state: log.stateId[0], term: log.point.term, voters: log.voters, needsDisks }
+        this.#facts.push({ kind: 'advanced', ...decision, length: each.index })
+      }
       committed(each)
+    }
+    memory.append = entry => {
+      append(entry)
+      const { term, length, fingerprint } = memory.log.point
+      const position = `entry ${length} of term ${termText(term)}`
+      if (isBeforeGap()) this.#facts.push({ kind: 'appended', position, entry: `checksum ${fingerprint[0]}` })
     }
     memory.follow = (opening, nodes) => {
       const { length, fingerprint } = memory.log.point
       const { from, term } = opening
       const entry = `era ${term.era}, opened by ${from.incarnation} after entry ${length}, checksum ${fingerprint[0]}`
-      // A C daemon does not report a gap at the end of a ring, and nothing is committed after one.
-      if (nodes !== undefined || !this.#slot.mode.isAgreed)
+      if (isBeforeGap())
         this.#facts.push({ kind: 'opened', position: `round ${termText({ ...term, era: 0 }).slice(2)}`, entry })
+      const { stateId, voters, votersAt, isDurable, point } = memory.log
+      this.#facts.push({
+        kind: 'elected',
+        state: stateId[0],
+        term,
+        voters,
+        needsDisks: isDurable,
+        base: point,
+        nodes: opening.members.map(({ nodeId }) => nodeId),
+        keepsVoters: length > 0 && votersAt <= length,
+      })
       follow(opening, nodes)
     }
   }
@@ -173,7 +216,7 @@ export class ReplicaProcess {
 
   #dispatch(input: Input): unknown {
     const replica = this.#replica
-    const { isAgreed } = this.#slot.mode
+    const isAgreed = this.#isAgreed
     switch (input.kind) {
       case 'message':
         return replica.messageDelivered(input.from, input.bytes.slice())
@@ -190,8 +233,13 @@ export class ReplicaProcess {
         return isAgreed ? undefined : replica.uncertain([], true)
       case 'quorum':
         return replica.quorumChanged(input.ringSeq, input.isQuorate)
+      case 'promise':
+        return this.#completeWrites(0, true)
+      case 'start':
+        // The previous process may have completed its writes while it closed.
+        return this.#disk && this.#completeWrites(0, false)
       case 'disk':
-        return this.#disk!.write(Number.POSITIVE_INFINITY)
+        return this.#completeWrites(Number.POSITIVE_INFINITY, false)
       case 'timeout':
         return replica.repliesTimedOut()
       case 'tick':
@@ -223,6 +271,20 @@ export class ReplicaProcess {
     }
   }
 
+  #completeWrites(count: number, withPromises: boolean): void {
+    const disk = this.#disk!
+    disk.write(count, withPromises)
+    const { lastEntry: last, image } = disk
+    const end = last ? { term: last.entry.term, length: last.index } : image && decodeHistory(image.history).point
+    const promised = privateMember<Term>(disk, 'promised')
+    this.#facts.push({
+      kind: 'stored',
+      node: this.#slot.self.nodeId,
+      promised,
+      end: end ?? { term: NO_TERM, length: 0 },
+    })
+  }
+
   #finish(fact: Fact | undefined): void {
     this.#calls--
     if (fact !== undefined) this.#facts.push(fact)
@@ -233,7 +295,7 @@ export class ReplicaProcess {
   /** A C daemon reports departures and arrivals separately, and only if there are any. */
   #enterRing(members: readonly Member[]): void {
     const before = this.#members
-    if (before !== undefined && this.#slot.mode.isAgreed) {
+    if (before !== undefined && this.#isAgreed) {
       const stayed = before.filter(each => includesMember(members, each) && this.#survivors.includes(each.nodeId))
       this.#survivors = []
       if (stayed.length < before.length) this.#changeMembers(stayed, true)
@@ -257,14 +319,19 @@ export class ReplicaProcess {
     if (isClean) this.#disk.write(Number.POSITIVE_INFINITY)
     this.#disk?.close()
     const committed = isClean ? this.#core.memory.log.committed : 0
-    return { starts: this.#starts, disk: this.#disk && structuredClone({ ...this.#disk }), committed }
+    return {
+      starts: this.#starts,
+      disk: this.#disk && structuredClone({ ...this.#disk }),
+      committed,
+      spare: this.#spare,
+    }
   }
 
   /** Equal for processes that behave alike from here on. Undefined during a transfer, whose state is in closures. */
   get hash(): string | undefined {
     if (this.#replica.activity !== undefined) return undefined
     const own = [this.#release, this.#applied, this.#calls, this.#members, this.#survivors]
-    return hashObject([own, this.#disk, this.#replica])
+    return hashObject([own, this.#disk, this.#spare, this.#replica])
   }
 
   get summary(): Summary {
@@ -272,6 +339,7 @@ export class ReplicaProcess {
     const { log, remembers } = this.#core.memory
     const { isReady, isDurable, missingVoters } = replica.status
     const disk = this.#disk
+    const waitsFor = this.#core.blockingReason?.kind
     return {
       applied: this.#applied,
       voters: log.voters,
@@ -280,16 +348,19 @@ export class ReplicaProcess {
       isServing: isReady,
       isReady: isReady && missingVoters.length === 0,
       hasCalls: this.#calls > 0,
-      hasWrites: disk !== undefined && disk.waiting + privateMember<unknown[]>(disk, 'promises').length > 0,
+      hasPromises: disk !== undefined && privateMember<unknown[]>(disk, 'promises').length > 0,
+      hasWrites: disk !== undefined && disk.waiting > 0,
       awaitsReplies: replica.awaitsReplies,
       mayDepart: !this.#isDeparting && replica.handover === 'done',
+      isDeparting: this.#isDeparting,
+      asksForRecovery: waitsFor === 'memory' || waitsFor === 'witness',
       hasDeparted: this.#isDeparting && replica.hasDeparted,
-      reason: `${replica.state}; waits for ${this.#core.blockingReason?.kind ?? `the voters [${missingVoters}]`}`,
+      reason: `${replica.state}; waits for ${waitsFor ?? `the voters [${missingVoters}]`}`,
     }
   }
 }
 
-function directoryOn(disk: SimDirectory, committed: number): StateDirectory {
+function directoryOn(disk: SimDirectory, committed: number, onKept: () => void): StateDirectory {
   let core: Parameters<SimDirectory['open']>[0]
   return {
     directoryId: disk.directoryId,
@@ -300,6 +371,7 @@ function directoryOn(disk: SimDirectory, committed: number): StateDirectory {
     takeFound: () => ({ saved: { ...disk.open(core), committed } }),
     promise: term => disk.promise(term),
     markDiverged: hasDiverged => disk.markDiverged(hasDiverged),
+    keepReplaced: onKept,
     append: stored => disk.append(stored),
     startImage: (log, length) => disk.startImage(log, length),
   }

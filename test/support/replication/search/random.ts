@@ -5,7 +5,18 @@
 import { Prng } from '../../../../src/sim/prng.js'
 import { Violation } from './checker.js'
 import type { Actor, Cluster, Setup } from './cluster.js'
-import { callsOf, faultsOf, finish, type Move, recoveriesOf, startCluster, startsOf, timersOf } from './moves.js'
+import {
+  CHECK_MAJORITY,
+  callsOf,
+  faultsOf,
+  finish,
+  type Move,
+  recoveriesOf,
+  stallsOf,
+  startCluster,
+  startsOf,
+  timersOf,
+} from './moves.js'
 
 const MOVES_MAX = 24
 const PRIORITY_CHANGES_MAX = 8
@@ -22,6 +33,13 @@ export function runRandom(setup: Setup, seed: number, trace?: (line: string) => 
     trace?.(`a ${start} cluster of ${setup.names.join(', ')}`)
     setup.trace = trace
     runSchedule(cluster, prng)
+    cluster.paused = 0
+    for (const move of [prng.pick(stallsOf(setup)), CHECK_MAJORITY]) {
+      if (!prng.chance(0.6) || !move.isPossible(cluster)) continue
+      trace?.(move.name)
+      move.apply(cluster)
+    }
+    trace?.('all faults end')
     finish(cluster)
     return undefined
   } catch (error) {
@@ -30,34 +48,73 @@ export function runRandom(setup: Setup, seed: number, trace?: (line: string) => 
   }
 }
 
+/** Each schedule has its own mix of moves (swarm testing), so that some have no faults, and others few kinds of them. */
+function chooseKinds(setup: Setup, prng: Prng): readonly (readonly Move[])[] {
+  const times = (count: number, moves: readonly Move[]) => Array<readonly Move[]>(count).fill(moves)
+  const faults = faultsOf(setup)
+  const verbs = new Set(faults.map(({ name }) => name.split(' ')[0]!))
+  const weightOf = (verb: string) => (prng.chance(verb === 'ring' ? 0.7 : 0.4) ? 1 + prng.int(3) : 0)
+  return [
+    ...times(1 + prng.int(8), recoveriesOf(setup)),
+    ...times(prng.int(4), timersOf(setup)),
+    ...times(prng.int(5), callsOf(setup)),
+    ...[...verbs].flatMap(verb =>
+      times(
+        weightOf(verb),
+        faults.filter(({ name }) => name.startsWith(verb)),
+      ),
+    ),
+  ]
+}
+
 function runSchedule(cluster: Cluster, prng: Prng): void {
   const { setup } = cluster
   const between = (least: number, most: number) => least + prng.int(most - least + 1)
-  // Each schedule has its own mix, so that some have no faults and others little else.
-  const kinds = [recoveriesOf, recoveriesOf, timersOf, callsOf, faultsOf].flatMap((list, i) =>
-    Array<readonly Move[]>(between(i === 0 ? 1 : 0, 3)).fill(list(setup)),
-  )
+  const bitsOf = (list: readonly Actor[]) => list.reduce((bits, { bit }) => bits | bit, 0)
+  const kinds = chooseKinds(setup, prng)
   let moves = between(2, MOVES_MAX)
-  const steps = moves * STEPS_PER_REPLICA * setup.slots.length
-  const changes = new Set(Array.from({ length: prng.int(PRIORITY_CHANGES_MAX + 1) }, () => prng.int(steps)))
+  const stepsPerMove = STEPS_PER_REPLICA * setup.slots.length
+  const changes = new Set(
+    Array.from({ length: prng.int(PRIORITY_CHANGES_MAX + 1) }, () => prng.int(moves * stepsPerMove)),
+  )
+  const interruptions = prng.pick([0, 0.3, 0.7])
   let actors: readonly Actor[] = prng.shuffled(setup.actors)
   /** The number of actors that have not dropped, and of those that come before the next move. */
   let undropped = actors.length
   let ahead = actors.length
-  for (let step = 0; moves > 0; step++) {
+  /** The next move interrupts the actors after this many more messages are ordered. */
+  let orders = Number.POSITIVE_INFINITY
+  // The worst time for a fault is when only one replica knows of a decision.
+  const targetedShare = prng.pick([0, 0.1, 0.3])
+  const faults = [...new Set(kinds.flat())].filter(({ cost }) => cost === 'faults')
+  const seen = new Set<string>()
+  let target: RegExp | undefined
+  setup.onFact = (fact, slot) => {
+    const event = 'position' in fact && `${fact.kind} ${fact.position}`
+    if (!event || seen.has(event)) return
+    seen.add(event)
+    const node = setup.mode.nodes[slot]
+    if (prng.chance(targetedShare)) target = new RegExp(` ${node}b?$|\\|\\d*${node}\\d* lost`)
+  }
+  for (let step = 0; ; step++) {
     if (step > STEPS_MAX) throw new Violation('livelock: the replicas never stop sending')
     // A replica sends only in the steps of its sender.
-    cluster.paused = setup.senders.reduce((bits, { bit }) => bits | bit, 0)
-    const actor = actors.slice(0, ahead).find(each => cluster.hasWork(each))
+    cluster.paused = bitsOf(setup.senders)
+    const hits = target && faults.filter(move => target!.test(move.name) && move.isPossible(cluster))
+    target = undefined
+    const isInterrupted = hits?.length || orders < 0 || (orders === 0 && prng.chance(0.4))
+    const actor = isInterrupted ? undefined : actors.find((each, i) => i < ahead && cluster.hasWork(each))
     if (actor === undefined) {
-      moves--
-      const possible = kinds.map(list => list.filter(move => move.isPossible(cluster))).filter(list => list.length > 0)
-      if (possible.length === 0) return
-      const move = prng.pick(prng.pick(possible))
+      const possible = kinds.filter(list => list.some(move => move.isPossible(cluster)))
+      if (moves-- === 0 || possible.length === 0) return
+      const move = prng.pick(hits?.length ? hits : prng.pick(possible).filter(each => each.isPossible(cluster)))
       setup.trace?.(move.name)
-      if (move.name === 'wait') cluster.paused = actors.slice(ahead).reduce((bits, { bit }) => bits | bit, 0)
+      if (move.name === 'wait') cluster.paused = bitsOf(actors.slice(ahead))
       move.apply(cluster)
-      ahead = between(prng.chance(0.25) ? 0 : undropped, actors.length)
+      ahead = between(prng.chance(0.15) ? 0 : undropped, actors.length)
+      orders = prng.chance(interruptions)
+        ? prng.int(move.cost === 'calls' ? 3 : stepsPerMove)
+        : Number.POSITIVE_INFINITY
     } else if (changes.has(step)) {
       const bits = prng.chance(0.5) ? actor.bit : actor.bit | setup.threads[actor.slot]!
       const drops = ({ bit }: Actor) => (bit & bits) !== 0
@@ -65,6 +122,7 @@ function runSchedule(cluster: Cluster, prng: Prng): void {
       ahead -= actors.slice(0, ahead).filter(drops).length
       actors = [...actors.filter(each => !drops(each)), ...actors.filter(drops)]
     } else {
+      if (actor.kind === 'order') orders--
       cluster.paused &= ~actor.bit
       cluster.step(actor)
     }

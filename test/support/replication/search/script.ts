@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { type Cluster, Setup } from './cluster.js'
 import type { ReplicaCode } from './code.js'
-import { describeInput, inputOf } from './inputs.js'
+import { describeInput, RECOVER } from './inputs.js'
 import type { Mode } from './modes.js'
 import { allMovesOf, finish, type Start, startCluster } from './moves.js'
 
@@ -47,8 +47,22 @@ export class Script {
     return this
   }
 
+  wait(seconds: number): this {
+    for (let second = 0; second < seconds; second++) this.cluster.passSecond()
+    return this
+  }
+
+  /** Asserts that no such message has been sent since the last `until`. */
+  assertUnsent(pattern: RegExp): this {
+    assert.deepEqual(
+      this.#sent.filter(text => pattern.test(text)),
+      [],
+    )
+    return this
+  }
+
   forceRecovery(slot: number): this {
-    this.cluster.input(slot, inputOf({ kind: 'recover' }))
+    this.cluster.input(slot, RECOVER)
     return this.run()
   }
 

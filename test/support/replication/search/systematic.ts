@@ -1,9 +1,10 @@
 // Visits every schedule within given bounds, and each state once. By default the first actor with work takes the next
 // step. A *delay* pauses that actor, as in "Delay-Bounded Scheduling" (Emmi, Qadeer and Rakamarić, 2011). A *stall*
 // pauses a whole process that has just sent a message or is idle. A fault may precede any step. When no actor can run,
-// any timer may fire, any call may start, and any delay, stall or fault may end. With enough delays, this yields every
-// order of the steps.
+// any timer may fire, any call or *idle fault* may start, and any delay, stall or fault may end. With enough delays,
+// this yields every order of the steps.
 
+import { checkRecovery } from './availability.js'
 import { Violation } from './checker.js'
 import { type Cluster, Setup } from './cluster.js'
 import type { ReplicaCode } from './code.js'
@@ -12,6 +13,7 @@ import { type Message, typeOf } from './inputs.js'
 import type { Mode } from './modes.js'
 import {
   allMovesOf,
+  CHECK_MAJORITY,
   COSTS,
   type Cost,
   callsOf,
@@ -33,7 +35,7 @@ export type Bounds = Readonly<Partial<Record<Cost, number>>>
 export interface Outcome {
   /** The distinct states of the cluster. */
   readonly states: number
-  /** The schedules that ran to their end, where all replicas commit a write, without reaching a known state. */
+  /** The schedules that ran to their end, where the replicas commit a write, without reaching a known state. */
   readonly commits: number
   /** The number of distinct messages of each type. */
   readonly messages: Readonly<Record<string, number>>
@@ -44,7 +46,7 @@ export interface Outcome {
 
 const DEPTH_MAX = 5000
 /** Bounds are packed into one number, four bits for each. The highest of them shows whether a subtraction fits. */
-const GUARDS = 0x888888
+const GUARDS = 0x8888888
 const unitOf = (cost: Cost | undefined) => (cost === undefined ? 0 : 1 << (4 * COSTS.indexOf(cost)))
 const covers = (left: number, needed: number) => (((left | GUARDS) - (needed & ~GUARDS)) & GUARDS) === GUARDS
 
@@ -57,7 +59,8 @@ export function search(setup: Setup, start: Start, bounds: Bounds, shouldStop = 
   const stalls = priced(stallsOf(setup))
   const faults = priced(faultsOf(setup))
   const recoveries = priced([...resumptionsOf(setup), ...recoveriesOf(setup)])
-  const atRest = priced([...callsOf(setup), ...timersOf(setup)])
+  const idleFaults = faultsOf(setup).map(move => ({ move, unit: unitOf('idleFaults') }))
+  const atRest = [...priced([...callsOf(setup), ...timersOf(setup)]), ...idleFaults]
   const messages = new Set<Message>()
   /** Undefined stands for a default step. */
   const path: (Move | undefined)[] = []
@@ -99,8 +102,12 @@ export function search(setup: Setup, start: Start, bounds: Bounds, shouldStop = 
     for (const move of atRest) branch(cluster, left, move)
     // A process that is idle may stall, too.
     for (const stall of stalls) branch(cluster, left, stall)
-    if (recoveries.filter(move => branch(cluster, left, move)).length > 0) return
-    if (cluster.finish()) commits++
+    if (recoveries.filter(move => branch(cluster, left, move)).length === 0) checkRecovery(cluster)
+    else if (CHECK_MAJORITY.isPossible(cluster)) {
+      path.push(CHECK_MAJORITY)
+      CHECK_MAJORITY.apply(cluster)
+    } else return
+    commits++
   }
 
   let end: Pick<Outcome, 'isComplete' | 'violation'> = { isComplete: true }

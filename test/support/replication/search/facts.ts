@@ -1,0 +1,47 @@
+// What the checker learns from a process: its elections, entries, commits, disk writes and replies.
+
+import type { LogBound } from '../../../../src/library/replication/consensus/journal.js'
+import type { Term } from '../../../../src/library/replication/consensus/term.js'
+
+interface Decision {
+  /** A word of the state id. */
+  readonly state: number
+  readonly term: Term
+  readonly voters: readonly number[]
+  readonly needsDisks: boolean
+}
+
+/** A term has started with the log that ends at `base`. */
+export interface Election extends Decision {
+  readonly kind: 'elected'
+  readonly base: LogBound
+  /** The nodes of the members that its OPEN lists. */
+  readonly nodes: readonly number[]
+  /** False for a new state, a recovery and a takeover, which choose their voters. */
+  readonly keepsVoters: boolean
+}
+
+/** A term has committed its log up to `length`. */
+export interface Commit extends Decision {
+  readonly kind: 'advanced'
+  readonly length: number
+}
+
+/** The content of a disk after a write. */
+export interface Stored {
+  readonly kind: 'stored'
+  readonly node: number
+  readonly promised: Term
+  readonly end: LogBound
+}
+
+export type Fact =
+  | Election
+  | Commit
+  | Stored
+  | { readonly kind: 'committed' | 'opened' | 'appended'; readonly position: string; readonly entry: string }
+  | { readonly kind: 'acknowledged' | 'read'; readonly applied: string }
+  | { readonly kind: 'restored'; readonly before: string; readonly applied: string }
+  | { readonly kind: 'refused'; readonly command: string }
+  | { readonly kind: 'differed' | 'kept' }
+  | { readonly kind: 'failed'; readonly reason: string }

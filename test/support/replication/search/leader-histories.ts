@@ -1,0 +1,87 @@
+// Schedules in which the others wait for one replica, whose process is frozen while its node stays in the ring.
+
+import assert from 'node:assert/strict'
+import { ELECTION_TIMEOUT_TICKS } from '../../../../src/library/replication/consensus/election-timeout.js'
+import type { ReplicaCode } from './code.js'
+import { MODES } from './modes.js'
+import { Script } from './script.js'
+
+const { durable, locks, memory, voters } = MODES
+
+export const LEADER_HISTORIES = {
+  'the others open a term if the winner of an election is frozen': (code: ReplicaCode) =>
+    new Script([code], durable, 'running')
+      .move('ring 123 safe')
+      .until(/^1: STATUS/)
+      .run('stall 1')
+      .wait(ELECTION_TIMEOUT_TICKS - 1)
+      .assertUnsent(/OPEN/)
+      .wait(2)
+      .until(/^2: OPEN/)
+      .run('check majority')
+      .finish(),
+
+  'a restarted replica gets the state from another holder': (code: ReplicaCode) =>
+    new Script([code], durable, 'running').run('kill 3').run('stall 1', 'start 3').run('check majority').finish(),
+
+  'a transfer restarts if its donor is frozen': (code: ReplicaCode) =>
+    new Script([code], memory, 'running')
+      .run('kill 3')
+      .move('start 3')
+      .until(/^1: MARKER/)
+      .run('stall 1')
+      .wait(ELECTION_TIMEOUT_TICKS + 1)
+      .assertServing(2),
+
+  'a replica that has exited leaves the log, which releases its locks': (code: ReplicaCode) =>
+    new Script([code], { ...locks, nodes: [1, 2, 3, 3] }, 'running')
+      .run('stall 1', 'kill 3b')
+      .wait(ELECTION_TIMEOUT_TICKS + 1)
+      .until(/^2: OPEN/)
+      .finish(),
+
+  'a change of voters completes': (code: ReplicaCode) =>
+    new Script([code], voters, 'running')
+      .run('stall 1', '2 toggles voter 1')
+      .wait(ELECTION_TIMEOUT_TICKS + 1)
+      .until(/^2: OPEN.*holders 2 3/)
+      .finish(),
+
+  'a frozen leader with nothing to do causes no election': (code: ReplicaCode) =>
+    new Script([code], durable, 'running')
+      .run('stall 1', 'write 2')
+      .wait(4 * ELECTION_TIMEOUT_TICKS)
+      .assertUnsent(/STATUS/),
+
+  'an idle leader keeps its term while a new member is frozen': (code: ReplicaCode) =>
+    new Script([code], durable, 'running')
+      .run('kill 3')
+      .move('start 3')
+      .until(/^3: STATUS/)
+      .run('stall 3')
+      .wait(4 * ELECTION_TIMEOUT_TICKS)
+      .assertUnsent(/STATUS/),
+
+  'a donor that pauses for each snapshot completes one': (code: ReplicaCode) => {
+    const script = new Script([code], memory, 'running').run('kill 2', 'kill 3').move('start 3')
+    for (let attempt = 0; attempt < 2; attempt++)
+      script
+        .until(/^1: MARKER/)
+        .run('stall 1')
+        .wait(ELECTION_TIMEOUT_TICKS + 2)
+        .move('wake 1')
+    script.run().assertUnsent(/OPEN/).assertServing(2)
+  },
+
+  'a write that precedes the request for an election is kept': (code: ReplicaCode) => {
+    const script = new Script([code], memory, 'running')
+      .run('stall 1', 'kill 3')
+      .run('pause order 2')
+      .wait(ELECTION_TIMEOUT_TICKS)
+      .until(/^2: STATUS/)
+      .run('wake 1', 'write 1')
+    assert.equal(script.appliedOn(0), 'a b ')
+    script.run('kill 1').run('resume order 2', 'start all')
+    assert.equal(script.appliedOn(2), 'a b ')
+  },
+} as const
