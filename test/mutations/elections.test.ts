@@ -4,12 +4,14 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { BROKEN_DIVERGENCE_RULES } from '../sim/replica-rules/divergence-rules.js'
 import { ANY_REPLICA_OPENS, BROKEN_JOINING_RULES } from '../sim/replica-rules/joining-rules.js'
+import { BROKEN_LEADER_RULES } from '../sim/replica-rules/leader-rules.js'
 import { mutate } from '../support/mutants/mutate.js'
 import { Violation } from '../support/replication/search/checker.js'
 import { Setup } from '../support/replication/search/cluster.js'
 import { loadCode } from '../support/replication/search/code.js'
 import { DIVERGENCE_HISTORIES, playMixedDisks } from '../support/replication/search/divergence-histories.js'
 import { JOINING_HISTORIES } from '../support/replication/search/histories.js'
+import { LEADER_HISTORIES } from '../support/replication/search/leader-histories.js'
 import { MODES, onFiveNodes } from '../support/replication/search/modes.js'
 import { searchSeeds } from '../support/replication/search/plan.js'
 import { replay, search } from '../support/replication/search/systematic.js'
@@ -62,6 +64,16 @@ describe('a history detects a mutant in which', () => {
       assert.throws(
         () => JOINING_HISTORIES[history](mutant),
         (error: Error) => error instanceof Violation || error.message.startsWith('the replica is'),
+      )
+    })
+  }
+
+  for (const [words, history, change] of BROKEN_LEADER_RULES) {
+    it(words, async () => {
+      const mutant = await loadCode(undefined, mutate(change))
+      assert.throws(
+        () => LEADER_HISTORIES[history](mutant),
+        (error: Error) => error instanceof Violation || error.name === 'AssertionError',
       )
     })
   }

@@ -23,12 +23,17 @@ export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
   {
     words: 'a replica returns to a view that it has left',
     history: 'a replica that returns after an overflow follows no OPEN that was sent before',
-    change: force('no-return-to-view', false),
+    change: force('rejoin-needs-new-view', false),
   },
   {
     words: 'a replica enters a view for a HELLO from before its overflow',
     history: 'a replica that returns after an overflow is in no view that was opened before',
     change: skip('view-needs-hello-since-join'),
+  },
+  {
+    words: 'a snapshot after a takeover rolls the state machine back',
+    history: 'a replica keeps a write that the holder of a takeover does not know to be committed',
+    change: force('takeover-keeps-applied-entries', false),
   },
   {
     words: 'a new view drops a forced recovery',

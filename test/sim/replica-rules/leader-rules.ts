@@ -13,11 +13,25 @@ export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: Hi
     'a restarted replica gets the state from another holder',
     force('silent-leader-is-replaced', true),
   ],
-  ['an idle leader sends no heartbeats', IDLE, force('leader-sends-heartbeats', false)],
-  ['heartbeats do not count', IDLE, skip('message-resets-election-timeout')],
+  [
+    'no replica sends heartbeats',
+    'a transfer restarts if its donor is frozen',
+    force('waiting-replicas-send-heartbeats', false),
+  ],
+  ['heartbeats do not count', IDLE, force('message-resets-election-timeout', false)],
+  [
+    'a minority ends a term',
+    'a term in memory keeps committing if the others are no majority',
+    skip('replacement-needs-majority'),
+  ],
+  [
+    'the only holder is replaced',
+    'a forced recovery outlasts a pause of its only holder',
+    force('replacement-needs-copy', true),
+  ],
   [
     'the election timeout is fixed',
-    'a donor that pauses for each snapshot completes one',
+    'the timeout doubles for donors that pause for each snapshot, and is reset later',
     skip('election-timeout-doubles'),
   ],
   [

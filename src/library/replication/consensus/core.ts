@@ -109,13 +109,11 @@ export class ConsensusCore implements ReplicaContext {
   totemRingSeq = 0
   /** True if messages may be missing from here until the next ring. */
   #isTorn = false
-  /** True if this replica has been readmitted to a view that it had left. It waits for the next one. */
-  #hasReturned = false
   /** The id of the current ring, with the round of its election. */
   #ring: Term | undefined
   #election: Election | undefined
   #term: OpenTerm | undefined
-  readonly #electionTimeout = new ElectionTimeout()
+  readonly #electionTimeout: ElectionTimeout = new ElectionTimeout(this)
   readonly #control: Uint8Array[] = []
   #chunkNext = false
   #haveDisksTimedOut = false
@@ -201,16 +199,18 @@ export class ConsensusCore implements ReplicaContext {
   /** To be called about once a second. */
   tick(): void {
     this.#watchLeader()
-    this.#term?.tick(this.#electionTimeout.needsHeartbeat)
+    this.#term?.tick()
     // A log that commits in memory is written in the background.
     this.stalled.tick(this.options.service?.commitsInMemory ? [] : this.group.stored, this.memory.log.committed)
   }
 
   #watchLeader(): void {
     const leader = this.isCertain ? (this.#election?.winner ?? this.#term?.awaitedLeader) : undefined
-    if (leader === undefined && this.follows) this.#electionTimeout.settle()
+    const isDue = this.#electionTimeout.tick(leader, this.#term?.id)
+    // In an election, the repeated status is the heartbeat.
+    if (this.#term !== undefined && this.#electionTimeout.needsHeartbeat) this.comparison.report(this.#term.id, false)
     // rule: silent-leader-is-replaced
-    if (!this.#electionTimeout.tick(leader) || sameReplica(leader!, this.options.self)) return
+    if (!isDue) return
     this.options.output.leaderTimedOut?.(leader!)
     // The others count this replica as a holder until they read its report, so it also stays in the term until then.
     const next = { ...this.#ring!, round: this.#ring!.round + 1 }
@@ -254,9 +254,9 @@ export class ConsensusCore implements ReplicaContext {
     return isHealthy ? this.#term?.id : undefined
   }
 
-  /** True if this replica has missed a part of its view, and has either won an election or returned to that view. */
+  /** True if this replica has missed a part of its view, and has won an election. */
   get needsView(): boolean {
-    return !this.#isUnfit && (this.#hasReturned || (this.#election?.needsView === true && !this.#isDeparting))
+    return !this.#isUnfit && !this.#isDeparting && this.#election?.needsView === true
   }
 
   get hasOpenTerm(): boolean {
@@ -569,10 +569,6 @@ export class ConsensusCore implements ReplicaContext {
     entry: ViewEntry = 'first',
   ): void {
     this.#control.length = 0
-    // Messages from before its absence may still name this replica, so it cannot tell which OPEN is the first.
-    // rule: no-return-to-view
-    this.#hasReturned = entry === 'joined' && ring.seq === this.#ring?.seq && ring.nodeId === this.#ring.nodeId
-    if (this.#hasReturned) return
     const won = entry === 'successor' && this.#election?.needsView ? this.#election : undefined
     // rule: open-needs-whole-view
     this.hasSeenWholeView = entry !== 'joined'
@@ -607,7 +603,7 @@ export class ConsensusCore implements ReplicaContext {
   /** Handles a message from the group, and takes ownership of the bytes. */
   deliver({ nodeId, pid }: ReplicaAddress, bytes: Uint8Array): void {
     const ring = this.#ring
-    if (ring === undefined || this.#isTorn || this.#hasReturned || this.#isUnfit) return
+    if (ring === undefined || this.#isTorn || this.#isUnfit) return
     const message = decodeGroupMessage(bytes)
     if (message === undefined || message.term.seq !== ring.seq || message.term.nodeId !== ring.nodeId) return
     const sender = { nodeId, pid, incarnation: message.incarnation }
@@ -675,6 +671,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#term = undefined
     this.group.termEnded()
     this.comparison.reset()
+    this.#electionTimeout.roundBegan()
     this.#election = new Election(this, ring)
     this.memory.expect(nextTerm(ring, [this.memory]))
     this.reportStatus()

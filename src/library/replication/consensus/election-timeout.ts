@@ -2,44 +2,87 @@
 // stays in the ring, so no membership change replaces it. In: the leader that this replica waits for, once a second,
 // and the senders of messages. Out: when to send a heartbeat, and when to ask for an election.
 
+import type { ReplicaContext } from './context.js'
 import { type ReplicaId, sameReplica } from './replica-id.js'
+import type { Term } from './term.js'
+import { countVoters, majorityOf } from './voters.js'
 
 /** Longer than a usual pause of an event loop, and short enough for calls to succeed within their default timeout. */
 export const ELECTION_TIMEOUT_TICKS = 5
+/** Most waits end within milliseconds, and need no heartbeat. A live leader is silent for at most this long. */
+const HEARTBEAT_TICKS = 2
+/** A timeout that has doubled is reset after this long with a live leader. */
+export const TIMEOUT_RESET_TICKS = 10
 
 export class ElectionTimeout {
+  readonly #context: ReplicaContext
   #leader: ReplicaId | undefined
   /** The ticks since this replica began to wait, and since the last message of the leader. */
   #waitedTicks = 0
   #silentTicks = 0
+  /** The nodes that have sent a message since the last tick, and in the interval before. */
+  #heard = new Set<number>()
+  #heardBefore = new Set<number>()
   #timeoutTicks = ELECTION_TIMEOUT_TICKS
+  #ticksUntilReset = 0
 
-  /** Most waits end within milliseconds, and need no heartbeat. */
+  constructor(context: ReplicaContext) {
+    this.#context = context
+  }
+
   get needsHeartbeat(): boolean {
-    return this.#waitedTicks > 1
+    // rule: waiting-replicas-send-heartbeats
+    return this.#waitedTicks >= HEARTBEAT_TICKS
   }
 
   heard(sender: ReplicaId): void {
+    if (this.#leader === undefined) return
     // rule: message-resets-election-timeout
-    if (this.#leader !== undefined && sameReplica(sender, this.#leader)) this.#silentTicks = 0
+    if (sameReplica(sender, this.#leader)) this.#silentTicks = 0
+    else this.#heard.add(sender.nodeId)
   }
 
-  /** Returns true if the timeout has expired. */
-  tick(leader: ReplicaId | undefined): boolean {
+  roundBegan(): void {
+    if (this.#silentTicks > HEARTBEAT_TICKS) {
+      // Every donor may need that long for its snapshot.
+      // rule: election-timeout-doubles
+      this.#timeoutTicks *= 2
+      this.#ticksUntilReset = TIMEOUT_RESET_TICKS
+    }
+    this.#silentTicks = 0
+  }
+
+  /** `term` is the open term, if any. Returns true if this replica should ask for an election. */
+  tick(leader: ReplicaId | undefined, term: Term | undefined): boolean {
     const isSame = leader !== undefined && this.#leader !== undefined && sameReplica(leader, this.#leader)
     this.#leader = leader
     this.#waitedTicks = leader === undefined ? 0 : this.#waitedTicks + 1
     this.#silentTicks = isSame ? this.#silentTicks + 1 : Number(leader !== undefined)
-    if (this.#silentTicks < this.#timeoutTicks) return false
-    this.#silentTicks = 0
-    // Every donor may need that long for its snapshot.
-    // rule: election-timeout-doubles
-    this.#timeoutTicks *= 2
-    return true
+    const isLive = term !== undefined && this.#silentTicks <= HEARTBEAT_TICKS
+    if (isLive && this.#ticksUntilReset > 0 && --this.#ticksUntilReset === 0)
+      this.#timeoutTicks = ELECTION_TIMEOUT_TICKS
+    const isDue = leader !== undefined && this.#silentTicks >= this.#timeoutTicks && this.#mayReplace(leader, term)
+    this.#heardBefore = this.#heard
+    this.#heard = new Set()
+    return isDue
   }
 
-  /** Call this while the term waits for no leader. */
-  settle(): void {
-    this.#timeoutTicks = ELECTION_TIMEOUT_TICKS
+  /** False where an election could do worse than the wait. */
+  #mayReplace(leader: ReplicaId, term: Term | undefined): boolean {
+    const { comparison, group, memory, options } = this.#context
+    const { log } = memory
+    if (sameReplica(leader, options.self)) return false
+    // Releases before 0.4.0 send no heartbeats in a term.
+    if (term !== undefined && group.present([leader]).length > 0 && !comparison.isComparing(leader)) return false
+    // A frozen holder still counts for commits in memory, but not for an election.
+    const voters = log.voters.length > 0 ? log.voters : options.voters
+    // rule: replacement-needs-majority
+    if (countVoters(voters, new Set([...this.#heard, ...this.#heardBefore])) < majorityOf(voters)) return false
+    if (log.isDurable && !options.service?.commitsInMemory) return true
+    // The leader may have the only copy in memory, or a forced recovery that is not committed yet.
+    const hasOtherHolder = group.leader !== undefined && !sameReplica(group.leader, leader)
+    const hasCopy = memory.remembers && !memory.hasRestarted && (term ?? log.point.term).era === log.point.term.era
+    // rule: replacement-needs-copy
+    return (hasCopy || hasOtherHolder) && !log.votersMayChange
   }
 }

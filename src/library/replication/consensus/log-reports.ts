@@ -19,12 +19,12 @@ export class LogReports {
     this.#term = term
   }
 
-  /** Sends the checksum of the committed entries, if no report has covered them or a heartbeat is due. */
-  sendChecksum(needsHeartbeat: boolean): void {
+  /** Sends the checksum of the committed entries, unless a report has covered them. */
+  sendChecksum(): void {
     const { comparison, memory } = this.#context
     // rule: followers-send-checksums
-    if (memory.log.committed <= this.#comparedLength && !(/* rule: leader-sends-heartbeats */ needsHeartbeat)) return
-    this.#comparedLength = Math.max(this.#comparedLength, memory.log.committed)
+    if (memory.log.committed <= this.#comparedLength) return
+    this.#comparedLength = memory.log.committed
     comparison.report(this.#term, true)
   }
 

@@ -217,6 +217,20 @@ export class ReplicaLog {
     return !sameFingerprint(fingerprint, checksum)
   }
 
+  /** True if an uncommitted OPEN of this log follows the `length` entries that have this checksum. */
+  reopensAfter(length: number, checksum: Fingerprint): boolean {
+    let running = checksum
+    for (let at = length; at >= this.#committed && at < this.#point.length; at++) {
+      const entry = this.#tail[at - this.#committed]!
+      if (entry.kind === EntryKind.OPEN) {
+        const renamed = addToFingerprint(running, stateIdOf(entry.from, entry.term))
+        return [running, renamed].some(each => sameFingerprint(each, this.terms.checksumAt(at) ?? NO_FINGERPRINT))
+      }
+      running = checksumAfter(running, entry, this.features.levelOf(at + 1))
+    }
+    return false
+  }
+
   get tail(): readonly LogEntry[] {
     return this.#tail
   }
@@ -340,13 +354,9 @@ export class ReplicaLog {
 
   /** Appends an entry. Returns false if it is void: a duplicate, or a change to a list that was replaced since. */
   append(entry: LogEntry): boolean {
-    const { kind, term, from, number } = entry
     if (!this.#take(entry)) return false
-    const length = this.#point.length + 1
-    const words = [kind, term.era, term.seq, term.nodeId, term.round, from.nodeId, from.pid, from.incarnation, number]
-    // At the base feature level, omit the payload: witnesses and older replicas must get the same checksum without it.
-    if (hasRule(this.features.level, 'payloadChecksums')) words.push(checksumOfBytes(entry.data))
-    this.#point = { term, length, fingerprint: addToFingerprint(this.#point.fingerprint, words) }
+    const fingerprint = checksumAfter(this.#point.fingerprint, entry, this.features.level)
+    this.#point = { term: entry.term, length: this.#point.length + 1, fingerprint }
     this.checksums.add(this.#point.fingerprint, this.#committed)
     this.#tail.push(entry)
     return true
@@ -530,6 +540,18 @@ export class ReplicaLog {
     log.#loggedMembers = LoggedMembers.read(fields)
     return log
   }
+}
+
+function checksumAfter(before: Fingerprint, { kind, term, from, number, data }: LogEntry, level: number): Fingerprint {
+  const words = [kind, term.era, term.seq, term.nodeId, term.round, from.nodeId, from.pid, from.incarnation, number]
+  // At the base feature level, omit the payload: witnesses and older replicas must get the same checksum without it.
+  if (hasRule(level, 'payloadChecksums')) words.push(checksumOfBytes(data))
+  return addToFingerprint(before, words)
+}
+
+/** The id of a state that this replica creates or renames when it opens that term. */
+export function stateIdOf({ nodeId, pid, incarnation }: ReplicaId, { seq, round }: Term): Fingerprint {
+  return addToFingerprint(NO_FINGERPRINT, [nodeId, pid, incarnation, seq, round])
 }
 
 export function writeEntry(fields: FieldWriter, entry: LogEntry): void {

@@ -116,10 +116,10 @@ export class OpenTerm {
     return hasAll && announced === undefined && this.#newDirectory === undefined ? undefined : group.leader
   }
 
-  tick(needsHeartbeat: boolean): void {
+  tick(): void {
     this.pace.tick()
     this.#giving.tick()
-    if (this.follows && this.#context.isCertain) this.reports.sendChecksum(needsHeartbeat)
+    if (this.follows && this.#context.isCertain) this.reports.sendChecksum()
   }
 
   /** Handles the checksum of a follower. */

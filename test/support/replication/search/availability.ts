@@ -64,6 +64,7 @@ export function healthyMajority(cluster: Cluster): readonly number[] {
   if (!isFounded || mayBeBehind || mode.changesVoters || cluster.needsOperator) return []
   const hasSick = cluster.running.some(slot => !cluster.isHealthy(slot))
   // Locks recover from the disks only if no busy replica may still have them in memory.
+  if (hasSick && cluster.checker.recoveries === 'lossy') return []
   const needsMemory = !mode.hasDisks || (mode.service?.commitsInMemory && hasSick)
   const isCounted = (slot: number) => (needsMemory ? cluster.hasMemory(slot) : slot !== swapped)
   const voters = votersOf(mode)

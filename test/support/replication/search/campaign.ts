@@ -4,11 +4,9 @@ import { parseArgs } from 'node:util'
 import { isReleased, previousBuild } from '../../releases/release.js'
 import { loadCode } from './code.js'
 import { MODES, type Mode } from './modes.js'
-import { STARTS } from './moves.js'
-import { cpuSeconds, runSeed, searchMode } from './plan.js'
+import { cpuSeconds, replayHistory, searchMode } from './plan.js'
 import { REACHED_RULES } from './reach.js'
 import { searchMutants } from './rules.js'
-import { replay } from './systematic.js'
 
 const USAGE = `usage: npm run campaign elections -- [options] [MODE...]
        npm run campaign elections -- [options] MODE --replay 'START: MOVES' | --replay SEED
@@ -49,16 +47,15 @@ async function loadReleases() {
   return values.beside === undefined ? [code] : [code, await loadCode(buildOf(values.beside))]
 }
 
-async function replayHistory(mode: Mode, history: string): Promise<boolean> {
-  const releases = await loadReleases()
-  const start = STARTS.find(each => history.startsWith(`${each}:`))
-  if (start === undefined && !/^\d+$/.test(history)) fail(`'${history}' is no seed, and names no start`)
-  const violation =
-    start === undefined
-      ? runSeed(mode, releases, Number(history), console.log)
-      : replay(mode, releases, start, history.slice(start.length + 1), console.log)
-  console.log(violation ?? 'no violation')
-  return violation === undefined
+async function printHistory(mode: Mode, history: string): Promise<boolean> {
+  try {
+    const violation = replayHistory(mode, await loadReleases(), history, console.log)
+    console.log(violation ?? 'no violation')
+    return violation === undefined
+  } catch (error) {
+    if (error instanceof RangeError) fail(error.message)
+    throw error
+  }
 }
 
 async function searchModes(names: readonly string[]): Promise<boolean> {
@@ -77,11 +74,11 @@ if (values.help) console.log(USAGE)
 else if (values.rules) {
   const unknown = positionals.find(rule => !Object.hasOwn(REACHED_RULES, rule))
   if (unknown !== undefined) fail(`'${unknown}' is no rule within the reach of the search`)
-  if (!(await searchMutants(positionals.length > 0 ? positionals : Object.keys(REACHED_RULES), seconds)))
+  if (!(await searchMutants(positionals.length > 0 ? positionals : Object.keys(REACHED_RULES), seconds, console.log)))
     process.exitCode = 1
 } else if (values.replay !== undefined) {
   if (positionals.length !== 1) fail('--replay needs one mode')
-  if (!(await replayHistory(modeOf(positionals[0]!), values.replay))) process.exitCode = 1
+  if (!(await printHistory(modeOf(positionals[0]!), values.replay))) process.exitCode = 1
 } else {
   if (!(await searchModes(positionals.length > 0 ? positionals : Object.keys(MODES)))) process.exitCode = 1
   console.log(`${Math.round(cpuSeconds())} CPU s`)

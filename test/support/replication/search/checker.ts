@@ -83,6 +83,10 @@ export class Checker {
     hasher.add(this.#hash.low)
   }
 
+  get recoveries(): Observed['recoveries'] {
+    return this.#observed.recoveries
+  }
+
   isReading(slot: number): boolean {
     return this.#observed.reads[slot] !== undefined
   }

@@ -272,6 +272,9 @@ export class Cluster {
   /** Records that a replica is about to lose what it has only in memory. */
   #forget(slot: number): void {
     this.needsOperator ||= this.#isNeededInMemory(slot)
+    // A service needs no operator for a state that has no committed write yet.
+    if (this.needsOperator && this.setup.mode.service && this.checker.recoveries === 'none')
+      this.checker = this.checker.withRecoveries('complete')
     if (this.setup.mode.service?.commitsInMemory) this.#forgetful |= 1 << slot
     this.#allowRecoveries()
   }

@@ -49,6 +49,24 @@ export const JOINING_HISTORIES = {
       .run('resume send 2')
       .finish(),
 
+  'a replica that returns after an overflow enters no extension of an outdated view': (code: ReplicaCode) =>
+    new Script([code], durable, 'running')
+      // Node 1 extends the view for node 3, but does not send that yet. Node 2 steps in, and node 3 starts a new view.
+      .run('pause send 1', 'overflow 3')
+      .run('stall 1', 'wait')
+      .until(/^3: VIEW.*new/)
+      .run('stall 2', 'overflow 3')
+      .move('wake 1', 'resume send 1')
+      .until(/^1: VIEW.*extended/)
+      .finish(),
+
+  'a replica keeps a write that the holder of a takeover does not know to be committed': (code: ReplicaCode) =>
+    new Script([code], MODES['two-node-locks'], 'running')
+      .run('stall 1', 'write 2')
+      .run('ring 1|2 lost', 'wake 1', 'pause disk 1')
+      .run('merge')
+      .finish(),
+
   'a forced recovery succeeds if the replica with the best log has joined last': (code: ReplicaCode) =>
     new Script([code], onFiveNodes(durable), 'restarted')
       .run('start 2')

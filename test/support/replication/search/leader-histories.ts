@@ -1,9 +1,12 @@
 // Schedules in which the others wait for one replica, whose process is frozen while its node stays in the ring.
 
 import assert from 'node:assert/strict'
-import { ELECTION_TIMEOUT_TICKS } from '../../../../src/library/replication/consensus/election-timeout.js'
+import {
+  ELECTION_TIMEOUT_TICKS,
+  TIMEOUT_RESET_TICKS,
+} from '../../../../src/library/replication/consensus/election-timeout.js'
 import type { ReplicaCode } from './code.js'
-import { MODES } from './modes.js'
+import { MODES, onFiveNodes } from './modes.js'
 import { Script } from './script.js'
 
 const { durable, locks, memory, voters } = MODES
@@ -54,7 +57,7 @@ export const LEADER_HISTORIES = {
       .assertUnsent(/STATUS/),
 
   'an idle leader keeps its term while a new member is frozen': (code: ReplicaCode) =>
-    new Script([code], durable, 'running')
+    new Script([code], onFiveNodes(durable), 'running')
       .run('kill 3')
       .move('start 3')
       .until(/^3: STATUS/)
@@ -62,24 +65,49 @@ export const LEADER_HISTORIES = {
       .wait(4 * ELECTION_TIMEOUT_TICKS)
       .assertUnsent(/STATUS/),
 
-  'a donor that pauses for each snapshot completes one': (code: ReplicaCode) => {
-    const script = new Script([code], memory, 'running').run('kill 2', 'kill 3').move('start 3')
-    for (let attempt = 0; attempt < 2; attempt++)
-      script
-        .until(/^1: MARKER/)
-        .run('stall 1')
-        .wait(ELECTION_TIMEOUT_TICKS + 2)
-        .move('wake 1')
-    script.run().assertUnsent(/OPEN/).assertServing(2)
+  'the timeout doubles for donors that pause for each snapshot, and is reset later': (code: ReplicaCode) => {
+    const script = new Script([code], memory, 'running').run('kill 3').move('start 3')
+    const pause = () => script.until(/^1: MARKER/).run('stall 1')
+    pause().wait(ELECTION_TIMEOUT_TICKS).move('wake 1')
+    pause()
+      .wait(2 * ELECTION_TIMEOUT_TICKS - 1)
+      .run('wake 1')
+      .assertUnsent(/OPEN/)
+      .assertServing(2)
+    script.wait(TIMEOUT_RESET_TICKS).run('kill 3').move('start 3')
+    pause()
+      .wait(ELECTION_TIMEOUT_TICKS + 1)
+      .assertServing(2)
   },
+
+  'a term in memory keeps committing if the others are no majority': (code: ReplicaCode) =>
+    new Script([code], locks, 'running')
+      .run('stall 1', 'kill 3')
+      .wait(4 * ELECTION_TIMEOUT_TICKS)
+      .assertServing(1),
+
+  'a forced recovery outlasts a pause of its only holder': (code: ReplicaCode) =>
+    new Script([code], memory, 'running')
+      .run('ring 23|1 safe')
+      .run('kill 2', 'kill 3')
+      .run('merge', 'start all')
+      .requestRecovery(0)
+      .until(/^1: MARKER/)
+      .run('stall 1')
+      .wait(4 * ELECTION_TIMEOUT_TICKS)
+      .run('wake 1')
+      .assertServing(1),
 
   'a write that precedes the request for an election is kept': (code: ReplicaCode) => {
     const script = new Script([code], memory, 'running')
-      .run('stall 1', 'kill 3')
-      .run('pause order 2')
-      .wait(ELECTION_TIMEOUT_TICKS)
+      .run('kill 3')
+      .move('start 3')
+      .until(/^1: MARKER/)
+      .run('stall 1')
+      .wait(ELECTION_TIMEOUT_TICKS - 1)
+      .run('pause order 2', 'tick 2')
       .until(/^2: STATUS/)
-      .run('wake 1', 'write 1')
+      .run('kill 3', 'wake 1', 'write 1')
     assert.equal(script.appliedOn(0), 'a b ')
     script.run('kill 1').run('resume order 2', 'start all')
     assert.equal(script.appliedOn(2), 'a b ')

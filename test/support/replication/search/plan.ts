@@ -4,9 +4,9 @@
 import { Setup } from './cluster.js'
 import type { ReplicaCode } from './code.js'
 import { type Mode, onFiveNodes } from './modes.js'
-import { type Start, startsOf } from './moves.js'
+import { STARTS, type Start, startsOf } from './moves.js'
 import { runRandom } from './random.js'
-import { type Bounds, search } from './systematic.js'
+import { type Bounds, replay, search } from './systematic.js'
 
 export interface Finding {
   readonly text: string
@@ -83,6 +83,19 @@ export function runSeed(
   trace?: (line: string) => void,
 ): string | undefined {
   return runRandom(new Setup(seed % 4 === 0 ? onFiveNodes(mode) : mode, releases, false), seed, trace)
+}
+
+/** Runs the history of a finding, and returns its violation, if any. Throws a RangeError if it is malformed. */
+export function replayHistory(
+  mode: Mode,
+  releases: readonly ReplicaCode[],
+  history: string,
+  trace?: (line: string) => void,
+): string | undefined {
+  const start = STARTS.find(each => history.startsWith(`${each}:`))
+  if (start !== undefined) return replay(mode, releases, start, history.slice(start.length + 1), trace)
+  if (!/^\d+$/.test(history)) throw new RangeError(`'${history}' is no seed, and names no start`)
+  return runSeed(mode, releases, Number(history), trace)
 }
 
 export function searchMode(

@@ -12,13 +12,14 @@ import {
   finish,
   type Move,
   recoveriesOf,
+  resumptionsOf,
   stallsOf,
   startCluster,
   startsOf,
   timersOf,
 } from './moves.js'
 
-const MOVES_MAX = 24
+const MOVES_MAX = 32
 const PRIORITY_CHANGES_MAX = 8
 /** About the number of steps that each replica takes after a move. */
 const STEPS_PER_REPLICA = 6
@@ -52,16 +53,28 @@ export function runRandom(setup: Setup, seed: number, trace?: (line: string) => 
 function chooseKinds(setup: Setup, prng: Prng): readonly (readonly Move[])[] {
   const times = (count: number, moves: readonly Move[]) => Array<readonly Move[]>(count).fill(moves)
   const faults = faultsOf(setup)
-  const verbs = new Set(faults.map(({ name }) => name.split(' ')[0]!))
-  const weightOf = (verb: string) => (prng.chance(verb === 'ring' ? 0.7 : 0.4) ? 1 + prng.int(3) : 0)
+  // A partition ends most of the races within a ring, so it is not of one kind with a new ring of the same nodes.
+  const kindOf = ({ name }: Move) => (name.includes('|') ? 'partition' : name.split(' ')[0])
+  const kinds = prng.shuffled([...new Set(faults.map(kindOf)), 'partition']).slice(0, prng.pick([1, 1, 2, 2, 3, 6]))
+  const timers = timersOf(setup)
+  const stalls = prng.int(3)
   return [
     ...times(1 + prng.int(8), recoveriesOf(setup)),
-    ...times(prng.int(4), timersOf(setup)),
+    ...times(prng.int(3), timers),
+    ...times(
+      prng.int(3),
+      timers.filter(({ name }) => name === 'wait'),
+    ),
+    ...times(stalls, stallsOf(setup)),
+    ...times(
+      2 * stalls,
+      resumptionsOf(setup).filter(({ name }) => name.startsWith('wake')),
+    ),
     ...times(prng.int(5), callsOf(setup)),
-    ...[...verbs].flatMap(verb =>
+    ...kinds.flatMap(kind =>
       times(
-        weightOf(verb),
-        faults.filter(({ name }) => name.startsWith(verb)),
+        1 + prng.int(4),
+        faults.filter(fault => kindOf(fault) === kind),
       ),
     ),
   ]
@@ -71,6 +84,7 @@ function runSchedule(cluster: Cluster, prng: Prng): void {
   const { setup } = cluster
   const between = (least: number, most: number) => least + prng.int(most - least + 1)
   const bitsOf = (list: readonly Actor[]) => list.reduce((bits, { bit }) => bits | bit, 0)
+  const isStalled = ({ kind, slot }: Actor) => kind !== 'order' && cluster.isStalled(slot)
   const kinds = chooseKinds(setup, prng)
   let moves = between(2, MOVES_MAX)
   const stepsPerMove = STEPS_PER_REPLICA * setup.slots.length
@@ -86,7 +100,7 @@ function runSchedule(cluster: Cluster, prng: Prng): void {
   let orders = Number.POSITIVE_INFINITY
   // The worst time for a fault is when only one replica knows of a decision.
   const targetedShare = prng.pick([0, 0.1, 0.3])
-  const faults = [...new Set(kinds.flat())].filter(({ cost }) => cost === 'faults')
+  const faults = [...new Set(kinds.flat())].filter(({ cost }) => cost === 'faults' || cost === 'stalls')
   const seen = new Set<string>()
   let target: RegExp | undefined
   setup.onFact = (fact, slot) => {
@@ -103,7 +117,9 @@ function runSchedule(cluster: Cluster, prng: Prng): void {
     const hits = target && faults.filter(move => target!.test(move.name) && move.isPossible(cluster))
     target = undefined
     const isInterrupted = hits?.length || orders < 0 || (orders === 0 && prng.chance(0.4))
-    const actor = isInterrupted ? undefined : actors.find((each, i) => i < ahead && cluster.hasWork(each))
+    const actor = isInterrupted
+      ? undefined
+      : actors.find((each, i) => i < ahead && !isStalled(each) && cluster.hasWork(each))
     if (actor === undefined) {
       const possible = kinds.filter(list => list.some(move => move.isPossible(cluster)))
       if (moves-- === 0 || possible.length === 0) return

@@ -10,7 +10,7 @@ import { type Change, skip } from '../../mutants/edits.js'
 import { mutate } from '../../mutants/mutate.js'
 import { loadCode, type ReplicaCode } from './code.js'
 import { MODES } from './modes.js'
-import { cpuSeconds, type Finding, searchBounds, searchRandomly } from './plan.js'
+import { cpuSeconds, replayHistory, searchBounds, searchRandomly } from './plan.js'
 import { REACHED_RULES, type Reach } from './reach.js'
 
 export const MUTATIONS: readonly Change[] = [
@@ -25,27 +25,36 @@ export const MUTATIONS: readonly Change[] = [
 /** A mutation with several edits first disables the rules that would hide its own. */
 export const ruleOf = (change: Change) => change.at(-1)!.rule
 
-function find(code: ReplicaCode, [name, faults, start, bounds]: Reach, seconds: number): Finding | undefined {
+/** Returns how the search has found the mutant. The same schedule must pass on the shipped code. */
+function find(mutant: ReplicaCode, shipped: ReplicaCode, reach: Reach, seconds: number): string | undefined {
+  const [name, faults, start, bounds] = reach
   const mode = { ...MODES[name]!, faults }
   const deadline = cpuSeconds() + seconds
-  return start === undefined
-    ? searchRandomly(mode, [code], deadline)
-    : searchBounds(mode, [code], start, bounds!, deadline)
+  const finding = start
+    ? searchBounds(mode, [mutant], start, bounds!, deadline)
+    : searchRandomly(mode, [mutant], deadline)
+  if (finding === undefined) return undefined
+  const where = `${name} '${finding.history}'`
+  const control = replayHistory(mode, [shipped], finding.history)
+  if (control !== undefined) throw new Error(`the shipped code fails in ${where} with the faults ${faults}: ${control}`)
+  return `${finding.text.split(':')[0]} in ${where}`
 }
 
 /** Returns true if the search finds all mutants of these rules. */
-export async function searchMutants(rules: readonly string[], seconds: number): Promise<boolean> {
+export async function searchMutants(
+  rules: readonly string[],
+  seconds: number,
+  report: (line: string) => void,
+): Promise<boolean> {
+  const shipped = await loadCode()
   const chosen = MUTATIONS.filter(change => rules.includes(ruleOf(change)))
   let found = 0
   for (const change of chosen) {
     const rule = ruleOf(change)
-    const reach = REACHED_RULES[rule]!
-    const finding = find(await loadCode(undefined, mutate(change)), reach, seconds)
-    console.log(
-      `${rule}: ${finding ? `${finding.text.split(':')[0]} in ${reach[0]} '${finding.history}'` : 'NOT FOUND'}`,
-    )
+    const finding = find(await loadCode(undefined, mutate(change)), shipped, REACHED_RULES[rule]!, seconds)
+    report(`${rule}: ${finding ?? 'NOT FOUND'}`)
     if (finding !== undefined) found++
   }
-  console.log(`found ${found} of ${chosen.length} mutants`)
+  report(`found ${found} of ${chosen.length} mutants`)
   return found === chosen.length
 }

@@ -61,9 +61,13 @@ export class Script {
     return this
   }
 
-  forceRecovery(slot: number): this {
+  requestRecovery(slot: number): this {
     this.cluster.input(slot, RECOVER)
-    return this.run()
+    return this
+  }
+
+  forceRecovery(slot: number): this {
+    return this.requestRecovery(slot).run()
   }
 
   appliedOn(slot: number): string {

@@ -75,6 +75,8 @@ export class ConfirmedDelivery {
   #heard: ViewId = NO_VIEW
   /** True if this replica has missed a view, and waits for a new one that is not an extension. */
   #isLost = false
+  /** True if this replica has been a member of the group before, under the same id. */
+  #hasRejoined = false
   /** Messages and membership changes held back from the core, in order. */
   #waiting: Waiting[] = []
   #isOpening = false
@@ -349,6 +351,13 @@ export class ConfirmedDelivery {
     // An extension that excludes this replica does not tell it for certain which view is the latest.
     if (!isNew && !view.isOwn) return
     const { participants } = view
+    // Delayed messages may name this replica for its earlier membership. It can tell neither whether this extension has
+    // taken effect, nor which OPEN is the first.
+    // rule: rejoin-needs-new-view
+    if (!isNew && this.#view === undefined && this.#hasRejoined) {
+      this.#open([...participants, ...this.#roster.greeted])
+      return
+    }
     const isIn = (member: ReplicaAddress) => participants.some(other => compareAddresses(member, other) === 0)
     for (const member of this.#view?.participants ?? []) if (!isIn(member)) this.#roster.leftOut(member)
     // An excluded member may have entries that the others lack, so its node counts as absent.
@@ -424,6 +433,7 @@ export class ConfirmedDelivery {
     this.#forget()
     this.#core.membershipChanged([])
     const next = new ConfirmedDelivery(this.#core, this.#isSafe, this.barriers)
+    next.#hasRejoined = true
     next.#highest = this.#highest
     next.#highestOf = this.#highestOf
     return next

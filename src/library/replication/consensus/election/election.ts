@@ -3,9 +3,10 @@
 
 import type { ReplicaContext } from '../context.js'
 import { BASE_LEVEL, hasRule } from '../feature-rules.js'
+import { stateIdOf } from '../log.js'
 import { GroupMessage, type StatusReport } from '../messages.js'
 import { addressKey, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
-import { addToFingerprint, NO_FINGERPRINT, type Term } from '../term.js'
+import type { Term } from '../term.js'
 import { commonLevel, directoryIdsOf, durableDirectoryIds, nodesWithoutDirectory } from '../upgrade.js'
 import { type BlockingReason, type Choice, chooseLog, nextTerm, type ReplicaStatus } from './choice.js'
 import { unlessDiverged, withoutOutvoted } from './conflicts.js'
@@ -221,7 +222,7 @@ export class Election {
     if (this.needsView) return
     const { options, memory, group, send } = this.#context
     const { log } = memory
-    const { nodeId, pid, incarnation } = options.self
+    const { incarnation } = options.self
     const isNew = choice.kind === 'new'
     const isRecoveryForced = this.#isRecoveryForced
     const mayHaveLost = !isNew && (choice.isLeft || choice.mayHaveLost || (isRecoveryForced && !this.#isTakeover))
@@ -229,7 +230,6 @@ export class Election {
     // Start a new era, so that a replica that holds the old state and misses this message cannot block the new one.
     const givesUpState = (isNew || choice.isLeft) && this.statuses.some(({ report }) => report.remembers)
     const term = this.#nextTerm
-    const words = [nodeId, pid, incarnation, term.seq, term.round]
     const members = group.identify(log.members)
     const voters = isOther ? this.#votersOf(choice, members) : []
     const level = Math.max(
@@ -243,7 +243,7 @@ export class Election {
       // rule: forced-recovery-starts-era
       term: isRecoveryForced || givesUpState ? { ...term, era: term.era + 1 } : term,
       isNew,
-      stateId: isOther ? addToFingerprint(NO_FINGERPRINT, words) : log.stateId,
+      stateId: isOther ? stateIdOf(options.self, term) : log.stateId,
       point: log.point,
       voters,
       directoryIds: isOther ? this.#directoryIdsOf(choice, level, voters) : [],

@@ -231,13 +231,17 @@ export class TransferReceiver {
     // rule: report-discarded-writes
     if (entries > 0) options.output.lost?.({ kind: 'discarded', entries })
     this.#keepFiles(log, entries > 0)
+    // A takeover changes the state id, and its holder may not know of the last commits yet.
+    const checksum = own.committed > log.committed ? memory.checksumAt(own.committed) : undefined
+    const isContinued = !isSameState && checksum !== undefined && log.reopensAfter(own.committed, checksum)
     const isWitness = !keepsState(options.self)
     if (isWitness) log.forgetData()
     memory.adopt(log)
     // Committed entries are the same in all logs, so the state machine is never rolled back.
     // rule: state-never-goes-back
     const isAhead = own.committed > 0 && own.committed >= log.committed
-    if (isAhead && isSameState) log.skipCommitted(own.committed)
+    if (isAhead && (isSameState || /* rule: takeover-keeps-applied-entries */ isContinued))
+      log.skipCommitted(own.committed)
     else if (!isWitness) {
       options.output.levelChanged?.(log.features.levelOf(log.committed))
       state.install(log.committed)
