@@ -55,4 +55,9 @@ export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
     history: 'a replica keeps its state while a second one on its node is in a view without a term',
     change: force('idle-sibling-takes-no-vote', true),
   },
+  {
+    words: 'an excluded replica gives up its vote for an OPEN that has no effect',
+    history: 'an excluded replica keeps its state when an OPEN of an earlier view arrives',
+    change: skip('outdated-opening-takes-no-vote'),
+  },
 ]

@@ -55,6 +55,14 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models
     stage.submit(3, 'b')
     for (let round = 0; round < ROUNDS; round++) stage.settle()
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
+    // Its heartbeats keep it in the view during a transfer. Only a longer timeout does so after an idle time.
+    const isExcludedAgain = (command: string) => {
+      const before = stage.program(1).core.round
+      stage.submit(1, command)
+      for (let round = 0; round < ROUNDS; round++) stage.settle()
+      return stage.program(1).core.round !== before
+    }
+    assert.ok(![...'cdef'].every(isExcludedAgain))
   },
 
   'a command that all have, and only one knows': () => {

@@ -18,6 +18,7 @@ import {
   SEND,
   TICK,
   TIMEOUT,
+  typeOf,
 } from './inputs.js'
 import { isWitness, type Mode, nameOf, votersOf } from './modes.js'
 import { memberOf, Network, type RingEnd } from './network.js'
@@ -266,7 +267,15 @@ export class Cluster {
   }
 
   hasMemory(slot: number): boolean {
-    return (this.#forgetful & (1 << slot)) === 0 && this.summary(slot)?.keepsState === true
+    return (this.#forgetful & (1 << slot)) === 0 && this.keepsState(slot)
+  }
+
+  /** False also for a replica that has yet to read whether another one on its node has continued without it. */
+  keepsState(slot: number): boolean {
+    const { nodes } = this.setup.mode
+    const hasSibling = nodes.indexOf(nodes[slot]!) !== nodes.lastIndexOf(nodes[slot]!)
+    const namesHolder = (event: Input) => event.kind === 'message' && ['OPEN', 'READY'].includes(typeOf(event))
+    return this.summary(slot)?.keepsState === true && !(hasSibling && this.network.unreadEvents(slot).some(namesHolder))
   }
 
   /** Records that a replica is about to lose what it has only in memory. */
@@ -293,6 +302,9 @@ export class Cluster {
       slots.filter(slot => side.includes(mode.nodes[slot]!) && this.hasMemory(slot)).length < majority
     // After a takeover, any one replica may be the only voter.
     const mayHaveVotedAlone = mode.service.followsQuorum && this.#forgetful !== 0 && this.past.changes > 1
+    // A takeover by several voters may have reached too few of them. The locks then recover, but lose nothing.
+    const mayBeInterrupted = mode.service.followsQuorum && votersOf(mode).length > 3 && this.past.changes > 1
+    if (mayBeInterrupted && this.checker.recoveries === 'none') this.checker = this.checker.withRecoveries('complete')
     if (mayHaveVotedAlone || this.network.sides.some(mayRecover)) this.checker = this.checker.withRecoveries('lossy')
   }
 
@@ -304,7 +316,7 @@ export class Cluster {
     const { mode } = this.setup
     const keeping = this.running.filter(each => this.summary(each)!.keepsState)
     if (this.summary(slot)!.isDurable || keeping.every(each => this.summary(each)!.isDurable)) return false
-    const others = new Set(keeping.filter(each => each !== slot).map(each => mode.nodes[each]))
+    const others = new Set(keeping.filter(each => each !== slot && this.keepsState(each)).map(each => mode.nodes[each]))
     // During a change of voters, a majority of each list must remember.
     const needed = mode.changesVoters ? votersOf(mode).length : blockingOf(votersOf(mode))
     if (others.size < needed) return true

@@ -93,4 +93,18 @@ export const JOINING_HISTORIES = {
       .move('wait')
       .until(/^2: VIEW.*new: 2\)/)
       .finish(),
+
+  'an excluded replica keeps its state when an OPEN of an earlier view arrives': (code: ReplicaCode) =>
+    new Script([code], siblings, 'running')
+      .run('kill 1', 'kill 2b')
+      .move('ring 123 safe')
+      .until(/^2: STATUS/)
+      .run('stall 2', 'stall 3')
+      .run('wake 3')
+      .run('stall 3', 'start 2b')
+      .move('wait')
+      .until(/^2: VIEW.*new: 2\)/)
+      .move('wake 2')
+      .until(/^2: OPEN/)
+      .finish(),
 } as const

@@ -165,7 +165,7 @@ function mayExit(cluster: Cluster, slots: readonly number[]): boolean {
   const { mode } = cluster.setup
   const isKeptBy = (slot: number) => !isWitness(mode, slot) && cluster.summary(slot)!.keepsState
   const isAtRisk = slots.some(slot => isKeptBy(slot) && !cluster.summary(slot)!.isDurable)
-  return !isAtRisk || cluster.running.some(slot => !slots.includes(slot) && isKeptBy(slot))
+  return !isAtRisk || cluster.running.some(slot => !slots.includes(slot) && isKeptBy(slot) && cluster.keepsState(slot))
 }
 
 /** The ways to split the nodes in two. With `followsQuorum`, either side may get the vote of the quorum device. */

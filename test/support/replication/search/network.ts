@@ -115,6 +115,10 @@ export class Network {
     return this.#inboxes[slot]?.events[0]
   }
 
+  unreadEvents(slot: number): readonly Input[] {
+    return this.#inboxes[slot]?.events ?? []
+  }
+
   nextDecision(slot: number): Input | undefined {
     return this.#inboxes[slot]?.decisions[0]
   }

@@ -242,6 +242,8 @@ export class ConfirmedDelivery {
   /** True if, after this message, another replica on this node may commit entries in a view without this one. */
   #mayMakeSiblingHolder(bytes: Uint8Array): boolean {
     if (!this.#view?.participants.some(({ nodeId }) => nodeId === this.#self.nodeId)) return false
+    // rule: outdated-opening-takes-no-vote
+    if (!this.#isOfView(bytes)) return false
     const type = decodeGroupMessage(bytes)?.type
     // rule: idle-sibling-takes-no-vote
     return type === GroupMessage.OPEN || type === GroupMessage.READY
