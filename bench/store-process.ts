@@ -5,7 +5,6 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startNode } from 'corosync-ts'
 import { median, threadCpuMs } from './readings.js'
 
 const KEYS = 100
@@ -31,6 +30,8 @@ export interface StoreOptions {
   readonly clients: string
   /** For `ours`: measures the blocks of the event loop from the time at which the node is in the ring. */
   readonly measuresBlocks?: boolean
+  /** For `ours`: the entry point of another release. */
+  readonly library?: string
 }
 
 export interface StoreLoad {
@@ -76,7 +77,8 @@ interface StoreClient {
 }
 
 const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<StoreClient>>> = {
-  async ours({ nodeId, port, directory, measuresBlocks }) {
+  async ours({ nodeId, port, directory, measuresBlocks, library = 'corosync-ts' }) {
+    const { startNode }: typeof import('corosync-ts') = await import(library)
     const cluster = await startNode({ config: { nodeId, port, nodes: NODES }, logLevel: 'error', stateDir: directory })
     while (cluster.members.length < NODES.length) await sleep(20)
     if (measuresBlocks) measureBlocks()

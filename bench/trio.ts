@@ -4,21 +4,19 @@ import { mkdirSync, rmSync } from 'node:fs'
 import { type EtcdServers, startEtcd } from './etcd.js'
 import { memoryKibibytes } from './readings.js'
 import { clients, end, Store } from './store.js'
-import type { StoreReading } from './store-process.js'
+import type { StoreOptions, StoreReading } from './store-process.js'
+
+type TrioOptions = Pick<StoreOptions, 'measuresBlocks' | 'library'>
 
 export class Trio {
   readonly #directory: string
-  readonly #measuresBlocks: boolean
+  readonly #options: TrioOptions
   readonly #port = 25_000 + Math.floor(Math.random() * 4000)
   readonly #etcd: EtcdServers | undefined
   readonly #stores: Store[] = []
 
-  constructor(
-    directory: string,
-    isEtcd: boolean,
-    { measuresBlocks = false }: { readonly measuresBlocks?: boolean } = {},
-  ) {
-    this.#measuresBlocks = measuresBlocks
+  constructor(directory: string, isEtcd: boolean, options: TrioOptions = {}) {
+    this.#options = options
     this.#directory = directory
     this.#etcd = isEtcd ? startEtcd(directory, this.#port) : undefined
   }
@@ -43,7 +41,7 @@ export class Trio {
       directory,
       endpoints,
       clients,
-      measuresBlocks: this.#measuresBlocks,
+      ...this.#options,
     })
   }
 

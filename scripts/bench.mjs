@@ -18,12 +18,13 @@ const OTHERS = [
   { name: 'churn', what: 'whether memory and disk use level off while keys, jobs, locks and channels come and go' },
   { name: 'soak', what: 'whether the memory of daemons levels off in ten minutes of messages' },
   { name: 'pulls', what: 'replicated state under pulled cables, kills and freezes' },
+  { name: 'release', what: 'durable writes and locks of embedded nodes, beside the previous release' },
   { name: 'removals', what: 'locks and writes with remove_slow_nodes, beside CPU hogs' },
   { name: 'threads', what: 'the encrypted send path of one node, with and without totem.threads' },
 ]
 
-/** These call internal modules, which the archive does not export. */
-const INTERNAL = ['alarms', 'simulated-nodes', 'threads']
+/** These call internal modules, which the archive does not export, or need the git history. */
+const INTERNAL = ['alarms', 'release', 'simulated-nodes', 'threads']
 
 const args = process.argv.slice(2)
 const names = [...TABLES, ...OTHERS].map(({ name }) => name).filter(name => !INTERNAL.includes(name))
