@@ -1,6 +1,6 @@
 // The rules for a leader that is frozen, each with a mutation and the history that detects it.
 
-import { type Change, force, rewrite, skip } from '../../support/mutants/edits.js'
+import { type Change, force, rewrite, set, skip } from '../../support/mutants/edits.js'
 import type { LEADER_HISTORIES } from '../../support/replication/search/leader-histories.js'
 
 type History = keyof typeof LEADER_HISTORIES
@@ -17,6 +17,11 @@ export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: Hi
     'no replica sends heartbeats',
     'a transfer restarts if its donor is frozen',
     force('waiting-replicas-send-heartbeats', false),
+  ],
+  [
+    'only a known holder is timed out',
+    'a term whose holders have all exited ends although a new member is frozen',
+    set('silent-member-may-lead', 'undefined'),
   ],
   ['heartbeats do not count', IDLE, force('message-resets-election-timeout', false)],
   [

@@ -231,6 +231,12 @@ export class ReplicaGroup {
     return this.#holders.find(keepsState)
   }
 
+  /** The lowest member that has not asked for the state. Its incarnation is 0 if it has sent nothing. */
+  get possibleLeader(): ReplicaId | undefined {
+    const member = this.#members.find(each => !this.#awaitingState.has(addressKey(each)))
+    return member && (this.#known.find(known => compareAddresses(known, member) === 0) ?? { ...member, incarnation: 0 })
+  }
+
   speaks(replica: ReplicaId): boolean {
     const { leader } = this
     return leader !== undefined && sameReplica(leader, replica)

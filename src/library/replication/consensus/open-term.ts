@@ -110,6 +110,7 @@ export class OpenTerm {
   get awaitedLeader(): ReplicaId | undefined {
     const { group, memory } = this.#context
     if (this.#receiver !== undefined) return this.#receiver.donor
+    if (!this.follows) return group.leader ?? /* rule: silent-member-may-lead */ group.possibleLeader
     const { members, announced } = memory.log
     const isRecorded = (holder: ReplicaId): boolean => members.some(member => sameReplica(member, holder))
     const hasAll = group.members.length === members.length && group.holders.filter(isRecorded).length === members.length

@@ -55,7 +55,9 @@ export function checkRecovery(cluster: Cluster): void {
 
 /** The replicas that must serve although the current faults and delays last. A sick replica counts as a dead one. */
 export function healthyMajority(cluster: Cluster): readonly number[] {
-  const { mode } = cluster.setup
+  const { mode, actors } = cluster.setup
+  // The assumption: a quorum decision may be late, but reaches each replica that reads its messages.
+  if (actors.some(({ kind, bit }) => kind === 'quorum' && (cluster.paused & bit) !== 0)) return []
   const { isFounded, changes, swapped } = cluster.past
   const side = cluster.network.quorateSide
   const healthy = cluster.running.filter(slot => side.includes(mode.nodes[slot]!) && cluster.isHealthy(slot))

@@ -1,10 +1,10 @@
-// `npm run campaign elections`: searches the schedules of replicas within growing bounds, and then at random.
+// `npm run campaign elections`: searches the schedules of replicas at random, and then within growing bounds.
 
 import { parseArgs } from 'node:util'
 import { isReleased, previousBuild } from '../../releases/release.js'
 import { loadCode } from './code.js'
 import { MODES, type Mode } from './modes.js'
-import { cpuSeconds, replayHistory, searchMode } from './plan.js'
+import { cpuSeconds, replayHistory, searchRandomly, searchSystematically } from './plan.js'
 import { REACHED_RULES } from './reach.js'
 import { searchMutants } from './rules.js'
 
@@ -14,10 +14,11 @@ const USAGE = `usage: npm run campaign elections -- [options] [MODE...]
 
   MODE               ${Object.keys(MODES).join(', ')}; by default all
   --seconds N        CPU seconds for each mode (1200), or for each rule (60)
+  --random SHARE     the part of that time for random schedules, from 0 to 1 (0.2)
   --release VERSION  search an earlier release instead of this build
   --beside VERSION   each process may also start as that release, under a hold
   --replay HISTORY   print the steps of a history that the search has reported
-  --rules            disable each rule of election and commit in turn, and list those for which no violation is found`
+  --rules            disable the rules of election and commit in turn; fail unless the search finds each`
 
 function fail(message: string): never {
   console.error(`elections: ${message}\n${USAGE}`)
@@ -27,7 +28,7 @@ function fail(message: string): never {
 function parse() {
   const text = { type: 'string' } as const
   const flag = { type: 'boolean' } as const
-  const options = { seconds: text, release: text, beside: text, replay: text, rules: flag, help: flag }
+  const options = { seconds: text, random: text, release: text, beside: text, replay: text, rules: flag, help: flag }
   try {
     return parseArgs({ options, allowPositionals: true })
   } catch (error) {
@@ -38,6 +39,8 @@ function parse() {
 const { values, positionals } = parse()
 const seconds = Number(values.seconds ?? (values.rules ? 60 : 1200))
 if (!(seconds > 0)) fail(`--seconds needs a number above 0, not '${values.seconds}'`)
+const randomShare = Number(values.random ?? 0.2)
+if (!(randomShare >= 0 && randomShare <= 1)) fail(`--random needs a number from 0 to 1, not '${values.random}'`)
 
 const buildOf = (version: string) => (isReleased(version) ? previousBuild(version) : fail(`no release '${version}'`))
 const modeOf = (name: string) => (Object.hasOwn(MODES, name) ? MODES[name]! : fail(`no mode '${name}'`))
@@ -62,7 +65,11 @@ async function searchModes(names: readonly string[]): Promise<boolean> {
   const releases = await loadReleases()
   let isClean = true
   for (const [name, mode] of names.map(each => [each, modeOf(each)] as const)) {
-    const found = searchMode(mode, releases, seconds, line => console.log(`${name}: ${line}`))
+    const began = cpuSeconds()
+    const report = (line: string) => console.log(`${name}: ${line}`)
+    const found =
+      searchRandomly(mode, releases, began + randomShare * seconds, report) ??
+      searchSystematically(mode, releases, began + seconds, report)
     if (found === undefined) continue
     isClean = false
     console.log(`${name}: VIOLATION of ${found.text}\n  ${name} --replay '${found.history}'`)

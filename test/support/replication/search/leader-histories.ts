@@ -36,6 +36,21 @@ export const LEADER_HISTORIES = {
       .wait(ELECTION_TIMEOUT_TICKS + 1)
       .assertServing(2),
 
+  'a term whose holders have all exited ends although a new member is frozen': (code: ReplicaCode) =>
+    new Script([code], durable, 'running')
+      .run('kill 2')
+      .run('kill 3', 'write 1')
+      .move('start all', 'ring 123 safe')
+      .until(/^1: OPEN/)
+      .run('stall 1', 'pause order 2', 'pause order 3')
+      .run('kill 3')
+      .run('start 3', 'resume order 3')
+      .move('wake 1')
+      .until(/^1: VIEW.*extended/)
+      .run('stall 3', 'kill 1', 'resume order 2')
+      .run('start 1')
+      .run('check majority'),
+
   'a replica that has exited leaves the log, which releases its locks': (code: ReplicaCode) =>
     new Script([code], { ...locks, nodes: [1, 2, 3, 3] }, 'running')
       .run('stall 1', 'kill 3b')

@@ -15,6 +15,8 @@ export interface Mode {
   readonly witness?: number
   /** One replica may start with an empty directory, and with its earlier one again. */
   readonly swapsDirectories?: boolean
+  /** All replicas may write at the same time, which counts as one call. */
+  readonly writesAtOnce?: boolean
   /** Restricts the faults to those with such names, so that a search goes deeper in the same time. */
   readonly faults?: RegExp | undefined
   /** Applications also add and remove voters. */
@@ -40,6 +42,7 @@ const NAMED = {
   'two-node-locks': { nodes: [1, 2], hasDisks: true, service: { followsQuorum: true, commitsInMemory: true } },
   'mixed-daemons': { nodes, agreed: [1, 3] },
   'c-siblings': { nodes: [1, 2, 2, 3], agreed: everywhere },
+  concurrent: { nodes, writesAtOnce: true },
   'memory-voters': { nodes, changesVoters: true },
   'first-witness': { nodes, witness: 1 },
 } satisfies Record<string, Mode>

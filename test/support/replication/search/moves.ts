@@ -142,7 +142,15 @@ export function timersOf({ slots, names }: Setup): readonly Move[] {
 
 export function callsOf({ slots, names, mode }: Setup): readonly Move[] {
   const callers = slots.filter(slot => !isWitness(mode, slot))
-  return callers.flatMap(slot => {
+  const writeAll = move(
+    'write all',
+    'calls',
+    cluster => cluster.running.length > 1,
+    cluster => {
+      for (const slot of cluster.running) cluster.write(slot)
+    },
+  )
+  const single = callers.flatMap(slot => {
     const runs = (cluster: Cluster) => cluster.summary(slot) !== undefined
     const read = (cluster: Cluster) => {
       cluster.checker = cluster.checker.withRead(slot, true)
@@ -158,6 +166,7 @@ export function callsOf({ slots, names, mode }: Setup): readonly Move[] {
       ),
     ]
   })
+  return mode.writesAtOnce ? [writeAll, ...single] : single
 }
 
 /** The assumption for a state in memory: a process exits only while another one has the state. */

@@ -1,5 +1,5 @@
-// Spends a budget of CPU time on one mode: first on the systematic search with growing bounds, then on random
-// schedules of three and five nodes.
+// Spends a budget of CPU time on one mode: on the systematic search with growing bounds, or on random schedules of
+// three and five nodes.
 
 import { Setup } from './cluster.js'
 import type { ReplicaCode } from './code.js'
@@ -14,25 +14,23 @@ export interface Finding {
   readonly history: string
 }
 
-/** The part of the time that the systematic search may use. */
-const SYSTEMATIC_SHARE = 0.8
 const SEEDS_AT_A_TIME = 20
 
 /** Roughly in the order of their cost. Nothing happens in a running cluster without a fault or a call. */
-const LADDER: readonly (readonly ['starting' | 'running', Bounds])[] = [
-  ['running', { faults: 1, calls: 1 }],
-  ['starting', { stalls: 1, timeouts: 1 }],
-  ['running', { faults: 1, delays: 1 }],
-  ['starting', { delays: 1 }],
-  ['running', { faults: 1, stalls: 1, waits: 1 }],
-  ['starting', { stalls: 2, timeouts: 2 }],
-  ['running', { faults: 2 }],
-  ['running', { faults: 1, calls: 2 }],
-  ['running', { idleFaults: 2, calls: 2 }],
-  ['starting', { faults: 1 }],
-  ['running', { faults: 1, calls: 1, stalls: 1, timeouts: 1 }],
-  ['starting', { delays: 1, timeouts: 1, calls: 1 }],
-  ['running', { faults: 2, calls: 2 }],
+const LADDER: readonly (readonly [starts: readonly Start[], Bounds])[] = [
+  [['running'], { faults: 1, calls: 1 }],
+  [['new', 'restarted'], { stalls: 1, timeouts: 1 }],
+  [['running'], { faults: 1, delays: 1 }],
+  [['new', 'restarted'], { delays: 1 }],
+  [['running'], { faults: 1, stalls: 1, waits: 1 }],
+  [['running'], { faults: 1, calls: 2 }],
+  [['running'], { faults: 2 }],
+  [['restarted', 'new'], { stalls: 2, timeouts: 2 }],
+  [['running'], { idleFaults: 2, calls: 2 }],
+  [['new', 'restarted'], { faults: 1 }],
+  [['running'], { faults: 1, calls: 1, stalls: 1, timeouts: 1 }],
+  [['new', 'restarted'], { delays: 1, timeouts: 1, calls: 1 }],
+  [['running'], { faults: 2, calls: 2 }],
 ]
 
 export function cpuSeconds(): number {
@@ -98,21 +96,19 @@ export function replayHistory(
   return runSeed(mode, releases, Number(history), trace)
 }
 
-export function searchMode(
+export function searchSystematically(
   mode: Mode,
   releases: readonly ReplicaCode[],
-  seconds: number,
+  deadline: number,
   report: (line: string) => void,
 ): Finding | undefined {
-  const began = cpuSeconds()
-  const deadline = began + SYSTEMATIC_SHARE * seconds
-  for (const [kind, bounds] of LADDER) {
-    for (const start of startsOf(mode).filter(each => (each === 'running') === (kind === 'running'))) {
+  for (const [starts, bounds] of LADDER) {
+    for (const start of starts.filter(each => startsOf(mode).includes(each))) {
       const found = cpuSeconds() < deadline ? searchBounds(mode, releases, start, bounds, deadline, report) : undefined
       if (found !== undefined) return found
     }
   }
-  return searchRandomly(mode, releases, began + seconds, report)
+  return undefined
 }
 
 export function searchRandomly(
