@@ -23,6 +23,11 @@ export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: Hi
     'a term whose holders have all exited ends although a new member is frozen',
     set('silent-member-may-lead', 'undefined'),
   ],
+  [
+    'the node of an excluded replica counts as partitioned',
+    'the locks stay in service while the other nodes restart in turn',
+    rewrite('exclusion-keeps-certainty', 'this.#continuousPeers.cameAlong(along)'),
+  ],
   ['heartbeats do not count', IDLE, force('message-resets-election-timeout', false)],
   [
     'a minority ends a term',

@@ -203,6 +203,8 @@ export interface ReplicaContext {
   readonly comparison: LogComparison
   /** The nodes in the current ring. */
   readonly nodes: readonly number[]
+  /** The same with the nodes of excluded replicas, if the ring is a view. */
+  readonly totemNodes: readonly number[] | undefined
   /** True while every delivered message is known to have reached all nodes of the ring. */
   readonly isCertain: boolean
   /** False if all members have safe delivery, so that no log can have missed a message at the end of a ring. */

@@ -100,6 +100,7 @@ export class ConsensusCore implements ReplicaContext {
   readonly comparison: LogComparison = new LogComparison(this)
   readonly stalled = new StalledVoters()
   nodes: readonly number[] = []
+  totemNodes: readonly number[] | undefined
   survivors: readonly number[] | undefined
   isCertain = false
   mayHaveGaps = true
@@ -586,12 +587,15 @@ export class ConsensusCore implements ReplicaContext {
     if (this.#isDeparting) this.#announceDeparture()
   }
 
-  /** The ring is ending, so later messages may not have reached all nodes. Only `nodes` move on to the next ring. */
-  uncertain(nodes: readonly number[]): void {
+  /**
+   * The ring is ending, so later messages may not have reached all nodes. Only `nodes` move on to the next ring. If only
+   * a view ends, `observed` also has the nodes of excluded replicas, which cannot open a view unnoticed.
+   */
+  uncertain(nodes: readonly number[], observed = nodes): void {
     this.isCertain = false
     this.survivors = this.survivors?.filter(node => nodes.includes(node))
     this.#term?.ringEnds()
-    this.memory.ringEnds(nodes)
+    this.memory.ringEnds(nodes, observed)
   }
 
   /** Messages may be missing from here on, up to the next ring. */

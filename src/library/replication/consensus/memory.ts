@@ -265,8 +265,9 @@ export class ReplicaMemory {
     this.#sawBeginning = false
   }
 
-  ringEnds(along: readonly number[]): void {
-    this.#continuousPeers.cameAlong(along)
+  ringEnds(along: readonly number[], observed: readonly number[]): void {
+    // rule: exclusion-keeps-certainty
+    this.#continuousPeers.cameAlong(observed)
     this.copies.ringEnds(along)
   }
 

@@ -181,7 +181,7 @@ export class OpenTerm {
 
   /** Handles OPEN. `statuses` are the reports from the election, which members will not repeat. */
   open(sender: ReplicaId, message: OpenMessage, statuses: readonly ReplicaStatus[]): void {
-    const { group, journal, memory, options, isCertain, nodes, send } = this.#context
+    const { group, journal, memory, options, isCertain, send } = this.#context
     const { self } = options
     const { isNew, stateId, directoryIds, voters } = message
     const holders = isNew ? [sender] : group.present(message.holders)
@@ -228,7 +228,7 @@ export class OpenTerm {
         number: mayHaveLost ? 1 : 0,
         members,
       }
-      memory.follow(opening, isCertain ? nodes : undefined)
+      memory.follow(opening, this.#observedNodes)
       this.#begin()
       this.commit()
       if (isLate) send({ type: GroupMessage.READY, incarnation: self.incarnation, term: this.id })
@@ -247,6 +247,12 @@ export class OpenTerm {
     const { memory, options } = this.#context
     if (options.service === undefined) return hasDurableWrites(this.#context.memory)
     return memory.log.isDurable || memory.log.features.restoredAt > 0
+  }
+
+  /** The nodes that have every message up to here, and can commit nothing unnoticed while they stay in the ring. */
+  get #observedNodes(): readonly number[] | undefined {
+    const { isCertain, nodes, totemNodes } = this.#context
+    return isCertain ? (totemNodes ?? nodes) : undefined
   }
 
   #isNeededIn({ voters, directoryIds }: OpenMessage): boolean {
@@ -478,10 +484,10 @@ export class OpenTerm {
   // Holders and state transfers.
 
   ready(sender: ReplicaId): void {
-    const { group, memory, options, isCertain, nodes } = this.#context
+    const { group, memory, options } = this.#context
     const { self } = options
     this.#receiver?.holderAdded(sender)
-    if (sameReplica(sender, self)) memory.heldBy(isCertain ? nodes : undefined)
+    if (sameReplica(sender, self)) memory.heldBy(this.#observedNodes)
     this.#changeGroup(() => group.addHolder(sender))
     this.review()
   }

@@ -58,6 +58,29 @@ export const LEADER_HISTORIES = {
       .until(/^2: OPEN/)
       .finish(),
 
+  'the locks stay in service while the other nodes restart in turn': (code: ReplicaCode) => {
+    const script = new Script([code], locks, 'running').run('stall 1')
+    for (const node of [3, 2]) {
+      script
+        .run(`cut power ${node}`)
+        .wait(4)
+        .run('merge', `start ${node}`)
+        .wait(4)
+        .assertServing(node - 1)
+      assert.equal(script.appliedOn(node - 1), 'a ')
+    }
+  },
+
+  'the locks wait for their only copy in memory if the other nodes restart at once': (code: ReplicaCode) => {
+    const script = new Script([code], locks, 'running')
+      .run('pause disk 2', 'pause disk 3', 'write 1')
+      .run('stall 1', 'kill 2', 'kill 3', 'start all')
+      .wait(4 * ELECTION_TIMEOUT_TICKS)
+      .assertUnsent(/OPEN/)
+      .run('wake 1')
+    assert.match(script.wait(1).appliedOn(1), /^a b /)
+  },
+
   'a change of voters completes': (code: ReplicaCode) =>
     new Script([code], voters, 'running')
       .run('stall 1', '2 toggles voter 1')

@@ -370,7 +370,7 @@ export class ConfirmedDelivery {
     // rule: companions-of-view
     const survivors = view.isOwn ? this.#viewNodes : [this.#self.nodeId]
     // rule: view-end-is-uncertain
-    core.uncertain(survivors)
+    core.uncertain(survivors, view.isOwn ? this.#nodes : survivors)
     const entry = !isNew ? 'joined' : this.#view?.isOwn ? 'successor' : 'first'
     // rule: flush-old-view
     if (this.#view?.isOwn) this.#flush()
@@ -383,6 +383,7 @@ export class ConfirmedDelivery {
       return
     }
     core.mayHaveGaps = participants.some(({ isSafe }) => !isSafe)
+    core.totemNodes = this.#nodes
     core.membershipChanged(participants)
     core.ringChanged(this.#viewRing, this.#viewNodes, entry)
     // rule: view-at-ring-end-is-uncertain

@@ -340,9 +340,8 @@ function durableVerdict(
   const slow = input.waitsForVoters ? silentAmong(input.members) : []
   // rule: recovery-waits-for-slow-member
   if (slow.length > 0) return { kind: 'answers', nodes: slow }
-  const hasMemory = answers.some(({ report }) => report.remembers && !report.hasRestarted)
   // rule: recovery-waits-for-busy-replica
-  if (busy.length > 0 && hasMemory) return { kind: 'answers', nodes: busy }
+  if (busy.length > 0) return { kind: 'answers', nodes: busy }
   return input.commitsInMemory || votersWithout(voters, answers).length === 0 ? 'may have lost' : forgetful
 }
 
