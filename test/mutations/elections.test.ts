@@ -14,9 +14,12 @@ import { JOINING_HISTORIES } from '../support/replication/search/histories.js'
 import { LEADER_HISTORIES } from '../support/replication/search/leader-histories.js'
 import { MODES, onFiveNodes } from '../support/replication/search/modes.js'
 import { searchSeeds } from '../support/replication/search/plan.js'
+import { searchMutants } from '../support/replication/search/rules.js'
 import { replay, search } from '../support/replication/search/systematic.js'
 
 const SEEDS = 100
+/** Each of these mutants takes about one. */
+const MUTANT_CPU_SECONDS = 300
 const code = await loadCode()
 
 for (const [name, mode] of Object.entries(MODES)) {
@@ -55,6 +58,17 @@ describe('if any replica may open a term', () => {
     assert.equal(replay(mode, [mutant], 'restarted', violation!.history), violation!.text)
     assert.equal(replay(mode, [code], 'restarted', violation!.history), undefined)
   })
+})
+
+describe('the search alone finds a mutant without the rule', () => {
+  for (const rule of [
+    'commit-only-safe',
+    'commit-waits-for-disks',
+    'promise-on-disk',
+    'silent-leader-is-replaced',
+    'stop-log-at-gap',
+  ])
+    it(rule, async () => assert.ok(await searchMutants([rule], MUTANT_CPU_SECONDS, () => {})))
 })
 
 describe('a history detects a mutant in which', () => {

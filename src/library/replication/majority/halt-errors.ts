@@ -7,8 +7,9 @@ import type { HaltReason } from '../consensus/context.js'
 
 const BACKUP_ADVICE =
   'Make a backup first: stop this node, and copy the directory or, for the coordination services, run ' +
-  "'corosync-services backup FILE --stopped-node STATE_DIR'. Then either restore the cluster from it, or move the " +
-  'directory away to get the state of the other nodes'
+  "'corosync-services backup FILE --stopped-node STATE_DIR'. Compare both states (docs/how-to/repair.md). Then " +
+  'either move the directory away to get the state of the other nodes, or restore the cluster from the backup, which ' +
+  'discards their writes'
 
 const MEMORY_ADVICE =
   'The state is in memory only, so export it before you restart this process: read your own state machine or, for the ' +

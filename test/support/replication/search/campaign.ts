@@ -6,14 +6,14 @@ import { loadCode } from './code.js'
 import { MODES, type Mode } from './modes.js'
 import { cpuSeconds, replayHistory, searchRandomly, searchSystematically } from './plan.js'
 import { REACHED_RULES } from './reach.js'
-import { searchMutants } from './rules.js'
+import { searchMutants, UNREACHED_RULES } from './rules.js'
 
 const USAGE = `usage: npm run campaign elections -- [options] [MODE...]
        npm run campaign elections -- [options] MODE --replay 'START: MOVES' | --replay SEED
        npm run campaign elections -- [--seconds N] --rules [RULE...]
 
   MODE               ${Object.keys(MODES).join(', ')}; by default all
-  --seconds N        CPU seconds for each mode (1200), or for each rule (60)
+  --seconds N        CPU seconds for each mode (1200), or at most for each rule (120)
   --random SHARE     the part of that time for random schedules, from 0 to 1 (0.2)
   --release VERSION  search an earlier release instead of this build
   --beside VERSION   each process may also start as that release, under a hold
@@ -37,7 +37,7 @@ function parse() {
 }
 
 const { values, positionals } = parse()
-const seconds = Number(values.seconds ?? (values.rules ? 60 : 1200))
+const seconds = Number(values.seconds ?? (values.rules ? 120 : 1200))
 if (!(seconds > 0)) fail(`--seconds needs a number above 0, not '${values.seconds}'`)
 const randomShare = Number(values.random ?? 0.2)
 if (!(randomShare >= 0 && randomShare <= 1)) fail(`--random needs a number from 0 to 1, not '${values.random}'`)
@@ -83,6 +83,7 @@ else if (values.rules) {
   if (unknown !== undefined) fail(`'${unknown}' is no rule within the reach of the search`)
   if (!(await searchMutants(positionals.length > 0 ? positionals : Object.keys(REACHED_RULES), seconds, console.log)))
     process.exitCode = 1
+  if (positionals.length === 0) console.log(`beyond the search: ${UNREACHED_RULES.join(', ')}`)
 } else if (values.replay !== undefined) {
   if (positionals.length !== 1) fail('--replay needs one mode')
   if (!(await printHistory(modeOf(positionals[0]!), values.replay))) process.exitCode = 1

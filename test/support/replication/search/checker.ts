@@ -105,7 +105,7 @@ export class Checker {
 
   /** An administrator gives up the writes that no replica remembers. `kept` is the longest history that one does. */
   withForcedRecovery(kept: string): Checker {
-    const reads = this.#observed.reads.map(read => read && kept)
+    const reads = this.#observed.reads.map(read => (read === undefined || kept.startsWith(read) ? read : kept))
     return this.#with({ recoveries: 'forced', histories: [kept], acknowledged: kept, reads })
   }
 

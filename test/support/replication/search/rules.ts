@@ -1,5 +1,5 @@
 // Measures the reach of the search: it disables each rule of election and commit in turn, and looks for a violation
-// without the history that is written for that rule. It is given only the mode in which the rule applies.
+// without the history that is written for that rule. It is given a mode and bounds (reach.ts), but no schedule.
 
 import { BROKEN_JOINING_RULES } from '../../../sim/replica-rules/joining-rules.js'
 import { BROKEN_LEADER_RULES } from '../../../sim/replica-rules/leader-rules.js'
@@ -13,7 +13,7 @@ import { MODES } from './modes.js'
 import { cpuSeconds, replayHistory, searchBounds, searchRandomly } from './plan.js'
 import { REACHED_RULES, type Reach } from './reach.js'
 
-export const MUTATIONS: readonly Change[] = [
+const MUTATIONS: readonly Change[] = [
   ...[...BROKEN_JOINING_RULES, ...BROKEN_RULES, ...BROKEN_VIEW_RULES, ...BROKEN_OPERATOR_RULES].map(
     each => each.change,
   ),
@@ -22,8 +22,11 @@ export const MUTATIONS: readonly Change[] = [
   skip('recovery-waits-for-busy-replica'),
 ]
 
-/** A mutation with several edits first disables the rules that would hide its own. */
-export const ruleOf = (change: Change) => change.at(-1)!.rule
+/** Some mutations first disable the rule for openings, which would hide their own. */
+const ruleOf = (change: Change) => (change.find(({ rule }) => !rule.endsWith('needs-whole-view')) ?? change[0]!).rule
+
+/** The rules that only scripted histories and the simulator check. */
+export const UNREACHED_RULES = [...new Set(MUTATIONS.map(ruleOf))].filter(rule => !Object.hasOwn(REACHED_RULES, rule))
 
 /** Returns how the search has found the mutant. The same schedule must pass on the shipped code. */
 function find(mutant: ReplicaCode, shipped: ReplicaCode, reach: Reach, seconds: number): string | undefined {
@@ -36,19 +39,18 @@ function find(mutant: ReplicaCode, shipped: ReplicaCode, reach: Reach, seconds: 
   if (finding === undefined) return undefined
   const where = `${name} '${finding.history}'`
   const control = replayHistory(mode, [shipped], finding.history)
-  if (control !== undefined)
-    return void console.error(`the shipped code fails in ${where} with the faults ${faults}: ${control}`)
+  if (control !== undefined) throw new Error(`the shipped code fails in ${where} with the faults ${faults}: ${control}`)
   return `${finding.text.split(':')[0]} in ${where}`
 }
 
-/** Returns true if the search finds all mutants of these rules. */
+/** Returns true if the search finds the mutant of each rule. */
 export async function searchMutants(
   rules: readonly string[],
   seconds: number,
   report: (line: string) => void,
 ): Promise<boolean> {
   const shipped = await loadCode()
-  const chosen = MUTATIONS.filter(change => rules.includes(ruleOf(change)))
+  const chosen = rules.map(rule => MUTATIONS.find(change => ruleOf(change) === rule)!)
   let found = 0
   for (const change of chosen) {
     const rule = ruleOf(change)
