@@ -9,6 +9,7 @@ import { runInNewContext } from 'node:vm'
 import { TABLE } from '../../mutations/engine/table.js'
 import { BROKEN_DIVERGENCE_RULES } from '../../sim/replica-rules/divergence-rules.js'
 import { BROKEN_JOINING_RULES } from '../../sim/replica-rules/joining-rules.js'
+import { BROKEN_LEADER_RULES } from '../../sim/replica-rules/leader-rules.js'
 import { BROKEN_MEMBERSHIP_RULES } from '../../sim/replica-rules/membership-rules.js'
 import { BROKEN_OPERATOR_RULES } from '../../sim/replica-rules/operator-rules.js'
 import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
@@ -42,7 +43,7 @@ describe('the switch points in src/', () => {
     ...[
       ...tables,
       BROKEN_JOINING_RULES,
-      BROKEN_DIVERGENCE_RULES.map(([, , change]) => ({ change })),
+      [...BROKEN_DIVERGENCE_RULES, ...BROKEN_LEADER_RULES].map(([, , change]) => ({ change })),
       BROKEN_MEMBERSHIP_RULES,
       TIMED_RULES,
       SESSION_RULES,

@@ -14,7 +14,7 @@ export class StaleCounters {
     else this.#committed.delete(systemFrom)
   }
 
-  /** Returns true unless all C members are known to have installed their last ring. A paused node can miss all joins. */
+  /** True unless all C members are known to have installed their last ring. A paused node can miss all joins. */
   recoveryBegins({ members, entries }: CommitToken): boolean {
     const committed = this.#committed
     this.#committed = new Map(members.filter(member => committed.has(member)).map(member => [member, null]))

@@ -48,7 +48,7 @@ const SERVICE_REPLICAS = new FeatureKey<Map<string, AnyServiceReplica>>()
 const HALT_LISTENER = new FeatureKey<{ onOtherCluster?: (error: Error) => void }>()
 
 const PARTITIONED = 'this node is partitioned from the majority'
-/** Calls of a halted service fail after this time, so that a caller that retries at once cannot block the event loop. */
+/** Calls of a halted service fail after this time, so that immediate retries cannot block the event loop. */
 const HALTED_CALL_MS = 100
 
 // biome-ignore lint/suspicious/noExplicitAny: code that relays commands does not know their results.

@@ -588,8 +588,8 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   /**
-   * The ring is ending, so later messages may not have reached all nodes. Only `nodes` move on to the next ring. If only
-   * a view ends, `observed` also has the nodes of excluded replicas, which cannot open a view unnoticed.
+   * The ring is ending, so later messages may not have reached all nodes. Only `nodes` move on to the next ring. If
+   * just a view ends, `observed` also has the nodes of excluded replicas, which cannot open a view unnoticed.
    */
   uncertain(nodes: readonly number[], observed = nodes): void {
     this.isCertain = false

@@ -49,7 +49,7 @@ export function runRandom(setup: Setup, seed: number, trace?: (line: string) => 
   }
 }
 
-/** Each schedule has its own mix of moves (swarm testing), so that some have no faults, and others few kinds of them. */
+/** Each schedule has its own mix of moves (swarm testing): some have no faults, and others few kinds of them. */
 function chooseKinds(setup: Setup, prng: Prng): readonly (readonly Move[])[] {
   const times = (count: number, moves: readonly Move[]) => Array<readonly Move[]>(count).fill(moves)
   const faults = faultsOf(setup)
