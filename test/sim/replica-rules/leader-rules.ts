@@ -28,6 +28,11 @@ export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: Hi
     'the locks stay in service while the other nodes restart in turn',
     rewrite('exclusion-keeps-certainty', 'this.#continuousPeers.cameAlong(along)'),
   ],
+  [
+    'the copy of a busy non-voter is given up',
+    'restarted voters wait for a non-voter that has the only copy in memory',
+    set('busy-non-voter-is-awaited', '[]'),
+  ],
   ['heartbeats do not count', IDLE, force('message-resets-election-timeout', false)],
   [
     'a minority ends a term',

@@ -81,6 +81,16 @@ export const LEADER_HISTORIES = {
     assert.match(script.wait(1).appliedOn(1), /^a b /)
   },
 
+  'restarted voters wait for a non-voter that has the only copy in memory': (code: ReplicaCode) => {
+    for (const mode of [{ service: {} }, locks]) {
+      const script = new Script([code], { ...mode, nodes: [1, 2, 3], nonVoter: 3 }, 'running')
+        .run('stall 3', 'kill 1', 'kill 2', 'start all')
+        .wait(4 * ELECTION_TIMEOUT_TICKS)
+        .assertUnsent(/OPEN/)
+      assert.match(script.run('wake 3').wait(1).appliedOn(0), /^a /)
+    }
+  },
+
   'a change of voters completes': (code: ReplicaCode) =>
     new Script([code], voters, 'running')
       .run('stall 1', '2 toggles voter 1')

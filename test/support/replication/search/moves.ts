@@ -134,6 +134,8 @@ export function timersOf({ slots, names }: Setup): readonly Move[] {
       'waits',
       cluster => cluster.running.length > 0,
       cluster => {
+        // A replica that is sick for this long may be excluded, as in a partition.
+        if (!cluster.running.every(slot => cluster.isHealthy(slot))) cluster.countChange()
         for (let i = 0; i < WAIT_SECONDS; i++) cluster.passSecond()
       },
     ),

@@ -226,10 +226,20 @@ function chooseWithoutMemory(input: ChoiceInput, answers: readonly ReplicaStatus
     if (needed.length - absent.length < majorityOf(needed) || isRestored) return none('voters', absent)
     if (waitsForVoters) return none('answers', absent)
   }
+  // A non-voter may have the only copy of a state in memory. A restored backup would replace that anyway.
+  const busy = isRecoveryForced || isRestored ? [] : busyNonVoters(input, needed)
+  if (busy.length > 0) return none('answers', busy)
   if (longest !== undefined) return chosen(longest, left, true)
   // rule: founder-holds-state
   const [founder] = full
   return founder === undefined ? none('voters', needed) : { kind: 'new', founder: founder.replica }
+}
+
+/** The nodes without a vote whose replica runs on this ring, but has not reported. */
+function busyNonVoters({ running = [], statuses }: ChoiceInput, voters: readonly number[]): readonly number[] {
+  // rule: busy-non-voter-is-awaited
+  const busy = running.filter(each => !voters.includes(each.nodeId) && !statuses.has(addressKey(each)))
+  return [...new Set(busy.map(({ nodeId }) => nodeId))]
 }
 
 function chosen(best: ReplicaStatus, candidates: readonly ReplicaStatus[], isLeft: boolean): ChosenLog {
@@ -335,7 +345,7 @@ function durableVerdict(
   // Wait for a replica that is only busy: it will confirm this log, and the locks then stay with their holders.
   const silentAmong = (replicas: readonly ReplicaAddress[] = []): readonly number[] =>
     forgetful.nodes.filter(node => replicas.some(each => each.nodeId === node && !input.statuses.has(addressKey(each))))
-  const busy = silentAmong(input.running)
+  const busy = [...silentAmong(input.running), ...busyNonVoters(input, voters)]
   // In a rolling restart, a slow member may be the only one that still has the state in memory.
   const slow = input.waitsForVoters ? silentAmong(input.members) : []
   // rule: recovery-waits-for-slow-member
