@@ -36,6 +36,16 @@ export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
     change: force('takeover-keeps-applied-entries', false),
   },
   {
+    words: 'an unused durable state replaces a later one in memory',
+    history: 'an interrupted first start does not replace the state that the others have created since',
+    change: force('empty-directories-start-era', false),
+  },
+  {
+    words: 'the directory of that later state votes for the unused one',
+    history: 'an interrupted first start does not replace the state that the others have created since',
+    change: force('reused-directory-abstains', false),
+  },
+  {
     words: 'a new view drops a forced recovery',
     history: 'a forced recovery succeeds if the replica with the best log has joined last',
     change: skip('new-view-keeps-forced-recovery'),

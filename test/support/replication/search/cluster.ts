@@ -316,10 +316,14 @@ export class Cluster {
     const { mode } = this.setup
     const keeping = this.running.filter(each => this.summary(each)!.keepsState)
     if (this.summary(slot)!.isDurable || keeping.every(each => this.summary(each)!.isDurable)) return false
-    const others = new Set(keeping.filter(each => each !== slot && this.keepsState(each)).map(each => mode.nodes[each]))
+    const others = new Set(
+      keeping
+        .filter(each => each !== slot && this.keepsState(each) && !this.summary(each)!.isUnstarted)
+        .map(each => mode.nodes[each]),
+    )
     // During a change of voters, a majority of each list must remember.
     const needed = mode.changesVoters ? votersOf(mode).length : blockingOf(votersOf(mode))
-    if (others.size < needed) return true
+    if (votersOf(mode).filter(node => others.has(node)).length < needed) return true
     return mode.witness !== undefined && !isWitness(mode, slot) && !this.network.isFirstRing
   }
 

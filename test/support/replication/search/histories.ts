@@ -67,6 +67,18 @@ export const JOINING_HISTORIES = {
       .run('merge')
       .finish(),
 
+  'an interrupted first start does not replace the state that the others have created since': (code: ReplicaCode) =>
+    new Script([code], MODES.maps, 'new')
+      .move('start all')
+      .until(/^1: OPEN/)
+      .run('pause send 1')
+      .run('kill 1', 'ring 123 safe')
+      .run('wait', 'write 2')
+      .run('kill 2')
+      .run('start all', 'ring 123 safe')
+      .run('write 1')
+      .assertServing(0),
+
   'a forced recovery succeeds if the replica with the best log has joined last': (code: ReplicaCode) =>
     new Script([code], onFiveNodes(durable), 'restarted')
       .run('start 2')

@@ -175,8 +175,10 @@ export function callsOf({ slots, names, mode }: Setup): readonly Move[] {
 function mayExit(cluster: Cluster, slots: readonly number[]): boolean {
   const { mode } = cluster.setup
   const isKeptBy = (slot: number) => !isWitness(mode, slot) && cluster.summary(slot)!.keepsState
+  // The log of an interrupted first start is durable, but no copy of a later state in memory.
+  const isCopy = (slot: number) => isKeptBy(slot) && cluster.keepsState(slot) && !cluster.summary(slot)!.isUnstarted
   const isAtRisk = slots.some(slot => isKeptBy(slot) && !cluster.summary(slot)!.isDurable)
-  return !isAtRisk || cluster.running.some(slot => !slots.includes(slot) && isKeptBy(slot) && cluster.keepsState(slot))
+  return !isAtRisk || cluster.running.some(slot => !slots.includes(slot) && isCopy(slot))
 }
 
 /** The ways to split the nodes in two. With `followsQuorum`, either side may get the vote of the quorum device. */

@@ -32,6 +32,8 @@ export interface Summary {
   /** It remembers a state, and is not closing. */
   readonly keepsState: boolean
   readonly isDurable: boolean
+  /** Its log is durable, and nothing in it is known to be committed. */
+  readonly isUnstarted: boolean
   /** It holds the log of a term that commits. */
   readonly isServing: boolean
   /** So do all voters. */
@@ -345,6 +347,7 @@ export class ReplicaProcess {
       voters: log.voters,
       keepsState: remembers && !this.#isDeparting,
       isDurable,
+      isUnstarted: isDurable && log.committed === 0,
       isServing: isReady,
       isReady: isReady && missingVoters.length === 0,
       hasCalls: this.#calls > 0,

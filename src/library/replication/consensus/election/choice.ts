@@ -18,7 +18,7 @@ import { compareLogs, compareTerms, sameFingerprint, sameLog, type Term } from '
 import { blockingOf, majorityOf } from '../voters.js'
 import { unreadStorage, withoutReadDirectory } from './founding.js'
 import { isBackup, isDispensable, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
-import { mayHaveWrites } from './unrelated.js'
+import { mayHaveWrites, votesFor } from './unrelated.js'
 
 export interface ReplicaStatus {
   readonly replica: ReplicaId
@@ -365,14 +365,12 @@ function durableBlockingReasonOf(
   term: Term,
   needed: number,
 ): BlockingReason | undefined {
-  const { voters, directoryIds, point } = best.report
+  const { voters, point } = best.report
   const isMinority = (missing: readonly number[]) => voters.length - missing.length < needed
   const absent = votersWithout(voters, answers)
   if (isMinority(absent)) return { kind: 'voters', nodes: absent }
   // rule: vote-from-known-directory
-  const counting = answers.filter(({ report }) =>
-    directoryIds.some(directoryId => sameReplica(directoryId, report.directoryId)),
-  )
+  const counting = answers.filter(({ report }) => votesFor(report, best.report))
   const lost = votersWithout(voters, counting)
   if (isMinority(lost)) return { kind: 'memory', nodes: lost }
   // An unreadable batch on disk may have been acknowledged. Continuing is safe only if the best log contains it, a

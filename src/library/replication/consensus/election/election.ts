@@ -8,6 +8,7 @@ import { GroupMessage, type StatusReport } from '../messages.js'
 import { addressKey, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
 import type { Term } from '../term.js'
 import { commonLevel, directoryIdsOf, durableDirectoryIds, nodesWithoutDirectory } from '../upgrade.js'
+import { blockingOf } from '../voters.js'
 import { type BlockingReason, type Choice, chooseLog, nextTerm, type ReplicaStatus } from './choice.js'
 import { unlessDiverged, withoutOutvoted } from './conflicts.js'
 
@@ -236,17 +237,21 @@ export class Election {
       isNew ? BASE_LEVEL : log.features.level,
       isOther ? this.#commonLevel(voters, isNew) : BASE_LEVEL,
     )
+    const directoryIds = isOther ? this.#directoryIdsOf(choice, level, voters) : []
+    // An absent voter may have created a durable state that has reached no other disk. It must not replace this one.
+    // rule: empty-directories-start-era
+    const outranksAbsent = isNew && directoryIds.length === 0 && this.#hasDirectoryMajority(voters)
     send({
       type: GroupMessage.OPEN,
       incarnation,
       // A forced recovery starts a new era, so that discarded logs lose against it wherever they reappear.
       // rule: forced-recovery-starts-era
-      term: isRecoveryForced || givesUpState ? { ...term, era: term.era + 1 } : term,
+      term: isRecoveryForced || givesUpState || outranksAbsent ? { ...term, era: term.era + 1 } : term,
       isNew,
       stateId: isOther ? stateIdOf(options.self, term) : log.stateId,
       point: log.point,
       voters,
-      directoryIds: isOther ? this.#directoryIdsOf(choice, level, voters) : [],
+      directoryIds,
       holders: isNew ? [] : choice.holders,
       members,
       level,
@@ -298,6 +303,12 @@ export class Election {
     const inSync = directoryIdsOf(this.statuses.filter(({ report }) => report.isInSync))
     // rule: takeover-omits-sick-disks
     return healthy.filter(node => inSync.some(({ nodeId }) => nodeId === node))
+  }
+
+  /** True if a majority of the voters has reported a directory, but not all of them. */
+  #hasDirectoryMajority(voters: readonly number[]): boolean {
+    const missing = nodesWithoutDirectory(voters, directoryIdsOf(this.statuses)).length
+    return missing > 0 && missing < blockingOf(voters)
   }
 
   #commonLevel(voters: readonly number[], isNew: boolean): number {

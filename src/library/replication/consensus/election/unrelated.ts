@@ -34,6 +34,16 @@ export function areUnrelated(a: Identified, b: Identified): boolean {
   return !sameFingerprint(a.stateId, b.stateId) && !sameFingerprint(...roots)
 }
 
+/**
+ * True if this replica's directory votes for the durable log `best`. It does not if a later state in memory uses it,
+ * which started because the first start of `best` had reached too few disks.
+ */
+export function votesFor(report: StatusReport, best: StatusReport): boolean {
+  // rule: reused-directory-abstains
+  const isReused = !report.isDurable && report.point.term.era > best.point.term.era && areUnrelated(report, best)
+  return !isReused && best.directoryIds.some(directoryId => sameReplica(directoryId, report.directoryId))
+}
+
 function standingOf(status: ReplicaStatus, answers: readonly ReplicaStatus[]): Standing {
   const possible = answers.filter(({ report }) => !report.remembers || !areUnrelated(report, status.report))
   const holders = possible.filter(({ report }) => report.remembers)
@@ -42,7 +52,7 @@ function standingOf(status: ReplicaStatus, answers: readonly ReplicaStatus[]): S
   const directories = directoryIds.filter(
     directoryId =>
       voters.includes(directoryId.nodeId) &&
-      possible.some(({ report }) => sameReplica(report.directoryId, directoryId)),
+      possible.some(({ report }) => sameReplica(report.directoryId, directoryId) && votesFor(report, best.report)),
   ).length
   return {
     directories,
