@@ -46,6 +46,11 @@ export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
     change: force('reused-directory-abstains', false),
   },
   {
+    words: 'a receiver counts only the holders that its donor knew',
+    history: 'a replica counts a holder that its donor had not heard from',
+    change: force('matching-follower-is-holder', false),
+  },
+  {
     words: 'a new view drops a forced recovery',
     history: 'a forced recovery succeeds if the replica with the best log has joined last',
     change: skip('new-view-keeps-forced-recovery'),

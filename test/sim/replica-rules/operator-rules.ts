@@ -48,7 +48,8 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   [
     'a new replica never counts one holder',
     'a replica joins just before the term opens',
-    skip('unheard-holder-counts-later'),
+    // Holders of older releases send no checksum.
+    [...skip('unheard-holder-counts-later'), ...force('matching-follower-is-holder', false)],
   ],
   [
     'two states stay active in one term',

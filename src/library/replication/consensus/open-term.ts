@@ -15,6 +15,7 @@ import {
   type DecodedMessage,
   type EntryMessage,
   GroupMessage,
+  type LogChecksum,
   MarkerFlag,
   type OpenMessage,
   type StatusReport,
@@ -128,6 +129,15 @@ export class OpenTerm {
     const { comparison, memory } = this.#context
     if (!this.follows || compareTerms(term, this.id) !== 0 || !sameFingerprint(stateId, memory.log.stateId)) return
     if (comparison.compare(committed) === 'different') this.#differs(sender)
+    else if (this.#isUnknownHolder(sender, committed)) this.ready(sender)
+  }
+
+  /** A donor passes on only the holders that it has heard from. The checksum of a follower identifies the others. */
+  #isUnknownHolder(follower: ReplicaId, checksum: LogChecksum): boolean {
+    const { comparison, group, memory } = this.#context
+    if (!this.#hasLog || group.isHolder(follower) || checksum.length < memory.log.openedAt) return false
+    // rule: matching-follower-is-holder
+    return comparison.compare(checksum) === 'equal'
   }
 
   /** The election finds out whether the difference is in committed entries, and which log continues. */
@@ -446,6 +456,7 @@ export class OpenTerm {
     this.#changeGroup(() => {
       const result = this.reports.check(message)
       isDifferent = result === 'different'
+      if (fingerprint !== undefined && this.#isUnknownHolder(sender, { length, fingerprint })) group.addHolder(sender)
       // rule: report-must-match-log
       if (result === 'counts') group.addStored({ replica: sender, directoryId, length })
     })

@@ -79,6 +79,20 @@ export const JOINING_HISTORIES = {
       .run('write 1')
       .assertServing(0),
 
+  'a replica counts a holder that its donor had not heard from': (code: ReplicaCode) =>
+    new Script([code], durable, 'restarted')
+      .run('pause promise 1', 'pause promise 2', 'start 1', 'start 2')
+      .run('resume promise 2')
+      // Node 3 joins between the report of node 2 and the OPEN that names both.
+      .run('stall 2', 'start 3')
+      .move('resume promise 1')
+      .until(/^1: OPEN.*holders 1 2 3/)
+      .run()
+      .run('kill 1', 'start 1')
+      .move('wait')
+      .until(/^3: (MARKER|CATCH_UP)/)
+      .finish(),
+
   'a forced recovery succeeds if the replica with the best log has joined last': (code: ReplicaCode) =>
     new Script([code], onFiveNodes(durable), 'restarted')
       .run('start 2')
