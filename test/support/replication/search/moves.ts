@@ -177,7 +177,9 @@ function mayExit(cluster: Cluster, slots: readonly number[]): boolean {
   const isKeptBy = (slot: number) => !isWitness(mode, slot) && cluster.summary(slot)!.keepsState
   // The log of an interrupted first start is durable, but no copy of a later state in memory.
   const isCopy = (slot: number) => isKeptBy(slot) && cluster.keepsState(slot) && !cluster.summary(slot)!.isUnstarted
-  const isAtRisk = slots.some(slot => isKeptBy(slot) && !cluster.summary(slot)!.isDurable)
+  // In a new cluster, a takeover may make the state durable on one node only. The model has no marker to show that.
+  const mayBeUnknown = mode.service?.followsQuorum && !cluster.past.isFounded
+  const isAtRisk = slots.some(slot => isKeptBy(slot) && (mayBeUnknown || !cluster.summary(slot)!.isDurable))
   return !isAtRisk || cluster.running.some(slot => !slots.includes(slot) && isCopy(slot))
 }
 
