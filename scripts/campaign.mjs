@@ -134,7 +134,7 @@ await runNamed(
       name: 'amf-hosts',
       what: 'the real manager, agent and guard on simulated hosts: each type of component under each pair of faults',
       file: 'dist/test/support/availability/hosts/campaign.js',
-      usage: '[--parts NAME,...] [--seed N] [--every N] [--jobs N] [--code DIST_SRC] [PATTERN] | story CASE',
+      usage: '[--parts NAME,...] [--seed N] [--every N] [--jobs N] [PATTERN] | story CASE',
     },
     {
       name: 'failover',

@@ -11,7 +11,8 @@ import { type AgentNotice, REPORT_REQUEST } from '../daemon/availability-agent.j
 import { amfFilePath } from '../engine/config/index.js'
 import { ComponentCleanups } from '../library/availability/agent/components/component-cleanups.js'
 import { cleanUpLeftovers, cleanUpUnknownHolds } from '../library/availability/agent/guard/leftovers.js'
-import { killUnlessAwake } from '../library/availability/agent/guard/process-guard.js'
+import { guardOf } from '../library/availability/agent/guard/process-guard.js'
+import { SYSTEM_HOST } from '../library/availability/agent/host/system-host.js'
 import { RingChangeTime } from '../library/availability/agent/leases/lease-times.js'
 import { type AmfListener, amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { reportModelFile } from '../library/availability/agent/model-file.js'
@@ -61,7 +62,7 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
   // Send periodic heartbeats, so that a hung agent is killed and the daemon starts a new one.
   const awake = setInterval(() => {
     const { hangMs } = times
-    killUnlessAwake(hostClock() + hangMs)
+    guardOf(SYSTEM_HOST).killUnlessAwake(hostClock() + hangMs)
     if (process.connected)
       process.send?.({ hangMs, stopMs: stopTimeOf(service.manager.catalog) } satisfies AgentNotice, () => {})
   }, AWAKE_MS)
@@ -86,14 +87,14 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
 
 /** Waits until the cluster's model includes this node, then starts the agent. */
 async function open(cluster: Cluster, say: Say): Promise<Availability> {
-  const leftovers = new ComponentCleanups(words => say('warning', `Availability agent: ${words}.`))
-  const cleaning = cleanUpLeftovers(cluster, leftovers)
+  const leftovers = new ComponentCleanups(SYSTEM_HOST, words => say('warning', `Availability agent: ${words}.`))
+  const cleaning = cleanUpLeftovers(SYSTEM_HOST, cluster, leftovers)
   const service = amfServiceOf(cluster)
   let stopping: Promise<unknown> = cleaning
   // As in `AmfAgent`, which cannot open without a replica.
   const diverged = (): void => {
     stopping = stopping
-      .then(() => cleanUpUnknownHolds(cluster, leftovers, async () => ({ isComponentHeld: () => false })))
+      .then(() => cleanUpUnknownHolds(SYSTEM_HOST, cluster, leftovers, async () => ({ isComponentHeld: () => false })))
       .catch(({ message }: Error) => leftovers.warn(message))
   }
   const listener: AmfListener = { changed() {}, activeChanged() {}, diverged }
@@ -126,7 +127,7 @@ async function openInModel(
     const advice = `copy the current file to this node, or apply this one with 'corosync-amf load ${file}'`
     say('warning', `${file} differs from the applications that the cluster runs, and was not loaded: ${advice}.`)
   }
-  reportModelFile(service, file, line => say('warning', line)).catch(({ message }: Error) =>
+  reportModelFile(SYSTEM_HOST, service, file, line => say('warning', line)).catch(({ message }: Error) =>
     say('error', `Cannot watch ${file}: ${message}.`),
   )
   const names = await ownNames(cluster)
@@ -141,9 +142,10 @@ async function openInModel(
     const words = `This node, ${names.join(' or ')}, runs no components: the applications name the nodes ${others}.`
     if (isFirst) say('notice', words)
     await cleaning
-    await cleanUpUnknownHolds(cluster, leftovers, async () => AmfManager.contextOf(await service.sync())).catch(
-      ({ message }: Error) =>
-        leftovers.warn(`cannot check for components left running by maintenance mode: ${message}`),
+    await cleanUpUnknownHolds(SYSTEM_HOST, cluster, leftovers, async () =>
+      AmfManager.contextOf(await service.sync()),
+    ).catch(({ message }: Error) =>
+      leftovers.warn(`cannot check for components left running by maintenance mode: ${message}`),
     )
     // A model loaded later may include this node.
     await wait()

@@ -1,6 +1,7 @@
 // Keeps a frozen daemon or server from delaying a tool beyond its timeout. In: the whole work of a command, and a time
 // limit. Out: the result, or undefined if the work was abandoned.
 
+import { SYSTEM_CLOCK } from '../library/availability/agent/processes/host-clock.js'
 import { resultWithin } from '../library/availability/agent/processes/long-timer.js'
 import { exitWhenDone } from './tool.js'
 
@@ -8,7 +9,7 @@ export async function resultUnlessLate<Result extends object | number | string>(
   limitMs: number,
   work: Promise<Result>,
 ): Promise<Result | undefined> {
-  const result = await resultWithin(limitMs, work)
+  const result = await resultWithin(SYSTEM_CLOCK, limitMs, work)
   if (result === undefined) exitWhenDone()
   return result
 }

@@ -5,6 +5,7 @@
 
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
+import { SYSTEM_HOST } from '../../library/availability/agent/host/system-host.js'
 import { hostClock } from '../../library/availability/agent/processes/host-clock.js'
 import { type FamilyIdentity, ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
 import { CallClient } from '../../library/call-protocol/client.js'
@@ -39,7 +40,7 @@ await new Promise<unknown>(resolve => {
   lines.once('line', () => setInterval(() => setImmediate(check), CHECK_MS))
   process.stdout.on('error', resolve).write('ready\n')
 })
-if (family !== undefined) await new ProcessFamily(family).kill()
+if (family !== undefined) await new ProcessFamily(SYSTEM_HOST, family).kill()
 if (!path) process.exit()
 // Closing is not enough: a stopped wrapper, or a daemon that the command started, may have the descriptor too.
 new Socket({ fd: CONNECTION_FD, readable: false }).on('error', () => process.exit()).end(() => process.exit())

@@ -2,6 +2,7 @@
 // Out: how the command exited, once its processes are gone or may continue (detached-processes.ts).
 
 import type { ReapedChild } from '../../base/sys/child-exit.js'
+import { SYSTEM_HOST } from '../../library/availability/agent/host/system-host.js'
 import { hostClock } from '../../library/availability/agent/processes/host-clock.js'
 import type { FamilyReach, ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
 import { ProcessSupervisor } from '../../library/availability/agent/processes/process-supervisor.js'
@@ -59,7 +60,7 @@ export class CommandSupervisor {
   /** Throws a ShellOutcome with STOPPED_STATUS if a loss stopped the command, or daemons that would have continued. */
   async run(command: WrappedCommand): Promise<CommandExit> {
     const { backend, guard, warn } = this.#options
-    const processes = new ProcessSupervisor(warn)
+    const processes = new ProcessSupervisor(SYSTEM_HOST, warn)
     processes.exempt(guard.child)
     processes.start()
     // The lease in the grant counts from the request, which may have waited for hours.

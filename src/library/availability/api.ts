@@ -2,7 +2,6 @@
 // also acts as that node's agent. In: calls, with names in any unambiguous form. Out: the manager's state and command
 // results.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../base/cs-errors.js'
 import type { AmfModel } from '../../engine/config/amf/model.js'
@@ -21,7 +20,6 @@ import { guardProblem } from './agent/guard/process-guard.js'
 import { managerChanges } from './agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from './agent/manager-service.js'
 import { loadAmfModel, type ModelSource } from './agent/model-source.js'
-import { hostClock } from './agent/processes/host-clock.js'
 import { followReadings } from './agent/reporting/readings.js'
 import type { DeprecatedManager } from './deprecated-manager.js'
 import type { AmfOperation } from './manager/administration.js'
@@ -126,7 +124,7 @@ export class Availability {
       this.#lost = error
       this.#closed.abort()
     })
-    this.#agent = node === undefined ? undefined : new AmfAgent(cluster, node, openService, socket)
+    this.#agent = node === undefined ? undefined : new AmfAgent(this.#service, node, openService, socket)
   }
 
   /** Loads the model. An agent waits until the cluster is quorate. */
@@ -331,12 +329,12 @@ export class Availability {
 
   /** Repeats a move while the manager refuses it only because a node is probing for a copy, or stopping one. */
   async #submitAfterProbes(command: AmfCommand & { readonly name: string }): Promise<AmfAnswer> {
-    const deadline = hostClock() + this.moveWaitMs
+    const deadline = this.#service.host.uptimeMs() + this.moveWaitMs
     const before = this.#plannedActives(command.name)
     for (;;) {
       const answer = await this.#service.submit(command)
-      if (!answer.isPending || hostClock() >= deadline) return answer
-      await pause(MOVE_RETRY_MS)
+      if (!answer.isPending || this.#service.host.uptimeMs() >= deadline) return answer
+      await this.#service.host.pause(MOVE_RETRY_MS)
       // After a failover, a swap would move the service away from the node that is taking over.
       if (this.#closed.signal.aborted || !isDeepStrictEqual(this.#plannedActives(command.name), before)) return answer
     }

@@ -9,6 +9,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { ComponentCleanups } from '../../../src/library/availability/agent/components/component-cleanups.js'
 import { isGuarded } from '../../../src/library/availability/agent/guard/process-guard.js'
+import { SYSTEM_HOST } from '../../../src/library/availability/agent/host/system-host.js'
 import { GroupLife } from '../../../src/library/availability/agent/processes/process-table.js'
 import { LeaseLength } from '../../../src/library/coordination/common/lease.js'
 import { serviceVoters } from '../../../src/library/coordination/replica/service-voters.js'
@@ -83,9 +84,9 @@ describe('a socket with a full backlog', () => {
     t.mock.method(net, 'connect', () => new net.Socket().destroy(systemError(code)))
     mockImports(t)
     await assert.rejects(askServerStatus('mocked'), /cannot connect to the coordination server: EAGAIN/)
-    assert.equal(await isGuarded('mocked'), true)
+    assert.equal(await isGuarded(SYSTEM_HOST, 'mocked'), true)
     code = 'ECONNREFUSED'
-    assert.deepEqual([await askServerStatus('mocked'), await isGuarded('mocked')], [undefined, false])
+    assert.deepEqual([await askServerStatus('mocked'), await isGuarded(SYSTEM_HOST, 'mocked')], [undefined, false])
   })
 })
 
@@ -95,7 +96,7 @@ describe('a component may be running', () => {
     t.after(() => child.kill('SIGKILL'))
     t.mock.method(fs, 'readFileSync', fail)
     mockImports(t)
-    assert.equal(new GroupLife(child.pid!).isThere, true)
+    assert.equal(new GroupLife(SYSTEM_HOST, child.pid!).isThere, true)
   })
 
   it('while its run record cannot be read', t => {
@@ -103,7 +104,7 @@ describe('a component may be running', () => {
     t.after(() => fs.rmSync(folder, { recursive: true }))
     process.env.COROSYNC_AMF_RUN_DIR = folder
     const warnings: string[] = []
-    const cleanups = new ComponentCleanups(line => warnings.push(line))
+    const cleanups = new ComponentCleanups(SYSTEM_HOST, line => warnings.push(line))
     fs.mkdirSync(join(folder, 'n1+1.json'))
     assert.equal(cleanups.adopt(['n1']), false)
     assert.match(warnings.join(), /waiting, because.*n1\+1\.json: EISDIR/)

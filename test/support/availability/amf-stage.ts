@@ -8,6 +8,7 @@ import { mock } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { AmfAgent } from '../../../src/library/availability/agent/agent.js'
 import { RingChangeTime } from '../../../src/library/availability/agent/leases/lease-times.js'
+import { amfServiceOf } from '../../../src/library/availability/agent/manager-service.js'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'
 import { keepReplica } from '../../../src/library/operations/services.js'
 import { fakeCluster, runUntil, turn } from '../library/fake-cluster.js'
@@ -41,7 +42,12 @@ export class AmfStage {
     this.cpg.reconfigure([ids])
     this.agents = this.#clusters.map(
       (cluster, i) =>
-        new AmfAgent(cluster, `n${i + 1}`, service => keepReplica(cluster, service), this.socketOf(i + 1)),
+        new AmfAgent(
+          amfServiceOf(cluster),
+          `n${i + 1}`,
+          service => keepReplica(cluster, service),
+          this.socketOf(i + 1),
+        ),
     )
     const configured =
       typeof model === 'function'

@@ -3,29 +3,31 @@
 // the end. SIGUSR2 sets the deadlines and freezes this process.
 
 import { ProcessGroup } from '../../../src/library/availability/agent/guard/process-group.js'
-import {
-  GUARD_NAME,
-  guardUntil,
-  keepCleanup,
-  killUnlessAwake,
-} from '../../../src/library/availability/agent/guard/process-guard.js'
+import { guardOf } from '../../../src/library/availability/agent/guard/process-guard.js'
+import { SYSTEM_HOST } from '../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../src/library/availability/agent/processes/host-clock.js'
 import { WAIT_MS } from '../processes/eventually.js'
 
 const [path = '', ...words] = process.argv.slice(2)
 const { LEASE_MS, AWAKE_MS, LAST_COMMAND, PATH = '' } = process.env
-const group = new ProcessGroup({ path, arguments: words, environment: { PATH } })
+const group = new ProcessGroup(SYSTEM_HOST, { path, arguments: words, environment: { PATH } })
 group.ended.then(outcome => console.log(`ended: ${outcome}`))
 process.on('SIGUSR2', () => {
   const expired = () => console.log('the guard reports the expiry')
-  if (LEASE_MS !== undefined) guardUntil('test', hostClock() + Number(LEASE_MS), expired)
-  if (AWAKE_MS !== undefined) killUnlessAwake(hostClock() + Number(AWAKE_MS))
+  if (LEASE_MS !== undefined) guardOf(SYSTEM_HOST).guardUntil('test', hostClock() + Number(LEASE_MS), expired)
+  if (AWAKE_MS !== undefined) guardOf(SYSTEM_HOST).killUnlessAwake(hostClock() + Number(AWAKE_MS))
   process.kill(process.pid, 'SIGSTOP')
 })
 if (LAST_COMMAND !== undefined) {
   const command = { path: '/bin/sh', arguments: ['-c', LAST_COMMAND], environment: { PATH }, timeoutMs: WAIT_MS }
-  keepCleanup('test', { component: 'c', unit: 'u', command, isStopCommand: false, state: 'running' })
+  guardOf(SYSTEM_HOST).keepCleanup('test', {
+    component: 'c',
+    unit: 'u',
+    command,
+    isStopCommand: false,
+    state: 'running',
+  })
 }
 process.stdin.resume()
 setInterval(() => {}, 1000)
-console.log(`started; guard ${GUARD_NAME}`)
+console.log(`started; guard ${guardOf(SYSTEM_HOST).name}`)

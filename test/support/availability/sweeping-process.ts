@@ -3,10 +3,11 @@
 // The mutation campaign passes its mutant in the environment.
 if (process.env.MUTATED_MODULE !== undefined) await import('../mutants/mutated-import.js')
 const { GuardCleanups } = await import('../../../src/library/availability/agent/guard/guard-cleanups.js')
-const { guardSupervisor } = await import('../../../src/library/availability/agent/guard/guard-processes.js')
+const { guardProcessesOf } = await import('../../../src/library/availability/agent/guard/guard-processes.js')
+const { SYSTEM_HOST } = await import('../../../src/library/availability/agent/host/system-host.js')
 
-guardSupervisor.start()
-const cleanups = new GuardCleanups()
+guardProcessesOf(SYSTEM_HOST).supervisor.start()
+const cleanups = new GuardCleanups(SYSTEM_HOST)
 cleanups.keep('c', { component: 'c', unit: 'u', isStopCommand: false, state: 'running' })
 await cleanups.spawn('c', { path: '/bin/sh', arguments: ['-c', process.argv[2]!], environment: {} }).ended
 await cleanups.sweep('c')

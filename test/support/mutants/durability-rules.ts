@@ -439,7 +439,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'use the monitor': [
       [
         'the monitor is not asked',
-        set('monitor-judges-failed-stop', 'await confirmStop({ ...facts, monitor: undefined })'),
+        set('monitor-judges-failed-stop', 'await confirmStop(host, { ...facts, monitor: undefined })'),
       ],
     ],
     'kill an unfinished start': [['a start runs beside the stop', set('unfinished-start-is-killed-first', '$1')]],

@@ -1,11 +1,8 @@
 // The availability manager's agent on one node. It executes the manager's orders for local components, and stops them
 // all when other nodes may take over. In: a cluster, the node's name in the model. Out: order results, errors.
 
-import { randomUUID } from 'node:crypto'
-import { setTimeout as pause } from 'node:timers/promises'
 import type { LogLevel } from '../../../base/log-types.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
-import { spaceOf } from '../../coordination/replica/disk/service-space.js'
 import type { OpenService } from '../../coordination/server/server.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -27,18 +24,17 @@ import { Fencer } from './fencing/fencer.js'
 import { NodeWatchdog } from './fencing/node-watchdog.js'
 import { FitnessReporter } from './fitness-reporter.js'
 import { runScopeOf } from './guard/leftovers.js'
-import { GUARD_NAME, guardReady, isGuarded } from './guard/process-guard.js'
-import { BOOT_ID, HOST } from './guard/run-records.js'
+import { guardOf, isGuarded } from './guard/process-guard.js'
+import type { Host, HostTimer } from './host/host.js'
 import { NodeLease } from './leases/lease.js'
 import { memoryLeaseTimers } from './leases/lease-expiries.js'
 import { type LeaseTimes, RingChangeTime } from './leases/lease-times.js'
 import { MajorityWait } from './leases/majority-wait.js'
 import { NodeTimes, WATCHDOG_TIMEOUTS } from './leases/node-times.js'
-import { type AmfListener, type AmfService, amfServiceOf } from './manager-service.js'
+import type { AmfListener, AmfService } from './manager-service.js'
 import { ManagerTimers } from './manager-timers.js'
 import { NodeMaintenance } from './node-maintenance.js'
 import { OrderRunner } from './order-runner.js'
-import { hostClock } from './processes/host-clock.js'
 import { resultWithin } from './processes/long-timer.js'
 import { CoordinationSocket } from './registration/coordination-socket.js'
 import { EventLog } from './reporting/event-log.js'
@@ -52,35 +48,23 @@ const STALLED =
   'restarted or moved; check the disks of the voters'
 
 export class AmfAgent {
+  readonly #host: Host
   readonly #cluster: ClusterHandle
   readonly #node: string
   readonly #service: AmfService
   readonly #components: NodeComponents
   readonly #orders: OrderRunner
-  readonly #timers = new ManagerTimers(command => this.submit(command))
+  readonly #timers: ManagerTimers
   readonly #listener: AmfListener = {
     changed: () => this.#review(),
     activeChanged: (isActive, keepsOwnership) => this.#activeChanged(isActive, keepsOwnership),
     diverged: () => this.#stopHeld().catch(({ message }: Error) => this.#log('error', message)),
   }
-  readonly #lease = new NodeLease(randomUUID(), {
-    extended: (since, { leaseMs, endsWithinMs }) =>
-      this.#components.addresses.extend(addressLeaseOf(since, leaseMs, endsWithinMs)),
-    times: () => this.#times,
-    renew: endsWithinMs => this.#renew(endsWithinMs),
-    mayRenewInMemory: () => this.#mayRenewInMemory,
-    renewInMemory: () => this.#service.replica.heartbeat(),
-    stalled: isStalled => (isStalled ? this.warn(STALLED) : this.#log('notice', 'heartbeats are committed again')),
-    expired: () => this.#expired(),
-  })
-  readonly #majorityWait = new MajorityWait({
-    remainingLeaseMs: () => this.#lease.remainingMs,
-    hasMajority: () => this.#service.replica.clients.replica?.keepsOwnership === true,
-    stopComponents: () => this.#abandonWork(),
-  })
+  readonly #lease: NodeLease
+  readonly #majorityWait: MajorityWait
   readonly #ringChange: RingChangeTime
   readonly #nodeTimes: NodeTimes
-  readonly #watchdog = new NodeWatchdog((level, words) => this.#log(level, words))
+  readonly #watchdog: NodeWatchdog
   readonly #fencer: Fencer
   readonly #maintenance: NodeMaintenance
   readonly #events: EventLog
@@ -91,8 +75,8 @@ export class AmfAgent {
   /** The failed cleanups that have already been logged. */
   #failures: readonly CleanupFailure[] = []
   #failedAttempts = 0
-  #nextCleanup: NodeJS.Timeout | undefined
-  #nextJoin: NodeJS.Timeout | undefined
+  #nextCleanup: HostTimer | undefined
+  #nextJoin: HostTimer | undefined
   #isClosed = false
   #isActive = false
   /** True if the agent has joined since this node was last partitioned. */
@@ -110,18 +94,39 @@ export class AmfAgent {
   #hasWarnedOfLevel = false
 
   /** `path`: the socket on which `listen` accepts clients that this agent did not start. */
-  constructor(cluster: ClusterHandle, node: string, openService: OpenService, path?: string) {
+  constructor(service: AmfService, node: string, openService: OpenService, path?: string) {
+    const { host } = service
+    const { cluster } = service.replica
+    this.#service = service
+    this.#host = host
+    this.#timers = new ManagerTimers(host, command => this.submit(command))
+    this.#lease = new NodeLease(host, host.randomUUID(), {
+      extended: (since, { leaseMs, endsWithinMs }) =>
+        this.#components.addresses.extend(addressLeaseOf(since, leaseMs, endsWithinMs)),
+      times: () => this.#times,
+      renew: endsWithinMs => this.#renew(endsWithinMs),
+      mayRenewInMemory: () => this.#mayRenewInMemory,
+      renewInMemory: () => this.#service.replica.heartbeat(),
+      stalled: isStalled => (isStalled ? this.warn(STALLED) : this.#log('notice', 'heartbeats are committed again')),
+      expired: () => this.#expired(),
+    })
+    this.#majorityWait = new MajorityWait(host, {
+      remainingLeaseMs: () => this.#lease.remainingMs,
+      hasMajority: () => this.#service.replica.clients.replica?.keepsOwnership === true,
+      stopComponents: () => this.#abandonWork(),
+    })
+    this.#watchdog = new NodeWatchdog(host, (level, words) => this.#log(level, words))
     this.#cluster = cluster
     this.#node = node
-    this.#ringChange = new RingChangeTime(cluster, () => this.#service.replica.level)
+    this.#ringChange = new RingChangeTime(cluster, () => this.#service.replica.level, service.replication.serviceVoters)
     this.#nodeTimes = new NodeTimes(node, this.#ringChange)
-    const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(cluster, openService)
-    this.#components = new NodeComponents(node, this, path, sharing)
-    this.#orders = new OrderRunner(this, this.#components)
-    this.#fitness = new FitnessReporter(node, this, this.#components.addresses, () => this.mayReport)
+    const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(host, cluster, openService)
+    this.#components = new NodeComponents(host, node, this, path, sharing)
+    this.#orders = new OrderRunner(host, this, this.#components)
+    this.#fitness = new FitnessReporter(host, node, this, this.#components.addresses, () => this.mayReport)
     this.#events = new EventLog(node, (level, message) => cluster.context.log(level, message))
-    this.#fencer = new Fencer(node, this, { members: () => cluster.members, isJoined: () => this.#isJoined })
-    this.#maintenance = new NodeMaintenance(node, this, this.#components.held, {
+    this.#fencer = new Fencer(host, node, this, { members: () => cluster.members, isJoined: () => this.#isJoined })
+    this.#maintenance = new NodeMaintenance(host, node, this, this.#components.held, {
       isJoined: () => this.#isJoined,
       findings: this.#components.findings,
       log: (level, words) => this.#log(level, words),
@@ -132,11 +137,12 @@ export class AmfAgent {
       this.#stopRetries()
       this.#components.close()
     })
-    this.#service = amfServiceOf(cluster)
     // Clean up components left by an earlier agent, even without a quorum. `listen` may begin the join.
     this.#adopting = this.#adoptLeftovers().then(() => this.#endAll())
     this.#service.listen(this.#listener)
-    this.#stopMonitoring = startMonitoring(node, this.#service, (level, message) => cluster.context.log(level, message))
+    this.#stopMonitoring = startMonitoring(host, node, this.#service, (level, message) =>
+      cluster.context.log(level, message),
+    )
     this.#service.replica.keepRunning()
   }
 
@@ -182,6 +188,7 @@ export class AmfAgent {
     this.#components.probes.expire()
     this.#majorityWait.giveUp()
     await resultWithin(
+      this.#host,
       AGENT_CLOSE_MS + stopTimeOf(this.manager.catalog),
       this.#withdraw().catch(() => {}),
     )
@@ -210,15 +217,15 @@ export class AmfAgent {
 
   /** Submits a command of the shutdown, which no later one makes up for. Repeats it for as long as the others wait. */
   async #commit(command: AmfCommand): Promise<AmfAnswer> {
-    const deadline = hostClock() + this.#times.endsWithinMs
+    const deadline = this.#host.uptimeMs() + this.#times.endsWithinMs
     for (;;) {
       try {
         return await this.submit(command)
       } catch (error) {
         // rule: shutdown-repeats-commands
-        if (!this.#service.isActive || error instanceof ClosedError || hostClock() >= deadline) throw error
+        if (!this.#service.isActive || error instanceof ClosedError || this.#host.uptimeMs() >= deadline) throw error
       }
-      await pause(REFUSED_MS)
+      await this.#host.pause(REFUSED_MS)
     }
   }
 
@@ -238,7 +245,7 @@ export class AmfAgent {
         this.warn(`shutdown is delayed by a failed cleanup, for at most ${limit}`)
         isLogged = true
       }
-      await pause(LOOK_MS)
+      await this.#host.pause(LOOK_MS)
     }
     // No probe can find a copy after the leave.
     // rule: leave-follows-probe
@@ -251,7 +258,7 @@ export class AmfAgent {
   /** Waits for a command, unless the agent loses its lease first. There is then nothing left to hand over. */
   async #whileJoined(command: Promise<AmfAnswer>): Promise<void> {
     let answer: AmfAnswer | undefined
-    do answer = await Promise.race([command, pause(LOOK_MS, undefined)])
+    do answer = await Promise.race([command, this.#host.pause(LOOK_MS)])
     while (answer === undefined && this.#hasJoined)
   }
 
@@ -304,10 +311,10 @@ export class AmfAgent {
     const { endsWithinMs, leaseMs, stopMs } = this.#times
     const { quorum, removesSlowNodes, ms: ringChangeMs, decisionMs: deviceMs = 0 } = this.#ringChange
     const lease = { renewsInMemory: true, takeover: { leaseMs, ringChangeMs, deviceMs, stopMs } } as const
-    const host = { bootId: BOOT_ID, host: HOST, recordPath: this.#components.held.recordPath }
-    const { isFull, lacksInodes } = spaceOf(this.#cluster).volume
+    const place = { bootId: this.#host.bootId, host: this.#host.identity, recordPath: this.#components.held.recordPath }
+    const { isFull, lacksInodes } = this.#service.replication.spaceOf(this.#cluster).volume
     const disk = (isFull || lacksInodes) && ({ isDiskFull: true } as const)
-    return { endsWithinMs, quorum, hasWatchdog, ...host, ...disk, ...lease, ...(removesSlowNodes && { leaseMs }) }
+    return { endsWithinMs, quorum, hasWatchdog, ...place, ...disk, ...lease, ...(removesSlowNodes && { leaseMs }) }
   }
 
   async #renew(endsWithinMs: number): Promise<boolean> {
@@ -363,27 +370,27 @@ export class AmfAgent {
     for (const { component, line } of failures) if (!logged.includes(component)) this.#log('error', line)
     if (failures.length === 0 && logged.length > 0) this.#log('info', 'all components have stopped')
     this.#failures = failures
-    clearTimeout(this.#nextCleanup)
+    this.#host.clearTimer(this.#nextCleanup)
     if (failures.length === 0) this.#failedAttempts = 0
     else this.#retryIn(backoffMs(this.#failedAttempts++))
   }
 
   #retryIn(ms: number): void {
     const retry = (): unknown => (this.#joining ? this.#retryIn(LOOK_MS) : this.#endAll().then(() => this.#review()))
-    if (!this.#isClosed) this.#nextCleanup = setTimeout(retry, ms).unref()
+    if (!this.#isClosed) this.#nextCleanup = this.#host.setTimeout(retry, ms).unref()
   }
 
   #stopRetries(): void {
     this.#isClosed = true
     this.#orders.close()
     this.#stopMonitoring()
-    clearTimeout(this.#nextCleanup)
-    clearTimeout(this.#nextJoin)
+    this.#host.clearTimer(this.#nextCleanup)
+    this.#host.clearTimer(this.#nextJoin)
   }
 
   /** Resolves with false while the guard of an earlier agent may still stop components. */
   async #adoptLeftovers(): Promise<boolean> {
-    return this.#components.adoptLeftovers([await runScopeOf(this.#cluster), this.#node])
+    return this.#components.adoptLeftovers([await runScopeOf(this.#host, this.#cluster), this.#node])
   }
 
   get #units(): readonly CatalogUnit[] {
@@ -463,7 +470,7 @@ export class AmfAgent {
     // cancel their takeover.
     const isCounting =
       hasWatchdog &&
-      bootId === BOOT_ID &&
+      bootId === this.#host.bootId &&
       this.#watchdog.timeoutMs === undefined &&
       timers?.has(lostTimer(nodeDnOf(this.#node)))
     return this.#failures.every(({ component }) => isKnown && !isCounting && own.includes(component))
@@ -471,7 +478,7 @@ export class AmfAgent {
 
   async #join(): Promise<void> {
     if (this.#joining || this.#isClosed || !this.#mayJoin) return
-    clearTimeout(this.#nextJoin)
+    this.#host.clearTimer(this.#nextJoin)
     const joining = this.#askToJoin().catch((error: Error) => {
       // Errors of the cluster, such as a lost quorum, are routine.
       if (!(error instanceof ClusterError)) this.#logRefusal(`the join request failed: ${error.message}`)
@@ -483,13 +490,13 @@ export class AmfAgent {
     this.#hasJoined = start !== undefined
     if (start !== undefined) {
       // From now on the manager schedules the retries of failed cleanups.
-      clearTimeout(this.#nextCleanup)
+      this.#host.clearTimer(this.#nextCleanup)
       this.#failures = []
       this.#probeId = undefined
       this.#components.findings.probeId = undefined
       this.#lease.begin(start.since, start.times)
       this.#review()
-    } else this.#nextJoin = setTimeout(() => this.#review(), AGAIN_MS).unref()
+    } else this.#nextJoin = this.#host.setTimeout(() => this.#review(), AGAIN_MS).unref()
   }
 
   /**
@@ -503,9 +510,9 @@ export class AmfAgent {
     await this.#endAllOnce()
     await this.#maintenance.interrupt()
     await this.#ringChange.follow()
-    await guardReady()
-    const { lastGuard = GUARD_NAME } = this.manager.state?.nodes.get(nodeDnOf(this.#node)) ?? {}
-    const isUnsure = lastGuard !== GUARD_NAME && (await isGuarded(lastGuard))
+    await guardOf(this.#host).ready()
+    const { lastGuard = guardOf(this.#host).name } = this.manager.state?.nodes.get(nodeDnOf(this.#node)) ?? {}
+    const isUnsure = lastGuard !== guardOf(this.#host).name && (await isGuarded(this.#host, lastGuard))
     // Adopt leftovers after the guard check, because a guard that exits now leaves its failed cleanups to this agent.
     const isAlone = await this.#adoptLeftovers()
     const held = isAlone ? await this.#reviewHeld() : []
@@ -519,14 +526,14 @@ export class AmfAgent {
     if (isAlone && this.#failures.length === 0) this.#service.reportEarly({ ...this.#earlyReport, components: [] })
     if (!isAlone || !this.#mayJoin) return undefined
     if (this.#failures.length === 0 && !(await this.#useWatchdog())) return undefined
-    const start = { since: hostClock(), times: this.#times }
+    const start = { since: this.#host.uptimeMs(), times: this.#times }
     const failed = this.#failures.map(({ component, reason }) => ({ component, reason }))
     const otherVoters = this.#ringChange.otherVoters(this.#service.replica.clients.replica?.configured)
     const request = {
       node: this.#node,
       ...this.#facts,
       isUnsure,
-      guard: GUARD_NAME,
+      guard: guardOf(this.#host).name,
       failed,
       ...this.#components.findings.fields,
       probed,
@@ -540,7 +547,7 @@ export class AmfAgent {
     }
     this.#logRefusal(reason)
     // Each commit causes another attempt, so two agents that are refused would keep each other busy.
-    await pause(REFUSED_MS)
+    await this.#host.pause(REFUSED_MS)
     return undefined
   }
 

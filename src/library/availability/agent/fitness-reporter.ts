@@ -10,7 +10,7 @@ import { type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
 import type { NodeAddresses } from './addresses/node-addresses.js'
 import { runToEnd } from './components/component-commands.js'
 import type { ManagerAccess } from './components/node-components.js'
-import { hostClock } from './processes/host-clock.js'
+import type { Host, HostTimer } from './host/host.js'
 import { startLongTimer } from './processes/long-timer.js'
 
 /** The pause before a report is repeated. */
@@ -30,6 +30,7 @@ interface LinkCheck {
 }
 
 export class FitnessReporter {
+  readonly #host: Host
   readonly #nodeDn: string
   readonly #access: ManagerAccess
   readonly #addresses: NodeAddresses
@@ -38,9 +39,10 @@ export class FitnessReporter {
   readonly #checks = new Map<string, StandbyCheck>()
   readonly #submitting = new Set<string>()
   #nextCheck: ReturnType<typeof startLongTimer> | undefined
-  #nextReport: NodeJS.Timeout | undefined
+  #nextReport: HostTimer | undefined
 
-  constructor(node: string, access: ManagerAccess, addresses: NodeAddresses, isJoined: () => boolean) {
+  constructor(host: Host, node: string, access: ManagerAccess, addresses: NodeAddresses, isJoined: () => boolean) {
+    this.#host = host
     this.#nodeDn = nodeDnOf(node)
     this.#access = access
     this.#addresses = addresses
@@ -61,7 +63,8 @@ export class FitnessReporter {
     this.#addresses.watch(units.flatMap(addressesOfUnit))
     for (const unit of units) this.#report(context, unit)
     const dueAt = Math.min(...[...this.#checks.values()].map(check => check.dueAt))
-    if (Number.isFinite(dueAt)) this.#nextCheck = startLongTimer(Math.max(1, dueAt - hostClock()), () => this.review())
+    if (Number.isFinite(dueAt))
+      this.#nextCheck = startLongTimer(this.#host, Math.max(1, dueAt - this.#host.uptimeMs()), () => this.review())
   }
 
   async #report(context: ManagerContext, unit: CatalogUnit): Promise<void> {
@@ -92,8 +95,8 @@ export class FitnessReporter {
       .catch(() => undefined)
     this.#submitting.delete(unit.dn)
     // The report may have failed, or the fitness may have changed meanwhile.
-    clearTimeout(this.#nextReport)
-    this.#nextReport = setTimeout(() => this.review(), AGAIN_MS).unref()
+    this.#host.clearTimer(this.#nextReport)
+    this.#nextReport = this.#host.setTimeout(() => this.review(), AGAIN_MS).unref()
     if (!answer?.isDone || isChecking || (problem === undefined) === (fitness?.problem === undefined)) return
     this.#access.warn(`unit ${unit.unit.name} ${problem ? `cannot be active: ${problem}` : 'can be active again'}`)
   }
@@ -119,16 +122,16 @@ export class FitnessReporter {
     if (!isDeepStrictEqual(command, this.#checks.get(unit.dn)?.command))
       this.#checks.set(unit.dn, { command, dueAt: 0 })
     const check = this.#checks.get(unit.dn)!
-    if (hostClock() >= check.dueAt) runCheck(check).then(() => this.review())
+    if (this.#host.uptimeMs() >= check.dueAt) runCheck(this.#host, check).then(() => this.review())
     return check.problem
   }
 }
 
-async function runCheck(check: StandbyCheck): Promise<void> {
+async function runCheck(host: Host, check: StandbyCheck): Promise<void> {
   const { command } = check
   check.dueAt = Number.POSITIVE_INFINITY
-  const environment = { PATH: process.env.PATH ?? '', ...command.environment }
-  const { outcome, text } = await runToEnd({ ...command, environment, isQuiet: true })
+  const environment = { PATH: host.env.PATH ?? '', ...command.environment }
+  const { outcome, text } = await runToEnd(host, { ...command, environment, isQuiet: true })
   check.problem = outcome === 0 ? null : `standby_check ${text}`
-  check.dueAt = hostClock() + command.intervalMs
+  check.dueAt = host.uptimeMs() + command.intervalMs
 }

@@ -5,9 +5,10 @@ import type { ServiceReplica } from '../../coordination/lifecycle/service-replic
 import type { AmfAnswer, AmfCommand, AmfManager } from '../manager/manager.js'
 import { rememberRecordPath } from './guard/foreign-records.js'
 import { hasRunRecords, runScopeOf } from './guard/leftovers.js'
-import { BOOT_ID } from './guard/run-records.js'
+import type { Host } from './host/host.js'
 
 export class IdleReporter {
+  readonly #host: Host
   readonly #replica: ServiceReplica<AmfManager, AmfAnswer>
   readonly #submit: (command: AmfCommand) => Promise<unknown>
   /** Where this node's agents have kept their records, and whether that is stored. */
@@ -15,7 +16,12 @@ export class IdleReporter {
   #isReporting = false
   #logged: string | undefined
 
-  constructor(replica: ServiceReplica<AmfManager, AmfAnswer>, submit: (command: AmfCommand) => Promise<unknown>) {
+  constructor(
+    host: Host,
+    replica: ServiceReplica<AmfManager, AmfAnswer>,
+    submit: (command: AmfCommand) => Promise<unknown>,
+  ) {
+    this.#host = host
     this.#replica = replica
     this.#submit = submit
   }
@@ -25,7 +31,7 @@ export class IdleReporter {
     const { cluster, isActive } = this.#replica
     const nodes = [...(this.#replica.machine.state?.nodes.values() ?? [])]
     for (const { lastNodeId, bootId, recordPath, quorum } of nodes) {
-      const isLocal = quorum === 'split' && lastNodeId === cluster.nodeId && bootId === BOOT_ID
+      const isLocal = quorum === 'split' && lastNodeId === cluster.nodeId && bootId === this.#host.bootId
       if (!isLocal || !recordPath || this.#recordPaths.has(recordPath)) continue
       this.#recordPaths.set(recordPath, false)
       // A report tries again, and logs the error.
@@ -44,9 +50,9 @@ export class IdleReporter {
   }
 
   async #storeRecordPaths(): Promise<void> {
-    const scope = await runScopeOf(this.#replica.cluster)
+    const scope = await runScopeOf(this.#host, this.#replica.cluster)
     for (const [path, isStored] of this.#recordPaths) {
-      if (!isStored) rememberRecordPath(scope, path)
+      if (!isStored) rememberRecordPath(this.#host, scope, path)
       this.#recordPaths.set(path, true)
     }
   }
@@ -57,7 +63,7 @@ export class IdleReporter {
     try {
       await this.#storeRecordPaths()
       // rule: idle-voter-has-no-records
-      if (await hasRunRecords(cluster)) throw new Error('a component may still run here')
+      if (await hasRunRecords(this.#host, cluster)) throw new Error('a component may still run here')
       await this.#submit({ do: 'idle', guard })
       this.#logged = undefined
     } catch (error) {

@@ -1,7 +1,6 @@
 // Streams the availability manager after each change; changes in quick succession are coalesced. In: the service, an
 // abort signal. Out: the manager.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import type { AmfManager } from '../manager/manager.js'
 import type { AmfService } from './manager-service.js'
 
@@ -28,7 +27,7 @@ export async function* managerChanges(service: AmfService, signal: AbortSignal):
         if (manager !== undefined) yield manager
         else {
           isNew = true
-          await pause(AGAIN_MS, undefined, { signal }).catch(() => {})
+          await service.host.pause(AGAIN_MS, { signal }).catch(() => {})
         }
       } else {
         await new Promise<void>(resolve => {

@@ -1,11 +1,12 @@
 // This process's replica of the availability manager, shared by all its users in the process. In: commands. Out:
 // results, and change notifications.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../../base/cs-errors.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
+import { spaceOf } from '../../coordination/replica/disk/service-space.js'
+import { serviceVoters } from '../../coordination/replica/service-voters.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -19,6 +20,8 @@ import type { CopyKind } from '../manager/model/model-copies.js'
 import { newerKeysOf } from '../manager/model/model-level.js'
 import { asReplicated } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
+import type { Host } from './host/host.js'
+import { SYSTEM_HOST } from './host/system-host.js'
 import { IdleReporter } from './idle-reporter.js'
 import { LeaseExpiries } from './leases/lease-expiries.js'
 
@@ -26,6 +29,15 @@ const AMF_SERVICE = new FeatureKey<AmfService>()
 
 const SERVICE = 'amf'
 const AGAIN_MS = 1000
+
+/** What the manager and the agent use of the replicated log. */
+export interface AmfReplication {
+  readonly ServiceReplica: typeof ServiceReplica<AmfManager, AmfAnswer>
+  readonly serviceVoters: typeof serviceVoters
+  readonly spaceOf: typeof spaceOf
+}
+
+const REPLICATION: AmfReplication = { ServiceReplica, serviceVoters, spaceOf }
 
 export interface AmfListener {
   /** The manager's state has changed, or this replica has just received it. */
@@ -38,15 +50,20 @@ export interface AmfListener {
 
 export class AmfService {
   readonly replica: ServiceReplica<AmfManager, AmfAnswer>
+  readonly host: Host
+  readonly replication: AmfReplication
   readonly #listeners = new Set<AmfListener>()
-  readonly #expiries = new LeaseExpiries(command => this.submit(command))
+  readonly #expiries: LeaseExpiries
   readonly #idle: IdleReporter
   #unstopped: readonly string[] = []
   #isActive = false
   /** True once the cluster handle has closed. */
   #isOver = false
 
-  constructor(cluster: ClusterHandle) {
+  constructor(host: Host, cluster: ClusterHandle, replication: AmfReplication) {
+    this.host = host
+    this.replication = replication
+    this.#expiries = new LeaseExpiries(host, command => this.submit(command))
     cluster.once('end', () => {
       this.#isOver = true
       this.#expiries.clear()
@@ -57,7 +74,7 @@ export class AmfService {
       for (const listener of this.#listeners) listener.changed()
     }
     const create = (): AmfManager => new AmfManager(changed, this.replica.violations.report)
-    this.replica = new ServiceReplica(cluster, SERVICE, create, {
+    this.replica = new replication.ServiceReplica(cluster, SERVICE, create, {
       replaced: () => {
         // The timers of another state may have the same numbers.
         this.#expiries.clear()
@@ -73,7 +90,7 @@ export class AmfService {
         if (isDivergedError(error)) for (const listener of this.#listeners) listener.diverged?.()
       },
     })
-    this.#idle = new IdleReporter(this.replica, command => this.submit(command))
+    this.#idle = new IdleReporter(host, this.replica, command => this.submit(command))
   }
 
   #reviewExpiries(): void {
@@ -92,7 +109,7 @@ export class AmfService {
 
   /** Resolves when the command is committed. */
   submit(command: AmfCommand): Promise<AmfAnswer> {
-    return this.replica.submit(amfCommand(command, Date.now()))
+    return this.replica.submit(amfCommand(command, this.host.timeOfDayMs()))
   }
 
   /** Reports what a node must probe or stop before it joins, so that other nodes do not start it. */
@@ -115,10 +132,10 @@ export class AmfService {
       if (this.#isActive && (components.length > 0 || hasRule(this.replica.level, 'runStates')))
         this.reportEarly({ ...current, components, ...more })
     }
-    const timer = setInterval(report, AGAIN_MS).unref()
+    const timer = this.host.setInterval(report, AGAIN_MS).unref()
     // Only a slow probe is reported. Otherwise a node in a crash loop would delay every takeover.
     report({ isProbing: false })
-    await work.finally(() => clearInterval(timer))
+    await work.finally(() => this.host.clearTimer(timer))
   }
 
   /** Rejects if the model has settings that some nodes would ignore. */
@@ -171,7 +188,7 @@ export class AmfService {
           this.replica.cluster.context.log('warning', `The applications of this node are not loaded: ${logged}.`)
         }
         if (isTooNew && this.manager.state !== undefined) return false
-        await pause(AGAIN_MS)
+        await this.host.pause(AGAIN_MS)
       }
     }
   }
@@ -208,6 +225,11 @@ function isPassing(error: unknown): boolean {
   return error instanceof ClusterError && passing.includes(error.number)
 }
 
-export function amfServiceOf(cluster: ClusterHandle): AmfService {
-  return cluster.context.feature(AMF_SERVICE, () => new AmfService(cluster))
+/** The first call for a cluster handle chooses the host and the replication for all users of the service. */
+export function amfServiceOf(
+  cluster: ClusterHandle,
+  host: Host = SYSTEM_HOST,
+  replication: AmfReplication = REPLICATION,
+): AmfService {
+  return cluster.context.feature(AMF_SERVICE, () => new AmfService(host, cluster, replication))
 }

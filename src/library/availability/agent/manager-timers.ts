@@ -4,15 +4,18 @@
 import { ClosedError } from '../../core/errors.js'
 import type { AmfCommand } from '../manager/manager.js'
 import type { TimerState } from '../manager/state.js'
+import type { Host } from './host/host.js'
 import { startLongTimer } from './processes/long-timer.js'
 
 const AGAIN_MS = 1000
 
 export class ManagerTimers {
+  readonly #host: Host
   readonly #submit: (command: AmfCommand) => Promise<unknown>
   readonly #timers = new Map<number, { cancel(): void }>()
 
-  constructor(submit: (command: AmfCommand) => Promise<unknown>) {
+  constructor(host: Host, submit: (command: AmfCommand) => Promise<unknown>) {
+    this.#host = host
     this.#submit = submit
   }
 
@@ -35,7 +38,7 @@ export class ManagerTimers {
   #start(number: number, ms: number): void {
     this.#timers.set(
       number,
-      startLongTimer(ms, () => this.#tell(number)),
+      startLongTimer(this.#host, ms, () => this.#tell(number)),
     )
   }
 

@@ -2,12 +2,11 @@
 // tells edits from stale copies (manager/model/model-copies.ts). In: the path. Out: a command whenever the content
 // changes.
 
-import { readFile } from 'node:fs/promises'
-import { setTimeout as pause } from 'node:timers/promises'
 import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
 import { readAmfModel } from '../../../engine/config/amf/read-model.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { copyOf, digestOf } from '../manager/model/model-copies.js'
+import type { Host } from './host/host.js'
 import type { AmfService } from './manager-service.js'
 
 const POLL_MS = 1000
@@ -15,12 +14,18 @@ const POLL_MS = 1000
 const INVALID = 'invalid'
 
 /** Runs until the cluster handle closes. `warn` gets each new read error, unless the file is missing. */
-export async function reportModelFile(service: AmfService, path: string, warn: (line: string) => void): Promise<void> {
+export async function reportModelFile(
+  host: Host,
+  service: AmfService,
+  path: string,
+  warn: (line: string) => void,
+): Promise<void> {
   let lastText = ''
   let lastError = ''
   let digest = INVALID
   while (!service.replica.cluster.context.departure.isClosed) {
-    const text = await readFile(path)
+    const text = await host.files.promises
+      .readFile(path)
       .then(textFileText)
       .catch(({ code, message }: NodeJS.ErrnoException) => {
         if (code !== 'ENOENT' && message !== lastError) warn(`Cannot read ${path}: ${message}.`)
@@ -40,6 +45,6 @@ export async function reportModelFile(service: AmfService, path: string, warn: (
       if (known?.digest !== digest || known.pid === undefined)
         await service.submit({ do: 'file', digest }).catch(() => {})
     }
-    await pause(POLL_MS, undefined, { ref: false })
+    await host.pause(POLL_MS, { ref: false })
   }
 }

@@ -1,7 +1,6 @@
 // An agent's part in maintenance mode (manager/maintenance.ts). In: the manager after each change. Out: components are
 // held or adopted, one step at a time for each group, and reports for the manager.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import type { LogLevel } from '../../../base/log-types.js'
 import { nameInDn } from '../manager/explanations/overview.js'
 import type { MaintenanceReport } from '../manager/maintenance.js'
@@ -10,6 +9,7 @@ import { nodeDnOf } from '../manager/model/catalog.js'
 import type { MaintenanceState } from '../manager/state.js'
 import type { HeldComponents } from './components/held-components.js'
 import type { ManagerAccess } from './components/node-components.js'
+import type { Host } from './host/host.js'
 
 const AGAIN_MS = 1000
 /** The pause between checks of held components while the end of the mode waits for another node. */
@@ -25,6 +25,7 @@ export interface MaintenanceEnvironment {
 }
 
 export class NodeMaintenance {
+  readonly #host: Host
   readonly #nodeDn: string
   readonly #access: ManagerAccess
   readonly #held: HeldComponents
@@ -37,7 +38,14 @@ export class NodeMaintenance {
   /** An agent that is shutting down adopts nothing, because it would have to stop it. */
   isClosing = false
 
-  constructor(node: string, access: ManagerAccess, held: HeldComponents, environment: MaintenanceEnvironment) {
+  constructor(
+    host: Host,
+    node: string,
+    access: ManagerAccess,
+    held: HeldComponents,
+    environment: MaintenanceEnvironment,
+  ) {
+    this.#host = host
     this.#nodeDn = nodeDnOf(node)
     this.#access = access
     this.#held = held
@@ -77,7 +85,7 @@ export class NodeMaintenance {
     } catch (error) {
       this.#environment.log('warning', `cannot check ${nameInDn(group)}: ${(error as Error).message}`)
     }
-    await pause(INSPECT_MS, undefined, { ref: false })
+    await this.#host.pause(INSPECT_MS, { ref: false })
     this.#inspected.delete(group)
     this.review()
   }
@@ -105,7 +113,7 @@ export class NodeMaintenance {
       if (failure !== failures?.[this.#nodeDn]) {
         await this.#access.submit({ do: 'maintained', group, number, running: [], failure }).catch(() => {})
       }
-      await pause(AGAIN_MS, undefined, { ref: false })
+      await this.#host.pause(AGAIN_MS, { ref: false })
     }
     this.#steps.delete(group)
     this.review()

@@ -1,22 +1,24 @@
 // Executes each of the manager's orders once, and reports its result. In: this node's pending orders. Out: `answer`
 // commands.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import type { AmfOrder } from '../manager/manager.js'
 import type { KillNotice } from './components/kill-notice.js'
 import type { ManagerAccess, NodeComponents } from './components/node-components.js'
 import type { StopVerdict } from './guard/guard-messages.js'
+import type { Host } from './host/host.js'
 
 const AGAIN_MS = 1000
 
 export class OrderRunner {
+  readonly #host: Host
   readonly #access: ManagerAccess
   readonly #components: NodeComponents
   /** The numbers of the orders that this agent has started to execute. */
   readonly #begun = new Set<number>()
   #isClosed = false
 
-  constructor(access: ManagerAccess, components: NodeComponents) {
+  constructor(host: Host, access: ManagerAccess, components: NodeComponents) {
+    this.#host = host
     this.#access = access
     this.#components = components
   }
@@ -56,7 +58,7 @@ export class OrderRunner {
     // Repeat the result, not the order: a component that has started must keep running while nothing is committed.
     do {
       if (await this.#access.submit({ do: 'answer', number, ...answer }).catch(() => undefined)) return
-      await pause(AGAIN_MS, undefined, { ref: false })
+      await this.#host.pause(AGAIN_MS, { ref: false })
     } while (this.#begun.has(number) && !this.#isClosed)
   }
 }

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { afterEach, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { ClusterError, managedComponent } from '../../../../src/index.js'
+import { SYSTEM_HOST } from '../../../../src/library/availability/agent/host/system-host.js'
 import { ComponentServer } from '../../../../src/library/availability/agent/registration/component-server.js'
 import { AmfStage, type StagedModel } from '../../../support/availability/amf-stage.js'
 import { runUntil } from '../../../support/library/fake-cluster.js'
@@ -85,7 +86,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
   it('is notified when it loses its agent, and exits without being killed', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'amf-stage-'))
     const [log, path] = [join(folder, 'log'), join(folder, 'agent.sock')]
-    const server = new ComponentServer({ asked: async () => ({}), disconnected: () => {} })
+    const server = new ComponentServer(SYSTEM_HOST, { asked: async () => ({}), disconnected: () => {} })
     await server.listen(path)
     const env = { SA_AMF_COMPONENT_NAME: 'safComp=c,safSu=u1,safSg=g,safApp=a', COROSYNC_AMF_SOCKET: path }
     const program = new Child(process.execPath, [PROGRAM, log], { env })

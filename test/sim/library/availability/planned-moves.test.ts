@@ -6,19 +6,16 @@ import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/fea
 import { parseCase } from '../../../support/availability/hosts/cases.js'
 import { EVENTS, type EventName, repair } from '../../../support/availability/hosts/events.js'
 import { Outcomes } from '../../../support/availability/hosts/outcomes.js'
-import { ShippedCode } from '../../../support/availability/hosts/shipped-code.js'
 import { World } from '../../../support/availability/hosts/world.js'
 
 const MOVES = ['swap-n2', 'swap-n3', 'restart'] as const
 const SETTLE_MS = 20_000
 
 describe('a planned move', () => {
-  const code = new ShippedCode()
-
   /** Returns the node that runs the service in the end. `outcomes` are those of start, stop and monitor on n2. */
   async function activeAfter(type: string, outcomes: string, prepare: (world: World) => unknown, move: EventName) {
     const plan = parseCase(`${type}/none/${move}/n2:${outcomes}`)
-    const world = new World(code, plan.type, plan.site, new Outcomes(plan.outcomes, new Set()), undefined)
+    const world = new World(plan.type, plan.site, new Outcomes(plan.outcomes, new Set()), undefined)
     let active: string | undefined
     await world.run(FEATURE_LEVEL, async () => {
       world.outcomes.inForce = 'all'

@@ -13,7 +13,6 @@ import { reduce } from './long-histories.js'
 import type { Command } from './outcomes.js'
 import { PARTS, shareOf } from './parts.js'
 import { search } from './search.js'
-import { ShippedCode } from './shipped-code.js'
 
 type Totals = Record<string, number>
 
@@ -26,14 +25,11 @@ const { values, positionals } = parseArgs({
     seed: { type: 'string', default: '1' },
     every: { type: 'string', default: '1' },
     jobs: { type: 'string', default: `${availableParallelism()}` },
-    /** The dist/src of another build. */
-    code: { type: 'string' },
     worker: { type: 'string' },
   },
 })
 const [seed, every, jobs] = [positive('seed'), positive('every'), positive('jobs')]
 const parts = values.parts.split(',').map(name => oneOf(namesOf(PARTS), name))
-const code = new ShippedCode(undefined, values.code)
 const totals: Totals = { cases: 0, failed: 0 }
 
 function positive(option: 'seed' | 'every' | 'jobs'): number {
@@ -54,13 +50,13 @@ async function work(index: number): Promise<void> {
   const reduceAndReport = async (error: Error): Promise<void> => {
     const kind = error.message.split(':')[0]!
     name = await reduce(name, each =>
-      runCase(code, each).then(
+      runCase(each).then(
         () => false,
         ({ message }) => message.startsWith(kind),
       ),
     )
     failed(
-      await runCase(code, name).then(
+      await runCase(name).then(
         () => error,
         reduced => reduced,
       ),
@@ -72,7 +68,7 @@ async function work(index: number): Promise<void> {
       name = next
       const used = new Set<Command>()
       for (const total of ['cases', `cases of ${part}`]) count(total)
-      for (const note of (await runCase(code, name, undefined, used).catch(reduceAndReport)) ?? []) count(note)
+      for (const note of (await runCase(name, undefined, used).catch(reduceAndReport)) ?? []) count(note)
       if (totals.cases! % PROGRESS_CASES === 0) console.error(`worker ${index}: ${totals.cases} cases, now ${name}`)
       await nextTurn()
       return used
@@ -97,7 +93,7 @@ async function runWorker(index: number): Promise<void> {
   if (status !== 0) count('failed')
 }
 
-if (positionals[0] === 'story') console.log('passed:', [...(await runCase(code, positionals[1] ?? '', console.log))])
+if (positionals[0] === 'story') console.log('passed:', [...(await runCase(positionals[1] ?? '', console.log))])
 else if (values.worker !== undefined) await work(Number(values.worker))
 else {
   await Promise.all(Array.from({ length: jobs }, (_, index) => runWorker(index)))

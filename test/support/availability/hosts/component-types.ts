@@ -2,7 +2,7 @@
 
 import type { AmfModel, Component } from '../../../../src/engine/config/amf/model.js'
 import { FENCING_KEYS, type Site } from './sites.js'
-import { FLOATING_IP } from './system-modules.js'
+import { FLOATING_IP } from './system-calls.js'
 
 export interface ComponentType {
   /** The keys of the component `server`. Empty if the unit has only an address. */

@@ -2,7 +2,7 @@
 // Out: what has happened; rejects if a guarantee is violated.
 
 import { isDeepStrictEqual } from 'node:util'
-import type { explainAmf } from '../../../../src/library/availability/manager/explanations/explain.js'
+import { explainAmf } from '../../../../src/library/availability/manager/explanations/explain.js'
 import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { type Case, parseCase } from './cases.js'
 import { GATE_LEVEL, type Note } from './checker.js'
@@ -10,7 +10,6 @@ import { hasKey } from './component-types.js'
 import { confirmDown, EVENTS, type EventName, repair, resume } from './events.js'
 import { NAMED_CASES } from './named-cases.js'
 import { type Command, Outcomes } from './outcomes.js'
-import type { ShippedCode } from './shipped-code.js'
 import { World } from './world.js'
 
 /** Longer than `retry_after` and the longest backoff. */
@@ -19,13 +18,12 @@ const ADVICE_ROUNDS = 4
 
 /** Adds to `used` the commands whose outcome has mattered. */
 export async function runCase(
-  code: ShippedCode,
   name: string,
   tell?: (line: string) => void,
   used = new Set<Command>(),
 ): Promise<ReadonlySet<Note>> {
   const plan = parseCase(name)
-  const world = new World(code, plan.type, plan.site, new Outcomes(plan.outcomes, used), tell)
+  const world = new World(plan.type, plan.site, new Outcomes(plan.outcomes, used), tell)
   const events = [plan.first, ...plan.later.map(({ event }) => event)]
   await world.run(events.includes('upgrade') ? GATE_LEVEL - 1 : FEATURE_LEVEL, async () => {
     await injectFaults(world, plan)
@@ -95,10 +93,9 @@ async function settleWithQuorum(world: World): Promise<void> {
   await world.settle()
 }
 
-function explain({ code, state, type }: World): string {
-  const shipped = code.import<{ explainAmf: typeof explainAmf }>('library/availability/manager/explanations/explain.js')
+function explain({ state, type }: World): string {
   const services = type.hasNeighbour ? ['web', 'db'] : ['web']
-  return services.flatMap(name => shipped.explainAmf(state, `safSi=${name},safApp=${name}`)).join(' ')
+  return services.flatMap(name => explainAmf(state, `safSi=${name},safApp=${name}`)).join(' ')
 }
 
 async function recover(world: World): Promise<void> {

@@ -1,18 +1,19 @@
 // One node of the simulated cluster: its power, its network, and the shipped agent, guard and address keeper.
 
-import type { AmfAgent } from '../../../../src/library/availability/agent/agent.js'
-import type { AmfService } from '../../../../src/library/availability/agent/manager-service.js'
-import type { Availability } from '../../../../src/library/availability/api.js'
+import { runAddressCommand } from '../../../../src/library/availability/agent/addresses/address-commands.js'
+import { AmfAgent } from '../../../../src/library/availability/agent/agent.js'
+import { Guard } from '../../../../src/library/availability/agent/guard/guard.js'
+import { type AmfService, amfServiceOf } from '../../../../src/library/availability/agent/manager-service.js'
+import { Availability } from '../../../../src/library/availability/api.js'
 import type { ClusterHandle } from '../../../../src/library/core/handle.js'
 import { HostProcess, Kernel, type Machine } from './kernel.js'
-import { NodeHandle } from './ordered-log.js'
-import { NODE_PATH } from './system-modules.js'
+import { LOG_REPLICATION, NodeHandle } from './ordered-log.js'
+import { createHost, NODE_PATH } from './system-calls.js'
 import { Workload } from './workload.js'
 import type { World } from './world.js'
 
 export type Administration = (availability: Availability, service: AmfService) => Promise<unknown>
 
-const AGENT = 'library/availability/agent'
 const FENCE_AGENT = '/app/fence'
 const FENCE_MS = 200
 /** Shorter than a lease. */
@@ -65,7 +66,7 @@ export class Host implements Machine {
 
   /** Powers the host on, connects it, and starts or continues its agent, as far as needed. */
   restore(): void {
-    const { scheduler, log, code } = this.world
+    const { scheduler, log } = this.world
     if (!this.isOn) this.kernel = new Kernel(scheduler, this, this.kernel.lastPid)
     this.isOn = true
     this.isPartitioned = false
@@ -76,10 +77,11 @@ export class Host implements Machine {
     this.isLeaving = false
     this.probesSince = scheduler.now
     this.#availability = undefined
-    this.#handle = new NodeHandle(log, this.nodeId, new HostProcess(this.kernel, ['corosync']))
-    this.#handle.process.after(0, () => {
-      const shipped = code.import<{ AmfAgent: typeof AmfAgent }>(`${AGENT}/agent.js`)
-      this.#agent = new shipped.AmfAgent(this.#cluster, this.name, noService)
+    const daemon = new HostProcess(this.kernel, ['corosync'])
+    this.#handle = new NodeHandle(log, this.nodeId, daemon)
+    daemon.after(0, () => {
+      const service = amfServiceOf(this.#cluster, createHost(daemon), LOG_REPLICATION)
+      this.#agent = new AmfAgent(service, this.name, noService)
     })
   }
 
@@ -89,13 +91,11 @@ export class Host implements Machine {
 
   /** Runs a command of the public API on this node. The manager may refuse it. */
   administer(act: Administration): void {
-    const { code, scheduler } = this.world
+    const { scheduler } = this.world
     this.daemon?.after(0, () => {
-      const api = code.import<{ Availability: typeof Availability }>('library/availability/api.js')
-      const services = code.import<{ amfServiceOf(cluster: ClusterHandle): AmfService }>(`${AGENT}/manager-service.js`)
-      this.#availability ??= api.Availability.open(this.#cluster, {}, noService)
+      this.#availability ??= Availability.open(this.#cluster, {}, noService)
       this.#availability
-        .then(availability => act(availability, services.amfServiceOf(this.#cluster)))
+        .then(availability => act(availability, amfServiceOf(this.#cluster)))
         .catch(error => ('number' in error ? this.tell(`refused: ${error.message}`) : scheduler.fail(error)))
     })
   }
@@ -159,12 +159,11 @@ export class Host implements Machine {
 
   execute(process: HostProcess): void {
     const { argv } = process
-    const { code } = this.world
     if (isGuard(process)) {
       for (const copy of this.workload.copies.values()) copy.isUnguarded = false
-      code.evaluate(`${AGENT}/guard/guard-program.js`)
+      new Guard(createHost(process)).run()
     } else if (argv[0] === NODE_PATH) {
-      code.evaluate(`${AGENT}/addresses/address-keeper-program.js`)
+      runAddressCommand(createHost(process))
       if (!argv.includes('keep')) process.after(1, () => process.kill())
     } else if (argv[0] === FENCE_AGENT) {
       this.world.reacted()

@@ -1,5 +1,5 @@
 // The operating system of a simulated host: processes, signals, files, a floating address and a watchdog. In: system
-// calls (system-modules.ts) and faults. Out: exits and resets. Must not know what the processes are for.
+// calls (system-calls.ts) and faults. Out: exits and resets. Must not know what the processes are for.
 
 import { EventEmitter } from 'node:events'
 import { type Scheduler, SimulatedProcess, type Task } from '../../simulation/scheduler.js'
@@ -34,8 +34,6 @@ export class HostProcess extends SimulatedProcess {
   readonly argv: readonly string[]
   readonly parent: HostProcess | undefined
   readonly stdin = new LinePipe(this)
-  /** Its instances of the modules that have state. */
-  readonly modules = new Map<string, Record<string, unknown>>()
   readonly signalHandlers = new Map<string, () => void>()
   output: LinePipe | undefined
   /** Its process group and session. */
@@ -101,7 +99,7 @@ export class Kernel {
   readonly processes = new Map<number, HostProcess>()
   readonly files = new Map<string, string>()
   readonly sockets = new Map<string, HostProcess>()
-  readonly #bootId: string
+  readonly bootId: string
   lastPid: number
   #serial = 0
   #reset: Task | undefined
@@ -110,8 +108,7 @@ export class Kernel {
     this.scheduler = scheduler
     this.machine = machine
     this.lastPid = lastPid
-    this.#bootId = `${machine.name}-${scheduler.now}`
-    this.files.set('/proc/sys/kernel/random/boot_id', this.#bootId).set('/etc/machine-id', machine.name)
+    this.bootId = `${machine.name}-${scheduler.now}`
   }
 
   nextSerial(): number {
@@ -119,7 +116,7 @@ export class Kernel {
   }
 
   uniqueName(): string {
-    return `${this.#bootId}-${this.nextSerial()}`
+    return `${this.bootId}-${this.nextSerial()}`
   }
 
   readFile(path: string): string | undefined {

@@ -3,6 +3,7 @@
 // ServiceReplica tells the availability manager. Leases are never renewed in memory.
 
 import { EventEmitter } from 'node:events'
+import type { AmfReplication } from '../../../../src/library/availability/agent/manager-service.js'
 import type { AmfAnswer, AmfManager } from '../../../../src/library/availability/manager/manager.js'
 import type { AmfOwner } from '../../../../src/library/availability/manager/state.js'
 import type { StateListener } from '../../../../src/library/coordination/common/store-access.js'
@@ -384,17 +385,14 @@ export class OrderedLog {
   }
 }
 
-/** The modules below src/ that this log replaces. */
-export const LOG_MODULES = {
-  'library/coordination/lifecycle/service-replica.js': { ServiceReplica: Replica },
-  'library/coordination/replica/disk/service-space.js': { spaceOf: () => ({ volume: {} }) },
-  'library/coordination/replica/service-voters.js': {
-    serviceVoters: async ({ log }: NodeHandle) => ({
-      configured: { lists: { voters: log.voters } },
-      followsQuorum: log.quorum !== 'majority',
-      canSplit: log.quorum === 'split' || log.quorum === 'primary',
-      primary: log.quorum === 'primary' ? {} : undefined,
-    }),
-  },
-  'library/coordination/server/server.js': {},
-}
+/** Has only the members that the manager and the agent use. */
+export const LOG_REPLICATION = {
+  ServiceReplica: Replica,
+  spaceOf: () => ({ volume: {} }),
+  serviceVoters: async ({ log }: NodeHandle) => ({
+    configured: { lists: { voters: log.voters } },
+    followsQuorum: log.quorum !== 'majority',
+    canSplit: log.quorum === 'split' || log.quorum === 'primary',
+    primary: log.quorum === 'primary' ? {} : undefined,
+  }),
+} as unknown as AmfReplication

@@ -3,9 +3,10 @@
 
 import { CsError } from '../../../../src/base/cs-errors.js'
 import type { AmfModel } from '../../../../src/engine/config/amf/model.js'
-import type { AmfAnswer, AmfManager } from '../../../../src/library/availability/manager/manager.js'
+import { loadAmfModel } from '../../../../src/library/availability/agent/model-source.js'
+import { type AmfAnswer, AmfManager } from '../../../../src/library/availability/manager/manager.js'
 import type { AmfState, MaintenanceState, Presence } from '../../../../src/library/availability/manager/state.js'
-import type { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClusterError } from '../../../../src/library/core/errors.js'
 import { Scheduler } from '../../simulation/scheduler.js'
 import { Checker } from './checker.js'
 import {
@@ -19,7 +20,6 @@ import { type Administration, Host } from './host.js'
 import { HostProcess, Kernel } from './kernel.js'
 import { OrderedLog } from './ordered-log.js'
 import type { Outcomes } from './outcomes.js'
-import type { ShippedCode } from './shipped-code.js'
 import type { Site } from './sites.js'
 
 /** Without progress for this long, every monitor has run. */
@@ -33,7 +33,6 @@ const COMMITS_MAX = 2000
 export class World {
   readonly scheduler = new Scheduler()
   readonly checker = new Checker(this)
-  readonly code: ShippedCode
   readonly type: ComponentType
   readonly site: Site
   readonly outcomes: Outcomes
@@ -52,8 +51,7 @@ export class World {
   #revision: Revision = { edition: -1 }
   #commits = 0
 
-  constructor(code: ShippedCode, type: ComponentType, site: Site, outcomes: Outcomes, tell?: (line: string) => void) {
-    this.code = code
+  constructor(type: ComponentType, site: Site, outcomes: Outcomes, tell?: (line: string) => void) {
     this.type = type
     this.site = site
     this.outcomes = outcomes
@@ -64,7 +62,6 @@ export class World {
   /** Runs `script` once the service is active on n1. */
   run(level: number, script: () => Promise<void>): Promise<void> {
     const { scheduler } = this
-    this.code.scheduler = scheduler
     // The log and the script run on a kernel that no fault reaches.
     const process = new HostProcess(new Kernel(scheduler, this.hosts[0]!), ['script'])
     return scheduler.run(async () => {
@@ -79,15 +76,13 @@ export class World {
   }
 
   #createLog(process: HostProcess, level: number): OrderedLog {
-    const managers = this.code.import<{ AmfManager: typeof AmfManager }>('library/availability/manager/manager.js')
-    const errors = this.code.import<{ ClusterError: typeof ClusterError }>('library/core/errors.js')
-    const noQuorum = new errors.ClusterError(CsError.TRY_AGAIN, 'no quorum')
+    const noQuorum = new ClusterError(CsError.TRY_AGAIN, 'no quorum')
     return new OrderedLog(
       {
         process,
         site: this.site,
         outcomes: this.outcomes,
-        createManager: decided => new managers.AmfManager(decided),
+        createManager: decided => new AmfManager(decided),
         noQuorumError: () => noQuorum,
         committed: (nodeId, text, answer) => this.#committed(this.hosts[nodeId - 1]!, text, answer),
       },
@@ -110,10 +105,7 @@ export class World {
   nextModel(change: Partial<Revision> = {}): AmfModel {
     this.#revision = { ...this.#revision, ...change, edition: this.#revision.edition + 1 }
     this.wasRestricted ||= change.onlyNode !== undefined
-    const source = this.code.import<{ loadAmfModel(text: string): AmfModel }>(
-      'library/availability/agent/model-source.js',
-    )
-    return modelOf(this.type, this.site, this.#revision, source.loadAmfModel)
+    return modelOf(this.type, this.site, this.#revision, loadAmfModel)
   }
 
   get state(): AmfState {

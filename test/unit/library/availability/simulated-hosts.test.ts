@@ -3,33 +3,28 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
-import type { haltError } from '../../../../src/library/replication/majority/halt-errors.js'
+import { haltError } from '../../../../src/library/replication/majority/halt-errors.js'
 import { parseCase } from '../../../support/availability/hosts/cases.js'
 import { EVENTS } from '../../../support/availability/hosts/events.js'
 import { runCase } from '../../../support/availability/hosts/history.js'
 import { NAMED_CASES } from '../../../support/availability/hosts/named-cases.js'
 import { type Command, FAULTY_NODES, OUTCOMES, Outcomes } from '../../../support/availability/hosts/outcomes.js'
 import { search } from '../../../support/availability/hosts/search.js'
-import { ShippedCode } from '../../../support/availability/hosts/shipped-code.js'
 import { World } from '../../../support/availability/hosts/world.js'
 
 describe('on simulated hosts', () => {
-  const code = new ShippedCode()
   for (const { title, name, notes } of Object.values(NAMED_CASES)) {
-    it(`${title} (${name})`, async () => assert.deepEqual(await runCase(code, name), new Set(notes)))
+    it(`${title} (${name})`, async () => assert.deepEqual(await runCase(name), new Set(notes)))
   }
 
   it('an agent stops its components in maintenance mode if the other nodes may have forgotten the mode', async () => {
     const { type, site, outcomes } = parseCase('daemon/none/maintenance')
-    const world = new World(code, type, site, new Outcomes(outcomes, new Set()), undefined)
+    const world = new World(type, site, new Outcomes(outcomes, new Set()), undefined)
     await world.run(FEATURE_LEVEL, async () => {
       const host = world.active!
       await EVENTS.maintenance.act(world)
       for (const reason of ['outdated', 'ahead'] as const) {
-        host.daemon!.after(0, () => {
-          const shipped = code.import<{ haltError: typeof haltError }>('library/replication/majority/halt-errors.js')
-          world.log.halt(host.nodeId, shipped.haltError(reason))
-        })
+        host.daemon!.after(0, () => world.log.halt(host.nodeId, haltError(reason)))
         await world.scheduler.sleep(1000)
         assert.equal(host.workload.copy === undefined, reason === 'ahead')
       }
@@ -38,7 +33,7 @@ describe('on simulated hosts', () => {
 
   it('a service whose node has left in maintenance mode is not down after a cancelled end of the mode', async () => {
     const { type, site, outcomes } = parseCase('daemon/none/maintenance')
-    const world = new World(code, type, site, new Outcomes(outcomes, new Set()), undefined)
+    const world = new World(type, site, new Outcomes(outcomes, new Set()), undefined)
     const kinds: string[] = []
     await world.run(FEATURE_LEVEL, async () => {
       await EVENTS.maintenance.act(world)
@@ -58,7 +53,7 @@ describe('on simulated hosts', () => {
   it('two quorate nodes take turns while their fence agents fail, even after a restart of an agent', async () => {
     const lines: string[] = []
     const name = 'daemon/two-fence/partition-n1,during,kill-agent-n1,during,restart-apart-n1/fence:fail'
-    await runCase(code, name, line => lines.push(line))
+    await runCase(name, line => lines.push(line))
     const claimsOf = (node: string) =>
       lines.filter(line => line.includes(`${node} commits {do:fence,`)).map(line => Number.parseFloat(line))
     const [first, second] = [claimsOf('n1'), claimsOf('n2')]
@@ -69,8 +64,8 @@ describe('on simulated hosts', () => {
 
   it('a history does not depend on earlier ones', async () => {
     const [first, second]: [string[], string[]] = [[], []]
-    await runCase(new ShippedCode(), NAMED_CASES.hungCopy.name, line => first.push(line))
-    await runCase(code, NAMED_CASES.hungCopy.name, line => second.push(line))
+    await runCase(NAMED_CASES.hungCopy.name, line => first.push(line))
+    await runCase(NAMED_CASES.hungCopy.name, line => second.push(line))
     assert.deepEqual(second, first)
   })
 
@@ -78,7 +73,7 @@ describe('on simulated hosts', () => {
     const scenario = 'run-monitor/none/swap-n2'
     const storyOf = async (name: string, used?: Set<Command>) => {
       const lines: string[] = []
-      await runCase(code, name, line => lines.push(line), used)
+      await runCase(name, line => lines.push(line), used)
       return lines.join('\n')
     }
     const found: string[] = []
@@ -95,6 +90,6 @@ describe('on simulated hosts', () => {
   })
 
   it('a case with an unknown event is refused', async () => {
-    await assert.rejects(runCase(code, 'daemon/none/flood'), /'flood' is not one of: crash-n1 /)
+    await assert.rejects(runCase('daemon/none/flood'), /'flood' is not one of: crash-n1 /)
   })
 })

@@ -4,13 +4,10 @@
 // A refresh that a freeze has delayed would add the address again, after another node has taken over. So the clock is
 // read and used under a timer with which the kernel kills this process (address-keeper-program.ts).
 
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { runOrBeKilled } from '../../../../base/sys/kill-timer.js'
-import { type InterfaceDump, type NetworkLink, readInterfaces, replaceAddress } from '../../../../base/sys/netlink.js'
-import { sendEthernet } from '../../../../base/sys/packet-socket.js'
+import type { InterfaceDump, NetworkLink } from '../../../../base/sys/netlink.js'
 import { takenSentence } from '../../../../base/wire/released-sentences.js'
 import { formatIp, parseIp } from '../../../../engine/config/ip.js'
-import { hostClock } from '../processes/host-clock.js'
+import type { Host } from '../host/host.js'
 import { announcementsOf } from './address-announcements.js'
 import {
   addressesBeside,
@@ -36,23 +33,28 @@ interface Progress {
 }
 
 export class AddressKeeper {
+  readonly #host: Host
   readonly #progress = new Map<number, Progress>()
   readonly #warned = new Set<string>()
-  #host: InterfaceDump | undefined
+  #dump: InterfaceDump | undefined
   #readAt = 0
+
+  constructor(host: Host) {
+    this.#host = host
+  }
 
   /** Call this for each request, and every ADDRESS_TICK_MS. */
   step(request: KeeperRequest): KeeperReport {
     const { watched, tasks } = request
     const report: Required<KeeperReport> = { links: {}, taken: [], tasks: {}, warnings: [] }
-    if (hostClock() >= this.#readAt + READ_INTERFACES_MS) this.#host = undefined
+    if (this.#host.uptimeMs() >= this.#readAt + READ_INTERFACES_MS) this.#dump = undefined
     for (const id of this.#progress.keys()) if (tasks.every(task => task.id !== id)) this.#progress.delete(id)
     for (const task of tasks) report.tasks[task.id] = orErrorText(() => this.#perform(task, request, report.warnings))
     for (const [key, address] of Object.entries(watched)) {
       const isOwn = tasks.some(task => task.address.ip === address.ip)
       report.links[key] = orErrorText(() => {
-        const host = this.#interfaces()
-        if (isOwn || copiesOfAddress(host, address).length === 0) return linkProblemOf(host, address) ?? null
+        const dump = this.#interfaces()
+        if (isOwn || copiesOfAddress(dump, address).length === 0) return linkProblemOf(dump, address) ?? null
         report.taken.push(key)
         return takenSentence(address.ip)
       })
@@ -61,48 +63,49 @@ export class AddressKeeper {
   }
 
   #interfaces(): InterfaceDump {
-    if (this.#host === undefined) this.#readAt = hostClock()
-    this.#host ??= readInterfaces()
-    return this.#host
+    if (this.#dump === undefined) this.#readAt = this.#host.uptimeMs()
+    this.#dump ??= this.#host.native.readInterfaces()
+    return this.#dump
   }
 
   #perform({ id, address, goal }: AddressTask, { lease, watched }: KeeperRequest, warnings: string[]): boolean {
     if (goal === 'removed') {
-      removeFloatingAddress(readInterfaces(), address)
-      this.#host = undefined
+      removeFloatingAddress(this.#host, this.#host.native.readInterfaces(), address)
+      this.#dump = undefined
       return true
     }
     const progress = this.#progress.get(id) ?? { expiresAt: 0, ...UNANNOUNCED }
     this.#progress.set(id, progress)
-    const host = this.#interfaces()
-    const link = linkOfAddress(host, address)
-    if (link === undefined) throw new Error(linkProblemOf(host, address))
-    const [copy] = copiesOfAddress(host, address)
+    const dump = this.#interfaces()
+    const link = linkOfAddress(dump, address)
+    if (link === undefined) throw new Error(linkProblemOf(dump, address))
+    const [copy] = copiesOfAddress(dump, address)
     if (copy === undefined && progress.expiresAt > 0) {
-      if (hostClock() < lease.until) warnings.push(`the address ${address.ip} has disappeared from ${link.name}`)
+      if (this.#host.uptimeMs() < lease.until)
+        warnings.push(`the address ${address.ip} has disappeared from ${link.name}`)
       Object.assign(progress, { expiresAt: 0 }, UNANNOUNCED)
     }
     const { bytes, family } = parseIp(address.ip)!
     const floating = Object.values(watched).map(({ ip }) => parseIp(ip)!.text)
-    const hasRoute = addressesBeside(host, address).some(each => !floating.includes(formatIp(each.address)))
+    const hasRoute = addressesBeside(dump, address).some(each => !floating.includes(formatIp(each.address)))
     const entry = copy ?? { index: link.index, address: bytes, prefixLength: address.prefixLength }
-    const warning = progress.expiresAt === 0 && family === 4 ? promoteSecondaries(link) : undefined
+    const warning = progress.expiresAt === 0 && family === 4 ? promoteSecondaries(this.#host, link) : undefined
     if (warning !== undefined && !this.#warned.has(warning)) {
       this.#warned.add(warning)
       warnings.push(warning)
     }
-    runOrBeKilled(ADDRESS_CALL_MS, () => {
-      const now = hostClock()
+    this.#host.native.runOrBeKilled(ADDRESS_CALL_MS, () => {
+      const now = this.#host.uptimeMs()
       if (now >= lease.until) return
       const seconds = goal === 'permanent' ? Number.POSITIVE_INFINITY : nextLifetime(lease, progress.expiresAt, now)
       if (seconds > 0) {
-        replaceAddress(entry, seconds, hasRoute)
+        this.#host.native.replaceAddress(entry, seconds, hasRoute)
         progress.expiresAt = now + 1000 * seconds
-        if (copy === undefined) this.#host = undefined
+        if (copy === undefined) this.#dump = undefined
       }
       if (!link.hasCarrier) Object.assign(progress, UNANNOUNCED)
       else if (now >= progress.announceAt && now < progress.expiresAt) {
-        announce(bytes, link)
+        announce(this.#host, bytes, link)
         progress.announceAt = now + progress.pauseMs
         progress.pauseMs = Math.min(2 * progress.pauseMs, ANNOUNCE_MAX_MS)
       }
@@ -115,25 +118,25 @@ export class AddressKeeper {
  * A floating address that is added before the host's own becomes the primary one of its subnet. By default, Linux
  * removes all others with it. Returns a warning if that cannot be prevented.
  */
-function promoteSecondaries({ name }: NetworkLink): string | undefined {
+function promoteSecondaries(host: Host, { name }: NetworkLink): string | undefined {
   const fileOf = (scope: string): string => `/proc/sys/net/ipv4/conf/${scope}/promote_secondaries`
   try {
-    writeFileSync(fileOf(name), '1')
+    host.files.writeFileSync(fileOf(name), '1')
     return undefined
   } catch (error) {
     // Containers may not write the setting, and the address works without it.
-    if ([name, 'all'].some(scope => orErrorText(() => readFileSync(fileOf(scope), 'latin1').trim()) === '1'))
+    if ([name, 'all'].some(scope => orErrorText(() => host.files.readFileSync(fileOf(scope), 'latin1').trim()) === '1'))
       return undefined
     return `removing a floating address may remove other addresses of ${name}: ${(error as Error).message}`
   }
 }
 
-function announce(ip: Uint8Array, { name, index, mac }: NetworkLink): void {
+function announce(host: Host, ip: Uint8Array, { name, index, mac }: NetworkLink): void {
   if (mac === undefined) return
   const forwarding = `/proc/sys/net/ipv6/conf/${name}/forwarding`
-  const isRouter = existsSync(forwarding) && Number(readFileSync(forwarding, 'latin1')) !== 0
+  const isRouter = host.files.existsSync(forwarding) && Number(host.files.readFileSync(forwarding, 'latin1')) !== 0
   try {
-    for (const packet of announcementsOf(ip, mac, isRouter)) sendEthernet(index, packet)
+    for (const packet of announcementsOf(ip, mac, isRouter)) host.native.sendEthernet(index, packet)
   } catch (error) {
     // A packet that a full queue drops is repeated later. Without the socket, none is ever sent.
     if ((error as NodeJS.ErrnoException).syscall !== 'sendto(packet)') throw error

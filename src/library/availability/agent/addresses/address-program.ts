@@ -1,10 +1,10 @@
 // Controls a built-in address component. In: orders. Out: goals for the address keeper, and commands for the guard.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { DEFAULT_MONITOR, OCF_NOT_RUNNING } from '../../../../engine/config/amf/component-types.js'
 import type { Component, ComponentCommand } from '../../../../engine/config/amf/model.js'
 import { runMonitor, statusMonitorOf } from '../components/component-commands.js'
 import type { ComponentProgram } from '../components/component-program.js'
+import type { Host } from '../host/host.js'
 import type { AddressTask } from './address-messages.js'
 import { keeperArguments, type NodeAddresses } from './node-addresses.js'
 
@@ -12,12 +12,17 @@ const TIMEOUT_MS = DEFAULT_MONITOR.timeoutMs
 const POLL_MS = 20
 
 /** Gives an address component a stop command and a monitor, with which it is probed and cleaned up like any other. */
-export function withAddressCommands(component: Component): Component {
+export function withAddressCommands(host: Host, component: Component): Component {
   const { address, stopTimeoutMs = TIMEOUT_MS } = component
   if (address === undefined) return component
   const command = (action: string, timeoutMs: number): ComponentCommand => ({
-    path: process.execPath,
-    arguments: keeperArguments(action, address.ip, ...(address.interface === undefined ? [] : [address.interface])),
+    path: host.execPath,
+    arguments: keeperArguments(
+      host,
+      action,
+      address.ip,
+      ...(address.interface === undefined ? [] : [address.interface]),
+    ),
     timeoutMs,
   })
   return {
@@ -28,6 +33,7 @@ export function withAddressCommands(component: Component): Component {
 }
 
 export class AddressProgram implements ComponentProgram {
+  readonly #host: Host
   readonly #dn: string
   readonly #component: Component
   readonly #addresses: NodeAddresses
@@ -37,12 +43,14 @@ export class AddressProgram implements ComponentProgram {
 
   /** `component`: a result of `withAddressCommands`. `isFree`: no other node has the address; undefined until known. */
   constructor(
+    host: Host,
     dn: string,
     component: Component,
     addresses: NodeAddresses,
     failed: (reason: string) => void,
     isFree: () => boolean | undefined,
   ) {
+    this.#host = host
     this.#isFree = isFree
     this.#dn = dn
     this.#component = component
@@ -81,9 +89,10 @@ export class AddressProgram implements ComponentProgram {
   /** Puts the address under the lease again. Resolves with false if it may have been moved to another node. */
   async adopt(): Promise<boolean> {
     const stops = this.#stops
-    const { verdict, text } = await runMonitor(statusMonitorOf(this.#dn, this.#component)!)
+    const { verdict, text } = await runMonitor(this.#host, statusMonitorOf(this.#host, this.#dn, this.#component)!)
     if (verdict === 'unclear') throw new Error(text)
-    while (verdict === 'stopped' && this.#stops === stops && this.#isFree() === undefined) await pause(POLL_MS)
+    while (verdict === 'stopped' && this.#stops === stops && this.#isFree() === undefined)
+      await this.#host.pause(POLL_MS)
     if ((verdict === 'stopped' && !this.#isFree()) || this.#stops !== stops) return false
     await this.instantiate()
     return true

@@ -1,17 +1,13 @@
 // The floating addresses of a node. It runs the address keeper while there are any, and replaces a keeper that exits or
 // hangs. In: the lease, and a goal for each address. Out: when a goal is reached, and the state of the interfaces.
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
-import { constants, setPriority } from 'node:os'
-import { createInterface } from 'node:readline'
-import { setTimeout as pause } from 'node:timers/promises'
+import { constants } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
-import { inheritedNodeFlags } from '../../../../base/sys/jit.js'
-import { packageFile } from '../../../../base/sys/package-files.js'
 import { reportsTaken } from '../../../../base/wire/released-sentences.js'
 import type { FloatingAddress } from '../../../../engine/config/amf/model.js'
-import { hostClock } from '../processes/host-clock.js'
+import type { Host, HostTimer } from '../host/host.js'
 import { ADDRESS_TICK_MS, type AddressLease, KERNEL_LATE_MS } from './address-lifetime.js'
 import type { AddressTask, KeeperReport, KeeperRequest } from './address-messages.js'
 
@@ -35,14 +31,15 @@ interface LinkState {
 }
 
 /** The arguments for Node.js that run address-keeper-program.ts. */
-export function keeperArguments(...words: readonly string[]): readonly string[] {
-  const program = packageFile('bin/address-keeper-program.cjs')
-  return [...inheritedNodeFlags(), '--max-semi-space-size=1', program, ...words]
+export function keeperArguments(host: Host, ...words: readonly string[]): readonly string[] {
+  const program = host.packageFile('bin/address-keeper-program.cjs')
+  return [...host.inheritedNodeFlags(), '--max-semi-space-size=1', program, ...words]
 }
 
 export class NodeAddresses {
   /** Called when the result of `linkProblemOf` has changed. */
   linkChanged: () => void = () => {}
+  readonly #host: Host
   readonly #warn: (words: string) => void
   /** By component. */
   readonly #tasks = new Map<string, OpenTask>()
@@ -52,16 +49,17 @@ export class NodeAddresses {
   #goneAt = 0
   #lastId = 0
   #keeper: ChildProcess | undefined
-  #timer: NodeJS.Timeout | undefined
+  #timer: HostTimer | undefined
   #silentTicks = 0
 
-  constructor(warn: (words: string) => void) {
+  constructor(host: Host, warn: (words: string) => void) {
+    this.#host = host
     this.#warn = warn
   }
 
   /** The time until every lifetime that may have been set has expired. Other nodes must wait this long. */
   get goneWithinMs(): number {
-    return Math.round(this.#goneAt - hostClock())
+    return Math.round(this.#goneAt - this.#host.uptimeMs())
   }
 
   extend(lease: AddressLease): void {
@@ -101,11 +99,11 @@ export class NodeAddresses {
     failed?: (reason: string) => void,
   ): Promise<void> {
     const task: OpenTask = { ...wanted, id: ++this.#lastId, outcome: false }
-    const deadline = hostClock() + timeoutMs
+    const deadline = this.#host.uptimeMs() + timeoutMs
     this.#tasks.set(dn, task)
     this.#send()
     const isCurrent = (): boolean => this.#tasks.get(dn) === task
-    while (isCurrent() && task.outcome === false && hostClock() < deadline) await pause(POLL_MS)
+    while (isCurrent() && task.outcome === false && this.#host.uptimeMs() < deadline) await this.#host.pause(POLL_MS)
     if (!isCurrent()) throw new Error(failureText(task, 'a later order has cancelled that'))
     if (task.outcome !== true) throw new Error(failureText(task, task.outcome || `no result within ${timeoutMs} ms`))
     if (task.goal === 'leased') task.failed = failed
@@ -121,13 +119,13 @@ export class NodeAddresses {
 
   #send(): void {
     if (this.#tasks.size === 0 && Object.keys(this.#watched).length === 0) {
-      clearInterval(this.#timer)
+      this.#host.clearTimer(this.#timer)
       this.#timer = undefined
       this.#keeper?.kill('SIGKILL')
       return
     }
     if (this.#timer === undefined) {
-      this.#timer = setInterval(() => this.#tick(), ADDRESS_TICK_MS).unref()
+      this.#timer = this.#host.setInterval(() => this.#tick(), ADDRESS_TICK_MS).unref()
       this.#keeper ??= this.#startKeeper()
     }
     this.#goneAt = Math.max(this.#goneAt, this.#lease.expiresBy + KERNEL_LATE_MS)
@@ -147,7 +145,11 @@ export class NodeAddresses {
     this.#silentTicks = -START_TICKS
     let child: ChildProcess
     try {
-      child = spawn(process.execPath, keeperArguments('keep', `${process.pid}`), { cwd: '/', env: {}, detached: true })
+      child = this.#host.spawn(this.#host.execPath, keeperArguments(this.#host, 'keep', `${this.#host.pid}`), {
+        cwd: '/',
+        env: {},
+        detached: true,
+      })
     } catch (error) {
       return void this.#exited((error as Error).message)
     }
@@ -162,10 +164,10 @@ export class NodeAddresses {
     child.stdin?.on('error', () => {})
     // A keeper that is killed may leave a partial line.
     if (child.stdout)
-      createInterface({ input: child.stdout }).on('line', line => line.endsWith(']}') && this.#take(JSON.parse(line)))
+      this.#host.readLines(child.stdout).on('line', line => line.endsWith(']}') && this.#take(JSON.parse(line)))
     for (const handle of [child, child.stdin, child.stdout, child.stderr]) (handle as Socket | null)?.unref()
     try {
-      setPriority(child.pid ?? -1, constants.priority.PRIORITY_HIGHEST)
+      this.#host.setPriority(child.pid ?? -1, constants.priority.PRIORITY_HIGHEST)
     } catch {
       // Without the privilege, the keeper has the agent's priority.
     }
@@ -198,7 +200,7 @@ export class NodeAddresses {
   }
 
   #noteLink(key: string, problem: string | null, isTaken = false): void {
-    const [last, at] = [this.#links.get(key), hostClock()]
+    const [last, at] = [this.#links.get(key), this.#host.uptimeMs()]
     const isBrief = problem !== null && last?.problem === null && at < last.at + CARRIER_LOSS_MS
     if (isBrief && !isTaken) return
     this.#links.set(key, { problem, isTaken, at })

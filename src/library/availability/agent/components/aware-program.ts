@@ -1,10 +1,10 @@
 // Controls a component that uses the library (managed-component.ts): it registers after it starts, receives assignments
 // and acknowledges them. In: orders. Out: whether the component completed them in time.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../../engine/config/amf/model.js'
 import { outcomeText } from '../guard/guard-messages.js'
 import type { ProcessGroup } from '../guard/process-group.js'
+import type { Host } from '../host/host.js'
 import { exitInWords, type ProcessOutcome } from '../processes/process-table.js'
 import { assignWork } from '../registration/component-calls.js'
 import type { ComponentRegistry } from '../registration/component-registry.js'
@@ -16,12 +16,14 @@ import { withKillNotice } from './kill-notice.js'
 const ENDING_MS = 1000
 
 export class AwareProgram implements ComponentProgram {
+  readonly #host: Host
   readonly #dn: string
   readonly #component: Component
   readonly #registry: ComponentRegistry
   #group: ProcessGroup | undefined
 
-  constructor(dn: string, component: Component, registry: ComponentRegistry) {
+  constructor(host: Host, dn: string, component: Component, registry: ComponentRegistry) {
+    this.#host = host
     this.#dn = dn
     this.#component = component
     this.#registry = registry
@@ -35,11 +37,11 @@ export class AwareProgram implements ComponentProgram {
   async instantiate(): Promise<void> {
     if (this.#registry.programOf(this.#dn) !== undefined) return
     const registered = this.#registry.expect(this.#dn, this.#component.commands.instantiate?.timeoutMs ?? 0)
-    const group = startCommand(this.#dn, this.#component, 'instantiate')
+    const group = startCommand(this.#host, this.#dn, this.#component, 'instantiate')
     this.#group = group
     // The start command may exit with 0 after it has launched the program. Any other exit is a failure.
     const failed = group.ended.then(outcome => {
-      const command = commandOf(this.#dn, this.#component, 'instantiate')!
+      const command = commandOf(this.#host, this.#dn, this.#component, 'instantiate')!
       if (outcome !== 0)
         throw new Error(outcomeText(command, `${exitInWords(outcome)} before it has registered`, group.output()))
       return registered
@@ -57,7 +59,7 @@ export class AwareProgram implements ComponentProgram {
     } catch (error) {
       if (this.#group?.isAlive !== false) throw withKillNotice(error)
     }
-    await Promise.race([this.#group?.gone, pause(ENDING_MS, undefined, { ref: false })])
+    await Promise.race([this.#group?.gone, this.#host.pause(ENDING_MS, { ref: false })])
     await endGroup(this.#group, 'SIGTERM', timeoutMs)
     this.#group = undefined
   }

@@ -1,8 +1,6 @@
 // Tells the guard how to stop each component that an agent starts, and takes over what an earlier agent has left on the
 // host. In: starts, stops and failures of components. Out: cleanups for the guard, and why one has failed.
 
-import { randomUUID } from 'node:crypto'
-import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { builtInMonitor, OCF_NOT_RUNNING, OCF_REFUSALS } from '../../../../engine/config/amf/component-types.js'
@@ -19,22 +17,11 @@ import {
   type StopVerdict,
   stopsBeforeKill,
 } from '../guard/guard-messages.js'
-import {
-  dropCleanup,
-  guardPid,
-  hasCleanup,
-  hasProcesses,
-  hasProcessesOf,
-  holdCleanup,
-  keepCleanup,
-  killDeadlineOf,
-  runCleanup,
-  sweepProcesses,
-} from '../guard/process-guard.js'
+import { guardOf } from '../guard/process-guard.js'
 import { findRecordFile, runFolder } from '../guard/record-files.js'
 import { type Leftover, openRunFolder, readLeftovers, recordPrefixOf } from '../guard/run-records.js'
 import { awaitUntil } from '../guard/stop-deadlines.js'
-import { hostClock } from '../processes/host-clock.js'
+import type { Host } from '../host/host.js'
 import { resultWithin } from '../processes/long-timer.js'
 import { readProcess, signalGroup } from '../processes/process-table.js'
 import { commandOf, graceMsOf, guardKeyOf, KILL_MS, runMonitor, statusMonitorOf } from './component-commands.js'
@@ -70,6 +57,7 @@ const CLEANED_UP: Observation = { state: 'stopped', evidence: 'its cleanup has s
 export class ComponentCleanups {
   /** Logs each line once. */
   readonly warn: (line: string) => void
+  readonly #host: Host
   readonly #log: (line: string) => void
   /** The stops in progress. */
   readonly #stops = new Set<{ readonly unitDn: string }>()
@@ -86,7 +74,8 @@ export class ComponentCleanups {
   readonly #trackedStarts = new Map<string, ComponentCommand | undefined>()
   readonly #findings: Pick<Findings, 'of' | 'set'> | undefined
 
-  constructor(warn: (line: string) => void, findings?: Pick<Findings, 'of' | 'set'>) {
+  constructor(host: Host, warn: (line: string) => void, findings?: Pick<Findings, 'of' | 'set'>) {
+    this.#host = host
     this.#findings = findings
     this.#log = warn
     this.warn = line => {
@@ -150,17 +139,17 @@ export class ComponentCleanups {
     const others = leftovers.filter(({ cleanup }) => !files.has(cleanup.file) && cleanup.held === undefined)
     for (const { cleanup, groups, guard } of others) {
       // This process may have registered the cleanup before it knew its node name.
-      const isOwn = hasCleanup(cleanup.file)
+      const isOwn = guardOf(this.#host).hasCleanup(cleanup.file)
       if (guard !== undefined && !isOwn) continue
       this.#known.set(cleanup.file, { key: cleanup.file, cleanup, needsProbe: groups.length === 0 && !isOwn })
       if (isOwn) continue
       this.warn(`cleaning up ${cleanup.component}, which an earlier agent left behind`)
-      keepCleanup(cleanup.file, cleanup, groups)
+      guardOf(this.#host).keepCleanup(cleanup.file, cleanup, groups)
     }
-    const busy = others.find(({ guard }) => guard !== undefined && guard !== guardPid())
+    const busy = others.find(({ guard }) => guard !== undefined && guard !== guardOf(this.#host).pid())
     if (busy) this.warn(`waiting for process ${busy.guard}, which guards ${busy.cleanup.component} for another agent`)
     // A frozen guard would stop components whenever it is continued.
-    if (busy && readProcess(busy.guard!)?.isStopped) signalGroup(busy.guard!, 'SIGKILL')
+    if (busy && readProcess(this.#host, busy.guard!)?.isStopped) signalGroup(this.#host, busy.guard!, 'SIGKILL')
     return busy === undefined
   }
 
@@ -184,7 +173,7 @@ export class ComponentCleanups {
   /** Has the guard mark the component's run record as held, and forgets the cleanup. */
   async hold(dn: string, launched: LaunchedCommand): Promise<void> {
     const known = this.#known.get(dn)
-    if (known !== undefined) await holdCleanup(known.key, launched)
+    if (known !== undefined) await guardOf(this.#host).holdCleanup(known.key, launched)
     this.#known.delete(dn)
   }
 
@@ -215,12 +204,12 @@ export class ComponentCleanups {
     const cleanup = { ...rest, isAbandoned: true } as const
     this.warn(`cleaning up ${cleanup.component}, for which maintenance mode has ended without this node`)
     this.#known.set(cleanup.file, { key: cleanup.file, cleanup, needsProbe: groups.length === 0 })
-    keepCleanup(cleanup.file, cleanup, groups)
+    guardOf(this.#host).keepCleanup(cleanup.file, cleanup, groups)
   }
 
   /** Registers the component's cleanup. Call this before the start command runs. */
   starting(dn: string, component: Component): void {
-    createOcfFolder(component)
+    createOcfFolder(this.#host, component)
     // Beside a possible copy, the exit of the new processes proves nothing until the start has succeeded.
     const wasStopped = !this.has(dn) && !isCopy(this.#findings?.of(dn))
     const hasNotRun = wasStopped || this.#known.get(dn)?.cleanup.hasNotRun === true
@@ -242,7 +231,12 @@ export class ComponentCleanups {
   /** Call this when the start command has exited. `pid` is its process id. */
   launched(dn: string, pid: number | undefined, hasSucceeded: boolean): void {
     const known = this.#known.get(dn)
-    if (known?.wasStopped && known.cleanup.state === 'starting' && !known.cleanup.isTracked && hasProcesses(pid))
+    if (
+      known?.wasStopped &&
+      known.cleanup.state === 'starting' &&
+      !known.cleanup.isTracked &&
+      guardOf(this.#host).hasProcesses(pid)
+    )
       this.#change(known, { isTracked: true })
     // It may serve clients although its monitor never succeeds, so its stop command must precede any signal.
     if (hasSucceeded) this.move(dn, ['starting'], 'running')
@@ -251,21 +245,21 @@ export class ComponentCleanups {
   started(dn: string, { commands }: Component, pid: number | undefined): void {
     const known = this.#known.get(dn)
     if (known === undefined || known.cleanup.state === 'unknown') return
-    const isTracked = commands.terminate === undefined || hasProcesses(pid)
+    const isTracked = commands.terminate === undefined || guardOf(this.#host).hasProcesses(pid)
     this.#trackedStarts.set(dn, isTracked ? commands.instantiate : undefined)
     this.#change(known, { state: 'running', isTracked, hasNotRun: false })
   }
 
   #change(known: KnownCleanup, change: Partial<Cleanup>, isBeforeStart = false): void {
     known.cleanup = { ...known.cleanup, ...change }
-    keepCleanup(known.key, known.cleanup, [], isBeforeStart)
+    guardOf(this.#host).keepCleanup(known.key, known.cleanup, [], isBeforeStart)
   }
 
   /** Gives the guard the new timeouts and monitor of a component that may be running. */
   update(dn: string, component: Component): void {
     const name = cleanupCommandName(component)
-    const command = name && commandOf(dn, component, name)
-    const monitor = monitorAfterStop(dn, component)
+    const command = name && commandOf(this.#host, dn, component, name)
+    const monitor = monitorAfterStop(this.#host, dn, component)
     for (const known of this.#known.values()) {
       const { cleanup } = known
       // A leftover may be of an earlier model, whose stop command the new monitor knows nothing of.
@@ -285,11 +279,12 @@ export class ComponentCleanups {
     wasStopped = false,
   ): void {
     const name = cleanupCommandName(component)
-    const command = name && commandOf(dn, component, name)
+    const command = name && commandOf(this.#host, dn, component, name)
     const folder = this.#folder()
     // Pad the timestamp so that the record file names sort in the order in which the components started.
-    const serial = `${process.hrtime.bigint()}`.padStart(20, '0')
-    const file = this.#known.get(dn)?.cleanup.file ?? join(folder, `${this.#prefix}${serial}-${randomUUID()}.json`)
+    const serial = `${this.#host.monotonicNs()}`.padStart(20, '0')
+    const file =
+      this.#known.get(dn)?.cleanup.file ?? join(folder, `${this.#prefix}${serial}-${this.#host.randomUUID()}.json`)
     const key = guardKeyOf(dn, component)
     const unit = guardKeyOf(unitDnOf(dn), component)
     const cleanup: Cleanup = {
@@ -298,13 +293,13 @@ export class ComponentCleanups {
       ...(component.address && { expires: true }),
       command,
       graceMs: graceMsOf(component, 'instantiate', 'terminate'),
-      monitor: monitorAfterStop(dn, component),
+      monitor: monitorAfterStop(this.#host, dn, component),
       refusalCode: this.#refusals.get(dn),
       ...how,
       file,
     }
     this.#known.set(dn, { key, cleanup, wasStopped })
-    keepCleanup(key, cleanup, groups, wasStopped)
+    guardOf(this.#host).keepCleanup(key, cleanup, groups, wasStopped)
   }
 
   /** Sets the state of the component's cleanup to `to` if it is currently one of `from`. */
@@ -334,16 +329,21 @@ export class ComponentCleanups {
   async sweep(dn: string, stop: StopFacts['stop']): Promise<Observation | undefined> {
     const known = this.#known.get(dn)
     if (known === undefined) return undefined
-    const outcome = await sweepProcesses(known.key)
+    const outcome = await guardOf(this.#host).sweepProcesses(known.key)
     if (outcome !== 0) throw new Error(`${outcome}`)
     const { cleanup } = known
-    const verdict = await confirmStop(factsOf(cleanup, stop), hostClock() + (cleanup.graceMs ?? 0), runMonitor)
+    const verdict = await confirmStop(
+      this.#host,
+      factsOf(cleanup, stop),
+      this.#host.uptimeMs() + (cleanup.graceMs ?? 0),
+      monitor => runMonitor(this.#host, monitor),
+    )
     if (verdict.state !== 'stopped') throw new Error(unconfirmedText(verdict))
     return verdict
   }
 
   #drop(name: string): void {
-    dropCleanup(this.#known.get(name)!.key)
+    guardOf(this.#host).dropCleanup(this.#known.get(name)!.key)
     this.#known.delete(name)
   }
 
@@ -364,7 +364,7 @@ export class ComponentCleanups {
     const { key, cleanup } = known
     if (known.needsProbe && cleanup.monitor !== undefined) {
       known.needsProbe = false
-      const observation = judge(factsOf(cleanup, 'none'), (await runMonitor(cleanup.monitor)).outcome)
+      const observation = judge(factsOf(cleanup, 'none'), (await runMonitor(this.#host, cleanup.monitor)).outcome)
       if (observation.state === 'stopped') return this.stopped(name, observation)
     }
     const all = [...this.#known.values()]
@@ -372,17 +372,19 @@ export class ComponentCleanups {
       .filter(each => each === cleanup || (each.unit === cleanup.unit && !each.expires))
     const limitMs = all.reduce((sum, each) => sum + (each.command?.timeoutMs ?? 0), 0)
     const allMs = all.reduce((sum, each) => sum + (each.graceMs ?? 0), limitMs)
-    const since = hostClock()
+    const since = this.#host.uptimeMs()
     const earliest = stopsBeforeKill(cleanup) ? since + limitMs : 0
     let report: CleanupReport = {}
-    const running = runCleanup(key, isInOrder, judged => {
+    const running = guardOf(this.#host).runCleanup(key, isInOrder, judged => {
       report = judged
     })
     this.stopping(name, running)
     if (stopsBeforeKill(cleanup) || cleanup.graceMs !== undefined) {
-      await awaitUntil(running, () => Math.max(earliest, Math.min(since + allMs, killDeadlineOf(key))))
+      await awaitUntil(this.#host, running, () =>
+        Math.max(earliest, Math.min(since + allMs, guardOf(this.#host).killDeadlineOf(key))),
+      )
     }
-    const isLate = cleanup.graceMs !== undefined && hasProcessesOf(key)
+    const isLate = cleanup.graceMs !== undefined && guardOf(this.#host).hasProcessesOf(key)
     await kill()
     const monitorMs = all.reduce(
       (sum, each) => sum + (each.monitor ? each.monitor.timeoutMs + (each.graceMs ?? 0) : 0),
@@ -390,7 +392,7 @@ export class ComponentCleanups {
     )
     const needsMonitor = judgeWithoutMonitor(factsOf(cleanup, 'signalled')) === undefined
     const needsGuard = cleanup.command !== undefined || key === cleanup.file || needsMonitor
-    const outcome = await resultWithin((needsGuard ? allMs + monitorMs : 0) + KILL_MS, running)
+    const outcome = await resultWithin(this.#host, (needsGuard ? allMs + monitorMs : 0) + KILL_MS, running)
     const isUnanswered = outcome === undefined || report.isGuardLost === true
     const hasFailed = isUnanswered ? needsGuard : outcome !== 0
     const reason = `${outcome ?? 'the guard does not respond'}`
@@ -416,7 +418,8 @@ export class ComponentCleanups {
 
   describeFailure(name: string, reason: string): CleanupFailure {
     const { component = name, file } = this.#known.get(name)?.cleanup ?? {}
-    const advice = file === undefined ? '' : `. If you have stopped it by hand, delete ${findRecordFile(file) ?? file}`
+    const advice =
+      file === undefined ? '' : `. If you have stopped it by hand, delete ${findRecordFile(this.#host, file) ?? file}`
     return {
       component,
       reason,
@@ -427,7 +430,7 @@ export class ComponentCleanups {
   #leftovers(): readonly Leftover[] | undefined {
     const folder = this.#folder()
     try {
-      return readLeftovers(folder, this.#prefix, this.warn)
+      return readLeftovers(this.#host, folder, this.#prefix, this.warn)
     } catch (error) {
       this.warn(`waiting, because a component of an earlier agent may be running: ${(error as Error).message}`)
       return undefined
@@ -436,18 +439,18 @@ export class ComponentCleanups {
 
   #folder(): string {
     try {
-      return openRunFolder()
+      return openRunFolder(this.#host)
     } catch (error) {
       const advice = 'Set COROSYNC_AMF_RUN_DIR to a private directory'
       this.warn(`storing run records in a fallback directory: ${(error as Error).message}. ${advice}`)
-      return runFolder()
+      return runFolder(this.#host)
     }
   }
 }
 
 /** The monitor that decides whether the component has stopped. Its `probe` must have its default filled in. */
-export function evidenceMonitorOf(dn: string, component: Component): MonitorCommand | undefined {
-  const monitor = statusMonitorOf(dn, component)
+export function evidenceMonitorOf(host: Host, dn: string, component: Component): MonitorCommand | undefined {
+  const monitor = statusMonitorOf(host, dn, component)
   if (monitor === undefined) return undefined
   if (component.address !== undefined) return { ...monitor, kind: 'address' }
   if (builtInMonitor(component) !== undefined) return { ...monitor, kind: 'agent' }
@@ -456,14 +459,14 @@ export function evidenceMonitorOf(dn: string, component: Component): MonitorComm
 }
 
 /** "Not installed" counts as stopped only in a probe: a package can be removed while its server runs. */
-function monitorAfterStop(dn: string, component: Component): MonitorCommand | undefined {
-  const monitor = evidenceMonitorOf(dn, component)
+function monitorAfterStop(host: Host, dn: string, component: Component): MonitorCommand | undefined {
+  const monitor = evidenceMonitorOf(host, dn, component)
   return monitor?.kind === 'agent' ? { ...monitor, stoppedCodes: [OCF_NOT_RUNNING] } : monitor
 }
 
-export function createOcfFolder({ environment }: Component): void {
+export function createOcfFolder(host: Host, { environment }: Component): void {
   try {
-    if ('OCF_ROOT' in environment) mkdirSync(OCF_STATE_FOLDER, { recursive: true, mode: 0o755 })
+    if ('OCF_ROOT' in environment) host.files.mkdirSync(OCF_STATE_FOLDER, { recursive: true, mode: 0o755 })
   } catch {
     // A resource agent that needs the directory reports the error itself.
   }

@@ -4,7 +4,6 @@
 // If there is a stop command, the start command is a script that launches something and exits with 0. Otherwise the
 // start command is the program itself, which runs until it receives SIGTERM.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { builtInMonitor, OCF_INTERVAL, withTargetUnits } from '../../../../engine/config/amf/component-types.js'
 import type { CommandName, Component, ComponentCommand } from '../../../../engine/config/amf/model.js'
 import {
@@ -15,8 +14,9 @@ import {
   type TimedCommand,
 } from '../guard/guard-messages.js'
 import { ProcessGroup } from '../guard/process-group.js'
-import { guardPid } from '../guard/process-guard.js'
+import { guardOf } from '../guard/process-guard.js'
 import { isProcessRunning } from '../guard/run-records.js'
+import type { Host } from '../host/host.js'
 import { resultWithin } from '../processes/long-timer.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
 import { AGENT_VARIABLE } from '../registration/component-frames.js'
@@ -34,31 +34,38 @@ const STARTED_MS = 100
 
 /** Returns the named command, or undefined if there is none. `variables` are added to the component's environment. */
 export function commandOf(
+  host: Host,
   dn: string,
   component: Component,
   name: CommandName,
   variables: CommandVariables = {},
 ): TimedCommand | undefined {
   const command = component.commands[name]
-  return command && withEnvironment(dn, component, withTargetUnits(command), variables)
+  return command && withEnvironment(host, dn, component, withTargetUnits(command), variables)
 }
 
 /** The periodic monitor. */
-export function monitorOf(dn: string, component: Component): MonitorCommand | undefined {
+export function monitorOf(host: Host, dn: string, component: Component): MonitorCommand | undefined {
   const { monitor } = component
-  if (monitor?.stoppedCodes !== undefined) return statusMonitorOf(dn, component)
-  return monitor && { ...withEnvironment(dn, component, monitor), isQuiet: true }
+  if (monitor?.stoppedCodes !== undefined) return statusMonitorOf(host, dn, component)
+  return monitor && { ...withEnvironment(host, dn, component, monitor), isQuiet: true }
 }
 
 /** The monitor that decides whether the component has stopped. A failed health check does not prove that. */
-export function statusMonitorOf(dn: string, component: Component): MonitorCommand | undefined {
+export function statusMonitorOf(host: Host, dn: string, component: Component): MonitorCommand | undefined {
   // rule: health-check-proves-no-stop
   const monitor = builtInMonitor(component) ?? component.monitor
-  return monitor && { ...withEnvironment(dn, component, monitor), isQuiet: true }
+  return monitor && { ...withEnvironment(host, dn, component, monitor), isQuiet: true }
 }
 
-function withEnvironment(dn: string, component: Component, command: ComponentCommand, variables = {}): TimedCommand {
-  const all = { PATH: process.env.PATH ?? '', ...variables, ...command.environment, ...component.environment }
+function withEnvironment(
+  host: Host,
+  dn: string,
+  component: Component,
+  command: ComponentCommand,
+  variables = {},
+): TimedCommand {
+  const all = { PATH: host.env.PATH ?? '', ...variables, ...command.environment, ...component.environment }
   const { user } = component
   return { ...command, ...(user !== undefined && { user }), environment: { ...all, [COMPONENT_VARIABLE]: dn } }
 }
@@ -70,25 +77,26 @@ export function guardKeyOf(dn: string, { environment }: Component): string {
 
 /** Starts the named command in its own process group. Throws if the component has no such command. */
 export function startCommand(
+  host: Host,
   dn: string,
   component: Component,
   name: CommandName,
   variables?: CommandVariables,
 ): ProcessGroup {
-  const command = commandOf(dn, component, name, variables)
+  const command = commandOf(host, dn, component, name, variables)
   if (command === undefined) throw new Error(`there is no command to ${name} it`)
-  return new ProcessGroup(command, ENDING.includes(name), guardKeyOf(dn, component))
+  return new ProcessGroup(host, command, ENDING.includes(name), guardKeyOf(dn, component))
 }
 
 /** Rejects with the reason unless the command exits with 0 within its timeout. */
-async function runCommand(dn: string, component: Component, name: CommandName): Promise<void> {
-  await checkCommand(startCommand(dn, component, name), component, name)
+async function runCommand(host: Host, dn: string, component: Component, name: CommandName): Promise<void> {
+  await checkCommand(host, startCommand(host, dn, component, name), component, name)
 }
 
-async function checkCommand(group: ProcessGroup, component: Component, name: CommandName): Promise<void> {
+async function checkCommand(host: Host, group: ProcessGroup, component: Component, name: CommandName): Promise<void> {
   // A start command that hangs may have started a server, which must be able to save its data.
   const graceMs = name === 'instantiate' ? graceMsOf(component, name, 'terminate') : undefined
-  const { outcome, text } = await awaitEnd(group, { environment: {}, ...component.commands[name]! }, graceMs)
+  const { outcome, text } = await awaitEnd(host, group, { environment: {}, ...component.commands[name]! }, graceMs)
   if (outcome === undefined && name === 'instantiate') throw startTimeoutError(text)
   if (outcome !== 0) throw new Error(text)
 }
@@ -98,39 +106,40 @@ export function startTimeoutError(text: string): Error {
   return new Error(`start_timeout (saAmfCompInstantiateTimeout) has expired: ${text}`)
 }
 
-async function awaitEnd(group: ProcessGroup, command: TimedCommand, graceMs?: number): Promise<CommandEnd> {
-  const outcome = await resultWithin(command.timeoutMs, group.ended)
+async function awaitEnd(host: Host, group: ProcessGroup, command: TimedCommand, graceMs?: number): Promise<CommandEnd> {
+  const outcome = await resultWithin(host, command.timeoutMs, group.ended)
   if (outcome === undefined && graceMs !== undefined) await group.end('SIGTERM', graceMs)
   // The guard reports the output when the process has exited.
-  if (outcome === undefined) await resultWithin(KILL_MS, Promise.all([group.end('SIGKILL', KILL_MS), group.ended]))
+  if (outcome === undefined)
+    await resultWithin(host, KILL_MS, Promise.all([group.end('SIGKILL', KILL_MS), group.ended]))
   return { outcome, text: outcomeText(command, outcome, group.output()) }
 }
 
 /** Kills the command after its timeout. It does not start after the lease has expired. */
-export function runToEnd(command: TimedCommand): Promise<CommandEnd> {
-  return awaitEnd(new ProcessGroup(command), command)
+export function runToEnd(host: Host, command: TimedCommand): Promise<CommandEnd> {
+  return awaitEnd(host, new ProcessGroup(host, command), command)
 }
 
 /** Runs the monitor. Without `key`, the run is a probe: the component is not expected to be running. */
-export function runMonitor(monitor: MonitorCommand, key?: string): Promise<MonitorResult> {
+export function runMonitor(host: Host, monitor: MonitorCommand, key?: string): Promise<MonitorResult> {
   const probe = key === undefined && OCF_INTERVAL in monitor.environment && { [OCF_INTERVAL]: '0' }
   const command = { ...monitor, environment: { ...monitor.environment, ...probe } }
-  return askMonitor(command, async each => {
-    const run = (): Promise<CommandEnd> => awaitEnd(new ProcessGroup(each, true, key), each)
-    const guard = guardPid()
+  return askMonitor(host, command, async each => {
+    const run = (): Promise<CommandEnd> => awaitEnd(host, new ProcessGroup(host, each, true, key), each)
+    const guard = guardOf(host).pid()
     const end = await run()
     // The fault of a guard must not restart a healthy component.
-    return typeof end.outcome !== 'number' && guard !== undefined && guard !== guardPid() ? run() : end
+    return typeof end.outcome !== 'number' && guard !== undefined && guard !== guardOf(host).pid() ? run() : end
   })
 }
 
 /** Rejects if commands cannot run as the component's user on this host. */
-export async function checkUser({ user, commands }: Component): Promise<void> {
+export async function checkUser(host: Host, { user, commands }: Component): Promise<void> {
   if (user === undefined) return
   const timeoutMs = commands.instantiate?.timeoutMs ?? KILL_MS
   const command = { path: '/bin/true', arguments: [], environment: {}, user, timeoutMs, isQuiet: true }
-  const group = new ProcessGroup(command)
-  const { outcome, text } = await awaitEnd(group, command)
+  const group = new ProcessGroup(host, command)
+  const { outcome, text } = await awaitEnd(host, group, command)
   if (outcome !== 0) throw new Error(group.output() || `cannot run as user ${user}: ${text}`)
 }
 
@@ -147,6 +156,7 @@ export async function endGroup(group: ProcessGroup | undefined, signal: 'SIGTERM
 
 /** A program that is controlled by a start command and an optional stop command. */
 export class StartedByCommand {
+  readonly #host: Host
   readonly #dn: string
   readonly #component: Component
   readonly #start: CommandName
@@ -160,11 +170,13 @@ export class StartedByCommand {
 
   /** `ended` is called if the program exits unexpectedly. */
   constructor(
+    host: Host,
     dn: string,
     component: Component,
     [start, stop]: readonly [start: CommandName, stop: CommandName],
     ended: (reason: string) => void,
   ) {
+    this.#host = host
     this.#dn = dn
     this.#component = component
     this.#start = start
@@ -175,15 +187,15 @@ export class StartedByCommand {
   /** Resolves when the program is running. */
   async start(variables?: CommandVariables): Promise<void> {
     if (this.#group?.isAlive === true) return
-    const group = startCommand(this.#dn, this.#component, this.#start, variables)
+    const group = startCommand(this.#host, this.#dn, this.#component, this.#start, variables)
     this.#group = group
     this.#isEnding = false
     this.#watched = undefined
     const isScript = this.#component.commands[this.#stop] !== undefined
-    if (isScript) await checkCommand(group, this.#component, this.#start)
+    if (isScript) await checkCommand(this.#host, group, this.#component, this.#start)
     else {
       await group.started
-      const outcome = await Promise.race([group.ended, pause(STARTED_MS, undefined)])
+      const outcome = await Promise.race([group.ended, this.#host.pause(STARTED_MS)])
       if (outcome !== undefined && (outcome !== 0 || !group.isAttached)) {
         const hint = outcome === 0 ? '. A program without a stop command must stay in the foreground' : ''
         throw new Error(`${this.#exitText(group, outcome)}${hint}`)
@@ -210,8 +222,8 @@ export class StartedByCommand {
   adopt(...[{ pid, watched }, alive]: HeldProcesses): boolean {
     const family = alive.find(each => each.pid === pid)
     if (family === undefined) return watched === undefined
-    this.#group = new ProcessGroup(family, false, guardKeyOf(this.#dn, this.#component))
-    if (watched === 'first' && !isProcessRunning(family)) return false
+    this.#group = new ProcessGroup(this.#host, family, false, guardKeyOf(this.#dn, this.#component))
+    if (watched === 'first' && !isProcessRunning(this.#host, family)) return false
     if (watched !== undefined) this.#watch(this.#group, watched)
     return true
   }
@@ -230,7 +242,7 @@ export class StartedByCommand {
     this.#isEnding = true
     const stop = this.#component.commands[this.#stop]
     try {
-      if (stop !== undefined) await runCommand(this.#dn, this.#component, this.#stop)
+      if (stop !== undefined) await runCommand(this.#host, this.#dn, this.#component, this.#stop)
     } catch (error) {
       throw this.#group?.isAlive === true ? withKillNotice(error) : error
     }

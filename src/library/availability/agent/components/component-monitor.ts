@@ -2,6 +2,7 @@
 // its unexpected exit means that the component has failed. In: a ComponentProgram. Out: a monitored one.
 
 import type { Component } from '../../../../engine/config/amf/model.js'
+import type { Host } from '../host/host.js'
 import { StartedByCommand } from './component-commands.js'
 import type { ComponentProgram, HeldProcesses, WorkAssignment } from './component-program.js'
 
@@ -12,10 +13,16 @@ export class MonitoredProgram implements ComponentProgram {
   #isEnding = false
 
   /** `failed` is called when the monitor reports a failure. */
-  constructor(dn: string, component: Component, program: ComponentProgram, failed: (reason: string) => void) {
+  constructor(
+    host: Host,
+    dn: string,
+    component: Component,
+    program: ComponentProgram,
+    failed: (reason: string) => void,
+  ) {
     this.#program = program
     this.#attempts = component.attempts
-    this.#monitor = new StartedByCommand(dn, component, ['startMonitor', 'stopMonitor'], failed)
+    this.#monitor = new StartedByCommand(host, dn, component, ['startMonitor', 'stopMonitor'], failed)
   }
 
   async instantiate(...work: Parameters<ComponentProgram['instantiate']>): Promise<void> {

@@ -1,7 +1,6 @@
 // Looks for copies: components that run on this host although the manager has not started them. In: requests for a
 // probe, and the manager's state, from which periodic probes are due. Out: findings, and cleanups of the copies.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import type { Component } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../../manager/context.js'
@@ -12,8 +11,7 @@ import { AmfManager } from '../../manager/manager.js'
 import type { CatalogComponent, CatalogUnit } from '../../manager/model/catalog.js'
 import type { Observation } from '../../manager/state.js'
 import type { MonitorCommand } from '../guard/guard-messages.js'
-import { BOOT_ID } from '../guard/run-records.js'
-import { hostClock } from '../processes/host-clock.js'
+import type { Host } from '../host/host.js'
 import { startLongTimer } from '../processes/long-timer.js'
 import { type ComponentCleanups, createOcfFolder, evidenceMonitorOf } from './component-cleanups.js'
 import { runMonitor } from './component-commands.js'
@@ -65,8 +63,9 @@ interface FoundCopy {
 }
 
 export class ComponentProbes {
+  readonly #host: Host
   readonly #nodeDn: string
-  readonly #host: ProbeHost
+  readonly #node: ProbeHost
   /** By component. */
   readonly #states = new Map<string, ProbeState>()
   /** The copies that are known to have run on this host. A failing monitor alone does not end them. */
@@ -76,13 +75,14 @@ export class ComponentProbes {
   #requests = 0
   #timer: ReturnType<typeof startLongTimer> | undefined
 
-  constructor(nodeDn: string, host: ProbeHost) {
-    this.#nodeDn = nodeDn
+  constructor(host: Host, nodeDn: string, node: ProbeHost) {
     this.#host = host
+    this.#nodeDn = nodeDn
+    this.#node = node
   }
 
   get #context(): ManagerContext | undefined {
-    return AmfManager.contextOf(this.#host.access.manager)
+    return AmfManager.contextOf(this.#node.access.manager)
   }
 
   /** True while a requested probe is running. */
@@ -105,7 +105,7 @@ export class ComponentProbes {
   expire(): void {
     for (const state of this.#states.values()) state.probed = undefined
     for (const { dn, component } of this.#context?.catalog.components.values() ?? [])
-      if (component.address !== undefined) this.#host.findings.set(dn, undefined)
+      if (component.address !== undefined) this.#node.findings.set(dn, undefined)
   }
 
   /** Probes the components that are new, changed or awaited. Resolves with those that need a cleanup. */
@@ -126,16 +126,16 @@ export class ComponentProbes {
     const context = this.#context
     if (context === undefined) return
     this.#dropObsolete(context)
-    if (!this.#host.access.mayReport) return
+    if (!this.#node.access.mayReport) return
     let nextAt = Number.POSITIVE_INFINITY
     for (const unit of context.managedUnitsOn(this.#nodeDn)) {
       if (this.#busy.has(unit.dn)) continue
       const dueAt = Math.min(...unit.components.map(each => this.#dueAt(context, each)))
-      if (dueAt <= hostClock() && !this.isProbing) this.#probePeriodically(context, unit)
+      if (dueAt <= this.#host.uptimeMs() && !this.isProbing) this.#probePeriodically(context, unit)
       else nextAt = Math.min(nextAt, dueAt)
     }
-    const waitMs = this.isProbing ? COPY_INTERVAL_MS : Math.max(1, nextAt - hostClock())
-    if (Number.isFinite(nextAt)) this.#timer = startLongTimer(waitMs, () => this.review())
+    const waitMs = this.isProbing ? COPY_INTERVAL_MS : Math.max(1, nextAt - this.#host.uptimeMs())
+    if (Number.isFinite(nextAt)) this.#timer = startLongTimer(this.#host, waitMs, () => this.review())
   }
 
   close(): void {
@@ -148,18 +148,24 @@ export class ComponentProbes {
       const each = catalog.components.get(dn)
       if (each !== undefined && (each.component.address !== undefined || hasProbe(catalog, each))) continue
       this.#states.delete(dn)
-      this.#host.findings.set(dn, undefined)
+      this.#node.findings.set(dn, undefined)
     }
   }
 
   #stateOf(dn: string): ProbeState {
-    const state = this.#states.get(dn) ?? { number: 0, endedAt: hostClock(), mayBeRemote: false, stops: 0, stopAt: 0 }
+    const state = this.#states.get(dn) ?? {
+      number: 0,
+      endedAt: this.#host.uptimeMs(),
+      mayBeRemote: false,
+      stops: 0,
+      stopAt: 0,
+    }
     this.#states.set(dn, state)
     return state
   }
 
   #dueAt(context: ManagerContext, each: CatalogComponent): number {
-    const { cleanups, findings } = this.#host
+    const { cleanups, findings } = this.#node
     const { dn, component, unitDn } = each
     if (!context.isIdle(each) || cleanups.has(dn) || !hasProbe(context.catalog, each)) return Number.POSITIVE_INFINITY
     const { endedAt, mayBeRemote } = this.#stateOf(dn)
@@ -173,14 +179,14 @@ export class ComponentProbes {
   }
 
   async #probePeriodically(context: ManagerContext, unit: CatalogUnit): Promise<void> {
-    const { findings } = this.#host
+    const { findings } = this.#node
     // The components of a copy are found together, so that they stop in order.
     const isDue = (each: CatalogComponent): boolean => {
       const hasCopy = unit.components.some(({ dn }) => isCopy(findings.of(dn)))
-      return !this.isProbing && this.#dueAt(context, each) <= (hasCopy ? Number.MAX_VALUE : hostClock())
+      return !this.isProbing && this.#dueAt(context, each) <= (hasCopy ? Number.MAX_VALUE : this.#host.uptimeMs())
     }
     this.#busy.add(unit.dn)
-    await this.#host.endAll(await this.#probeUnit(context, unit, isDue, 'period'))
+    await this.#node.endAll(await this.#probeUnit(context, unit, isDue, 'period'))
     this.#busy.delete(unit.dn)
     findings.report()
     this.review()
@@ -193,7 +199,7 @@ export class ComponentProbes {
     isDue: (each: CatalogComponent) => boolean,
     occasion: Occasion,
   ): Promise<readonly string[]> {
-    const { cleanups, findings } = this.#host
+    const { cleanups, findings } = this.#node
     const found: string[] = []
     let hasGap = false
     for (const each of components) {
@@ -209,21 +215,21 @@ export class ComponentProbes {
   /** Runs the monitor, and records the finding. Resolves with undefined unless there is a copy to stop. */
   async #observe(each: CatalogComponent, occasion: Occasion): Promise<FoundCopy | undefined> {
     const isPeriodic = occasion === 'period'
-    const { cleanups, findings } = this.#host
+    const { cleanups, findings } = this.#node
     const { dn } = each
     const state = this.#stateOf(dn)
     const number = ++state.number
     if (!isPeriodic) state.probed = each.component
-    const component = this.#host.runnable(each)
-    const monitor = evidenceMonitorOf(dn, component)!
+    const component = this.#node.runnable(each)
+    const monitor = evidenceMonitorOf(this.#host, dn, component)!
     const ranElsewhere = runsElsewhere(this.#context, dn)
     const wasBlocking = this.#isBlocking(dn)
     const wasShared = this.#isShared(each)
     const wasCopy = this.#recallCopy(dn, monitor)
     const hasEndedRemotely = state.mayBeRemote && !ranElsewhere
-    createOcfFolder(component)
+    createOcfFolder(this.#host, component)
     const end = await this.#runMonitor(dn, monitor, wasCopy && !hasEndedRemotely ? STOPPED_RESULTS : 1)
-    state.endedAt = hostClock()
+    state.endedAt = this.#host.uptimeMs()
     if (this.#states.get(dn) !== state || (isPeriodic && state.number !== number) || cleanups.has(dn)) return undefined
     const hasSucceeded = state.mayBeRemote || (findings.of(dn) ?? this.#context?.copies.of(each))?.state === 'running'
     // A monitor that has only reached the active node does not disappear when that node stops.
@@ -256,9 +262,11 @@ export class ComponentProbes {
 
   /** True if this agent, or an earlier one since the boot, has found a copy. */
   #recallCopy(dn: string, { stoppedCodes }: MonitorCommand): boolean {
-    const own = this.#host.findings.of(dn)
+    const own = this.#node.findings.of(dn)
     const isInherited =
-      own === undefined && this.#isBlocking(dn) && this.#context!.state.nodes.get(this.#nodeDn)?.bootId === BOOT_ID
+      own === undefined &&
+      this.#isBlocking(dn) &&
+      this.#context!.state.nodes.get(this.#nodeDn)?.bootId === this.#host.bootId
     if (isInherited && (!runsElsewhere(this.#context, dn) || stoppedCodes !== undefined)) this.#adopted.add(dn)
     else if (!isCopy(own)) this.#adopted.delete(dn)
     return isInherited || isCopy(own)
@@ -268,7 +276,7 @@ export class ComponentProbes {
   #isAdopted(dn: string): boolean {
     // After a failed stop, only the stop of the active node can explain why the monitor no longer succeeds.
     const isUnexplained =
-      this.#host.findings.of(dn)?.hasStopFailed && this.#stateOf(dn).mayBeRemote && runsElsewhere(this.#context, dn)
+      this.#node.findings.of(dn)?.hasStopFailed && this.#stateOf(dn).mayBeRemote && runsElsewhere(this.#context, dn)
     // rule: evidence-copy-counts-as-started
     return (this.#adopted.has(dn) || isUnexplained === true) && this.#context?.has('runStates') === true
   }
@@ -279,15 +287,15 @@ export class ComponentProbes {
 
   /** Repeats a monitor without stopped codes while it fails, up to `runs` runs in all. */
   async #runMonitor(dn: string, monitor: MonitorCommand, runs: number): Promise<MonitorResult> {
-    const end = await runMonitor(monitor)
+    const end = await runMonitor(this.#host, monitor)
     if (runs === 1 || monitor.stoppedCodes !== undefined || isCopy(this.#judge(dn, monitor, end))) return end
-    await pause(COPY_INTERVAL_MS)
+    await this.#host.pause(COPY_INTERVAL_MS)
     return this.#runMonitor(dn, monitor, runs - 1)
   }
 
   /** Returns false if the stop must wait. `hasGap`: an earlier component of the unit is stopped. */
   #registerCleanup({ dn, unitDn }: CatalogComponent, copy: FoundCopy, isPeriodic: boolean, hasGap: boolean): boolean {
-    const { cleanups, access } = this.#host
+    const { cleanups, access } = this.#node
     const { component, end, isPlain } = copy
     const context = this.#context
     const state = this.#states.get(dn)
@@ -301,10 +309,10 @@ export class ComponentProbes {
       const mayReachActive = isPlain && state.stops === 0 && copy.mayBeActiveElsewhere
       if (mayReachActive && copy.isNew)
         access.warn(`found ${subject}. This copy will be stopped once no other node runs the component`)
-      if (!isManaged || !access.mayReport || mayReachActive || hostClock() < state.stopAt) return false
+      if (!isManaged || !access.mayReport || mayReachActive || this.#host.uptimeMs() < state.stopAt) return false
     }
     if (state.stops === 0) access.warn(`stopping ${subject}`)
-    state.stopAt = hostClock() + backoffMs(state.stops++)
+    state.stopAt = this.#host.uptimeMs() + backoffMs(state.stops++)
     // Below level 6, a lost node's copy is remembered only as a failed cleanup.
     // rule: remote-reply-proves-nothing
     const mayFence = !isPlain || (!context?.has('runStates') && !hasGap && !isPeriodic && !runsElsewhere(context, dn))

@@ -1,12 +1,12 @@
 // What an agent knows of the components that the manager has not started on its node. In: the results of probes and
 // stops. Out: a report whenever the manager's records differ.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { isReportable, probeIdOf } from '../../manager/copies/probe-rounds.js'
 import type { CopyReport } from '../../manager/copies/records.js'
 import { isCopy } from '../../manager/copies/run-state.js'
 import { AmfManager } from '../../manager/manager.js'
 import type { Observation } from '../../manager/state.js'
+import type { Host } from '../host/host.js'
 import type { ManagerAccess } from './node-components.js'
 
 const REPORT_AGAIN_MS = 100
@@ -14,6 +14,7 @@ const REPORT_AGAIN_MS = 100
 const REPEAT_COPIES_MS = 1000
 
 export class Findings {
+  readonly #host: Host
   readonly #nodeDn: string
   readonly #access: ManagerAccess
   /** By component. One that is running by the manager's order has none. */
@@ -22,7 +23,8 @@ export class Findings {
   /** Identifies the last probe, once the stop commands of the components that it has found have run. */
   probeId: string | undefined
 
-  constructor(nodeDn: string, access: ManagerAccess) {
+  constructor(host: Host, nodeDn: string, access: ManagerAccess) {
+    this.#host = host
     this.#nodeDn = nodeDn
     this.#access = access
   }
@@ -62,7 +64,7 @@ export class Findings {
     if (!context.copies.isNews(this.#nodeDn, report)) return
     this.#isReporting = true
     await this.#access.submit({ do: 'copies', ...report }).catch(() => {})
-    await pause(lingering.length > 0 ? REPEAT_COPIES_MS : REPORT_AGAIN_MS, undefined, { ref: false })
+    await this.#host.pause(lingering.length > 0 ? REPEAT_COPIES_MS : REPORT_AGAIN_MS, { ref: false })
     this.#isReporting = false
     this.report()
   }

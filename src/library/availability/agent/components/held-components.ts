@@ -5,9 +5,10 @@ import { takenSentence } from '../../../../base/wire/released-sentences.js'
 import type { Component } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../../manager/context.js'
 import type { CatalogUnit } from '../../manager/model/catalog.js'
-import { confirmLease, forgetProcesses } from '../guard/process-guard.js'
+import { guardOf } from '../guard/process-guard.js'
 import { removeRecordFile } from '../guard/record-files.js'
 import { copyOfRunRecord, isProcessRunning, type Leftover, restoreRunRecord } from '../guard/run-records.js'
+import type { Host } from '../host/host.js'
 import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { guardKeyOf, monitorOf, runMonitor, statusMonitorOf } from './component-commands.js'
 import type { ComponentProgram } from './component-program.js'
@@ -24,39 +25,41 @@ export interface ComponentHost {
 }
 
 export class HeldComponents {
-  readonly #host: ComponentHost
+  readonly #host: Host
+  readonly #node: ComponentHost
 
-  constructor(host: ComponentHost) {
+  constructor(host: Host, node: ComponentHost) {
     this.#host = host
+    this.#node = node
   }
 
   /** Throws if the run records cannot be read. */
   get names(): readonly string[] {
-    return this.#host.cleanups.heldRecords().map(({ cleanup }) => cleanup.component)
+    return this.#node.cleanups.heldRecords().map(({ cleanup }) => cleanup.component)
   }
 
   get recordPath(): string {
-    return this.#host.cleanups.recordPath
+    return this.#node.cleanups.recordPath
   }
 
   /** Copies of the run records of these held components, for the manager's state. */
   copiesOf(names: readonly string[]): Readonly<Record<string, string>> {
-    const records = this.#host.cleanups.heldRecords().filter(({ cleanup }) => names.includes(cleanup.component))
-    return Object.fromEntries(records.map(record => [record.cleanup.component, copyOfRunRecord(record)]))
+    const records = this.#node.cleanups.heldRecords().filter(({ cleanup }) => names.includes(cleanup.component))
+    return Object.fromEntries(records.map(record => [record.cleanup.component, copyOfRunRecord(this.#host, record)]))
   }
 
   /** Restores deleted records. Without its record, a running component would count as stopped, and start twice. */
   restore(copies: Readonly<Record<string, string>> = {}): void {
-    const { cleanups } = this.#host
+    const { cleanups } = this.#node
     for (const [dn, copy] of Object.entries(copies)) {
       if (cleanups.names.some(name => cleanups.componentOf(name) === dn)) continue
-      if (restoreRunRecord(copy, this.recordPath)) cleanups.warn(`restored the deleted run record of ${dn}`)
+      if (restoreRunRecord(this.#host, copy, this.recordPath)) cleanups.warn(`restored the deleted run record of ${dn}`)
     }
   }
 
   /** Resolves with the held components of these units. */
   async hold(units: readonly CatalogUnit[]): Promise<readonly string[]> {
-    const { cleanups, running } = this.#host
+    const { cleanups, running } = this.#node
     const own = componentsOf(units)
     for (const record of cleanups.heldRecords()) {
       const { component: dn, expires } = record.cleanup
@@ -65,42 +68,43 @@ export class HeldComponents {
     // If the lease expires halfway, the guard stops only components on which no held one depends.
     for (const dn of running) {
       if (!own.includes(dn)) continue
-      const { program, component } = this.#host.open(dn)
+      const { program, component } = this.#node.open(dn)
       await cleanups.hold(dn, program.launched ?? {})
       if (running.has(dn)) await program.hold!()
-      forgetProcesses(guardKeyOf(dn, component))
-      this.#host.forget(dn)
+      guardOf(this.#host).forgetProcesses(guardKeyOf(dn, component))
+      this.#node.forget(dn)
     }
     return this.names.filter(dn => own.includes(dn))
   }
 
   /** The agent that has marked the record of an address may have died before it made the address permanent. */
   async #completeHold(record: Leftover): Promise<void> {
-    const { cleanups } = this.#host
+    const { cleanups } = this.#node
     const dn = record.cleanup.component
-    const { program, component } = this.#host.open(dn)
-    const { verdict, text } = await runMonitor(statusMonitorOf(dn, component)!)
+    const { program, component } = this.#node.open(dn)
+    const { verdict, text } = await runMonitor(this.#host, statusMonitorOf(this.#host, dn, component)!)
     if (verdict === 'unclear') throw new Error(text)
     if (verdict === 'running') await program.hold!()
     else {
       // It is not added again, because an administrator may have moved it.
       cleanups.warn(`${dn} has disappeared before maintenance mode was confirmed`)
-      removeRecordFile(record.cleanup.file)
+      removeRecordFile(this.#host, record.cleanup.file)
     }
-    this.#host.forget(dn)
+    this.#node.forget(dn)
   }
 
   /** Resolves with the components of these units that still work. Starts and stops nothing. */
   async inspect(units: readonly CatalogUnit[]): Promise<readonly string[]> {
     const own = componentsOf(units)
-    const working = own.filter(dn => this.#host.running.has(dn))
-    for (const { cleanup, groups } of this.#host.cleanups.heldRecords()) {
+    const working = own.filter(dn => this.#node.running.has(dn))
+    for (const { cleanup, groups } of this.#node.cleanups.heldRecords()) {
       const { component: dn, held: { pid, watched } = {} } = cleanup
       const family = groups.find(each => each.pid === pid)
-      const hasExited = family === undefined ? watched !== undefined : watched === 'first' && !isProcessRunning(family)
+      const hasExited =
+        family === undefined ? watched !== undefined : watched === 'first' && !isProcessRunning(this.#host, family)
       if (!own.includes(dn) || hasExited) continue
-      const monitor = monitorOf(dn, this.#host.open(dn).component)
-      if (monitor === undefined || (await runMonitor(monitor)).verdict === 'running') working.push(dn)
+      const monitor = monitorOf(this.#host, dn, this.#node.open(dn).component)
+      if (monitor === undefined || (await runMonitor(this.#host, monitor)).verdict === 'running') working.push(dn)
     }
     return working
   }
@@ -110,17 +114,17 @@ export class HeldComponents {
     units: readonly CatalogUnit[],
     isExpected: (dn: string) => boolean,
   ): Promise<Readonly<Record<'running' | 'replaced' | 'stuck', readonly string[]>>> {
-    const host = this.#host
-    const { cleanups, running } = host
+    const node = this.#node
+    const { cleanups, running } = node
     const own = componentsOf(units)
     const records = cleanups.heldRecords().filter(({ cleanup }) => own.includes(cleanup.component))
-    for (const dn of own) if (!cleanups.names.includes(dn)) host.forget(dn)
+    for (const dn of own) if (!cleanups.names.includes(dn)) node.forget(dn)
     const unwanted = own.filter(dn => !isExpected(dn))
     const replaced: string[] = []
     const addresses: Promise<boolean>[] = []
     const adoptions = records.map(async record => {
       const { component: dn, held, expires } = record.cleanup
-      const { program, component } = host.open(dn)
+      const { program, component } = node.open(dn)
       const { isReplaced } = cleanups.resume(record, component)
       if (!isExpected(dn)) return
       running.add(dn)
@@ -146,8 +150,8 @@ export class HeldComponents {
     await Promise.all(adoptions)
     // A run record of an earlier agent, whose cleanup has failed, is not under this agent's control either.
     const leftovers = own.flatMap(dn => cleanups.namesOf(dn).filter(name => name !== dn))
-    const failures = await host.endAll([...new Set([...unwanted, ...leftovers, ...(await host.probe(units))])])
-    await confirmLease()
+    const failures = await node.endAll([...new Set([...unwanted, ...leftovers, ...(await node.probe(units))])])
+    await guardOf(this.#host).confirmLease()
     return { running: own.filter(dn => running.has(dn)), replaced, stuck: failures.map(({ component }) => component) }
   }
 
@@ -158,7 +162,10 @@ export class HeldComponents {
       component: { address },
     } of unit.components) {
       if (address === undefined) continue
-      const { verdict, text } = await runMonitor(statusMonitorOf(dn, this.#host.open(dn).component)!)
+      const { verdict, text } = await runMonitor(
+        this.#host,
+        statusMonitorOf(this.#host, dn, this.#node.open(dn).component)!,
+      )
       if (verdict === 'running' && !context()?.copies.hasForeignAddress(unit))
         throw new Error(takenSentence(address.ip))
       if (verdict === 'unclear' && context()?.unit(unit).fitness?.problem === undefined) throw new Error(text)
@@ -167,7 +174,7 @@ export class HeldComponents {
 
   /** Adds the components that the manager no longer knows as held to the next cleanup. */
   abandonUnless(isHeld: (dn: string) => boolean): void {
-    const { cleanups } = this.#host
+    const { cleanups } = this.#node
     for (const record of cleanups.heldRecords()) if (!isHeld(record.cleanup.component)) cleanups.abandon(record)
   }
 }

@@ -2,6 +2,7 @@
 // stop orders. Out: their results, and a notification if it exits unexpectedly.
 
 import type { Component } from '../../../../engine/config/amf/model.js'
+import type { Host } from '../host/host.js'
 import { attributesInText, type ComponentWork } from '../registration/component-frames.js'
 import { StartedByCommand } from './component-commands.js'
 import type { ComponentProgram, HeldProcesses } from './component-program.js'
@@ -13,9 +14,15 @@ export class LocalProgram implements ComponentProgram {
   readonly #onLaunch: LaunchListener | undefined
 
   /** `ended` is called if the program exits unexpectedly, and `onLaunch` when its start command has run. */
-  constructor(dn: string, component: Component, ended: (reason: string) => void, onLaunch?: LaunchListener) {
+  constructor(
+    host: Host,
+    dn: string,
+    component: Component,
+    ended: (reason: string) => void,
+    onLaunch?: LaunchListener,
+  ) {
     this.#onLaunch = onLaunch
-    this.#started = new StartedByCommand(dn, component, ['instantiate', 'terminate'], ended)
+    this.#started = new StartedByCommand(host, dn, component, ['instantiate', 'terminate'], ended)
   }
 
   /** Starts the program, with the attributes of its work as environment variables. */

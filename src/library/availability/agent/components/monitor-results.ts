@@ -1,8 +1,7 @@
 // Interprets monitors. In: a monitor, and a way to run it. Out: whether the component runs.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import type { MonitorCommand, StopVerdict } from '../guard/guard-messages.js'
-import { hostClock } from '../processes/host-clock.js'
+import type { Host } from '../host/host.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
 import { isOrdinaryFailure, isPlainMonitor, judge, judgeWithoutMonitor, type StopFacts } from './evidence.js'
 
@@ -26,14 +25,15 @@ const REPEAT_MS = 250
 
 /** Runs the monitor, and repeats it within its timeout while it reports a transient state. */
 export async function askMonitor(
+  host: Host,
   monitor: MonitorCommand,
   run: (command: MonitorCommand) => Promise<CommandEnd>,
 ): Promise<MonitorResult> {
-  const deadline = hostClock() + monitor.timeoutMs
+  const deadline = host.uptimeMs() + monitor.timeoutMs
   let end = await run(monitor)
-  while (end.outcome !== undefined && end.outcome === monitor.transientCode && hostClock() + REPEAT_MS < deadline) {
-    await pause(REPEAT_MS)
-    const next = await run({ ...monitor, timeoutMs: Math.max(1, Math.floor(deadline - hostClock())) })
+  while (end.outcome !== undefined && end.outcome === monitor.transientCode && host.uptimeMs() + REPEAT_MS < deadline) {
+    await host.pause(REPEAT_MS)
+    const next = await run({ ...monitor, timeoutMs: Math.max(1, Math.floor(deadline - host.uptimeMs())) })
     // The last state says more than the timeout of a shortened run.
     if (next.outcome !== undefined) end = next
   }
@@ -45,6 +45,7 @@ export async function askMonitor(
  * until `deadline` on the host's clock.
  */
 export async function confirmStop(
+  host: Host,
   facts: StopFacts,
   deadline: number,
   run: (command: MonitorCommand) => Promise<CommandEnd>,
@@ -58,14 +59,14 @@ export async function confirmStop(
   for (let pauseMs = FIRST_REPEAT_MS; ; pauseMs = Math.min(2 * pauseMs, REPEAT_MS)) {
     const timeoutMs =
       isPlain || stop !== 'succeeded' ? monitor.timeoutMs : Math.min(monitor.timeoutMs, CONTRADICTION_MS)
-    const { outcome } = await askMonitor({ ...monitor, timeoutMs }, run)
+    const { outcome } = await askMonitor(host, { ...monitor, timeoutMs }, run)
     if (!isPlain && (verdictOf(monitor, outcome) === 'running' || (outcome && outcome === monitor.transientCode)))
       stop = 'none'
     const observation = judge({ ...facts, stop }, outcome)
     if (observation.state === 'stopped') return observation
-    if (facts.stop === 'failed' || hostClock() + pauseMs >= deadline)
+    if (facts.stop === 'failed' || host.uptimeMs() + pauseMs >= deadline)
       return { ...observation, isInconclusive: isPlain && isOrdinaryFailure(outcome) }
-    await pause(pauseMs)
+    await host.pause(pauseMs)
   }
 }
 

@@ -1,9 +1,8 @@
 // Manages all components of a node, and their requests to the agent. In: the manager's orders, and its state after each
 // change. Out: order results, and component errors.
 
-import { accessSync, constants } from 'node:fs'
+import { constants } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../../../base/cs-errors.js'
 import type { Component, ErrorRecovery } from '../../../../engine/config/amf/model.js'
@@ -18,8 +17,8 @@ import { cleanupTimeOf } from '../../manager/times.js'
 import { AddressProgram, withAddressCommands } from '../addresses/address-program.js'
 import { NodeAddresses } from '../addresses/node-addresses.js'
 import type { MonitorCommand } from '../guard/guard-messages.js'
-import { createSocketFolder, guardListeners, removeSocketFolder } from '../guard/process-guard.js'
-import { hostClock } from '../processes/host-clock.js'
+import { guardOf } from '../guard/process-guard.js'
+import type { Host } from '../host/host.js'
 import { AGENT_VARIABLE, type ComponentWork } from '../registration/component-frames.js'
 import { ComponentRegistry } from '../registration/component-registry.js'
 import { ComponentRequests } from '../registration/component-requests.js'
@@ -65,7 +64,8 @@ const REFUSALS = {
 } as const
 
 export class NodeComponents {
-  readonly addresses = new NodeAddresses(words => this.#access.warn(words))
+  readonly addresses: NodeAddresses
+  readonly #host: Host
   readonly #nodeDn: string
   readonly #access: ReplicaAccess
   readonly #path: string | undefined
@@ -105,22 +105,24 @@ export class NodeComponents {
    * `path`: the socket for clients that this agent did not start. `sharing`: the coordination server of an embedded
    * node.
    */
-  constructor(node: string, access: ReplicaAccess, path?: string, sharing?: CoordinationSocket) {
+  constructor(host: Host, node: string, access: ReplicaAccess, path?: string, sharing?: CoordinationSocket) {
+    this.#host = host
+    this.addresses = new NodeAddresses(host, words => this.#access.warn(words))
     this.#sharing = sharing
     this.#nodeDn = nodeDnOf(node)
     this.#access = access
     this.#path = path
-    guardListeners.add(this.#guardEnded)
-    this.findings = new Findings(this.#nodeDn, access)
-    this.#cleanups = new ComponentCleanups(words => access.warn(words), this.findings)
-    this.probes = new ComponentProbes(this.#nodeDn, {
+    guardOf(host).listeners.add(this.#guardEnded)
+    this.findings = new Findings(host, this.#nodeDn, access)
+    this.#cleanups = new ComponentCleanups(host, words => access.warn(words), this.findings)
+    this.probes = new ComponentProbes(host, this.#nodeDn, {
       access,
       cleanups: this.#cleanups,
       findings: this.findings,
       runnable: ({ dn, component }) => this.#withVariables(dn, component),
       endAll: names => this.endAll(names),
     })
-    this.held = new HeldComponents({
+    this.held = new HeldComponents(host, {
       cleanups: this.#cleanups,
       running: this.#running,
       open: dn => ({ program: this.#programOf(dn), component: this.#runnable.get(dn)! }),
@@ -132,8 +134,8 @@ export class NodeComponents {
       probe: units => this.probes.probe(units),
       endAll: names => this.endAll(names),
     })
-    this.#registry = new ComponentRegistry(component => this.#requests.forget(component))
-    this.#requests = new ComponentRequests({
+    this.#registry = new ComponentRegistry(host, component => this.#requests.forget(component))
+    this.#requests = new ComponentRequests(host, {
       get manager() {
         return access.manager
       },
@@ -148,8 +150,8 @@ export class NodeComponents {
       asked: (program, request) => this.#requests.perform(program, request),
       disconnected: program => this.#requests.disconnected(program),
     }
-    this.#server = new ComponentServer(listener)
-    this.#hostServer = new ComponentServer(listener)
+    this.#server = new ComponentServer(host, listener)
+    this.#hostServer = new ComponentServer(host, listener)
   }
 
   /** Resolves when all programs of this host can connect. Rejects if the socket cannot be opened. */
@@ -167,19 +169,19 @@ export class NodeComponents {
   }
 
   get #socketPath(): string {
-    this.#folder ??= createSocketFolder()
+    this.#folder ??= guardOf(this.#host).createSocketFolder()
     return join(this.#folder, 'agent.sock')
   }
 
   /** Stops all components, then closes the sockets. */
   async close(): Promise<void> {
-    guardListeners.delete(this.#guardEnded)
+    guardOf(this.#host).listeners.delete(this.#guardEnded)
     this.probes.close()
     await this.endAll()
     this.addresses.close()
     await Promise.all([this.#server.close(), this.#hostServer.close()])
     await this.#sharing?.close()
-    if (this.#folder !== undefined) removeSocketFolder(this.#folder)
+    if (this.#folder !== undefined) guardOf(this.#host).removeSocketFolder(this.#folder)
   }
 
   /** Called after each change of the manager's state. */
@@ -269,14 +271,14 @@ export class NodeComponents {
     // Ignore socket errors here, because only some components need the sockets.
     await Promise.allSettled([this.#listenToComponents(), this.#sharing?.listen()])
     // With an unknown user, the stop command would fail too, and block the service or get the node fenced.
-    await checkUser(this.#runnable.get(dn)!)
-    checkMonitor(evidenceMonitorOf(dn, this.#runnable.get(dn)!))
+    await checkUser(this.#host, this.#runnable.get(dn)!)
+    checkMonitor(this.#host, evidenceMonitorOf(this.#host, dn, this.#runnable.get(dn)!))
     // The stop of a copy must not hit the new processes.
     await this.#cleaning.get(dn)?.catch(() => {})
     // After a pause, this replica may have the order, but not yet the reports that followed it.
     // rule: start-follows-read-barrier
     while (!isCancelled() && !(await this.#access.sync().catch(() => undefined)))
-      await pause(SYNC_AGAIN_MS, undefined, { ref: false })
+      await this.#host.pause(SYNC_AGAIN_MS, { ref: false })
     if (isCancelled()) throw new Error('its start was cancelled')
     const context = AmfManager.contextOf(this.#access.manager)
     const copy = context && copyAgainst(context, dn)
@@ -285,7 +287,7 @@ export class NodeComponents {
     this.#failedOrders.delete(dn)
     this.#cleanups.starting(dn, this.#runnable.get(dn)!)
     await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
-    this.#failures.started(dn, hostClock())
+    this.#failures.started(dn, this.#host.uptimeMs())
     if (isCancelled()) return
     this.#cleanups.started(dn, this.#runnable.get(dn)!, program.launched?.pid)
     this.#running.add(dn)
@@ -368,7 +370,7 @@ export class NodeComponents {
     while (this.#ends.get(component) === ends) {
       // The manager ignores failures until it has the answer to its order.
       if (this.#access.manager.state?.components.get(component)?.order?.kind === 'instantiate') {
-        await pause(ANSWER_POLL_MS, undefined, { ref: false })
+        await this.#host.pause(ANSWER_POLL_MS, { ref: false })
         continue
       }
       recovery ??= this.#recoveryOf(component, recommended)
@@ -378,7 +380,7 @@ export class NodeComponents {
       } catch (error) {
         if (error instanceof ClosedError || (error as Partial<ClusterError>).applied === 'yes') return
       }
-      await pause(AGAIN_MS, undefined, { ref: false })
+      await this.#host.pause(AGAIN_MS, { ref: false })
     }
   }
 
@@ -387,7 +389,7 @@ export class NodeComponents {
     const { state, catalog } = this.#access.manager
     const { presence, order } = state?.components.get(dn) ?? {}
     const isRunning = presence === 'instantiated' && order === undefined
-    return isRunning ? this.#failures.failed(catalog!, dn, recommended, hostClock()) : recommended
+    return isRunning ? this.#failures.failed(catalog!, dn, recommended, this.#host.uptimeMs()) : recommended
   }
 
   async #order(command: AmfCommand): Promise<void> {
@@ -436,11 +438,12 @@ export class NodeComponents {
     const program =
       component.monitor === undefined || component.address !== undefined
         ? create(failed)
-        : new PolledProgram(dn, component, create, failed, warn)
+        : new PolledProgram(this.#host, dn, component, create, failed, warn)
     if (program instanceof PolledProgram) this.#polled.set(dn, program)
     const { startMonitor } = component.commands
     const monitorFailed = (reason: string) => failed(`monitor ${reason}`)
-    const watched = startMonitor === undefined ? program : new MonitoredProgram(dn, component, program, monitorFailed)
+    const watched =
+      startMonitor === undefined ? program : new MonitoredProgram(this.#host, dn, component, program, monitorFailed)
     this.#programs.set(dn, watched)
     return watched
   }
@@ -448,35 +451,35 @@ export class NodeComponents {
   #withVariables(dn: string, component: Component): Component {
     const unit = this.#access.manager.catalog?.units.get(unitDnOf(dn))?.unit
     const probe = unit === undefined || isProbed(component, unit)
-    const own = { ...daemonVariables(), ...this.#sharing?.variables, [AGENT_VARIABLE]: this.#socketPath }
-    return { ...withAddressCommands(component), probe, environment: { ...own, ...component.environment } }
+    const own = { ...daemonVariables(this.#host), ...this.#sharing?.variables, [AGENT_VARIABLE]: this.#socketPath }
+    return { ...withAddressCommands(this.#host, component), probe, environment: { ...own, ...component.environment } }
   }
 
   #createProgram(dn: string, component: Component, failed: (reason: string) => void): ComponentProgram {
     if (component.address !== undefined)
-      return new AddressProgram(dn, component, this.addresses, failed, () => this.#isAddressFree(dn))
+      return new AddressProgram(this.#host, dn, component, this.addresses, failed, () => this.#isAddressFree(dn))
     if (component.category === 'proxied') return new ProxiedProgram(dn, component, this.#registry)
     if (!isPreinstantiable(component))
-      return new LocalProgram(dn, component, failed, (...result) => this.#cleanups.launched(dn, ...result))
-    const program = new AwareProgram(dn, component, this.#registry)
+      return new LocalProgram(this.#host, dn, component, failed, (...result) => this.#cleanups.launched(dn, ...result))
+    const program = new AwareProgram(this.#host, dn, component, this.#registry)
     this.#aware.set(dn, program)
     return program
   }
 }
 
 /** Throws if a plain monitor cannot run. After a start, nothing could then confirm a stop. */
-function checkMonitor(monitor: MonitorCommand | undefined): void {
+function checkMonitor(host: Host, monitor: MonitorCommand | undefined): void {
   try {
-    if (monitor?.kind === 'plain') accessSync(monitor.path, constants.X_OK)
+    if (monitor?.kind === 'plain') host.files.accessSync(monitor.path, constants.X_OK)
   } catch (cause) {
     throw new Error(`its monitor cannot run: ${(cause as Error).message}`, { cause })
   }
 }
 
-function daemonVariables(): Readonly<Record<string, string>> {
+function daemonVariables(host: Host): Readonly<Record<string, string>> {
   return Object.fromEntries(
     DAEMON_VARIABLES.flatMap(name => {
-      const value = process.env[name]
+      const value = host.env[name]
       return value === undefined ? [] : [[name, value]]
     }),
   )

@@ -1,10 +1,9 @@
 // Adds a periodic monitor to a component. The component counts as started when the monitor first succeeds, and as
 // failed when `monitor_failures` later runs fail in a row. In: a ComponentProgram. Out: a monitored one.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../../engine/config/amf/model.js'
 import { DEFAULT_MONITOR_FAILURES } from '../../../../engine/config/amf/monitor-keys.js'
-import { hostClock } from '../processes/host-clock.js'
+import type { Host } from '../host/host.js'
 import { startLongTimer } from '../processes/long-timer.js'
 import { guardKeyOf, monitorOf, runMonitor, startTimeoutError } from './component-commands.js'
 import type { ComponentProgram, HeldProcesses, WorkAssignment } from './component-program.js'
@@ -24,6 +23,7 @@ interface Run {
 }
 
 export class PolledProgram implements ComponentProgram {
+  readonly #host: Host
   readonly #dn: string
   readonly #component: Component
   readonly #program: ComponentProgram
@@ -32,12 +32,14 @@ export class PolledProgram implements ComponentProgram {
   #run: Run | undefined
 
   constructor(
+    host: Host,
     dn: string,
     component: Component,
     create: (failed: (reason: string) => void) => ComponentProgram,
     failed: (reason: string) => void,
     warn: (line: string) => void,
   ) {
+    this.#host = host
     this.#warn = warn
     this.#dn = dn
     this.#component = component
@@ -54,7 +56,7 @@ export class PolledProgram implements ComponentProgram {
     this.#run = run
     const { commands, monitor } = this.#component
     const timeoutMs = commands.instantiate?.timeoutMs ?? monitor!.timeoutMs
-    const deadline = hostClock() + timeoutMs
+    const deadline = this.#host.uptimeMs() + timeoutMs
     await this.#program.instantiate(...work)
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
       const failure = this.#run === run ? await this.#check(run) : undefined
@@ -62,9 +64,9 @@ export class PolledProgram implements ComponentProgram {
       if (run.failure !== undefined) throw new Error(run.failure)
       // rule: start-waits-for-monitor
       if (failure === undefined) break
-      if (hostClock() >= deadline)
+      if (this.#host.uptimeMs() >= deadline)
         throw startTimeoutError(`it is not running ${timeoutMs} ms after its start: ${failure}`)
-      await pause(pauseMs)
+      await this.#host.pause(pauseMs)
     }
     run.hasStarted = true
     this.#poll(run)
@@ -78,7 +80,7 @@ export class PolledProgram implements ComponentProgram {
   }
 
   #poll(run: Run): void {
-    run.timer = startLongTimer(this.#component.monitor!.intervalMs, async () => {
+    run.timer = startLongTimer(this.#host, this.#component.monitor!.intervalMs, async () => {
       delete run.timer
       const failure = await this.#check(run)
       if (this.#run !== run) return
@@ -97,8 +99,8 @@ export class PolledProgram implements ComponentProgram {
 
   /** Resolves with the reason if the monitor has failed. */
   async #check(run: Run): Promise<string | undefined> {
-    const monitor = monitorOf(this.#dn, this.#component)!
-    const { verdict, outcome, text } = await runMonitor(monitor, guardKeyOf(this.#dn, this.#component))
+    const monitor = monitorOf(this.#host, this.#dn, this.#component)!
+    const { verdict, outcome, text } = await runMonitor(this.#host, monitor, guardKeyOf(this.#dn, this.#component))
     // The monitor cannot be spawned, so waiting would not help.
     if (`${outcome}`.startsWith('spawn ')) run.failure ??= `monitor ${text}`
     if (verdict !== 'running') return `monitor ${text}`
@@ -131,7 +133,7 @@ export class PolledProgram implements ComponentProgram {
     let failure = await this.#check(run)
     while (failure !== undefined && run.failure === undefined && this.#tolerates(run, failure)) {
       // The end of maintenance mode waits for this result.
-      await pause(Math.min(this.#component.monitor!.intervalMs, PAUSE_MAX_MS))
+      await this.#host.pause(Math.min(this.#component.monitor!.intervalMs, PAUSE_MAX_MS))
       if (this.#run !== run) return false
       failure = await this.#check(run)
     }

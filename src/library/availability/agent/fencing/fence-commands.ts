@@ -2,21 +2,22 @@
 
 import type { AmfNode, FenceAgent } from '../../../../engine/config/amf/model.js'
 import type { TimedCommand } from '../guard/guard-messages.js'
+import type { Host } from '../host/host.js'
 
 export type TestAction = 'status' | 'monitor'
 
-export function fenceCommand(node: AmfNode): TimedCommand {
+export function fenceCommand(host: Host, node: AmfNode): TimedCommand {
   const { action = 'reboot', option } = node.fence!.parameters
-  return commandWith(node, option === undefined ? { action } : {}, node.fence!.parameters)
+  return commandWith(host, node, option === undefined ? { action } : {}, node.fence!.parameters)
 }
 
-export function fenceTestCommand(node: AmfNode, action: TestAction): TimedCommand {
+export function fenceTestCommand(host: Host, node: AmfNode, action: TestAction): TimedCommand {
   const { parameters } = node.fence!
   // `option` is the older name of `action`.
   const actions = { action, ...('option' in parameters && { option: action }) }
   // rule: fence-test-replaces-action
   const harmless = { ...parameters, ...actions }
-  return commandWith(node, actions, harmless)
+  return commandWith(host, node, actions, harmless)
 }
 
 /**
@@ -33,6 +34,7 @@ export function testActionOf({ testIntervalMs }: FenceAgent, content: string): T
 }
 
 function commandWith(
+  host: Host,
   { clusterNode, fence }: AmfNode,
   actions: FenceAgent['parameters'],
   parameters: FenceAgent['parameters'],
@@ -42,5 +44,5 @@ function commandWith(
   const lines = Object.entries({ ...actions, nodename: clusterNode, ...plug, ...parameters })
   // Pass the parameters on standard input, so that other users cannot read a password from the command line.
   const input = lines.map(([key, value]) => `${key}=${value}\n`).join('')
-  return { path, arguments: [], environment: { PATH: process.env.PATH ?? '' }, timeoutMs, input, isQuiet: true }
+  return { path, arguments: [], environment: { PATH: host.env.PATH ?? '' }, timeoutMs, input, isQuiet: true }
 }

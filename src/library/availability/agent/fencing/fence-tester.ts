@@ -1,7 +1,7 @@
 // Tests the fence devices of the other nodes, one at a time, because any node may have to use them. In: the manager's
 // state and the time, periodically. Out: harmless runs of fence agents, log lines, and results for the manager.
 
-import { access, constants, readFile } from 'node:fs/promises'
+import { constants } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import type { LogLevel } from '../../../../base/log-types.js'
 import type { AmfNode } from '../../../../engine/config/amf/model.js'
@@ -10,6 +10,7 @@ import { needsFence } from '../../manager/fencing.js'
 import type { AmfCommand } from '../../manager/manager.js'
 import { nodeDnOf } from '../../manager/model/catalog.js'
 import type { FenceTestResult } from '../../manager/state.js'
+import type { Host } from '../host/host.js'
 import type { RunSideCommand } from '../processes/side-command.js'
 import { fenceTestCommand, testActionOf } from './fence-commands.js'
 
@@ -35,6 +36,7 @@ interface Device {
 }
 
 export class FenceTester {
+  readonly #host: Host
   readonly #nodeDn: string
   readonly #environment: FenceTesterEnvironment
   readonly #devices = new Map<string, Device>()
@@ -42,7 +44,8 @@ export class FenceTester {
   #isSubmitting = false
   #now = 0
 
-  constructor(node: string, environment: FenceTesterEnvironment) {
+  constructor(host: Host, node: string, environment: FenceTesterEnvironment) {
+    this.#host = host
     this.#nodeDn = nodeDnOf(node)
     this.#environment = environment
   }
@@ -99,10 +102,10 @@ export class FenceTester {
   async #test(node: AmfNode, isUp: boolean, signal: AbortSignal): Promise<FenceTestResult | undefined> {
     const fence = node.fence!
     if (fence.testIntervalMs === 0) return undefined
-    await access(fence.path, constants.X_OK)
-    const action = testActionOf(fence, await readFile(fence.path, 'latin1'))
+    await this.#host.files.promises.access(fence.path, constants.X_OK)
+    const action = testActionOf(fence, (await this.#host.files.promises.readFile(fence.path)).toString('latin1'))
     if (action === undefined) return undefined
-    const { outcome, text } = await this.#environment.run(fenceTestCommand(node, action), signal)
+    const { outcome, text } = await this.#environment.run(fenceTestCommand(this.#host, node, action), signal)
     if (action === 'status' && outcome === STATUS_OFF)
       return isUp ? { problem: `it reports that the running node is off, so check the plug: ${text}` } : {}
     return outcome === 0 ? {} : { problem: text }

@@ -8,6 +8,7 @@ import { AmfManager } from '../../manager/manager.js'
 import { nodeDnOf } from '../../manager/model/catalog.js'
 import { runToEnd } from '../components/component-commands.js'
 import type { ReplicaAccess } from '../components/node-components.js'
+import type { Host } from '../host/host.js'
 import { startLongTimer } from '../processes/long-timer.js'
 import { fenceCommand } from './fence-commands.js'
 
@@ -24,6 +25,7 @@ export interface FencerEnvironment {
 }
 
 export class Fencer {
+  readonly #host: Host
   readonly #nodeDn: string
   readonly #access: ReplicaAccess
   readonly #environment: FencerEnvironment
@@ -32,7 +34,8 @@ export class Fencer {
   /** For each target node: why this agent's last attempt failed. */
   readonly #failures = new Map<string, string>()
 
-  constructor(node: string, access: ReplicaAccess, environment: FencerEnvironment) {
+  constructor(host: Host, node: string, access: ReplicaAccess, environment: FencerEnvironment) {
+    this.#host = host
     this.#access = access
     this.#nodeDn = nodeDnOf(node)
     this.#environment = environment
@@ -57,7 +60,7 @@ export class Fencer {
     const periodMs = 2 * fenceTurnMs(context, dn)
     if (firstFenceAt !== undefined && periodMs > 0) {
       // Retries keep to this side's turns, so that they never coincide with those of the other side.
-      this.#attemptIn(periodMs - ((Date.now() - firstFenceAt) % periodMs), dn)
+      this.#attemptIn(periodMs - ((this.#host.timeOfDayMs() - firstFenceAt) % periodMs), dn)
       return
     }
     const isUnseen = lastNodeId === undefined && fenceFailure === undefined
@@ -69,7 +72,7 @@ export class Fencer {
   #attemptIn(ms: number, dn: string, delayMs = Number.POSITIVE_INFINITY): void {
     this.#attempts.set(
       dn,
-      startLongTimer(ms, () => this.#attempt(dn, delayMs)),
+      startLongTimer(this.#host, ms, () => this.#attempt(dn, delayMs)),
     )
   }
 
@@ -101,7 +104,7 @@ export class Fencer {
     // A claim that is refused must not be repeated at once.
     this.#attempts.set(
       dn,
-      startLongTimer(TURN_MS, () => this.#resume(dn)),
+      startLongTimer(this.#host, TURN_MS, () => this.#resume(dn)),
     )
   }
 
@@ -112,13 +115,13 @@ export class Fencer {
 
   async #fence(dn: string, node: AmfNode): Promise<void> {
     const { name, fence } = node
-    const { claim } = await this.#access.submit({ do: 'fence', node: name, startedAt: Date.now() })
+    const { claim } = await this.#access.submit({ do: 'fence', node: name, startedAt: this.#host.timeOfDayMs() })
     if (claim === undefined) return
     if (!this.#failures.has(dn))
       this.#access.warn(
         `fencing node ${name} with ${fence!.path}, because ${fenceCause(AmfManager.contextOf(this.#access.manager)!, dn)}`,
       )
-    const { outcome, text } = await runToEnd(fenceCommand(node))
+    const { outcome, text } = await runToEnd(this.#host, fenceCommand(this.#host, node))
     if (outcome !== 0) this.#failures.set(dn, text)
     await this.#access.submit({ do: 'fenced', number: claim, isDone: outcome === 0, reason: text })
   }

@@ -3,15 +3,18 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { WatchdogSetting } from '../guard/guard-messages.js'
-import { useWatchdog } from '../guard/process-guard.js'
+import { guardOf } from '../guard/process-guard.js'
+import type { Host } from '../host/host.js'
 
 export class NodeWatchdog {
+  readonly #host: Host
   readonly #log: (level: 'notice' | 'error', words: string) => void
   #armed: { readonly setting: WatchdogSetting; readonly timeoutMs: number } | undefined
   #changing: Promise<boolean> | undefined
   #failure: string | undefined
 
-  constructor(log: (level: 'notice' | 'error', words: string) => void) {
+  constructor(host: Host, log: (level: 'notice' | 'error', words: string) => void) {
+    this.#host = host
     this.#log = log
   }
 
@@ -31,7 +34,7 @@ export class NodeWatchdog {
   }
 
   async #change(setting: WatchdogSetting | undefined): Promise<boolean> {
-    const result = await useWatchdog(setting)
+    const result = await guardOf(this.#host).useWatchdog(setting)
     const failure = typeof result === 'string' ? result : undefined
     if (setting !== undefined && failure !== undefined && failure !== this.#failure) {
       this.#log('error', `cannot use the watchdog, and will not join without it: ${failure}`)

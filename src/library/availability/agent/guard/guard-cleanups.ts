@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { factsOf } from '../components/evidence.js'
 import { type CommandEnd, confirmStop, unconfirmedText } from '../components/monitor-results.js'
-import { hostClock } from '../processes/host-clock.js'
+import type { Host } from '../host/host.js'
 import { resultWithin } from '../processes/long-timer.js'
 import type { FamilyIdentity, ProcessFamily } from '../processes/process-family.js'
 import {
@@ -18,14 +18,7 @@ import {
   type TimedCommand,
 } from './guard-messages.js'
 import { logFromGuard } from './guard-output.js'
-import {
-  guardSupervisor,
-  keepOutputOpen,
-  killFamilies,
-  notStarted,
-  type SpawnedGroup,
-  spawnGroup,
-} from './guard-processes.js'
+import { guardProcessesOf, killFamilies, notStarted, type SpawnedGroup } from './guard-processes.js'
 import { GuardRelay } from './guard-relay.js'
 import { findRecordFile, removeRecordFile } from './record-files.js'
 import { NO_GUARD, writeRunRecord } from './run-records.js'
@@ -71,14 +64,17 @@ interface KeptCleanup {
 }
 
 export class GuardCleanups {
-  readonly relay = new GuardRelay()
+  readonly relay: GuardRelay
+  readonly #host: Host
   /** The registered cleanups, in the order in which their components started. */
   readonly #kept = new Map<string, KeptCleanup>()
   /** Processes that belong to no component. */
   readonly #others = new Set<ProcessFamily>()
   readonly #killDeadline: KillDeadline
 
-  constructor(killDeadline: KillDeadline = () => 0) {
+  constructor(host: Host, killDeadline: KillDeadline = () => 0) {
+    this.#host = host
+    this.relay = new GuardRelay(host)
     this.#killDeadline = killDeadline
   }
 
@@ -105,8 +101,8 @@ export class GuardCleanups {
     kept.isBeforeStart &&= isBeforeStart
     this.#kept.set(key, kept)
     if (cleanup.file !== undefined) this.relay.guarded(cleanup.file, isBeforeStart)
-    for (const group of groups) this.#track(kept.groups, guardSupervisor.adopt(group))
-    record(kept)
+    for (const group of groups) this.#track(kept.groups, guardProcessesOf(this.#host).supervisor.adopt(group))
+    record(this.#host, kept)
   }
 
   /** Leaves the component running, whatever happens to the lease and the agent. Returns the reason if it cannot. */
@@ -117,6 +113,7 @@ export class GuardCleanups {
     if (cleanup.file === undefined) return 'there is no directory for its run record'
     try {
       writeRunRecord(
+        this.#host,
         cleanup.file,
         { ...cleanup, held, hadProcesses: [...groups].some(({ pid }) => pid === held.pid) },
         [...groups].map(({ identity }) => identity),
@@ -125,7 +122,7 @@ export class GuardCleanups {
       return (error as Error).message
     }
     this.#kept.delete(key)
-    for (const family of groups) keepOutputOpen(family)
+    for (const family of groups) guardProcessesOf(this.#host).keepOutputOpen(family)
     this.relay.held(cleanup.file, [...groups])
     return undefined
   }
@@ -133,16 +130,17 @@ export class GuardCleanups {
   /** Leaves the failed cleanups to the next agent, even though this process may stay. */
   disown(): void {
     for (const { cleanup, groups } of this.#kept.values()) {
-      if (cleanup.file === undefined || !findRecordFile(cleanup.file)) continue
+      if (cleanup.file === undefined || !findRecordFile(this.#host, cleanup.file)) continue
       try {
         writeRunRecord(
+          this.#host,
           cleanup.file,
           cleanup,
           [...groups].map(({ identity }) => identity),
           NO_GUARD,
         )
       } catch (error) {
-        logFromGuard((error as Error).message)
+        logFromGuard(this.#host, (error as Error).message)
       }
     }
     this.#kept.clear()
@@ -156,9 +154,9 @@ export class GuardCleanups {
     if (kept.cleanup.file !== undefined) this.relay.stopped(kept.cleanup.file)
     for (const group of kept.groups) this.#track(this.#others, group)
     try {
-      if (kept.cleanup.file !== undefined) removeRecordFile(kept.cleanup.file)
+      if (kept.cleanup.file !== undefined) removeRecordFile(this.#host, kept.cleanup.file)
     } catch (error) {
-      logFromGuard((error as Error).message)
+      logFromGuard(this.#host, (error as Error).message)
     }
   }
 
@@ -168,7 +166,7 @@ export class GuardCleanups {
     if (kept?.running !== undefined) return notStarted('it is being cleaned up')
     const isStart = kept?.isBeforeStart === true
     if (isStart && kept.recordFailure !== undefined) return notStarted(kept.recordFailure)
-    const spawned = spawnGroup(command)
+    const spawned = guardProcessesOf(this.#host).spawnGroup(command)
     const { family } = spawned
     if (family === undefined) return spawned
     if (kept?.isBeforeStart) {
@@ -176,12 +174,12 @@ export class GuardCleanups {
     }
     this.#track(kept?.groups ?? this.#others, family)
     if (kept !== undefined) this.keep(key!, kept.cleanup)
-    if (kept !== undefined) keepOutputOpen(family)
+    if (kept !== undefined) guardProcessesOf(this.#host).keepOutputOpen(family)
     // No later agent could find these processes.
     if (isStart && kept.recordFailure !== undefined) family.kill()
     // The record then names the daemons that the command has left.
     spawned.ended.then(() => {
-      if (kept?.groups.has(family) && this.#kept.get(key!) === kept) record(kept)
+      if (kept?.groups.has(family) && this.#kept.get(key!) === kept) record(this.#host, kept)
     })
     const stop = kept?.cleanup.isStopCommand ? kept.cleanup.command : undefined
     if (kept !== undefined && kept.cleanup.state !== 'starting' && stop !== undefined && isSameCommand(stop, command)) {
@@ -199,7 +197,7 @@ export class GuardCleanups {
     families.add(family)
     family.gone.then(() => {
       this.#others.delete(family)
-      for (const kept of this.#kept.values()) if (kept.groups.delete(family)) record(kept)
+      for (const kept of this.#kept.values()) if (kept.groups.delete(family)) record(this.#host, kept)
     })
   }
 
@@ -208,19 +206,19 @@ export class GuardCleanups {
     const kept = this.#kept.get(key)
     if (kept === undefined) return undefined
     const families = [...kept.groups]
-    const end = hostClock() + SWEEP_MS
-    await terminateAll(kept, () => end)
+    const end = this.#host.uptimeMs() + SWEEP_MS
+    await terminateAll(this.#host, kept, () => end)
     return killFamilies(families)
   }
 
   /** Only the guard sends SIGTERM, and records it for its successor. */
   terminate(identity: FamilyIdentity): void {
-    const family = guardSupervisor.adopt(identity)
+    const family = guardProcessesOf(this.#host).supervisor.adopt(identity)
     const kept = [...this.#kept.values()].find(({ groups }) => groups.has(family))
     // A cleanup has its own order and deadline.
     if (kept?.running !== undefined) return
     family.terminate()
-    if (kept !== undefined) record(kept)
+    if (kept !== undefined) record(this.#host, kept)
   }
 
   async runAll(): Promise<void> {
@@ -244,10 +242,11 @@ export class GuardCleanups {
     const deadline = (): number =>
       this.#killDeadline(key, new Map([...this.#kept].map(([each, { cleanup }]) => [each, cleanup])))
     // By deleting the record, an administrator confirms that the component has stopped.
-    const isConfirmed = kept.hasFailed && kept.isRecorded && !findRecordFile(kept.cleanup.file!)
-    const stopping = stopComponent(kept, isConfirmed, isInOrder ? this.#runLater(key) : undefined, deadline)
+    const isConfirmed = kept.hasFailed && kept.isRecorded && !findRecordFile(this.#host, kept.cleanup.file!)
+    const stopping = stopComponent(this.#host, kept, isConfirmed, isInOrder ? this.#runLater(key) : undefined, deadline)
     const running = stopping.then(async ({ failure, command }) => {
-      const result: CleanupResult = failure !== undefined || isConfirmed ? { failure } : await confirm(kept, command)
+      const result: CleanupResult =
+        failure !== undefined || isConfirmed ? { failure } : await confirm(this.#host, kept, command)
       const hasFailed = result.failure !== undefined && !kept.cleanup.isPossibleCopy
       Object.assign(kept, { running: undefined, hasFailed, verdict: result.verdict })
       if (!hasFailed && this.#kept.get(key) === kept) this.drop(key)
@@ -255,7 +254,7 @@ export class GuardCleanups {
     })
     // Other nodes wait for the timeouts of the stop commands, but not for those of the monitors.
     kept.yielded = stopping.then(({ command }) =>
-      awaitUntil(running, () => Math.max(command?.deadline ?? 0, deadline())),
+      awaitUntil(this.#host, running, () => Math.max(command?.deadline ?? 0, deadline())),
     )
     kept.running = running
     return running
@@ -275,11 +274,12 @@ export class GuardCleanups {
 }
 
 /** Writes the run record. A failure prevents a start, but does not stop a component that runs. */
-function record(kept: KeptCleanup): void {
+function record(host: Host, kept: KeptCleanup): void {
   const { cleanup, groups, hasFailed } = kept
   if (cleanup.file === undefined || hasFailed || kept.isDropped) return
   try {
     writeRunRecord(
+      host,
       cleanup.file,
       cleanup,
       [...groups].map(({ identity }) => identity),
@@ -288,35 +288,36 @@ function record(kept: KeptCleanup): void {
     kept.recordFailure = undefined
   } catch (error) {
     const failure = `cannot record that ${cleanup.component} runs: ${(error as Error).message}`
-    if (failure !== kept.recordFailure) logFromGuard(failure)
+    if (failure !== kept.recordFailure) logFromGuard(host, failure)
     kept.recordFailure = failure
   }
 }
 
 /** Sends SIGTERM, and waits until all processes have exited or the deadline has passed. */
-function terminateAll(kept: KeptCleanup, deadline: () => number): Promise<void> {
+function terminateAll(host: Host, kept: KeptCleanup, deadline: () => number): Promise<void> {
   const families = [...kept.groups]
   // After the deadline, another node may be active, so a frozen process must not resume.
-  for (const family of families) family.terminate(hostClock() < deadline())
-  if (families.length > 0 && hostClock() < deadline()) record(kept)
-  return pollUntil(() => !families.some(family => family.isAlive), deadline)
+  for (const family of families) family.terminate(host.uptimeMs() < deadline())
+  if (families.length > 0 && host.uptimeMs() < deadline()) record(host, kept)
+  return pollUntil(host, () => !families.some(family => family.isAlive), deadline)
 }
 
 /** Sends SIGTERM, and waits for the component's grace period, at most until the deadline. */
-async function terminate(kept: KeptCleanup, deadline: () => number): Promise<void> {
+async function terminate(host: Host, kept: KeptCleanup, deadline: () => number): Promise<void> {
   const { component, graceMs } = kept.cleanup
   if (graceMs === undefined) return
-  const end = hostClock() + graceMs
+  const end = host.uptimeMs() + graceMs
   // rule: grace-ends-before-takeover
   const limit = (): number => Math.min(end, deadline())
-  await terminateAll(kept, limit)
+  await terminateAll(host, kept, limit)
   kept.wasKilled = [...kept.groups].some(({ isAlive }) => isAlive)
   const when = limit() < end ? 'before its stop_timeout, because another node may take over' : 'after its stop_timeout'
-  if (kept.wasKilled) logFromGuard(`${component} gets SIGKILL ${when}`)
+  if (kept.wasKilled) logFromGuard(host, `${component} gets SIGKILL ${when}`)
 }
 
 /** Runs the cleanup command, and ends all tracked processes. */
 async function stopComponent(
+  host: Host,
   kept: KeptCleanup,
   isConfirmed: boolean,
   later: LaterCleanups | undefined,
@@ -326,11 +327,11 @@ async function stopComponent(
   if (!stopsBeforeKill(cleanup)) {
     if (cleanup.graceMs !== undefined) {
       // Later components stop first, and their commands may need this one. Beyond that they get half of its time.
-      const since = hostClock()
-      await awaitUntil(later?.done, () =>
+      const since = host.uptimeMs()
+      await awaitUntil(host, later?.done, () =>
         Math.max(Math.min(since + (later?.commandMs ?? 0), deadline()), (since + deadline()) / 2),
       )
-      await terminate(kept, deadline)
+      await terminate(host, kept, deadline)
     }
     await killFamilies(groups)
   }
@@ -338,19 +339,19 @@ async function stopComponent(
   // rule: stop-runs-once
   const begun = kept.stop
   const { command } = cleanup
-  let result = isConfirmed || command === undefined ? undefined : await runWithin(kept, command, begun)
+  let result = isConfirmed || command === undefined ? undefined : await runWithin(host, kept, command, begun)
   // A stop command may hang on a frozen process, so kill it and retry. Ordered cleanups have no time for a retry.
   // rule: hung-stop-is-repeated
   if (result !== undefined && result.outcome === undefined && stopsBeforeKill(cleanup) && later === undefined) {
     await killFamilies(groups)
-    result = await runWithin(kept, command!)
+    result = await runWithin(host, kept, command!)
   }
-  if (result?.outcome !== undefined) await terminate(kept, deadline)
+  if (result?.outcome !== undefined) await terminate(host, kept, deadline)
   return { failure: await killFamilies(groups), command: result }
 }
 
 /** Looks for the evidence of a stop. `command` is undefined if the component has none. */
-async function confirm(kept: KeptCleanup, command: CommandResult | undefined): Promise<CleanupResult> {
+async function confirm(host: Host, kept: KeptCleanup, command: CommandResult | undefined): Promise<CleanupResult> {
   const { cleanup, isBeforeStart } = kept
   const stop = command === undefined ? 'signalled' : command.outcome === 0 ? 'succeeded' : 'failed'
   if (command !== undefined && stop === 'failed') {
@@ -359,11 +360,11 @@ async function confirm(kept: KeptCleanup, command: CommandResult | undefined): P
     if (isFinal) return { failure: command.text }
   }
   const facts = { ...factsOf(cleanup, stop), ...(isBeforeStart && { wasStarted: false }) }
-  const deadline = command?.deadline ?? hostClock() + (cleanup.graceMs ?? 0)
+  const deadline = command?.deadline ?? host.uptimeMs() + (cleanup.graceMs ?? 0)
   // A retry must run the command again, which may then find nothing to stop.
   if (stop === 'succeeded') Object.assign(kept, { stop: undefined, cleanup: afterStop(cleanup) })
   // rule: monitor-judges-failed-stop
-  const verdict = await confirmStop(facts, deadline, each => runWithin(kept, each))
+  const verdict = await confirmStop(host, facts, deadline, each => runWithin(host, kept, each))
   const hasNotRun = verdict.isInconclusive === true && cleanup.hasNotRun === true
   if (verdict.state !== 'stopped') {
     const failure = stop === 'failed' ? command!.text : unconfirmedText(verdict)
@@ -373,6 +374,7 @@ async function confirm(kept: KeptCleanup, command: CommandResult | undefined): P
   }
   if (stop === 'failed')
     logFromGuard(
+      host,
       `${cleanup.component} has stopped (${verdict.evidence}), so its failed stop is ignored: ${command!.text}`,
     )
   return { verdict }
@@ -387,15 +389,20 @@ interface CommandResult extends CommandEnd {
   readonly deadline: number
 }
 
-async function runWithin(kept: KeptCleanup, command: TimedCommand, begun?: SpawnedGroup): Promise<CommandResult> {
-  const deadline = hostClock() + command.timeoutMs
-  const { family, ended, output } = begun ?? spawnGroup(command)
+async function runWithin(
+  host: Host,
+  kept: KeptCleanup,
+  command: TimedCommand,
+  begun?: SpawnedGroup,
+): Promise<CommandResult> {
+  const deadline = host.uptimeMs() + command.timeoutMs
+  const { family, ended, output } = begun ?? guardProcessesOf(host).spawnGroup(command)
   if (family !== undefined) kept.groups.add(family)
   family?.gone.then(() => kept.groups.delete(family))
   // A stop command that outlives this guard must not hit a later start.
-  if (!command.isQuiet) record(kept)
-  if (family !== undefined) keepOutputOpen(family)
-  const outcome = await resultWithin(command.timeoutMs, ended)
+  if (!command.isQuiet) record(host, kept)
+  if (family !== undefined) guardProcessesOf(host).keepOutputOpen(family)
+  const outcome = await resultWithin(host, command.timeoutMs, ended)
   if (outcome === undefined) await killFamilies([family!])
   return { outcome, text: outcomeText(command, outcome, output()), deadline }
 }

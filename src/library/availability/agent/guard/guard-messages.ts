@@ -1,4 +1,4 @@
-// The messages between an agent and its guard (guard-program.ts): one JSON text per line.
+// The messages between an agent and its guard (guard.ts): one JSON text per line.
 
 import type { MonitorCodes } from '../../../../engine/config/amf/component-types.js'
 import type { Observation } from '../../manager/state.js'

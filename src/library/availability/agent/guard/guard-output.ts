@@ -1,9 +1,8 @@
 // The output of commands passes through the guard, which keeps the last lines for error messages. In: pipes. Out: the
 // same bytes on the guard's own output. The guard never waits for a reader: it drops output instead.
 
-import { write } from 'node:fs'
 import type { Readable } from 'node:stream'
-import { setTimeout as pause } from 'node:timers/promises'
+import { type Host, perHost } from '../host/host.js'
 
 const QUEUE_BYTES_MAX = 4 << 20
 const TAIL_BYTES = 2048
@@ -13,13 +12,15 @@ const RETRY_MS = 10
 
 /** Writes from the thread pool, because process.stdout blocks while its reader does. */
 class OutputQueue {
+  readonly #host: Host
   readonly #fd: number
   #chunks: Buffer[] = []
   #bytes = 0
   #droppedBytes = 0
   isWriting = false
 
-  constructor(fd: number) {
+  constructor(host: Host, fd: number) {
+    this.#host = host
     this.#fd = fd
   }
 
@@ -43,36 +44,36 @@ class OutputQueue {
   }
 
   #write(bytes: Buffer): void {
-    write(this.#fd, bytes, (error, written) => {
-      if (error?.code === 'EAGAIN') setTimeout(() => this.#write(bytes), RETRY_MS)
+    this.#host.files.write(this.#fd, bytes, (error, written) => {
+      if (error?.code === 'EAGAIN') this.#host.setTimeout(() => this.#write(bytes), RETRY_MS)
       else if (error === null && written < bytes.length) this.#write(bytes.subarray(written))
       else this.#writeNext()
     })
   }
 }
 
-const QUEUES = [new OutputQueue(1), new OutputQueue(2)] as const
+const queuesOf = perHost(host => [new OutputQueue(host, 1), new OutputQueue(host, 2)] as const)
 
-export function logFromGuard(line: string): void {
-  QUEUES[1].add(Buffer.from(`corosync-amf: ${line}\n`))
+export function logFromGuard(host: Host, line: string): void {
+  queuesOf(host)[1].add(Buffer.from(`corosync-amf: ${line}\n`))
 }
 
 /** Waits for queued output to be written. Resolves with false on timeout. */
-export async function flushOutput(withinMs: number): Promise<boolean> {
-  for (let waitedMs = 0; QUEUES.some(({ isWriting }) => isWriting); waitedMs += RETRY_MS) {
+export async function flushOutput(host: Host, withinMs: number): Promise<boolean> {
+  for (let waitedMs = 0; queuesOf(host).some(({ isWriting }) => isWriting); waitedMs += RETRY_MS) {
     if (waitedMs >= withinMs) return false
-    await pause(RETRY_MS)
+    await host.pause(RETRY_MS)
   }
   return true
 }
 
 /** Reads the standard output and error of a command. Returns a function for its last lines, as one line. */
-export function followOutput(streams: readonly (Readable | null)[], isCopied: boolean): () => string {
+export function followOutput(host: Host, streams: readonly (Readable | null)[], isCopied: boolean): () => string {
   let tail = Buffer.alloc(0)
   for (const [i, stream] of streams.entries()) {
     stream?.on('error', () => {})
     stream?.on('data', (chunk: Buffer) => {
-      if (isCopied) QUEUES[i]!.add(chunk)
+      if (isCopied) queuesOf(host)[i]!.add(chunk)
       tail = Buffer.concat([tail, chunk.subarray(-TAIL_BYTES)]).subarray(-TAIL_BYTES)
     })
   }

@@ -3,10 +3,11 @@
 
 import type { WatchdogDevice } from '../../../../base/sys/watchdog-device.js'
 import type { WatchdogSetting } from './guard-messages.js'
-import { openWatchdog } from './watchdog-feeder.js'
+
+type OpenWatchdog = (path: string, timeoutMs: number, log: (line: string) => void) => WatchdogDevice
 
 export class GuardWatchdog {
-  readonly #open: typeof openWatchdog
+  readonly #open: OpenWatchdog
   readonly #log: (line: string) => void
   #wanted: WatchdogSetting | undefined
   #device: WatchdogDevice | undefined
@@ -14,7 +15,7 @@ export class GuardWatchdog {
   #refused: WatchdogSetting | undefined
   #isFed = true
 
-  constructor(log: (line: string) => void, open = openWatchdog) {
+  constructor(log: (line: string) => void, open: OpenWatchdog) {
     this.#log = log
     this.#open = open
   }

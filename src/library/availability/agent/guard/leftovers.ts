@@ -4,25 +4,28 @@ import type { ClusterHandle } from '../../../core/handle.js'
 import type { ManagerContext } from '../../manager/context.js'
 import { backoffMs } from '../../manager/fencing.js'
 import type { ComponentCleanups } from '../components/component-cleanups.js'
+import type { Host } from '../host/host.js'
 import { hasForeignRecords } from './foreign-records.js'
 import { runFolder } from './record-files.js'
 import { readLeftovers, recordPrefixOf } from './run-records.js'
 
 /** A name that distinguishes this cluster node from others on the same host. */
-export async function runScopeOf({ engine, cmap, nodeId }: ClusterHandle): Promise<string> {
-  if (engine === 'daemon') return `daemon${process.env.COROSYNC_IPC_PREFIX ?? ''}`
+export async function runScopeOf(host: Host, { engine, cmap, nodeId }: ClusterHandle): Promise<string> {
+  if (engine === 'daemon') return `daemon${host.env.COROSYNC_IPC_PREFIX ?? ''}`
   const keys = ['totem.cluster_name', 'totem.interface.0.mcastport', 'nodelist.node.0.ring0_addr']
   const entries = await Promise.all(keys.map(async key => cmap.get(key))).catch(() => undefined)
-  return ['embedded', nodeId, ...(entries?.map(entry => entry?.value ?? '') ?? [process.pid])].join('-')
+  return ['embedded', nodeId, ...(entries?.map(entry => entry?.value ?? '') ?? [host.pid])].join('-')
 }
 
 /** True if a component may be running on this cluster node. Rejects if that is unknown. */
-export async function hasRunRecords(cluster: ClusterHandle): Promise<boolean> {
+export async function hasRunRecords(host: Host, cluster: ClusterHandle): Promise<boolean> {
   const refuse = (_line: string, file: string): never => {
     throw new Error(`${file} is not a valid run record; if its component has stopped, delete it`)
   }
-  const scope = await runScopeOf(cluster)
-  return readLeftovers(runFolder(), recordPrefixOf([scope]), refuse).length > 0 || hasForeignRecords(scope)
+  const scope = await runScopeOf(host, cluster)
+  return (
+    readLeftovers(host, runFolder(host), recordPrefixOf([scope]), refuse).length > 0 || hasForeignRecords(host, scope)
+  )
 }
 
 /**
@@ -30,6 +33,7 @@ export async function hasRunRecords(cluster: ClusterHandle): Promise<boolean> {
  * the cluster still knows of that. A merge may have discarded the mode together with the node.
  */
 export async function cleanUpUnknownHolds(
+  host: Host,
   cluster: ClusterHandle,
   cleanups: ComponentCleanups,
   currentState: () => Promise<Pick<ManagerContext, 'isComponentHeld'> | undefined>,
@@ -42,15 +46,15 @@ export async function cleanUpUnknownHolds(
   const held = unknown.length > 0 ? cleanups.heldRecords().map(({ cleanup }) => cleanup.file) : []
   const abandoned = unknown.filter(({ cleanup }) => held.includes(cleanup.file))
   for (const record of abandoned) cleanups.abandon(record)
-  if (abandoned.length > 0) await cleanUpLeftovers(cluster, cleanups)
+  if (abandoned.length > 0) await cleanUpLeftovers(host, cluster, cleanups)
 }
 
 /**
  * Stops leftover components without needing a quorum or a model. Resolves after the first attempt, and retries
  * failures.
  */
-export async function cleanUpLeftovers(cluster: ClusterHandle, cleanups: ComponentCleanups): Promise<void> {
-  const scope = [await runScopeOf(cluster)]
+export async function cleanUpLeftovers(host: Host, cluster: ClusterHandle, cleanups: ComponentCleanups): Promise<void> {
+  const scope = [await runScopeOf(host, cluster)]
   let mayAdopt = true
   const logged = new Set<string>()
   const clean = (name: string): Promise<void> =>
@@ -65,7 +69,7 @@ export async function cleanUpLeftovers(cluster: ClusterHandle, cleanups: Compone
     const isAlone = !mayAdopt || cleanups.adopt(scope)
     mayAdopt &&= !isAlone
     await Promise.all(cleanups.names.map(clean))
-    if (!isAlone || cleanups.names.length > 0) setTimeout(() => attempt(failures + 1), backoffMs(failures)).unref()
+    if (!isAlone || cleanups.names.length > 0) host.setTimeout(() => attempt(failures + 1), backoffMs(failures)).unref()
   }
   await attempt(0)
 }

@@ -1,16 +1,17 @@
 // The agent's handle for a command and all its descendants. In: a command, or the identity of one that runs. Out: its
 // exit status and output. Must not know: what the command is for.
 
-import { setTimeout as pause } from 'node:timers/promises'
+import type { Host } from '../host/host.js'
 import type { FamilyIdentity, ProcessFamily } from '../processes/process-family.js'
 import { GroupLife } from '../processes/process-table.js'
 import type { GuardedCommand } from './guard-messages.js'
-import { adoptGuarded, startGuarded, terminateGuarded } from './process-guard.js'
+import { guardOf } from './process-guard.js'
 
 /** The polling interval for detecting that the last process has exited. */
 const GONE_MS = 200
 
 export class ProcessGroup {
+  readonly #host: Host
   #family: ProcessFamily | undefined
   #isStarting = true
   /** Resolves when the process has started or failed to start. */
@@ -27,9 +28,10 @@ export class ProcessGroup {
   readonly gone: Promise<void>
 
   /** `isEnding`: this is a stop command, so it may run even after the lease has expired. */
-  constructor(command: GuardedCommand | FamilyIdentity, isEnding = false, key?: string) {
+  constructor(host: Host, command: GuardedCommand | FamilyIdentity, isEnding = false, key?: string) {
+    this.#host = host
     const { started, ended, output } =
-      'pid' in command ? adoptGuarded(command, key) : startGuarded(command, isEnding, key)
+      'pid' in command ? guardOf(host).adoptGuarded(command, key) : guardOf(host).startGuarded(command, isEnding, key)
     this.output = output
     this.started = started.then(family => {
       this.#isStarting = false
@@ -39,7 +41,7 @@ export class ProcessGroup {
     this.ended = this.started.then(() => ended)
     this.gone = this.ended.then(async outcome => {
       this.outcome = outcome
-      while (this.isAlive) await pause(GONE_MS, undefined, { ref: false })
+      while (this.isAlive) await host.pause(GONE_MS, { ref: false })
     })
   }
 
@@ -50,7 +52,9 @@ export class ProcessGroup {
 
   /** True while a process runs that has not left the first one's process group, as a daemon does. */
   get isAttached(): boolean {
-    return this.isAlive && this.#family?.identity.hasLeftSession === false && new GroupLife(this.pid!).isThere
+    return (
+      this.isAlive && this.#family?.identity.hasLeftSession === false && new GroupLife(this.#host, this.pid!).isThere
+    )
   }
 
   /** Signals all processes. Resolves with false if one is still running after `withinMs`. */
@@ -58,7 +62,7 @@ export class ProcessGroup {
     await this.started
     if (this.#family === undefined) return true
     if (signal === 'SIGKILL') return this.#family.kill(withinMs)
-    if (this.#family.isAlive) await terminateGuarded(this.#family)
+    if (this.#family.isAlive) await guardOf(this.#host).terminateGuarded(this.#family)
     return this.#family.exits(withinMs)
   }
 }

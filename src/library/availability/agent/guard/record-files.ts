@@ -2,38 +2,33 @@
 // In: the usual path of a record, which remains its name. Out: its actual path. Must not know what a record means.
 
 import { createHash } from 'node:crypto'
-import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
+import { type Host, perHost } from '../host/host.js'
 
 const OWNER_ONLY = 0o700
 const WRITABLE_BY_OTHERS = 0o022
 const ABSENT = ['ENOENT', 'ENOTDIR', 'EACCES']
 /** The files that this process has last written to their usual folder. A rewrite need not search for other copies. */
-const inUsualFolder = new Set<string>()
+const inUsualFolder = perHost(() => new Set<string>())
 
-function ownUid(): number {
-  return process.geteuid?.() ?? 0
-}
-
-export function runFolder(): string {
-  const usual = ownUid() === 0 ? '/run/corosync-amf' : join(tmpdir(), `corosync-amf-user-${ownUid()}`)
-  return process.env.COROSYNC_AMF_RUN_DIR || usual
+export function runFolder(host: Host): string {
+  const usual = host.uid() === 0 ? '/run/corosync-amf' : join(host.tmpdir(), `corosync-amf-user-${host.uid()}`)
+  return host.env.COROSYNC_AMF_RUN_DIR || usual
 }
 
 /** Throws if the folder cannot be created, or if another user could write commands into it. */
-export function createPrivateFolder(folder: string): string {
-  mkdirSync(folder, { recursive: true, mode: OWNER_ONLY })
+export function createPrivateFolder(host: Host, folder: string): string {
+  host.files.mkdirSync(folder, { recursive: true, mode: OWNER_ONLY })
   // rule: run-folder-is-private
-  if (!isPrivate(folder)) {
-    throw new Error(`${folder} must be a directory of user ${ownUid()} that no other user can write`)
+  if (!isPrivate(host, folder)) {
+    throw new Error(`${folder} must be a directory of user ${host.uid()} that no other user can write`)
   }
   return folder
 }
 
-function isPrivate(folder: string): boolean {
-  const stats = unlessAbsent(() => lstatSync(folder))
-  return stats?.isDirectory() === true && stats.uid === ownUid() && (stats.mode & WRITABLE_BY_OTHERS) === 0
+function isPrivate(host: Host, folder: string): boolean {
+  const stats = unlessAbsent(() => host.files.lstatSync(folder))
+  return stats?.isDirectory() === true && stats.uid === host.uid() && (stats.mode & WRITABLE_BY_OTHERS) === 0
 }
 
 function unlessAbsent<Result>(read: () => Result): Result | undefined {
@@ -46,71 +41,75 @@ function unlessAbsent<Result>(read: () => Result): Result | undefined {
 }
 
 /** How the paths of the fallbacks begin. The rest is random, so that no other user can create them first. */
-function fallbackPrefixesOf(folder: string, uid = ownUid()): readonly string[] {
+function fallbackPrefixesOf(host: Host, folder: string, uid = host.uid()): readonly string[] {
   const digest = createHash('sha256').update(resolve(folder)).digest('hex').slice(0, 16)
-  return ['/dev/shm', tmpdir()].map(parent => join(parent, `corosync-amf-records-${uid}-${digest}-`))
+  return ['/dev/shm', host.tmpdir()].map(parent => join(parent, `corosync-amf-records-${uid}-${digest}-`))
 }
 
-function fallbacksWith(prefix: string): readonly string[] {
-  return pathsWith(prefix).filter(isPrivate)
+function fallbacksWith(host: Host, prefix: string): readonly string[] {
+  return pathsWith(host, prefix).filter(path => isPrivate(host, path))
 }
 
-function pathsWith(prefix: string): readonly string[] {
+function pathsWith(host: Host, prefix: string): readonly string[] {
   const [parent, start] = [dirname(prefix), basename(prefix)]
-  const names = readdirSync(parent).filter(name => name.startsWith(start))
+  const names = host.files.readdirSync(parent).filter(name => name.startsWith(start))
   return names.map(name => join(parent, name))
 }
 
 /** The folder and its existing fallbacks, in the order of preference. */
-function placesOf(folder: string): readonly string[] {
-  return [folder, ...fallbackPrefixesOf(folder).flatMap(prefix => unlessAbsent(() => fallbacksWith(prefix)) ?? [])]
+function placesOf(host: Host, folder: string): readonly string[] {
+  return [
+    folder,
+    ...fallbackPrefixesOf(host, folder).flatMap(prefix => unlessAbsent(() => fallbacksWith(host, prefix)) ?? []),
+  ]
 }
 
-function copiesOf(file: string): readonly string[] {
-  const paths = placesOf(dirname(file)).map(place => join(place, basename(file)))
-  return paths.filter(path => existsSync(path) && isPrivate(dirname(path)))
+function copiesOf(host: Host, file: string): readonly string[] {
+  const paths = placesOf(host, dirname(file)).map(place => join(place, basename(file)))
+  return paths.filter(path => host.files.existsSync(path) && isPrivate(host, dirname(path)))
 }
 
 /** A copy in a fallback folder wins, because a read-only folder keeps its outdated one. */
-export function findRecordFile(file: string): string | undefined {
-  return copiesOf(file).at(-1)
+export function findRecordFile(host: Host, file: string): string | undefined {
+  return copiesOf(host, file).at(-1)
 }
 
-export function listRecordFiles(folder: string): readonly string[] {
+export function listRecordFiles(host: Host, folder: string): readonly string[] {
   return [
     ...new Set(
-      placesOf(folder)
-        .filter(isPrivate)
-        .flatMap(place => readdirSync(place)),
+      placesOf(host, folder)
+        .filter(place => isPrivate(host, place))
+        .flatMap(place => host.files.readdirSync(place)),
     ),
   ]
 }
 
 /** Like `listRecordFiles` for the folder of any user, whose records must not be executed. Throws if it is missing. */
-export function listForeignRecordFiles(folder: string): readonly string[] {
-  const fallbacks = fallbackPrefixesOf(folder, lstatSync(folder).uid).flatMap(
-    prefix => unlessAbsent(() => pathsWith(prefix)) ?? [],
+export function listForeignRecordFiles(host: Host, folder: string): readonly string[] {
+  const fallbacks = fallbackPrefixesOf(host, folder, host.files.lstatSync(folder).uid).flatMap(
+    prefix => unlessAbsent(() => pathsWith(host, prefix)) ?? [],
   )
-  return [folder, ...fallbacks].flatMap(place => readdirSync(place))
+  return [folder, ...fallbacks].flatMap(place => host.files.readdirSync(place))
 }
 
-export function removeRecordFile(file: string): void {
-  inUsualFolder.delete(file)
-  for (const path of copiesOf(file).toReversed()) rmSync(path, { force: true })
+export function removeRecordFile(host: Host, file: string): void {
+  inUsualFolder(host).delete(file)
+  for (const path of copiesOf(host, file).toReversed()) host.files.rmSync(path, { force: true })
 }
 
 /** Writes atomically. Throws if no folder takes the file. */
-export function writeRecordFile(file: string, text: string): void {
+export function writeRecordFile(host: Host, file: string, text: string): void {
   const reasons: string[] = []
   const usual = dirname(file)
-  const wasUsual = inUsualFolder.delete(file)
-  for (const place of [usual, ...fallbackPrefixesOf(usual)]) {
+  const wasUsual = inUsualFolder(host).delete(file)
+  for (const place of [usual, ...fallbackPrefixesOf(host, usual)]) {
     try {
-      const folder = place === usual ? usual : (fallbacksWith(place)[0] ?? mkdtempSync(place))
-      const path = join(createPrivateFolder(folder), basename(file))
-      replaceFile(path, text)
-      for (const other of place === usual && wasUsual ? [] : copiesOf(file)) if (other !== path) discard(other)
-      if (place === usual) inUsualFolder.add(file)
+      const folder = place === usual ? usual : (fallbacksWith(host, place)[0] ?? host.files.mkdtempSync(place))
+      const path = join(createPrivateFolder(host, folder), basename(file))
+      replaceFile(host, path, text)
+      for (const other of place === usual && wasUsual ? [] : copiesOf(host, file))
+        if (other !== path) discard(host, other)
+      if (place === usual) inUsualFolder(host).add(file)
       return
     } catch (error) {
       reasons.push(`${place}: ${(error as Error).message}`)
@@ -121,19 +120,19 @@ export function writeRecordFile(file: string, text: string): void {
   )
 }
 
-function replaceFile(path: string, text: string): void {
+function replaceFile(host: Host, path: string, text: string): void {
   try {
-    writeFileSync(`${path}.new`, text, { mode: 0o600 })
-    renameSync(`${path}.new`, path)
+    host.files.writeFileSync(`${path}.new`, text, { mode: 0o600 })
+    host.files.renameSync(`${path}.new`, path)
   } catch (error) {
-    discard(`${path}.new`)
+    discard(host, `${path}.new`)
     throw error
   }
 }
 
-function discard(path: string): void {
+function discard(host: Host, path: string): void {
   try {
-    rmSync(path, { force: true })
+    host.files.rmSync(path, { force: true })
   } catch {
     // The folder is read-only.
   }

@@ -1,10 +1,8 @@
 // Run records: one file for each component that may be running on this host. The file outlives the agent and its guard,
 // so that the next agent can stop leftover components. In: cleanups and process groups. Out: the leftovers.
 
-import { createHmac } from 'node:crypto'
-import { readFileSync, readlinkSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import type { HostIdentity } from '../../manager/state.js'
+import type { Host } from '../host/host.js'
 import { type FamilyIdentity, ProcessFamily, type ProcessIdentity } from '../processes/process-family.js'
 import { readProcess, readProcesses, readProcessFile } from '../processes/process-table.js'
 import { type Cleanup, COMPONENT_VARIABLE } from './guard-messages.js'
@@ -36,59 +34,49 @@ export interface Leftover {
 
 /** Matches no process. */
 export const NO_GUARD: ProcessIdentity = { pid: 0, startTime: '' }
-export const BOOT_ID = orEmpty(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim())
-const NETWORK = orEmpty(() => readlinkSync('/proc/self/ns/net'))
-export const HOST: HostIdentity = { machine: machineDigest(), network: NETWORK }
-
-/** Clones of a disk share the machine id, but not the firmware's UUID. machine-id(5) forbids publishing the id. */
-function machineDigest(): string {
-  const files = ['/etc/machine-id', '/sys/class/dmi/id/product_uuid']
-  const ids = files.map(file => orEmpty(() => readFileSync(file, 'latin1').trim())).join('')
-  return ids && createHmac('sha256', ids).update('corosync-amf').digest('base64url')
-}
-
-function orEmpty(read: () => string): string {
-  try {
-    return read()
-  } catch {
-    return ''
-  }
-}
 
 /** Creates the folder for run records. Throws if that fails, or if another user could write commands into it. */
-export function openRunFolder(): string {
-  return createPrivateFolder(runFolder())
+export function openRunFolder(host: Host): string {
+  return createPrivateFolder(host, runFolder(host))
 }
 
-function identityOfProcess(pid: number): ProcessIdentity {
-  return { pid, startTime: readProcess(pid)?.startTime }
+function identityOfProcess(host: Host, pid: number): ProcessIdentity {
+  return { pid, startTime: readProcess(host, pid)?.startTime }
 }
 
 /** Writes the record atomically. While a guard is responsible for the component, only that guard calls this. */
 export function writeRunRecord(
+  host: Host,
   file: string,
   cleanup: Cleanup,
   groups: readonly FamilyIdentity[],
-  guard: ProcessIdentity = identityOfProcess(process.pid),
+  guard: ProcessIdentity = identityOfProcess(host, host.pid),
 ): void {
-  const record: RunRecord = { version: 1, bootId: BOOT_ID, network: NETWORK, guard, groups, cleanup }
-  writeRecordFile(file, JSON.stringify(record))
+  const record: RunRecord = { version: 1, bootId: host.bootId, network: host.identity.network, guard, groups, cleanup }
+  writeRecordFile(host, file, JSON.stringify(record))
 }
 
 /** The text from which `restoreRunRecord` works. It includes the commands, in case the component is abandoned. */
-export function copyOfRunRecord({ cleanup, groups }: Leftover): string {
-  const record: RunRecord = { version: 1, bootId: BOOT_ID, network: NETWORK, guard: NO_GUARD, groups, cleanup }
+export function copyOfRunRecord(host: Host, { cleanup, groups }: Leftover): string {
+  const record: RunRecord = {
+    version: 1,
+    bootId: host.bootId,
+    network: host.identity.network,
+    guard: NO_GUARD,
+    groups,
+    cleanup,
+  }
   return JSON.stringify(record)
 }
 
 /** Writes a deleted record below `recordPath` again, for an address or for running processes. Returns true if so. */
-export function restoreRunRecord(copy: string, recordPath: string): boolean {
+export function restoreRunRecord(host: Host, copy: string, recordPath: string): boolean {
   const record: RunRecord = JSON.parse(copy)
-  if (record.bootId !== BOOT_ID || !record.cleanup.file?.startsWith(recordPath)) return false
-  const file = join(runFolder(), basename(record.cleanup.file))
-  const leftover = findRecordFile(file) ? undefined : leftoverOf(file, record)
+  if (record.bootId !== host.bootId || !record.cleanup.file?.startsWith(recordPath)) return false
+  const file = join(runFolder(host), basename(record.cleanup.file))
+  const leftover = findRecordFile(host, file) ? undefined : leftoverOf(host, file, record)
   if (leftover === undefined || (leftover.groups.length === 0 && !leftover.cleanup.expires)) return false
-  writeRunRecord(file, leftover.cleanup, leftover.groups, NO_GUARD)
+  writeRunRecord(host, file, leftover.cleanup, leftover.groups, NO_GUARD)
   return true
 }
 
@@ -98,16 +86,17 @@ export function recordPrefixOf(scope: readonly string[]): string {
 
 /** The records whose names start with `prefix`, the oldest first. Throws if a file cannot be read. */
 export function readLeftovers(
+  host: Host,
   folder: string,
   prefix: string,
   warn: (line: string, file: string) => void,
 ): readonly Leftover[] {
-  const names = listRecordFiles(folder).filter(name => name.startsWith(prefix) && name.endsWith('.json'))
+  const names = listRecordFiles(host, folder).filter(name => name.startsWith(prefix) && name.endsWith('.json'))
   return names.sort().flatMap(name => {
     const file = join(folder, name)
     try {
-      const path = findRecordFile(file)
-      return path === undefined ? [] : (leftoverOf(file, JSON.parse(readFileSync(path, 'utf8'))) ?? [])
+      const path = findRecordFile(host, file)
+      return path === undefined ? [] : (leftoverOf(host, file, JSON.parse(host.files.readFileSync(path, 'utf8'))) ?? [])
     } catch (error) {
       const { code, message, syscall } = error as NodeJS.ErrnoException
       if (code === 'ENOENT') return []
@@ -121,43 +110,46 @@ export function readLeftovers(
 }
 
 /** The running processes that a record names. None if it cannot be read. */
-export function recordedGroups({ file }: Cleanup): readonly FamilyIdentity[] {
+export function recordedGroups(host: Host, { file }: Cleanup): readonly FamilyIdentity[] {
   try {
-    return file === undefined ? [] : readLeftovers(dirname(file), basename(file), () => {}).flatMap(each => each.groups)
+    return file === undefined
+      ? []
+      : readLeftovers(host, dirname(file), basename(file), () => {}).flatMap(each => each.groups)
   } catch {
     return []
   }
 }
 
 function leftoverOf(
+  host: Host,
   file: string,
   { version, bootId, network, guard, groups, cleanup }: RunRecord,
 ): Leftover | undefined {
   if (version !== 1) throw new Error(`its version is ${version}`)
-  if (bootId !== BOOT_ID) return void removeRecordFile(file)
-  if (network !== NETWORK) return undefined
+  if (bootId !== host.bootId) return void removeRecordFile(host, file)
+  if (network !== host.identity.network) return undefined
   const own = groups
-    .map(group => (isSameGroup(group, cleanup.component) ? group : { ...group, hasLeftSession: true }))
-    .filter(group => new ProcessFamily(group).isAlive)
-  return { cleanup: { ...cleanup, file }, groups: own, guard: isProcessRunning(guard) ? guard.pid : undefined }
+    .map(group => (isSameGroup(host, group, cleanup.component) ? group : { ...group, hasLeftSession: true }))
+    .filter(group => new ProcessFamily(host, group).isAlive)
+  return { cleanup: { ...cleanup, file }, groups: own, guard: isProcessRunning(host, guard) ? guard.pid : undefined }
 }
 
 /**
  * True if the process group still belongs to the component, since ids are reused. If the group leader has exited, the
  * environment of the remaining members is checked instead.
  */
-function isSameGroup({ pid, startTime }: ProcessIdentity, component: string): boolean {
-  const leader = readProcess(pid)
+function isSameGroup(host: Host, { pid, startTime }: ProcessIdentity, component: string): boolean {
+  const leader = readProcess(host, pid)
   if (leader !== undefined) return leader.startTime === startTime
-  const members = [...readProcesses()].filter(([, { group }]) => group === pid)
-  const variablesOf = (id: number): string[] => readProcessFile(id, 'environ').split('\0')
+  const members = [...readProcesses(host)].filter(([, { group }]) => group === pid)
+  const variablesOf = (id: number): string[] => readProcessFile(host, id, 'environ').split('\0')
   // rule: reused-group-is-spared
   return members.some(([id]) => variablesOf(id).includes(`${COMPONENT_VARIABLE}=${component}`))
 }
 
-export function isProcessRunning({ pid, startTime }: ProcessIdentity): boolean {
+export function isProcessRunning(host: Host, { pid, startTime }: ProcessIdentity): boolean {
   // Without /proc there is no way to tell whether the guard has exited, so assume that it is running.
   if (startTime === undefined) return true
-  const found = readProcess(pid)
+  const found = readProcess(host, pid)
   return found?.startTime === startTime && found.ends === undefined
 }

@@ -1,9 +1,8 @@
 // How long a component may take to exit after SIGTERM, before another node may take over. In: the leases, and the
 // cleanups of the node. Out: the time for SIGKILL. Both the guard and its agent apply it, because either may hang.
 
-import { setTimeout as pause } from 'node:timers/promises'
+import type { Host } from '../host/host.js'
 import type { LeaseTimes } from '../leases/lease-times.js'
-import { hostClock } from '../processes/host-clock.js'
 import { type Cleanup, stopsBeforeKill } from './guard-messages.js'
 
 /** Times on the host's clock. */
@@ -49,13 +48,17 @@ export function killDeadline(
 }
 
 /** Waits until `isDone`, or until a deadline on the host's clock, which may move meanwhile. */
-export async function pollUntil(isDone: () => boolean, deadline: () => number): Promise<void> {
-  while (!isDone() && hostClock() + POLL_MS < deadline()) await pause(POLL_MS)
+export async function pollUntil(host: Host, isDone: () => boolean, deadline: () => number): Promise<void> {
+  while (!isDone() && host.uptimeMs() + POLL_MS < deadline()) await host.pause(POLL_MS)
 }
 
 /** Like `pollUntil`, for a promise. */
-export async function awaitUntil(work: Promise<unknown> | undefined, deadline: () => number): Promise<void> {
+export async function awaitUntil(
+  host: Host,
+  work: Promise<unknown> | undefined,
+  deadline: () => number,
+): Promise<void> {
   let isDone = false
-  await Promise.race([work, pollUntil(() => isDone, deadline)])
+  await Promise.race([work, pollUntil(host, () => isDone, deadline)])
   isDone = true
 }

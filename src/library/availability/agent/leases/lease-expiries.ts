@@ -6,6 +6,7 @@ import type { MemoryLeases } from '../../../coordination/replica/memory-leases.j
 import { lostTimer } from '../../manager/fencing.js'
 import type { AmfCommand } from '../../manager/manager.js'
 import type { AmfState, TimerState } from '../../manager/state.js'
+import type { Host } from '../host/host.js'
 import { startLongTimer } from '../processes/long-timer.js'
 
 /** The delay before a poll without a majority, or a command that was not committed, is repeated. */
@@ -23,11 +24,13 @@ export function memoryLeaseTimers({ nodes, timers }: AmfState): ReadonlyMap<Time
 }
 
 export class LeaseExpiries {
+  readonly #host: Host
   readonly #submit: (command: AmfCommand) => Promise<unknown>
   /** The function that stops each watch, by the number of its timer. */
   readonly #watches = new Map<number, () => void>()
 
-  constructor(submit: (command: AmfCommand) => Promise<unknown>) {
+  constructor(host: Host, submit: (command: AmfCommand) => Promise<unknown>) {
+    this.#host = host
     this.#submit = submit
   }
 
@@ -54,7 +57,7 @@ export class LeaseExpiries {
       if (phase === 'stopped') return
       phase = 'polling'
       timer?.cancel()
-      timer = startLongTimer(waitMs, () => {
+      timer = startLongTimer(this.#host, waitMs, () => {
         pollIn(againMs, Math.min(2 * againMs, AGAIN_MAX_MS))
         leases.poll(holder, ms, answered)
       })

@@ -74,14 +74,16 @@ export class RingChangeTime {
   #quorum: QuorumRule = 'majority'
   #hasPrimary: boolean | undefined
   readonly #level: () => number
+  readonly #readVoters: typeof serviceVoters
   removesSlowNodes = false
   #voters: ServiceVoters['configured'] | undefined
   #following: Promise<void> | undefined
 
   /** `level` returns the feature level of the manager. */
-  constructor(cluster: ClusterHandle, level: () => number = () => BASE_LEVEL) {
+  constructor(cluster: ClusterHandle, level: () => number = () => BASE_LEVEL, readVoters = serviceVoters) {
     this.#cluster = cluster
     this.#level = level
+    this.#readVoters = readVoters
   }
 
   get quorum(): QuorumRule {
@@ -125,7 +127,7 @@ export class RingChangeTime {
     const cluster = this.#cluster
     this.ms = (await readRingChangeMs(cluster)) ?? this.ms
     this.removesSlowNodes = await readRemovesSlowNodes(cluster)
-    const { followsQuorum, canSplit, configured, primary } = await serviceVoters(cluster, 'amf')
+    const { followsQuorum, canSplit, configured, primary } = await this.#readVoters(cluster, 'amf')
     this.#voters = configured
     // A replica that follows the quorum keeps doing so until it restarts.
     if (followsQuorum || this.#quorum !== 'majority') this.#quorum = canSplit ? 'split' : 'follow'

@@ -7,9 +7,9 @@
 // always expires here first, however slow the ring is. While a heartbeat waits for the disks, the replicas renew the
 // lease in memory (docs/internals/replication.md, "Leases in memory").
 
-import { guardUntil } from '../guard/process-guard.js'
+import { guardOf } from '../guard/process-guard.js'
 import { stopByOf } from '../guard/stop-deadlines.js'
-import { hostClock } from '../processes/host-clock.js'
+import type { Host, HostTimer } from '../host/host.js'
 import { GUARD_LATE_MS, type LeaseTimes } from './lease-times.js'
 
 /** The retry delay after a heartbeat that was not committed. */
@@ -36,6 +36,7 @@ export interface LeaseOwner {
 }
 
 export class NodeLease {
+  readonly #host: Host
   readonly #key: string
   readonly #owner: LeaseOwner
   /** The lease deadline on the host's clock. Undefined while there is no lease. */
@@ -44,22 +45,23 @@ export class NodeLease {
   #stopBy = 0
   /** Incremented whenever a lease starts or ends, so that stale renewals are ignored. */
   #term = 0
-  #renewal: NodeJS.Timeout | undefined
-  #memoryRenewal: NodeJS.Timeout | undefined
-  #end: NodeJS.Timeout | undefined
+  #renewal: HostTimer | undefined
+  #memoryRenewal: HostTimer | undefined
+  #end: HostTimer | undefined
   /** The shortest times of the last committed heartbeat and those after it. Other nodes wait at least that long. */
   #known: LeaseTimes | undefined
   #committedAt = 0
   #isStalled = false
 
   /** `key` identifies this agent to the guard. */
-  constructor(key: string, owner: LeaseOwner) {
+  constructor(host: Host, key: string, owner: LeaseOwner) {
+    this.#host = host
     this.#key = key
     this.#owner = owner
   }
 
   get remainingMs(): number {
-    return Math.max((this.#until ?? 0) - hostClock(), 0)
+    return Math.max((this.#until ?? 0) - this.#host.uptimeMs(), 0)
   }
 
   /** Starts the lease. `since`: the host's clock just before the agent submitted its join with `times`. */
@@ -71,7 +73,7 @@ export class NodeLease {
   /** Ends the lease and removes the guard's deadline. Call this only when no component is running. */
   end(): void {
     this.#stop()
-    guardUntil(this.#key, undefined)
+    guardOf(this.#host).guardUntil(this.#key, undefined)
   }
 
   /** Stops the heartbeats. A component may still be running, so the guard keeps its deadline. */
@@ -82,9 +84,9 @@ export class NodeLease {
   #stop(): void {
     this.#term++
     this.#until = undefined
-    clearTimeout(this.#renewal)
-    clearTimeout(this.#memoryRenewal)
-    clearTimeout(this.#end)
+    this.#host.clearTimer(this.#renewal)
+    this.#host.clearTimer(this.#memoryRenewal)
+    this.#host.clearTimer(this.#end)
   }
 
   /** `since`: when the heartbeat was sent. No other node takes over until `times.endsWithinMs` after that. */
@@ -96,9 +98,9 @@ export class NodeLease {
   #setDeadlines(until: number, stopBy: number): void {
     this.#stopBy = stopBy
     this.#until = until
-    guardUntil(this.#key, until + GUARD_LATE_MS, () => this.#expire(), stopBy)
-    clearTimeout(this.#end)
-    this.#end = setTimeout(() => this.#expire(), Math.max(until - hostClock(), 0)).unref()
+    guardOf(this.#host).guardUntil(this.#key, until + GUARD_LATE_MS, () => this.#expire(), stopBy)
+    this.#host.clearTimer(this.#end)
+    this.#end = this.#host.setTimeout(() => this.#expire(), Math.max(until - this.#host.uptimeMs(), 0)).unref()
   }
 
   #expire(): void {
@@ -116,10 +118,10 @@ export class NodeLease {
   #committed(since: number, times: LeaseTimes): void {
     this.#confirmed(since, times)
     this.#known = times
-    this.#committedAt = hostClock()
+    this.#committedAt = this.#host.uptimeMs()
     this.#setStalled(false)
-    const dueMs = since + times.renewMs - hostClock()
-    this.#renewal = setTimeout(() => this.#renew(), Math.max(dueMs, 0)).unref()
+    const dueMs = since + times.renewMs - this.#host.uptimeMs()
+    this.#renewal = this.#host.setTimeout(() => this.#renew(), Math.max(dueMs, 0)).unref()
     this.#renewInMemoryAfter(dueMs + times.renewMs * LATE_PART)
   }
 
@@ -130,7 +132,7 @@ export class NodeLease {
 
   async #renew(): Promise<void> {
     const times = this.#owner.times()
-    const since = hostClock()
+    const since = this.#host.uptimeMs()
     const term = this.#term
     // This heartbeat may shorten the time that other nodes wait, so shorten the local lease first.
     const until = Math.min(this.#until!, since + times.leaseMs)
@@ -141,24 +143,24 @@ export class NodeLease {
     if (this.#term !== term) return
     if (isOurs === false) this.#expire()
     else if (isOurs) this.#committed(since, times)
-    else this.#renewal = setTimeout(() => this.#renew(), this.#isStalled ? times.renewMs : AGAIN_MS).unref()
+    else this.#renewal = this.#host.setTimeout(() => this.#renew(), this.#isStalled ? times.renewMs : AGAIN_MS).unref()
   }
 
   #renewInMemoryAfter(ms: number): void {
-    clearTimeout(this.#memoryRenewal)
-    this.#memoryRenewal = setTimeout(() => this.#renewInMemory().catch(() => {}), Math.max(ms, 0)).unref()
+    this.#host.clearTimer(this.#memoryRenewal)
+    this.#memoryRenewal = this.#host.setTimeout(() => this.#renewInMemory().catch(() => {}), Math.max(ms, 0)).unref()
   }
 
   async #renewInMemory(): Promise<void> {
     this.#renewInMemoryAfter(this.#known!.renewMs)
     if (!this.#owner.mayRenewInMemory()) return
-    const since = hostClock()
+    const since = this.#host.uptimeMs()
     const term = this.#term
     await this.#owner.renewInMemory()
     if (this.#term !== term) return
     // The expiry may already be proven, and wait for its commit.
     // rule: expired-lease-stays-expired
-    if (hostClock() >= this.#until!) return
+    if (this.#host.uptimeMs() >= this.#until!) return
     // rule: renewal-keeps-committed-time
     const times = this.#known!
     this.#confirmed(since, times)

@@ -2,6 +2,8 @@
 // node 3 is alone for a moment. In: the rest of the lease, and whether the ring has a majority. Out: when to stop.
 // Safety does not depend on this wait, because the lease expires regardless of it.
 
+import type { Host, HostTimer } from '../host/host.js'
+
 /** The part of the remaining lease to wait. Components need the rest to exit after SIGTERM. */
 const WAIT_PART = 1 / 4
 const WAIT_MAX_MS = 2000
@@ -14,10 +16,12 @@ export interface MajorityWaitOwner {
 }
 
 export class MajorityWait {
+  readonly #host: Host
   readonly #owner: MajorityWaitOwner
-  #timer: NodeJS.Timeout | undefined
+  #timer: HostTimer | undefined
 
-  constructor(owner: MajorityWaitOwner) {
+  constructor(host: Host, owner: MajorityWaitOwner) {
+    this.#host = host
     this.#owner = owner
   }
 
@@ -25,12 +29,12 @@ export class MajorityWait {
     this.cancel()
     const review = (): void => (this.#owner.hasMajority() ? this.start() : this.giveUp())
     const waitMs = Math.min(this.#owner.remainingLeaseMs() * WAIT_PART, WAIT_MAX_MS)
-    if (waitMs > 0) this.#timer = setTimeout(review, waitMs).unref()
+    if (waitMs > 0) this.#timer = this.#host.setTimeout(review, waitMs).unref()
     else this.#owner.stopComponents()
   }
 
   cancel(): void {
-    clearTimeout(this.#timer)
+    this.#host.clearTimer(this.#timer)
     this.#timer = undefined
   }
 

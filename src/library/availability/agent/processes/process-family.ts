@@ -4,7 +4,7 @@
 // The members are the command's session, its cgroup, orphans with its marks (process-marks.ts), the members of earlier
 // scans, and the children and sessions of all these.
 
-import { setTimeout as pause } from 'node:timers/promises'
+import type { Host } from '../host/host.js'
 import { cgroupProcesses } from './process-cgroups.js'
 import { matchesMarks, type ProcessMarks, passOwnMarks, readMarks } from './process-marks.js'
 import { GroupLife, type ListedProcess, listProcessIds, readProcess, signalGroup } from './process-table.js'
@@ -42,22 +42,22 @@ const REPEAT_MS = 20
 const REPEAT_MAX_MS = 500
 
 /** Reads all processes, and the marks of possible orphans of these families. Undefined if /proc cannot be listed. */
-export function scanProcesses(families: readonly ProcessFamily[]): ProcessScan | undefined {
+export function scanProcesses(host: Host, families: readonly ProcessFamily[]): ProcessScan | undefined {
   const scan = new Map<number, ListedProcess & { marks?: ProcessMarks }>()
   const seen = new Set<number>()
   const readsEnvironment = families.some(({ marks }) => marks?.isInEnvironment)
   const read = (pid: number): void => {
     seen.add(pid)
-    const first = readProcess(pid)
-    const marks = first && families.some(each => each.mayHaveOrphaned(first)) && readMarks(pid, readsEnvironment)
+    const first = readProcess(host, pid)
+    const marks = first && families.some(each => each.mayHaveOrphaned(first)) && readMarks(host, pid, readsEnvironment)
     // A process that has exited meanwhile must not look like one without marks.
-    const found = marks ? readProcess(pid) : first
+    const found = marks ? readProcess(host, pid) : first
     if (found === undefined) scan.delete(pid)
     else scan.set(pid, marks ? { ...found, marks } : found)
   }
   // A process may fork and exit during the scan. Its child then has a new parent, or is in the next listing.
   for (let listing = 0; listing < LISTINGS_MAX; listing++) {
-    const added = listProcessIds()?.filter(pid => !seen.has(pid))
+    const added = listProcessIds(host)?.filter(pid => !seen.has(pid))
     if (added === undefined) return undefined
     if (added.length === 0) break
     for (const pid of added) read(pid)
@@ -71,6 +71,7 @@ export class ProcessFamily {
   readonly marks: ProcessMarks | undefined
   /** Resolves when a scan has found no member. */
   readonly gone: Promise<void>
+  readonly #host: Host
   readonly #given: FamilyIdentity
   readonly #rescan: () => void
   #members = new Map<number, Partial<Pick<ListedProcess, 'parent' | 'group' | 'session'>> & ProcessIdentity>()
@@ -80,11 +81,12 @@ export class ProcessFamily {
   #resolveGone: () => void = () => {}
 
   /** `rescan` must call `update`. By default, it scans for this family alone. */
-  constructor(identity: FamilyIdentity, rescan?: () => void) {
+  constructor(host: Host, identity: FamilyIdentity, rescan?: () => void) {
+    this.#host = host
     this.pid = identity.pid
     this.marks = identity.marks
     this.#given = identity
-    this.#rescan = rescan ?? (() => this.update(scanProcesses([this])))
+    this.#rescan = rescan ?? (() => this.update(scanProcesses(host, [this])))
     this.gone = new Promise(resolve => {
       this.#resolveGone = resolve
     })
@@ -121,7 +123,7 @@ export class ProcessFamily {
 
   /** The members in that scan, zombies included. `more`: processes that count as members anyway. */
   find(scan: ProcessScan, more: readonly number[] = []): ReadonlySet<number> {
-    const found = new Set([...more, ...cgroupProcesses(this.#given.cgroup)])
+    const found = new Set([...more, ...cgroupProcesses(this.#host, this.#given.cgroup)])
     for (const reaper of [0, ...(this.#given.reapers ?? [])]) found.delete(reaper)
     if (this.#ownsSession(scan)) found.add(this.pid)
     for (const [pid, each] of scan) {
@@ -151,7 +153,8 @@ export class ProcessFamily {
     })
     this.#members = new Map(members.map(member => [member.pid, member]))
     // The first group may have members that /proc does not show.
-    const isUsed = (): boolean => members.some(({ session }) => session === this.pid) || new GroupLife(this.pid).isThere
+    const isUsed = (): boolean =>
+      members.some(({ session }) => session === this.pid) || new GroupLife(this.#host, this.pid).isThere
     this.#hasLeftSession = !this.#ownsSession(scan) || !isUsed()
     if (this.#hasLeftSession && members.length === 0) this.#end()
   }
@@ -160,7 +163,7 @@ export class ProcessFamily {
   get isAlive(): boolean {
     if (this.#isGone) return false
     for (const { pid, startTime } of this.#members.values()) {
-      const found = readProcess(pid)
+      const found = readProcess(this.#host, pid)
       if (found === undefined || found.startTime !== startTime || found.ends !== undefined) continue
       if (this.#hasLeftSession || found.session === this.pid) return true
     }
@@ -181,13 +184,13 @@ export class ProcessFamily {
     // A signal to a group also reaches the children that were forked since the scan.
     const groups = new Set(members.map(({ group = 0 }) => group))
     if (!this.#hasLeftSession) groups.add(this.pid)
-    for (const group of groups) signalGroup(group, signal)
+    for (const group of groups) signalGroup(this.#host, group, signal)
   }
 
   /** Stops tracking the members. If this process is supervised itself, they then belong to its family. */
   disown(): void {
     this.#rescan()
-    for (const pid of this.#members.keys()) passOwnMarks(pid)
+    for (const pid of this.#members.keys()) passOwnMarks(this.#host, pid)
     this.#end()
   }
 
@@ -201,15 +204,15 @@ export class ProcessFamily {
     this.#isTerminated = true
     if (!mayResume) return
     for (const { pid, group = 0 } of this.#members.values())
-      if (readProcess(pid)?.isStopped) signalGroup(group, 'SIGCONT')
+      if (readProcess(this.#host, pid)?.isStopped) signalGroup(this.#host, group, 'SIGCONT')
   }
 
   /** Resolves with false if a member still runs after this time. */
   async exits(withinMs: number, reach: FamilyReach = 'all'): Promise<boolean> {
-    const end = performance.now() + withinMs
+    const end = this.#host.monotonicMs() + withinMs
     while (this.isAlive && (reach === 'all' || !this.#hasLeftSession)) {
-      if (performance.now() >= end) return false
-      await pause(POLL_MS)
+      if (this.#host.monotonicMs() >= end) return false
+      await this.#host.pause(POLL_MS)
     }
     return true
   }

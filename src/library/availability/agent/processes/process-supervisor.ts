@@ -3,7 +3,7 @@
 // Must not know what the commands are for, or when they have to stop.
 
 import type { ChildProcess } from 'node:child_process'
-import { becomeSubreaper, hasZombieChild, reapOrphan } from '../../../../base/sys/subreaper.js'
+import type { Host, HostTimer } from '../host/host.js'
 import { inNewCgroup, removeCgroup } from './process-cgroups.js'
 import { type FamilyIdentity, ProcessFamily, type ProcessScan, scanProcesses } from './process-family.js'
 import { type MarkVariables, withNewMarks } from './process-marks.js'
@@ -20,29 +20,33 @@ export interface SupervisedChild {
 }
 
 export class ProcessSupervisor {
+  readonly #host: Host
   readonly #families = new Set<ProcessFamily>()
   readonly #checks = new WeakSet<ProcessFamily>()
   /** The children whose exit status another part of this process collects. */
   readonly #children = new Set<number | undefined>()
-  readonly #session = readProcess(process.pid)?.session
-  readonly #reapers = ownLineage()
+  readonly #session: number | undefined
+  readonly #reapers: readonly number[]
   readonly #warn: (line: string) => void
   #cgroup: string | undefined
   #isSubreaper = false
-  #reaping: NodeJS.Timeout | undefined
+  #reaping: HostTimer | undefined
 
-  constructor(warn: (line: string) => void) {
+  constructor(host: Host, warn: (line: string) => void) {
+    this.#host = host
+    this.#session = readProcess(host, host.pid)?.session
+    this.#reapers = ownLineage(host)
     this.#warn = warn
   }
 
   /** Makes this process the parent of all its orphaned descendants. `cgroup`: the result of `delegatedCgroup`. */
   start(cgroup?: string): void {
     this.#cgroup = cgroup
-    setInterval(() => this.#poll(), REVIEW_MS).unref()
+    this.#host.setInterval(() => this.#poll(), REVIEW_MS).unref()
     try {
-      becomeSubreaper()
+      this.#host.native.becomeSubreaper()
       this.#isSubreaper = true
-      process.on('SIGCHLD', () => this.#reapSoon())
+      this.#host.onSignal('SIGCHLD', () => this.#reapSoon())
     } catch (error) {
       const [reason] = (error as Error).message.split('\n')
       if (cgroup === undefined)
@@ -56,14 +60,22 @@ export class ProcessSupervisor {
    */
   spawn(spawn: (variables: MarkVariables) => ChildProcess, isCheck = false): SupervisedChild {
     const inUse = [...this.#families].map(({ marks }) => marks)
-    const [[child, marks], cgroup] = inNewCgroup(isCheck ? undefined : this.#cgroup, () => withNewMarks(inUse, spawn))
+    const [[child, marks], cgroup] = inNewCgroup(this.#host, isCheck ? undefined : this.#cgroup, () =>
+      withNewMarks(this.#host, inUse, spawn),
+    )
     const { pid } = child
     if (pid === undefined) {
-      removeCgroup(cgroup)
+      removeCgroup(this.#host, cgroup)
       return { child, family: undefined }
     }
     this.exempt(child)
-    const family = this.adopt({ pid, startTime: readProcess(pid)?.startTime, marks, reapers: this.#reapers, cgroup })
+    const family = this.adopt({
+      pid,
+      startTime: readProcess(this.#host, pid)?.startTime,
+      marks,
+      reapers: this.#reapers,
+      cgroup,
+    })
     if (isCheck) this.#checks.add(family)
     child.once('exit', () => this.#review())
     return { child, family }
@@ -79,11 +91,11 @@ export class ProcessSupervisor {
   adopt(identity: FamilyIdentity): ProcessFamily {
     const known = [...this.#families].find(({ pid, marks }) => pid === identity.pid && marks?.id === identity.marks?.id)
     if (known !== undefined) return known
-    const family = new ProcessFamily(identity, () => this.#review())
+    const family = new ProcessFamily(this.#host, identity, () => this.#review())
     this.#families.add(family)
     family.gone.then(() => {
       this.#families.delete(family)
-      removeCgroup(identity.cgroup)
+      removeCgroup(this.#host, identity.cgroup)
     })
     return family
   }
@@ -95,21 +107,23 @@ export class ProcessSupervisor {
   }
 
   #reapSoon(): void {
-    this.#reaping ??= setTimeout(() => {
-      this.#reaping = undefined
-      if (hasZombieChild()) this.#review()
-    }, REAP_MS).unref()
+    this.#reaping ??= this.#host
+      .setTimeout(() => {
+        this.#reaping = undefined
+        if (this.#host.native.hasZombieChild()) this.#review()
+      }, REAP_MS)
+      .unref()
   }
 
   #review(): void {
     const families = [...this.#families]
-    const scan = scanProcesses(families)
+    const scan = scanProcesses(this.#host, families)
     if (scan === undefined) return
     const orphans = this.#orphansIn(scan)
     const claimed = orphans.length === 0 ? [] : families.map(family => family.find(scan))
     const unmarked = new Map<ProcessFamily, number[]>(families.map(family => [family, []]))
     for (const pid of orphans) {
-      if (scan.get(pid)!.ends !== undefined) reapOrphan(pid)
+      if (scan.get(pid)!.ends !== undefined) this.#host.native.reapOrphan(pid)
       else if (!claimed.some(members => members.has(pid))) {
         for (const family of this.#possibleOrigins(pid, scan)) unmarked.get(family)!.push(pid)
       }
@@ -118,7 +132,7 @@ export class ProcessSupervisor {
   }
 
   #orphansIn(scan: ProcessScan): readonly number[] {
-    const children = this.#isSubreaper ? [...scan].filter(([, { parent }]) => parent === process.pid) : []
+    const children = this.#isSubreaper ? [...scan].filter(([, { parent }]) => parent === this.#host.pid) : []
     // No descendant of a command can be in this process's session.
     return children.flatMap(([pid, { session }]) => (this.#children.has(pid) || session === this.#session ? [] : [pid]))
   }
@@ -136,8 +150,8 @@ export class ProcessSupervisor {
 }
 
 /** This process and its ancestors. */
-function ownLineage(): readonly number[] {
+function ownLineage(host: Host): readonly number[] {
   const lineage = new Set([1])
-  for (let pid = process.pid; pid > 0 && !lineage.has(pid); pid = readProcess(pid)?.parent ?? 0) lineage.add(pid)
+  for (let pid = host.pid; pid > 0 && !lineage.has(pid); pid = readProcess(host, pid)?.parent ?? 0) lineage.add(pid)
   return [...lineage]
 }

@@ -1,6 +1,6 @@
 // Reads this host's process table from /proc. In: process ids. Out: running processes, and the exit status of zombies.
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import type { Host } from '../host/host.js'
 
 /** The kinds of process exit: code 0, another code, or a signal. The bits match the C header. */
 export const ProcessEnd = { ZERO_EXIT: 1, NON_ZERO_EXIT: 2, ABNORMAL_END: 4 } as const
@@ -29,30 +29,27 @@ const START_TIME = 19
 const EXIT_CODE = 49
 const SIGNAL_BITS = 0x7f
 
-/** Only Linux has /proc/PID/stat. */
-export const hasProcessTable = existsSync('/proc/self/stat')
-
 /** Reads a file in /proc/PID. Returns an empty text if that fails. */
-export function readProcessFile(pid: number, name: string): string {
+export function readProcessFile(host: Host, pid: number, name: string): string {
   try {
-    return readFileSync(`/proc/${pid}/${name}`, 'utf8')
+    return host.files.readFileSync(`/proc/${pid}/${name}`, 'utf8')
   } catch {
     return ''
   }
 }
 
 /** Returns undefined if /proc exists, but cannot be listed. */
-export function listProcessIds(): readonly number[] | undefined {
+export function listProcessIds(host: Host): readonly number[] | undefined {
   try {
-    return readdirSync('/proc').map(Number).filter(Number.isInteger)
+    return host.files.readdirSync('/proc').map(Number).filter(Number.isInteger)
   } catch {
-    return hasProcessTable ? undefined : []
+    return host.hasProcessTable ? undefined : []
   }
 }
 
 /** Returns undefined if the process does not exist. */
-export function readProcess(pid: number): ListedProcess | undefined {
-  const text = readProcessFile(pid, 'stat')
+export function readProcess(host: Host, pid: number): ListedProcess | undefined {
+  const text = readProcessFile(host, pid, 'stat')
   if (text === '') return undefined
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   const status = Number(fields[EXIT_CODE])
@@ -70,11 +67,11 @@ export function readProcess(pid: number): ListedProcess | undefined {
 }
 
 /** Returns all processes, keyed by process id. */
-export function readProcesses(): ReadonlyMap<number, ListedProcess> {
-  const ids = listProcessIds() ?? []
+export function readProcesses(host: Host): ReadonlyMap<number, ListedProcess> {
+  const ids = listProcessIds(host) ?? []
   return new Map(
     ids.flatMap(id => {
-      const process = readProcess(id)
+      const process = readProcess(host, id)
       return process === undefined ? [] : [[id, process]]
     }),
   )
@@ -91,11 +88,11 @@ export function exitInWords(outcome: ProcessOutcome | undefined): string {
 }
 
 /** Signals a process group. Returns false if it is empty or belongs to another user. */
-export function signalGroup(group: number, signal: NodeJS.Signals): boolean {
+export function signalGroup(host: Host, group: number, signal: NodeJS.Signals): boolean {
   // Never signal group 0 (this process's own group) or 1 (kill(-1) signals every process).
   if (group <= 1) return false
   try {
-    return process.kill(-group, signal)
+    return host.kill(-group, signal)
   } catch {
     return false
   }
@@ -106,19 +103,21 @@ export function signalGroup(group: number, signal: NodeJS.Signals): boolean {
  * never do, such as the init process of a container.
  */
 export class GroupLife {
+  readonly #host: Host
   readonly #group: number
   /** A member that was running at the last check. */
   #member: number
 
-  constructor(group: number) {
+  constructor(host: Host, group: number) {
+    this.#host = host
     this.#group = group
     this.#member = group
   }
 
   get isThere(): boolean {
     if (!this.#exists) return false
-    if (!hasProcessTable || this.#runs(readProcess(this.#member))) return true
-    const members = [...readProcesses()].filter(([, { group }]) => group === this.#group)
+    if (!this.#host.hasProcessTable || this.#runs(readProcess(this.#host, this.#member))) return true
+    const members = [...readProcesses(this.#host)].filter(([, { group }]) => group === this.#group)
     // Members that /proc does not show, for example with `hidepid`, may be running.
     if (members.length === 0) return this.#exists
     const [found] = members.find(([, process]) => this.#runs(process)) ?? []
@@ -128,7 +127,7 @@ export class GroupLife {
 
   get #exists(): boolean {
     try {
-      return process.kill(-this.#group, 0)
+      return this.#host.kill(-this.#group, 0)
     } catch (error) {
       return (error as NodeJS.ErrnoException).code === 'EPERM'
     }

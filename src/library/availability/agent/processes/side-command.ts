@@ -1,11 +1,11 @@
 // Runs a command on which no service depends: a notification, or the test of a fence device. The guard does not know
 // it, so it needs no lease, and delays no stop if it hangs. In: the command. Out: its exit code and last output.
 
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { escapeControls } from '../../../../base/printable.js'
 import type { CommandEnd } from '../components/monitor-results.js'
 import { outcomeText, type TimedCommand } from '../guard/guard-messages.js'
+import type { Host } from '../host/host.js'
 import { resultWithin } from './long-timer.js'
 
 /**
@@ -22,14 +22,18 @@ const OUTPUT_MS = 500
 export type RunSideCommand = (command: TimedCommand, signal: AbortSignal) => Promise<CommandEnd>
 
 /** Kills the command after its timeout, or when the signal aborts. Never rejects. */
-export const runSideCommand: RunSideCommand = (command, signal) =>
-  run(command, signal).catch(({ message }: Error) => ({ outcome: message, text: outcomeText(command, message, '') }))
+export function runSideCommand(host: Host, command: TimedCommand, signal: AbortSignal): Promise<CommandEnd> {
+  return run(host, command, signal).catch(({ message }: Error) => ({
+    outcome: message,
+    text: outcomeText(command, message, ''),
+  }))
+}
 
-async function run(command: TimedCommand, signal: AbortSignal): Promise<CommandEnd> {
+async function run(host: Host, command: TimedCommand, signal: AbortSignal): Promise<CommandEnd> {
   signal.throwIfAborted()
-  const child = spawn('/bin/sh', ['-c', WRAPPER, 'sh', command.path, ...command.arguments], {
+  const child = host.spawn('/bin/sh', ['-c', WRAPPER, 'sh', command.path, ...command.arguments], {
     cwd: '/',
-    env: { PATH: process.env.PATH ?? '', ...command.environment },
+    env: { PATH: host.env.PATH ?? '', ...command.environment },
     detached: true,
     stdio: ['pipe', 'pipe', 'ignore', 'pipe'],
   })
@@ -42,8 +46,8 @@ async function run(command: TimedCommand, signal: AbortSignal): Promise<CommandE
     })
     const drained = new Promise(resolve => child.stdout!.once('close', resolve))
     child.stdin!.end(command.input)
-    const exit = await resultWithin(command.timeoutMs, once(child, 'exit', { signal }))
-    if (exit !== undefined) await resultWithin(OUTPUT_MS, drained)
+    const exit = await resultWithin(host, command.timeoutMs, once(child, 'exit', { signal }))
+    if (exit !== undefined) await resultWithin(host, OUTPUT_MS, drained)
     const outcome = exit && (exit[0] ?? `killed by ${exit[1]}`)
     return { outcome, text: outcomeText(command, outcome, escapeControls(output.trim().replace(/\s+/g, ' '))) }
   } finally {

@@ -1,13 +1,15 @@
 // One health check of a component (spec: ais 9.8): either the agent polls the component, or the component confirms its
 // health periodically. In: periods, responses. Out: failure notifications. Must not know: the recovery policy.
 
-import { startTimer } from '../../../core/validation/wait-options.js'
+import type { Host, HostTimer } from '../host/host.js'
+import { startTimeLimit } from '../processes/long-timer.js'
 
 export class HealthWatch {
+  readonly #host: Host
   readonly #periodMs: number
   readonly #ask: (() => Promise<void>) | undefined
   readonly #failed: (reason: string) => void
-  #timer: NodeJS.Timeout | undefined
+  #timer: HostTimer | undefined
   #isOver = false
   #confirmations = 0
 
@@ -15,7 +17,8 @@ export class HealthWatch {
    * `ask` polls the component and rejects if it is unhealthy. Without it, the component must confirm its health in
    * every period.
    */
-  constructor(periodMs: number, ask: (() => Promise<void>) | undefined, failed: (reason: string) => void) {
+  constructor(host: Host, periodMs: number, ask: (() => Promise<void>) | undefined, failed: (reason: string) => void) {
+    this.#host = host
     this.#periodMs = periodMs
     this.#ask = ask
     this.#failed = failed
@@ -34,12 +37,12 @@ export class HealthWatch {
 
   stop(): void {
     this.#isOver = true
-    clearTimeout(this.#timer)
+    this.#host.clearTimer(this.#timer)
   }
 
   #wait(): void {
-    clearTimeout(this.#timer)
-    if (!this.#isOver) this.#timer = startTimer(this.#periodMs, () => this.#check())
+    this.#host.clearTimer(this.#timer)
+    if (!this.#isOver) this.#timer = startTimeLimit(this.#host, this.#periodMs, () => this.#check())
   }
 
   async #check(): Promise<void> {
@@ -56,7 +59,7 @@ export class HealthWatch {
    */
   async #confirmed(): Promise<void> {
     const before = this.#confirmations
-    await new Promise(resolve => setImmediate(resolve))
+    await new Promise<void>(resolve => this.#host.setImmediate(resolve))
     if (this.#confirmations === before) throw new Error(`has not confirmed its health within ${this.#periodMs} ms`)
   }
 }

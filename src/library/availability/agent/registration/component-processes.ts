@@ -2,6 +2,7 @@
 // that count as errors. Out: notifications of such exits. Must not know: the recovery policy.
 
 import type { ErrorRecovery } from '../../../../engine/config/amf/model.js'
+import type { Host, HostTimer } from '../host/host.js'
 import {
   endOf,
   type ListedProcess,
@@ -38,27 +39,30 @@ const LOOK_MS = 500
 const ALL_ENDS = ProcessEnd.ZERO_EXIT | ProcessEnd.NON_ZERO_EXIT | ProcessEnd.ABNORMAL_END
 
 export class ProcessWatches {
+  readonly #host: Host
   readonly #failed: (watch: ProcessWatch) => void
   readonly #outcomeOf: (component: string, pid: number) => ProcessOutcome | undefined
   #watches: WatchedProcesses[] = []
-  #timer: NodeJS.Timeout | undefined
+  #timer: HostTimer | undefined
 
   /** `outcomeOf` returns the exit code, or the signal as text, of a process that the agent started itself. */
   constructor(
+    host: Host,
     failed: (watch: ProcessWatch) => void,
     outcomeOf: (component: string, pid: number) => ProcessOutcome | undefined,
   ) {
+    this.#host = host
     this.#failed = failed
     this.#outcomeOf = outcomeOf
   }
 
   /** Starts watching a process. Returns false if it does not exist. */
   start(watch: ProcessWatch): boolean {
-    const process = readProcess(watch.pid)
+    const process = readProcess(this.#host, watch.pid)
     if (process === undefined || process.ends !== undefined) return false
     const known = new Map([[watch.pid, { startTime: process.startTime, ends: watch.ends }]])
     this.#watches.push({ ...watch, known })
-    this.#timer ??= setInterval(() => this.look(), LOOK_MS).unref()
+    this.#timer ??= this.#host.setInterval(() => this.look(), LOOK_MS).unref()
     return true
   }
 
@@ -70,7 +74,7 @@ export class ProcessWatches {
     const own = this.#watches.filter(watch => watch.component === component)
     const meant = new Set(pid === undefined ? own.flatMap(({ known }) => [...known.keys()]) : [pid])
     if (pid !== undefined && isWithDescendants) {
-      for (const [descendant] of descendantsOf(pid, -1, readProcesses())) meant.add(descendant)
+      for (const [descendant] of descendantsOf(pid, -1, readProcesses(this.#host))) meant.add(descendant)
     }
     let hasStopped = false
     for (const watch of own) {
@@ -92,7 +96,7 @@ export class ProcessWatches {
   #keep(isKept: (watch: WatchedProcesses) => boolean): void {
     this.#watches = this.#watches.filter(isKept)
     if (this.#watches.length > 0) return
-    clearInterval(this.#timer)
+    this.#host.clearTimer(this.#timer)
     this.#timer = undefined
   }
 
@@ -103,7 +107,7 @@ export class ProcessWatches {
   look(): void {
     const withDescendants = this.#watches.filter(({ depth }) => depth !== 0)
     if (withDescendants.length > 0) {
-      const processes = readProcesses()
+      const processes = readProcesses(this.#host)
       for (const { pid, depth, ends, known } of withDescendants) {
         for (const [id, { startTime }] of descendantsOf(pid, depth, processes)) {
           if (known.get(id)?.startTime !== startTime) known.set(id, { startTime, ends })
@@ -117,7 +121,7 @@ export class ProcessWatches {
   #hasFailed({ component, known }: WatchedProcesses): boolean {
     let hasFailed = false
     for (const [pid, { startTime, ends }] of known) {
-      const process = readProcess(pid)
+      const process = readProcess(this.#host, pid)
       if (process?.startTime === startTime && process.ends === undefined) continue
       known.delete(pid)
       const outcome = this.#outcomeOf(component, pid)

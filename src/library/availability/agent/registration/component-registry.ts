@@ -1,7 +1,8 @@
 // Maps the components of a node to their client connections. In: the registrations that the agent expects. Out: the
 // connection of each component, and the HA states that it has confirmed.
 
-import { startTimer } from '../../../core/validation/wait-options.js'
+import type { Host } from '../host/host.js'
+import { startTimeLimit } from '../processes/long-timer.js'
 import type { ComponentHaState } from './component-frames.js'
 import type { ConnectedProgram } from './component-server.js'
 
@@ -12,13 +13,15 @@ interface Registration {
 }
 
 export class ComponentRegistry {
+  readonly #host: Host
   readonly #registrations = new Map<string, Registration>()
   /** The components that may register, each with the callback that settles the wait. */
   readonly #expected = new Map<string, (error?: string) => void>()
   readonly #forgotten: (component: string) => void
 
   /** `forgotten` is called when a component is stopping or has exited. */
-  constructor(forgotten: (component: string) => void) {
+  constructor(host: Host, forgotten: (component: string) => void) {
+    this.#host = host
     this.#forgotten = forgotten
   }
 
@@ -27,13 +30,15 @@ export class ComponentRegistry {
     this.#expected.get(component)?.('starts again')
     const registered = new Promise<void>((resolve, reject) => {
       const settle = (error?: string) => {
-        clearTimeout(timer)
+        this.#host.clearTimer(timer)
         this.#expected.delete(component)
         if (error === undefined) resolve()
         else reject(new Error(error))
       }
       const how = 'by managedComponent().ready() or saAmfComponentRegister'
-      const timer = startTimer(timeoutMs, () => settle(`has not registered within ${timeoutMs} ms, ${how}`))
+      const timer = startTimeLimit(this.#host, timeoutMs, () =>
+        settle(`has not registered within ${timeoutMs} ms, ${how}`),
+      )
       this.#expected.set(component, settle)
     })
     // Avoid an unhandled rejection: the promise is not awaited if the component fails to start.

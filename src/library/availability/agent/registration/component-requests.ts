@@ -5,7 +5,8 @@ import { CsError, type CsErrorCode } from '../../../../base/cs-errors.js'
 import { type Component, ERROR_RECOVERIES, type ErrorRecovery } from '../../../../engine/config/amf/model.js'
 import { ClusterError } from '../../../core/errors.js'
 import type { AmfManager } from '../../manager/manager.js'
-import { hasProcessTable, type ProcessOutcome } from '../processes/process-table.js'
+import type { Host } from '../host/host.js'
+import type { ProcessOutcome } from '../processes/process-table.js'
 import type { ComponentReply, ComponentRequest, ProtectionMember } from './component-frames.js'
 import { HealthWatch } from './component-health.js'
 import { ProcessWatches } from './component-processes.js'
@@ -42,26 +43,30 @@ const PROCESS_END_MS = 200
 const LOOK_MS = 10
 
 export class ComponentRequests {
-  readonly #host: ComponentEnvironment
+  readonly #host: Host
+  readonly #environment: ComponentEnvironment
   readonly #processes: ProcessWatches
   #healthchecks: StartedHealthcheck[] = []
   /** The component service instances that each client tracks, with the members last sent to it. */
   readonly #tracked = new Map<ConnectedProgram, Map<string, string>>()
 
-  constructor(host: ComponentEnvironment) {
+  constructor(host: Host, environment: ComponentEnvironment) {
     this.#host = host
+    this.#environment = environment
     this.#processes = new ProcessWatches(
-      ({ component, pid, recovery }) => host.failed(component, recovery, `process ${pid} or a descendant has ended`),
-      (component, pid) => host.outcomeOf(component, pid),
+      host,
+      ({ component, pid, recovery }) =>
+        environment.failed(component, recovery, `process ${pid} or a descendant has ended`),
+      (component, pid) => environment.outcomeOf(component, pid),
     )
   }
 
   /** Executes a request. Rejects with the error to return to the client. */
   async perform(program: ConnectedProgram, request: ComponentRequest): Promise<ComponentReply> {
     checkRequest(request)
-    if (this.#host.manager.state === undefined) throw refusal(CsError.TRY_AGAIN, 'the manager has no model yet')
+    if (this.#environment.manager.state === undefined) throw refusal(CsError.TRY_AGAIN, 'the manager has no model yet')
     // Let the client's earlier responses take effect first.
-    await new Promise(resolve => setImmediate(resolve))
+    await new Promise<void>(resolve => this.#host.setImmediate(resolve))
     switch (request.ask) {
       case 'register':
         return this.#register(program, request)
@@ -94,11 +99,11 @@ export class ComponentRequests {
         throw refusal(CsError.NOT_EXIST, `'${request.work}' is not tracked`)
       case 'reportError':
         this.#componentOf(request.component)
-        await this.#host.report(request.component, request.recovery, request.reason)
+        await this.#environment.report(request.component, request.recovery, request.reason)
         return NOTHING
       case 'clearError':
         this.#componentOf(request.component)
-        await this.#host.clear(request.component)
+        await this.#environment.clear(request.component)
         return NOTHING
       default:
         throw refusal(CsError.INVALID_PARAM, 'unknown request')
@@ -109,7 +114,7 @@ export class ComponentRequests {
   review(): void {
     for (const [program, works] of this.#tracked) {
       for (const [work, known] of works) {
-        const members = protectionGroupOf(this.#host.manager.state!, work) ?? []
+        const members = protectionGroupOf(this.#environment.manager.state!, work) ?? []
         const now = JSON.stringify(members)
         if (now === known) continue
         works.set(work, now)
@@ -127,30 +132,30 @@ export class ComponentRequests {
   disconnected(program: ConnectedProgram): void {
     this.#tracked.delete(program)
     this.#stopHealthchecks(each => each.program === program)
-    for (const component of this.#host.registry.componentsOf(program)) this.#lost(component)
+    for (const component of this.#environment.registry.componentsOf(program)) this.#lost(component)
   }
 
   /** Reports a lost connection. If the process is watched, waits briefly for its exit, which is more informative. */
   async #lost(component: string): Promise<void> {
-    const { registry } = this.#host
+    const { registry } = this.#environment
     const program = registry.programOf(component)
     const isLost = () => registry.programOf(component) === program
     for (let waitedMs = 0; this.#processes.has(component) && waitedMs < PROCESS_END_MS; waitedMs += LOOK_MS) {
       this.#processes.look()
-      await new Promise(resolve => setTimeout(resolve, LOOK_MS))
+      await new Promise<void>(resolve => this.#host.setTimeout(resolve, LOOK_MS))
     }
-    if (isLost()) this.#host.failed(component, 'no_recommendation', 'has ended its connection to the agent')
+    if (isLost()) this.#environment.failed(component, 'no_recommendation', 'has ended its connection to the agent')
   }
 
   /** Throws if there is no component with that name. */
   #componentOf(name: string, code: CsErrorCode = CsError.NOT_EXIST): Component {
-    const component = this.#host.manager.componentOf(name)
+    const component = this.#environment.manager.componentOf(name)
     if (component === undefined) throw refusal(code, `there is no component '${name}'`)
     return component
   }
 
   #register(program: ConnectedProgram, { component: name, proxy }: Asked<'register' | 'unregister'>): ComponentReply {
-    const { registry, manager } = this.#host
+    const { registry, manager } = this.#environment
     const component = this.#componentOf(name, CsError.INVALID_PARAM)
     if (registry.programOf(name) !== undefined)
       throw refusal(CsError.EXIST, `the component '${name}' is already registered`)
@@ -170,11 +175,11 @@ export class ComponentRequests {
 
   /** A component that unregisters without being ordered to stop has failed. */
   #unregister(program: ConnectedProgram, name: string): ComponentReply {
-    const { registry } = this.#host
+    const { registry } = this.#environment
     if (registry.programOf(name) !== program) {
       throw refusal(CsError.NOT_EXIST, `this client has not registered a component '${name}'`)
     }
-    this.#host.failed(name, 'no_recommendation', 'has unregistered')
+    this.#environment.failed(name, 'no_recommendation', 'has unregistered')
     registry.forget(name)
     return NOTHING
   }
@@ -206,8 +211,8 @@ export class ComponentRequests {
     isAsked = true,
   ): void {
     const ask = () => program.call(component, { call: 'healthcheck', key }, maxDurationMs)
-    const failed = (reason: string) => this.#host.failed(component, recovery, reason)
-    const watch = new HealthWatch(periodMs, isAsked ? ask : undefined, failed)
+    const failed = (reason: string) => this.#environment.failed(component, recovery, reason)
+    const watch = new HealthWatch(this.#host, periodMs, isAsked ? ask : undefined, failed)
     this.#healthchecks.push({ component, key, program, watch })
   }
 
@@ -234,11 +239,11 @@ export class ComponentRequests {
   #watchProcess({ ask: _, ...watch }: Asked<'watchProcess'>): ComponentReply {
     const { component, pid } = watch
     this.#componentOf(component)
-    const presence = this.#host.manager.state?.components.get(component)?.presence ?? ''
-    if (!this.#host.isLocal(component) || !['instantiating', 'instantiated', 'restarting'].includes(presence)) {
+    const presence = this.#environment.manager.state?.components.get(component)?.presence ?? ''
+    if (!this.#environment.isLocal(component) || !['instantiating', 'instantiated', 'restarting'].includes(presence)) {
       throw refusal(CsError.FAILED_OPERATION, `'${component}' does not run on this node`)
     }
-    if (!hasProcessTable) throw refusal(CsError.NOT_SUPPORTED, 'passive monitoring needs the /proc of Linux')
+    if (!this.#host.hasProcessTable) throw refusal(CsError.NOT_SUPPORTED, 'passive monitoring needs the /proc of Linux')
     if (!this.#processes.start(watch)) throw refusal(CsError.INVALID_PARAM, `there is no process ${pid}`)
     return NOTHING
   }
@@ -252,13 +257,13 @@ export class ComponentRequests {
     this.#componentOf(component)
     const members = this.#membersOf(work)
     const state =
-      this.#host.registry.stateOf(component, work) ?? members.find(each => each.component === component)?.state
+      this.#environment.registry.stateOf(component, work) ?? members.find(each => each.component === component)?.state
     if (state === undefined) throw refusal(CsError.NOT_EXIST, `'${component}' has no assignment for '${work}'`)
     return { state }
   }
 
   #membersOf(work: string): readonly ProtectionMember[] {
-    const members = protectionGroupOf(this.#host.manager.state!, work)
+    const members = protectionGroupOf(this.#environment.manager.state!, work)
     if (members === undefined) throw refusal(CsError.NOT_EXIST, `there is no component service instance '${work}'`)
     return members
   }

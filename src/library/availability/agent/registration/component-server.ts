@@ -1,12 +1,11 @@
 // The agent's socket server for local clients. In: connections. Out: their requests, and calls that await a response.
 // Must not know: what a request means, or which components a client represents.
 
-import { chmodSync, existsSync, rmSync } from 'node:fs'
-import { createServer, type Server, type Socket } from 'node:net'
+import type { Server, Socket } from 'node:net'
 import { CsError } from '../../../../base/cs-errors.js'
-import { isServed } from '../../../../base/sys/socket-directory.js'
 import { ClusterError } from '../../../core/errors.js'
-import { startTimer } from '../../../core/validation/wait-options.js'
+import type { Host } from '../host/host.js'
+import { startTimeLimit } from '../processes/long-timer.js'
 import {
   type AgentMessage,
   type ComponentCall,
@@ -29,23 +28,25 @@ const SOCKET_MODE = 0o600
 const UNREAD_BYTES_MAX = 16 << 20
 
 export class ComponentServer {
+  readonly #host: Host
   readonly #server: Server
   readonly #listener: ComponentServerListener
   readonly #programs = new Set<ConnectedProgram>()
 
-  constructor(listener: ComponentServerListener) {
+  constructor(host: Host, listener: ComponentServerListener) {
+    this.#host = host
     this.#listener = listener
-    this.#server = createServer(socket => this.#accept(socket))
+    this.#server = host.createServer(socket => this.#accept(socket))
   }
 
   /** Replaces a stale socket file left by a killed agent. Rejects if another agent is listening. */
   async listen(path: string): Promise<void> {
-    if (existsSync(path) && !(await isServed(path))) rmSync(path)
+    if (this.#host.files.existsSync(path) && !(await this.#host.isServed(path))) this.#host.files.rmSync(path)
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', reject)
       this.#server.listen(path, resolve)
     })
-    chmodSync(path, SOCKET_MODE)
+    this.#host.files.chmodSync(path, SOCKET_MODE)
     this.#server.unref()
   }
 
@@ -55,20 +56,22 @@ export class ComponentServer {
   }
 
   #accept(socket: Socket): void {
-    const program = new ConnectedProgram(socket, this.#listener)
+    const program = new ConnectedProgram(this.#host, socket, this.#listener)
     this.#programs.add(program)
     socket.on('close', () => this.#programs.delete(program))
   }
 }
 
 export class ConnectedProgram {
+  readonly #host: Host
   readonly #socket: Socket
   readonly #listener: ComponentServerListener
   /** The calls that await a response, keyed by kind and invocation number. */
   readonly #awaited = new Map<string, (error?: string) => void>()
   #invocations = 0
 
-  constructor(socket: Socket, listener: ComponentServerListener) {
+  constructor(host: Host, socket: Socket, listener: ComponentServerListener) {
+    this.#host = host
     this.#socket = socket
     this.#listener = listener
     const frames = new ComponentFrames<ComponentMessage>()
@@ -125,13 +128,15 @@ export class ConnectedProgram {
     const what = call.call === 'set' ? call.to : call.call
     return new Promise((resolve, reject) => {
       const settle = (error?: string) => {
-        clearTimeout(timer)
+        this.#host.clearTimer(timer)
         this.#awaited.delete(key)
         if (error === undefined) resolve()
         else reject(new Error(`${what}: ${error}`))
       }
       // If this process was stalled, the response may be waiting unread, so process I/O before timing out.
-      const timer = startTimer(timeoutMs, () => setImmediate(() => settle(`no answer within ${timeoutMs} ms`)))
+      const timer = startTimeLimit(this.#host, timeoutMs, () =>
+        this.#host.setImmediate(() => settle(`no answer within ${timeoutMs} ms`)),
+      )
       this.#awaited.set(key, settle)
       if (this.#socket.destroyed) settle('has ended')
     })

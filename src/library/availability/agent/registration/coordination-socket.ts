@@ -3,23 +3,26 @@
 
 import { join } from 'node:path'
 import { runningStatus } from '../../../coordination/lifecycle/service-replica.js'
-import type { OpenService } from '../../../coordination/server/server.js'
-import { CoordinationServer } from '../../../coordination/server/server.js'
+import { CoordinationServer, type OpenService } from '../../../coordination/server/server.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import { NODE_VARIABLE } from '../guard/guard-messages.js'
-import { createSocketFolder, removeSocketFolder } from '../guard/process-guard.js'
+import { guardOf } from '../guard/process-guard.js'
+import type { Host } from '../host/host.js'
 
 const OWN_USER_ONLY = 0o600
 
 export class CoordinationSocket {
+  readonly #host: Host
   readonly #cluster: ClusterHandle
-  readonly #folder = createSocketFolder()
-  readonly #host: CoordinationServer
+  readonly #folder: string
+  readonly #server: CoordinationServer
   #listening: Promise<void> | undefined
 
-  constructor(cluster: ClusterHandle, openService: OpenService) {
+  constructor(host: Host, cluster: ClusterHandle, openService: OpenService) {
+    this.#host = host
+    this.#folder = guardOf(host).createSocketFolder()
     this.#cluster = cluster
-    this.#host = new CoordinationServer({
+    this.#server = new CoordinationServer({
       path: this.#path,
       mode: OWN_USER_ONLY,
       replicaOf: openService,
@@ -38,12 +41,12 @@ export class CoordinationSocket {
 
   /** Resolves when components can connect. */
   listen(): Promise<void> {
-    this.#listening ??= this.#host.listen()
+    this.#listening ??= this.#server.listen()
     return this.#listening
   }
 
   async close(): Promise<void> {
-    if (this.#listening !== undefined) await this.#listening.then(() => this.#host.close()).catch(() => {})
-    removeSocketFolder(this.#folder)
+    if (this.#listening !== undefined) await this.#listening.then(() => this.#server.close()).catch(() => {})
+    guardOf(this.#host).removeSocketFolder(this.#folder)
   }
 }

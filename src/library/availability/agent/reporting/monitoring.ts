@@ -5,8 +5,9 @@ import type { LogLevel } from '../../../../base/log-types.js'
 import { hasRule } from '../../../replication/consensus/feature-rules.js'
 import { AmfManager } from '../../manager/manager.js'
 import { FenceTester } from '../fencing/fence-tester.js'
+import type { Host } from '../host/host.js'
 import type { AmfService } from '../manager-service.js'
-import { runSideCommand } from '../processes/side-command.js'
+import { type RunSideCommand, runSideCommand } from '../processes/side-command.js'
 import { Notices } from './notices.js'
 import { Notifier } from './notifier.js'
 
@@ -14,18 +15,20 @@ const POLL_MS = 1000
 
 /** Returns a function that stops the monitoring, and kills its commands. */
 export function startMonitoring(
+  host: Host,
   node: string,
   service: AmfService,
   log: (level: LogLevel, message: string) => void,
 ): () => void {
-  const tester = new FenceTester(node, { run: runSideCommand, log, submit: command => service.submit(command) })
+  const run: RunSideCommand = (command, signal) => runSideCommand(host, command, signal)
+  const tester = new FenceTester(host, node, { run, log, submit: command => service.submit(command) })
   const notices = new Notices(node)
-  const notifier = new Notifier(runSideCommand, message => log('warning', message))
+  const notifier = new Notifier(run, message => log('warning', message))
   const poll = (): void => {
     const { manager, isActive } = service
     const context = AmfManager.contextOf(manager)
     if (context === undefined) return
-    const now = performance.now()
+    const now = host.monotonicMs()
     notifier.command = context.state.model.notify
     for (const notice of notices.poll(context, isActive, now)) {
       if (notice.event === 'service_down' && notice.status === 'firing')
@@ -40,9 +43,9 @@ export function startMonitoring(
   // The first state that this node sees separates old events from new ones.
   const listener = { changed(): void {}, activeChanged: poll }
   service.listen(listener)
-  const timer = setInterval(poll, POLL_MS).unref()
+  const timer = host.setInterval(poll, POLL_MS).unref()
   return () => {
-    clearInterval(timer)
+    host.clearTimer(timer)
     service.unlisten(listener)
     tester.cancel()
     notifier.close()

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { FitnessReporter } from '../../../../../src/library/availability/agent/fitness-reporter.js'
-import { guardUntil } from '../../../../../src/library/availability/agent/guard/process-guard.js'
+import { guardOf } from '../../../../../src/library/availability/agent/guard/process-guard.js'
+import { SYSTEM_HOST } from '../../../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../../../src/library/availability/agent/processes/host-clock.js'
 import type { AmfCommand } from '../../../../../src/library/availability/manager/manager.js'
 import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
@@ -13,11 +14,12 @@ const FILE = 'service = web {\nnodes = n1\ncomponent = ip {\naddress = 192.0.2.1
 
 describe('the fitness reporter', () => {
   it('reports a free address before the standby check ends', async t => {
-    guardUntil('lease', hostClock() + 600_000)
+    guardOf(SYSTEM_HOST).guardUntil('lease', hostClock() + 600_000)
     const side = new ManagerSide(FILE.replace('n1', 'n1\nstandby_check = /bin/true'), {}, V0_2_LEVEL).start()
     const access = { manager: side.manager, submit: async (each: AmfCommand) => side.submit(1, each), warn: () => {} }
     let isJoined = true
     const reporter = new FitnessReporter(
+      SYSTEM_HOST,
       'n1',
       access,
       { watch: () => {}, isTaken: () => false, linkProblemOf: () => null } as never,
@@ -26,7 +28,7 @@ describe('the fitness reporter', () => {
     t.after(() => {
       isJoined = false
       reporter.review()
-      guardUntil('lease', undefined)
+      guardOf(SYSTEM_HOST).guardUntil('lease', undefined)
     })
     reporter.review()
     const { units, parts } = side.manager.state!
@@ -43,6 +45,7 @@ describe('the fitness reporter', () => {
     const addresses = { watch: t.mock.fn(), isTaken: () => false, linkProblemOf: () => problem, linkChanged: () => {} }
     const submit = t.mock.fn(async (command: AmfCommand) => side.submit(1, command))
     new FitnessReporter(
+      SYSTEM_HOST,
       'n1',
       { manager: side.manager, submit, warn: () => {} },
       addresses as never,

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { SYSTEM_HOST } from '../../../../../src/library/availability/agent/host/system-host.js'
 import { ManagerTimers } from '../../../../../src/library/availability/agent/manager-timers.js'
 import type { AmfCommand } from '../../../../../src/library/availability/manager/manager.js'
 
@@ -10,7 +11,7 @@ describe('the timers of the manager', () => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const told: AmfCommand[] = []
     let isCutOff = true
-    const timers = new ManagerTimers(async command => {
+    const timers = new ManagerTimers(SYSTEM_HOST, async command => {
       told.push(command)
       if (isCutOff) throw new Error('no majority')
     })

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js'
+import { amfServiceOf } from '../../../../../src/library/availability/agent/manager-service.js'
 import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import { keepReplica } from '../../../../../src/library/operations/services.js'
 import { amfModel } from '../../../../support/availability/amf-models.js'
@@ -59,7 +60,7 @@ describe('the availability manager on three nodes', { timeout: 240_000 }, () => 
       component: (unit: string) => `saAmfCompInstantiateCmd=${PROGRAM}\nsaAmfCompCmdEnv {\nUNIT=${unit}\n}`,
     })
     const agents = clusters.map(
-      (cluster, i) => new AmfAgent(cluster, `n${i + 1}`, service => keepReplica(cluster, service)),
+      (cluster, i) => new AmfAgent(amfServiceOf(cluster), `n${i + 1}`, service => keepReplica(cluster, service)),
     )
     const loading = agents.map(agent => agent.load(model))
     await until(['u1 1'])

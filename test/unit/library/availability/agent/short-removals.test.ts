@@ -34,7 +34,7 @@ async function activeAgent(t: TestContext, settings = SETTINGS) {
   cpg.reconfigure([[1, 2, 3]])
   for (const cluster of clusters) amfServiceOf(cluster).load(MODEL)
   const service = amfServiceOf(clusters[0]!)
-  const agent = new AmfAgent(clusters[0]!, NODE, () => assert.fail())
+  const agent = new AmfAgent(amfServiceOf(clusters[0]!), NODE, () => assert.fail())
   t.after(async () => {
     const closed = t.mock.fn()
     agent.close().then(closed)

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { NodeComponents } from '../../../../../../src/library/availability/agent/components/node-components.js'
-import { guardUntil } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
-import { BOOT_ID } from '../../../../../../src/library/availability/agent/guard/run-records.js'
+import { guardOf } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
 import { probeIdOf } from '../../../../../../src/library/availability/manager/copies/probe-rounds.js'
 import { isCopy } from '../../../../../../src/library/availability/manager/copies/run-state.js'
@@ -49,7 +49,7 @@ function standby(t: TestContext, setup: Setup = {}) {
     return answer
   }
   const access = { manager: side.manager, mayReport: true, submit, sync: async () => side.manager, warn: () => {} }
-  const node = new NodeComponents('n2', access)
+  const node = new NodeComponents(SYSTEM_HOST, 'n2', access)
   t.after(() => {
     access.mayReport = false
     writeFileSync(join(folder, 'stop'), '')
@@ -85,10 +85,10 @@ function standby(t: TestContext, setup: Setup = {}) {
 describe('a standby', { timeout: 240_000, concurrency: true }, () => {
   before(() => {
     process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'run')
-    guardUntil('probes', hostClock() + 600_000)
+    guardOf(SYSTEM_HOST).guardUntil('probes', hostClock() + 600_000)
   })
   after(() => {
-    guardUntil('probes', undefined)
+    guardOf(SYSTEM_HOST).guardUntil('probes', undefined)
     rmSync(FOLDER, { recursive: true, maxRetries: 3 })
   })
 
@@ -220,12 +220,12 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
   })
 
   it('needs a stopped code to clear a copy that an earlier agent of this boot has found', async t => {
-    for (const bootId of [BOOT_ID, 'earlier']) {
+    for (const bootId of [SYSTEM_HOST.bootId, 'earlier']) {
       const edit = (text: string): string => text.replace('monitor_interval', 'monitor_stopped_codes = 3\n$&')
       const { side, node, dn, probe } = standby(t, { monitor: 'false', edit })
       side.join(2, { bootId, observed: { [dn]: { state: 'running', evidence: 'its monitor succeeds' } } })
       await probe()
-      assert.equal(node.findings.of(dn)?.state, bootId === BOOT_ID ? 'unknown' : 'stopped')
+      assert.equal(node.findings.of(dn)?.state, bootId === SYSTEM_HOST.bootId ? 'unknown' : 'stopped')
     }
   })
 

@@ -10,8 +10,9 @@ import { after, before, describe, it, mock } from 'node:test'
 import { AddressProgram } from '../../../../../../src/library/availability/agent/addresses/address-program.js'
 import { ComponentCleanups } from '../../../../../../src/library/availability/agent/components/component-cleanups.js'
 import { HeldComponents } from '../../../../../../src/library/availability/agent/components/held-components.js'
-import { guardUntil } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { guardOf } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
 import { NO_GUARD, writeRunRecord } from '../../../../../../src/library/availability/agent/guard/run-records.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
 import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
 import { Catalog } from '../../../../../../src/library/availability/manager/model/catalog.js'
@@ -26,12 +27,18 @@ function leftBehind(monitor: string, isAddress = false, works = false) {
   const text = `service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\n${monitor}\n}\n}`
   const units = [...new Catalog(readModel(text)).units.values()]
   const { dn, component } = units[0]!.components[0]!
-  const cleanups = new ComponentCleanups(() => {})
+  const cleanups = new ComponentCleanups(SYSTEM_HOST, () => {})
   cleanups.adopt(['n1'])
   const cleanup = { component: dn, unit: 'u', isStopCommand: true, state: 'running', held: {} } as const
-  writeRunRecord(`${cleanups.recordPath}1.json`, { ...cleanup, ...(isAddress && { expires: true }) }, [], NO_GUARD)
+  writeRunRecord(
+    SYSTEM_HOST,
+    `${cleanups.recordPath}1.json`,
+    { ...cleanup, ...(isAddress && { expires: true }) },
+    [],
+    NO_GUARD,
+  )
   const hold = mock.fn()
-  const held = new HeldComponents({
+  const held = new HeldComponents(SYSTEM_HOST, {
     cleanups,
     running: new Set(),
     open: () => ({ component, program: { hold, adopt: async () => works } as never }),
@@ -43,9 +50,9 @@ function leftBehind(monitor: string, isAddress = false, works = false) {
 }
 
 describe('a held component', { timeout: 240_000 }, () => {
-  before(() => guardUntil('lease', hostClock() + 600_000))
+  before(() => guardOf(SYSTEM_HOST).guardUntil('lease', hostClock() + 600_000))
   after(() => {
-    guardUntil('lease', undefined)
+    guardOf(SYSTEM_HOST).guardUntil('lease', undefined)
     rmSync(FOLDER, { recursive: true })
   })
 
@@ -81,7 +88,13 @@ describe('a held component', { timeout: 240_000 }, () => {
       const { dn, units, cleanups, held } = leftBehind('monitor = /bin/false', false, works)
       const { cleanup } = cleanups.heldRecords()[0]!
       const monitor = { environment: {}, ...units[0]!.components[0]!.component.monitor! }
-      writeRunRecord(cleanup.file, { ...cleanup, hadProcesses: true, isTracked: true, monitor }, [], NO_GUARD)
+      writeRunRecord(
+        SYSTEM_HOST,
+        cleanup.file,
+        { ...cleanup, hadProcesses: true, isTracked: true, monitor },
+        [],
+        NO_GUARD,
+      )
       assert.deepEqual((await held.adopt(units, () => true)).running, [])
       await assert.rejects(
         cleanups.run(dn, false, () => undefined),
@@ -96,7 +109,9 @@ describe('a held component', { timeout: 240_000 }, () => {
     const child = spawn('/bin/sleep', ['1000'], { detached: true, stdio: 'ignore' })
     t.after(() => child.kill())
     const { cleanup } = cleanups.heldRecords()[0]!
-    writeRunRecord(cleanup.file, cleanup, [{ pid: child.pid!, startTime: readProcess(child.pid!)!.startTime }])
+    writeRunRecord(SYSTEM_HOST, cleanup.file, cleanup, [
+      { pid: child.pid!, startTime: readProcess(SYSTEM_HOST, child.pid!)!.startTime },
+    ])
     const copies = held.copiesOf([dn])
     rmSync(process.env.COROSYNC_AMF_RUN_DIR!, { recursive: true })
     held.restore({ [dn]: JSON.stringify({ ...JSON.parse(copies[dn]!), bootId: 'other' }) })
@@ -114,7 +129,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     const { dn, cleanups, held } = leftBehind('', true)
     const { cleanup } = cleanups.heldRecords()[0]!
     const command = { path: '/bin/true', arguments: [], environment: {}, timeoutMs: 1 }
-    writeRunRecord(cleanup.file, { ...cleanup, command }, [])
+    writeRunRecord(SYSTEM_HOST, cleanup.file, { ...cleanup, command }, [])
     const copies = held.copiesOf([dn])
     rmSync(cleanup.file)
     held.restore(copies)
@@ -133,7 +148,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     const adopt = async (isFree: boolean) => {
       const change = mock.fn()
       const answers = [undefined, undefined]
-      const program = new AddressProgram(dn, component, { change } as never, assert.fail, () =>
+      const program = new AddressProgram(SYSTEM_HOST, dn, component, { change } as never, assert.fail, () =>
         answers.length > 0 ? answers.pop() : isFree,
       )
       assert.deepEqual([await program.adopt(), change.mock.callCount()], [isFree, Number(isFree)])

@@ -10,6 +10,7 @@ import { AmfAgent } from '../../../../../../src/library/availability/agent/agent
 import { NodeComponents } from '../../../../../../src/library/availability/agent/components/node-components.js'
 import { NodeLease } from '../../../../../../src/library/availability/agent/leases/lease.js'
 import { RingChangeTime } from '../../../../../../src/library/availability/agent/leases/lease-times.js'
+import { amfServiceOf } from '../../../../../../src/library/availability/agent/manager-service.js'
 import { loadAmfModel } from '../../../../../../src/library/availability/agent/model-source.js'
 import { readPlainText, writePlainText } from '../../../../../../src/library/availability/manager/plain-text.js'
 import { keepReplica } from '../../../../../../src/library/operations/services.js'
@@ -40,7 +41,9 @@ function fixture(t: TestContext, { monitor, ...scripts }: Readonly<Record<string
   const units = [{ name: 'u', node: 'n1', components: [{ name: 'c', category: 'local', commands, monitor: polled }] }]
   const application = { name: 'a', groups: [{ name: 'g', redundancy: '2n', units }], instances: [{ name: 'i' }] }
   const model = loadAmfModel({ nodes: ['n1', 'n2', 'n3'], applications: [application] } as never)
-  const agents = clusters.map((cluster, i) => new AmfAgent(cluster, `n${i + 1}`, name => keepReplica(cluster, name)))
+  const agents = clusters.map(
+    (cluster, i) => new AmfAgent(amfServiceOf(cluster), `n${i + 1}`, name => keepReplica(cluster, name)),
+  )
   for (const agent of agents) agent.load(model)
   const until = (condition: () => unknown) => runUntil(cpg, condition)
   const settle = async (work: Promise<unknown>) => {

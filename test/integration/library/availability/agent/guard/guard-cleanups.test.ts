@@ -17,9 +17,13 @@ import { Findings } from '../../../../../../src/library/availability/agent/compo
 import { askMonitor } from '../../../../../../src/library/availability/agent/components/monitor-results.js'
 import { GuardCleanups } from '../../../../../../src/library/availability/agent/guard/guard-cleanups.js'
 import type { Cleanup } from '../../../../../../src/library/availability/agent/guard/guard-messages.js'
-import { killFamilies, spawnGroup } from '../../../../../../src/library/availability/agent/guard/guard-processes.js'
+import {
+  guardProcessesOf,
+  killFamilies,
+} from '../../../../../../src/library/availability/agent/guard/guard-processes.js'
 import { findRecordFile, writeRecordFile } from '../../../../../../src/library/availability/agent/guard/record-files.js'
 import { openRunFolder, readLeftovers } from '../../../../../../src/library/availability/agent/guard/run-records.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
@@ -38,7 +42,7 @@ function stopWith(script: string, others: Partial<Cleanup> = {}): Cleanup {
 }
 
 function run(cleanup: Cleanup, groups: number[] = []): Promise<string | undefined> {
-  const cleanups = new GuardCleanups()
+  const cleanups = new GuardCleanups(SYSTEM_HOST)
   cleanups.keep(
     'c',
     cleanup,
@@ -57,7 +61,7 @@ describe('a component that restarts in place after its engine', { timeout: 240_0
       `component = ${name} {\nstart = /bin/true\nstop = /bin/sh -c 'echo ${name} >>${stops}; exit 1'\nmonitor = /bin/false\n}\n`
     const model = readModel(`service = s {\nnodes = n1\n${block('engine')}${block('box')}}`)
     const [engine, box] = model.applications[0]!.groups[0]!.units[0]!.components
-    const cleanups = new ComponentCleanups(() => {})
+    const cleanups = new ComponentCleanups(SYSTEM_HOST, () => {})
     cleanups.starting('box,u', box!)
     cleanups.started('box,u', box!, undefined)
     await assert.rejects(
@@ -75,7 +79,7 @@ describe('a component that restarts in place after its engine', { timeout: 240_0
 describe('a foreground program', { timeout: 240_000 }, () => {
   it('runs until the stop command of a later component has finished, which may need it', async () => {
     // The deadline stays a little ahead, so half of the time has passed almost at once.
-    const cleanups = new GuardCleanups(() => hostClock() + 50)
+    const cleanups = new GuardCleanups(SYSTEM_HOST, () => hostClock() + 50)
     cleanups.keep('engine', { component: 'e', unit: 'u', isStopCommand: false, state: 'running', graceMs: 1000 })
     const { family } = cleanups.spawn('engine', shell('exec sleep 1000'))
     cleanups.keep('c', stopWith(`sleep 0.5; kill -0 ${family!.pid}`))
@@ -86,7 +90,7 @@ describe('a foreground program', { timeout: 240_000 }, () => {
 
 describe('the cleanups of a guard', { timeout: 240_000 }, () => {
   it('run once, in reverse start order', async () => {
-    const cleanups = new GuardCleanups()
+    const cleanups = new GuardCleanups(SYSTEM_HOST)
     cleanups.keep('address', stopWith('echo address >> order'))
     cleanups.keep('server', stopWith('sleep 0.2; echo server >> order'))
     await Promise.all([cleanups.runAll(), cleanups.run('server', false)])
@@ -99,13 +103,13 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
       ['/bin/false', false],
       ['/missing', true],
     ] as const) {
-      const cleanups = new GuardCleanups()
+      const cleanups = new GuardCleanups(SYSTEM_HOST)
       cleanups.keep('c', stopWith('exit 2', { state: 'starting' }), [], true)
       await cleanups.spawn('c', { ...shell(''), path }).ended
       assert.equal((await cleanups.run('c', false)) === undefined, isExcused, path)
     }
     // The agent reports a start of which the guard sees no exit code.
-    const cleanups = new GuardCleanups()
+    const cleanups = new GuardCleanups(SYSTEM_HOST)
     cleanups.keep('c', stopWith('exit 2', { state: 'starting' }), [], true)
     cleanups.keep('c', stopWith('exit 2', { state: 'starting' }))
     assert.match(`${await cleanups.run('c', false)}`, /exit code 2$/)
@@ -127,7 +131,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
 
   it('kill an unfinished start before the stop command, and other processes after it', async () => {
     for (const state of ['starting', 'running'] as const) {
-      const pid = spawnGroup(shell('exec sleep 1000')).family!.pid
+      const pid = guardProcessesOf(SYSTEM_HOST).spawnGroup(shell('exec sleep 1000')).family!.pid
       const script = `if grep -qs '^State:.[RSD]' /proc/${pid}/status; then echo running; else echo starting; fi > seen`
       assert.equal(await run(stopWith(script, { state }), [pid]), undefined)
       assert.equal(readFileSync(join(FOLDER, 'seen'), 'latin1').trim(), state)
@@ -136,7 +140,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
   })
 
   it('wait for a stop that the agent has begun, and do not repeat it', async () => {
-    const cleanups = new GuardCleanups()
+    const cleanups = new GuardCleanups(SYSTEM_HOST)
     const cleanup = stopWith('echo >> begun; until [ -e go ]; do sleep 0.01; done')
     cleanups.keep('c', cleanup)
     const { ended } = cleanups.spawn('c', cleanup.command!)
@@ -148,7 +152,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
   })
 
   it('repeat a hung stop command after a frozen process is killed', async t => {
-    const pid = spawnGroup(shell('exec sleep 1000')).family!.pid
+    const pid = guardProcessesOf(SYSTEM_HOST).spawnGroup(shell('exec sleep 1000')).family!.pid
     const command = shell(`! grep -qs '^State:.[RSD]' /proc/${pid}/status || { touch hung; sleep 1000; }`)
     const timers = t.mock.method(globalThis, 'setTimeout')
     const cleaning = run(stopWith('', { command }), [pid])
@@ -169,7 +173,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
 
   it('keep the record of a failure, until an administrator deletes it', async () => {
     const file = join(FOLDER, 'failed.json')
-    const cleanups = new GuardCleanups()
+    const cleanups = new GuardCleanups(SYSTEM_HOST)
     cleanups.keep('c', stopWith('exit 1', { file }))
     for (const _ of [1, 2]) assert.match((await cleanups.run('c', false))!, /exit code 1/)
     rmSync(file)
@@ -184,9 +188,9 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
 
   function probe(cleanups: ComponentCleanups, component: never) {
     const access = { manager: new ManagerSide(fileWith('ocf = a:b')).manager, submit: () => assert.fail(), warn() {} }
-    const findings = new Findings('safAmfNode=n1', access)
+    const findings = new Findings(SYSTEM_HOST, 'safAmfNode=n1', access)
     const host = { access, cleanups, findings, runnable: () => component, endAll: () => assert.fail() }
-    return new ComponentProbes('safAmfNode=n1', host).probe()
+    return new ComponentProbes(SYSTEM_HOST, 'safAmfNode=n1', host).probe()
   }
 
   /** Its start and its monitor exit with that code. Its stop and its health check fail. */
@@ -201,7 +205,7 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
   async function excusedCodes(prepare: (cleanups: ComponentCleanups, component: never) => Promise<unknown>) {
     const excused: number[] = []
     for (const code of [0, 1, 5, 6, 7, 190]) {
-      const cleanups = new ComponentCleanups(() => {})
+      const cleanups = new ComponentCleanups(SYSTEM_HOST, () => {})
       await prepare(cleanups, agentWith(code) as never)
       await cleanups
         .run(DN, false, () => undefined)
@@ -216,7 +220,7 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
   it('must report "not running" after a failed stop, whatever a health check says', async () => {
     const excused = await excusedCodes((cleanups, component) => {
       cleanups.starting(DN, component)
-      return startCommand(DN, component, 'instantiate').ended
+      return startCommand(SYSTEM_HOST, DN, component, 'instantiate').ended
     })
     assert.deepEqual(excused, [7])
   })
@@ -226,7 +230,7 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
       await probe(cleanups, component)
       cleanups.stopped(DN)
       cleanups.starting(DN, component)
-      await startCommand(DN, component, 'instantiate').ended
+      await startCommand(SYSTEM_HOST, DN, component, 'instantiate').ended
     })
     assert.deepEqual(excused, [5, 6, 7])
   })
@@ -246,12 +250,15 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
     it(`is ${verdict} after the exit codes ${codes} with ${JSON.stringify(lines)}`, async () => {
       const left: number[] = [...codes]
       const run = async () => ({ outcome: left.shift() ?? assert.fail('repeated'), text: '' })
-      assert.equal((await askMonitor(monitorOf(DN, componentOf(lines))!, run)).verdict, verdict)
+      assert.equal(
+        (await askMonitor(SYSTEM_HOST, monitorOf(SYSTEM_HOST, DN, componentOf(lines))!, run)).verdict,
+        verdict,
+      )
     })
   }
 
   it('queries the unit although it has a health check', () => {
-    const monitor = statusMonitorOf(DN, componentOf('systemd = db@main\nmonitor = /check'))!
+    const monitor = statusMonitorOf(SYSTEM_HOST, DN, componentOf('systemd = db@main\nmonitor = /check'))!
     assert.match(monitor.arguments.join(' '), /ActiveState.* db@main\.service$/)
   })
 })
@@ -267,7 +274,7 @@ describe('the records of running components', { timeout: 240_000 }, () => {
   }
 
   it('are taken over only from a dead guard of this boot, without processes that have reused an id', async () => {
-    const family = spawnGroup(shell('exec sleep 1000')).family!
+    const family = guardProcessesOf(SYSTEM_HOST).spawnGroup(shell('exec sleep 1000')).family!
     const { pid } = family
     const startTime = readFileSync(`/proc/${pid}/stat`, 'latin1').split(' ')[21]
     const file = leave('n1+1.json', [
@@ -277,9 +284,9 @@ describe('the records of running components', { timeout: 240_000 }, () => {
     const stale = leave('n1+2.json', [], { bootId: 'earlier' })
     leave('n1+3.json', [], { network: 'another container' })
     writeFileSync(join(FOLDER, 'n1+4.json'), '{')
-    new GuardCleanups().keep('c', stopWith('true', { file: join(FOLDER, 'n1+5.json') }))
+    new GuardCleanups(SYSTEM_HOST).keep('c', stopWith('true', { file: join(FOLDER, 'n1+5.json') }))
     const warnings: string[] = []
-    const leftovers = readLeftovers(FOLDER, 'n1+', line => warnings.push(line))
+    const leftovers = readLeftovers(SYSTEM_HOST, FOLDER, 'n1+', line => warnings.push(line))
     await killFamilies([family])
     assert.deepEqual(leftovers[0], {
       cleanup: stopWith('true', { file }),
@@ -295,9 +302,9 @@ describe('the records of running components', { timeout: 240_000 }, () => {
   })
 
   it('let the next agent ignore a failed stop only after a successful one', async () => {
-    const cleanups = new GuardCleanups()
+    const cleanups = new GuardCleanups(SYSTEM_HOST)
     const cleanup = stopWith('rm address', { file: join(FOLDER, 'n3+1.json') })
-    const repeat = () => run(readLeftovers(FOLDER, 'n3+', assert.fail)[0]!.cleanup)
+    const repeat = () => run(readLeftovers(SYSTEM_HOST, FOLDER, 'n3+', assert.fail)[0]!.cleanup)
     cleanups.keep('c', cleanup)
     assert.match(`${await repeat()}`, /exit code 1/)
     writeFileSync(join(FOLDER, 'address'), '')
@@ -309,7 +316,7 @@ describe('the records of running components', { timeout: 240_000 }, () => {
     // A process has no environment in the middle of an exec.
     const script = 'sleep 1000 & until grep -qs sleep /proc/$!/comm && grep -qs NAME /proc/$!/environ; do :; done'
     const groups = ['c', 'another'].map(name =>
-      spawnGroup({ ...shell(script), environment: { SA_AMF_COMPONENT_NAME: name } }),
+      guardProcessesOf(SYSTEM_HOST).spawnGroup({ ...shell(script), environment: { SA_AMF_COMPONENT_NAME: name } }),
     )
     const pids = groups.map(({ family }) => family!.pid)
     await Promise.all(groups.map(({ ended }) => ended))
@@ -317,15 +324,15 @@ describe('the records of running components', { timeout: 240_000 }, () => {
       'n2+1.json',
       pids.map(pid => ({ pid, startTime: '1' })),
     )
-    const leftovers = readLeftovers(FOLDER, 'n2+', assert.fail)
+    const leftovers = readLeftovers(SYSTEM_HOST, FOLDER, 'n2+', assert.fail)
     await killFamilies(groups.map(({ family }) => family!))
     assert.deepEqual(leftovers[0]?.groups, [{ pid: pids[0], startTime: '1' }])
   })
 
   it('are never in a folder that others can write', () => {
     process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'run')
-    chmodSync(openRunFolder(), 0o777)
-    assert.throws(openRunFolder, /that no other user can write/)
+    chmodSync(openRunFolder(SYSTEM_HOST), 0o777)
+    assert.throws(() => openRunFolder(SYSTEM_HOST), /that no other user can write/)
   })
 })
 
@@ -333,33 +340,33 @@ describe('a run record that cannot be written to its folder', () => {
   it('is found in a fallback folder, until the component has stopped', t => {
     const folder = join(FOLDER, 'no-folder')
     writeFileSync(folder, '')
-    const [cleanups, file] = [new GuardCleanups(), join(folder, 'c.json')]
+    const [cleanups, file] = [new GuardCleanups(SYSTEM_HOST), join(folder, 'c.json')]
     cleanups.keep('c', stopWith('true', { file }))
-    const fallback = dirname(findRecordFile(file)!)
+    const fallback = dirname(findRecordFile(SYSTEM_HOST, file)!)
     t.after(() => rmSync(fallback, { recursive: true }))
-    assert.equal(readLeftovers(folder, '', assert.fail)[0]?.cleanup.file, file)
+    assert.equal(readLeftovers(SYSTEM_HOST, folder, '', assert.fail)[0]?.cleanup.file, file)
     cleanups.drop('c')
-    assert.deepEqual(readLeftovers(folder, '', assert.fail), [])
+    assert.deepEqual(readLeftovers(SYSTEM_HOST, folder, '', assert.fail), [])
   })
 
   it('avoids a fallback folder that other users can write', t => {
     const file = join(FOLDER, 'blocked', 'c.json')
     writeFileSync(dirname(file), '')
     const [first, second] = [1, 2].map(() => {
-      writeRecordFile(file, '')
-      const fallback = dirname(findRecordFile(file)!)
+      writeRecordFile(SYSTEM_HOST, file, '')
+      const fallback = dirname(findRecordFile(SYSTEM_HOST, file)!)
       t.after(() => rmSync(fallback, { recursive: true }))
       chmodSync(fallback, 0o777)
       return fallback
     })
     assert.equal(dirname(first!), dirname(second!))
-    assert.equal(findRecordFile(file), undefined)
+    assert.equal(findRecordFile(SYSTEM_HOST, file), undefined)
   })
 
   it('prevents the start if no folder is writable', async t => {
     // No folder belongs to this user.
     t.mock.method(process as { geteuid(): number }, 'geteuid', () => -1)
-    const cleanups = new GuardCleanups()
+    const cleanups = new GuardCleanups(SYSTEM_HOST)
     cleanups.keep('c', stopWith('true', { file: join(FOLDER, 'c.json'), state: 'starting' }), [], true)
     const { family, ended } = cleanups.spawn('c', shell('true'))
     const reason = `${await ended}`

@@ -11,11 +11,8 @@ import {
   cleanUpUnknownHolds,
   hasRunRecords,
 } from '../../../../../../src/library/availability/agent/guard/leftovers.js'
-import {
-  BOOT_ID,
-  NO_GUARD,
-  writeRunRecord,
-} from '../../../../../../src/library/availability/agent/guard/run-records.js'
+import { NO_GUARD, writeRunRecord } from '../../../../../../src/library/availability/agent/guard/run-records.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { IdleReporter } from '../../../../../../src/library/availability/agent/idle-reporter.js'
 import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
 import { Child } from '../../../../../support/processes/child.js'
@@ -40,8 +37,8 @@ describe('the leftovers of an agent', { timeout: 240_000 }, () => {
       rmSync(folder, { recursive: true })
     })
     await guard.until(/\d+\n/)
-    await eventually(() => readProcess(Number(guard.stdout))?.isStopped)
-    await cleanUpLeftovers({ engine: 'daemon' } as never, new ComponentCleanups(() => {}))
+    await eventually(() => readProcess(SYSTEM_HOST, Number(guard.stdout))?.isStopped)
+    await cleanUpLeftovers(SYSTEM_HOST, { engine: 'daemon' } as never, new ComponentCleanups(SYSTEM_HOST, () => {}))
     await eventually(() => readdirSync(run).length === 0)
     assert.deepEqual([(await guard.ended).signal, existsSync(address)], ['SIGKILL', false])
   })
@@ -63,23 +60,24 @@ describe('a voter outside the model', { timeout: 240_000 }, () => {
     await server.until(/\d+\n/)
     const pid = Number(server.stdout)
     writeRunRecord(
+      SYSTEM_HOST,
       join(folder, 'daemon+n2+1.json'),
       { component: 'c', unit: 'u', isStopCommand: false, state: 'running', graceMs: 60_000, held: { pid } },
-      [{ pid, startTime: readProcess(pid)!.startTime }],
+      [{ pid, startTime: readProcess(SYSTEM_HOST, pid)!.startTime }],
       NO_GUARD,
     )
-    const cleanups = new ComponentCleanups(() => {})
-    await cleanUpLeftovers(cluster, cleanups)
-    await cleanUpUnknownHolds(cluster, cleanups, async () => undefined)
-    await cleanUpUnknownHolds(cluster, cleanups, async () => ({ isComponentHeld: () => true }))
+    const cleanups = new ComponentCleanups(SYSTEM_HOST, () => {})
+    await cleanUpLeftovers(SYSTEM_HOST, cluster, cleanups)
+    await cleanUpUnknownHolds(SYSTEM_HOST, cluster, cleanups, async () => undefined)
+    await cleanUpUnknownHolds(SYSTEM_HOST, cluster, cleanups, async () => ({ isComponentHeld: () => true }))
     assert.equal(cleanups.heldRecords().length, 1)
-    await cleanUpUnknownHolds(cluster, cleanups, async () => ({ isComponentHeld: () => false }))
+    await cleanUpUnknownHolds(SYSTEM_HOST, cluster, cleanups, async () => ({ isComponentHeld: () => false }))
     assert.equal((await server.ended).code, 7)
-    await eventually(async () => !(await hasRunRecords(cluster)))
+    await eventually(async () => !(await hasRunRecords(SYSTEM_HOST, cluster)))
   })
 
   async function reportOf(isHeld: boolean, replicas: readonly number[], recordPath?: string): Promise<string> {
-    const own = { lastNodeId: 2, bootId: BOOT_ID, quorum: 'split', recordPath }
+    const own = { lastNodeId: 2, bootId: SYSTEM_HOST.bootId, quorum: 'split', recordPath }
     const output: string[] = []
     const replica = {
       cluster: { engine: 'daemon', nodeId: 2, context: { log: (_: string, line: string) => output.push(line) } },
@@ -96,7 +94,7 @@ describe('a voter outside the model', { timeout: 240_000 }, () => {
       isActive: true,
       isHeld,
     }
-    new IdleReporter(replica as never, async command => output.push(command.do)).review()
+    new IdleReporter(SYSTEM_HOST, replica as never, async command => output.push(command.do)).review()
     await new Promise(setImmediate)
     return output.join()
   }

@@ -9,11 +9,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import {
-  guardPid,
-  isGuarded,
-  startGuarded,
-} from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { guardOf, isGuarded } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
 import { Child } from '../../../../../support/processes/child.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
@@ -38,7 +35,7 @@ async function startOwner(name: string, env: Readonly<Record<string, string>>) {
   await owner.until(/started; guard \S+\n/)
   const [, guard = ''] = /guard (\S+)/.exec(owner.stdout) ?? []
   const started = Number(await written(name))
-  await eventually(async () => await isGuarded(guard))
+  await eventually(async () => await isGuarded(SYSTEM_HOST, guard))
   return { owner, started, guard }
 }
 
@@ -48,14 +45,14 @@ describe('the guard of a process', { timeout: 240_000 }, () => {
   it('kills the children of a frozen process', async () => {
     const { owner, started, guard } = await startOwner('stopped', { LEASE_MS: '200' })
     owner.kill('SIGUSR2')
-    await eventually(() => readProcess(owner.process.pid!)?.isStopped && !isAlive(started))
-    assert.equal(await isGuarded(guard), true)
+    await eventually(() => readProcess(SYSTEM_HOST, owner.process.pid!)?.isStopped && !isAlive(started))
+    assert.equal(await isGuarded(SYSTEM_HOST, guard), true)
     // Any local user can connect, so it keeps no connection open.
     await once(connect(`\0corosync-amf-${guard}`).resume(), 'close')
     owner.kill('SIGCONT')
     await owner.until(/the guard reports the expiry/)
     await owner.stop()
-    await eventually(async () => !(await isGuarded(guard)))
+    await eventually(async () => !(await isGuarded(SYSTEM_HOST, guard)))
   })
 
   it('runs the cleanup commands after the process is killed, and exits only afterwards', async () => {
@@ -63,19 +60,19 @@ describe('the guard of a process', { timeout: 240_000 }, () => {
     const { owner, started, guard } = await startOwner('commands', env)
     owner.kill('SIGKILL')
     await eventually(() => !isAlive(started))
-    assert.equal(await isGuarded(guard), true)
+    assert.equal(await isGuarded(SYSTEM_HOST, guard), true)
     assert.equal(existsSync(fileOf('last')), false)
     await new Child('/bin/touch', [fileOf('go')]).ended
     assert.equal(await written('last'), 'done')
-    await eventually(async () => !(await isGuarded(guard)))
+    await eventually(async () => !(await isGuarded(SYSTEM_HOST, guard)))
     await owner.ended
   })
 
   it('is replaced when it does not reply', async t => {
     const intervals = t.mock.method(globalThis, 'setInterval')
-    const run = () => startGuarded({ path: '/bin/true', arguments: [], environment: {} }).ended
+    const run = () => guardOf(SYSTEM_HOST).startGuarded({ path: '/bin/true', arguments: [], environment: {} }).ended
     assert.equal(await run(), 0)
-    const frozen = guardPid()!
+    const frozen = guardOf(SYSTEM_HOST).pid()!
     process.kill(frozen, 'SIGSTOP')
     const kill = t.mock.method(ChildProcess.prototype, 'kill')
     const ping = intervals.mock.calls[0]!.arguments[0] as () => void

@@ -14,6 +14,7 @@ import { MonitoredProgram } from '../../../../../../src/library/availability/age
 import type { WorkAssignment } from '../../../../../../src/library/availability/agent/components/component-program.js'
 import { LocalProgram } from '../../../../../../src/library/availability/agent/components/local-program.js'
 import { PolledProgram } from '../../../../../../src/library/availability/agent/components/polled-program.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { ComponentRegistry } from '../../../../../../src/library/availability/agent/registration/component-registry.js'
 import { amfModel } from '../../../../../support/availability/amf-models.js'
 import { eventually, WAIT_MS } from '../../../../../support/processes/eventually.js'
@@ -70,7 +71,7 @@ describe('a non-SA-aware component', { timeout: 240_000 }, () => {
   const programs: { cleanUp(): Promise<void> }[] = []
   const ends: string[] = []
   const local = (component: Component) => {
-    const program = new LocalProgram(DN, component, reason => ends.push(reason))
+    const program = new LocalProgram(SYSTEM_HOST, DN, component, reason => ends.push(reason))
     programs.push(program)
     return program
   }
@@ -116,7 +117,7 @@ describe('a non-SA-aware component', { timeout: 240_000 }, () => {
   it('does not fail when a helper of its script exits, if it has a monitor', async () => {
     const commands = { Instantiate: 'sleep 1000 & echo $! > $PIDFILE', Terminate: 'exit 0' }
     const start = (name: string, monitor = {}) =>
-      new LocalProgram(DN, componentWith({ ...commands, ...monitor }), () => ends.push(name)).instantiate([
+      new LocalProgram(SYSTEM_HOST, DN, componentWith({ ...commands, ...monitor }), () => ends.push(name)).instantiate([
         { instance: 'i', part: 'p', attributes: { PIDFILE: [name] } },
       ])
     await start('monitored', { AmStart: 'exit 0' })
@@ -192,7 +193,13 @@ describe('a monitor of a component', { timeout: 240_000 }, () => {
       AmStart: 'echo $$ > monitor; while [ ! -e sick ]; do sleep 0.01; done; exit 7',
     })
     const failed = (reason: string) => failures.push(reason)
-    const program = new MonitoredProgram(DN, component, new LocalProgram(DN, component, failed), failed)
+    const program = new MonitoredProgram(
+      SYSTEM_HOST,
+      DN,
+      component,
+      new LocalProgram(SYSTEM_HOST, DN, component, failed),
+      failed,
+    )
     await program.instantiate([])
     const first = await read('monitor')
     assert.equal(isAlive(first), true)
@@ -213,7 +220,13 @@ describe('a monitor of a component', { timeout: 240_000 }, () => {
         { Instantiate: 'exit 0', Terminate: 'exit 0', AmStart: 'echo >> tries; exit 1' },
         `saAmfCompNumMaxAmStartAttempt=${attempts}`,
       )
-      const program = new MonitoredProgram(DN, component, new LocalProgram(DN, component, assert.fail), assert.fail)
+      const program = new MonitoredProgram(
+        SYSTEM_HOST,
+        DN,
+        component,
+        new LocalProgram(SYSTEM_HOST, DN, component, assert.fail),
+        assert.fail,
+      )
       await assert.rejects(program.instantiate([]), /exit code 1/)
       await program.cleanUp()
       const tries = readFileSync(join(FOLDER, 'tries')).length
@@ -227,7 +240,7 @@ describe('a monitor of a component', { timeout: 240_000 }, () => {
 describe('a component with start and stop commands', () => {
   it('is started only once despite repeated requests', async () => {
     const component = componentWith({ Instantiate: 'echo >> starts; exec sleep 1000' })
-    const started = new StartedByCommand(DN, component, ['instantiate', 'terminate'], () => {})
+    const started = new StartedByCommand(SYSTEM_HOST, DN, component, ['instantiate', 'terminate'], () => {})
     await started.start()
     await read('starts')
     await started.start()
@@ -246,6 +259,7 @@ describe('a periodic monitor', { timeout: 240_000 }, () => {
     const done = async () => {}
     const inner = { instantiate: done, terminate: done, cleanUp: done, assign: done, adopt: async () => true }
     const program = new PolledProgram(
+      SYSTEM_HOST,
       DN,
       component,
       () => inner,
@@ -296,9 +310,14 @@ describe('a periodic monitor', { timeout: 240_000 }, () => {
 
 describe('an SA-aware component whose callbacks fail', { timeout: 240_000 }, () => {
   it('has SIGKILL in the reason only if it was to stop or to release its work', async t => {
-    const registry = new ComponentRegistry(() => {})
+    const registry = new ComponentRegistry(SYSTEM_HOST, () => {})
     t.mock.method(registry, 'expect', () => read('aware'))
-    const program = new AwareProgram(DN, componentWith({ Instantiate: 'echo > aware; exec sleep 1000' }), registry)
+    const program = new AwareProgram(
+      SYSTEM_HOST,
+      DN,
+      componentWith({ Instantiate: 'echo > aware; exec sleep 1000' }),
+      registry,
+    )
     t.after(() => program.cleanUp())
     await program.instantiate()
     const client = { call: () => Promise.reject(new Error('no reply')) }

@@ -9,6 +9,7 @@ import {
   commandOf,
   statusMonitorOf,
 } from '../../../../../../src/library/availability/agent/components/component-commands.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 
 const MODEL = readModel('service = s {\nnodes = n1\ncomponent = c {\nsystemd = app.target\n}\n}')
@@ -30,7 +31,7 @@ function run(command: { readonly arguments: readonly string[] } | undefined, env
 
 describe('a systemd target', () => {
   it('is stopped together with its units and theirs, and fails to stop if they are unknown', () => {
-    const stop = commandOf('c', COMPONENT, 'terminate')
+    const stop = commandOf(SYSTEM_HOST, 'c', COMPONENT, 'terminate')
     assert.deepEqual(run(stop, {}), [0, String.raw`stop -- app.target a.service sub.target b\x2dc.mount`])
     assert.deepEqual(run(stop, { IS_DOWN: '1' }), [1, 'stop -- app.target'])
   })
@@ -38,7 +39,7 @@ describe('a systemd target', () => {
   it('has not stopped while one of its units may run', () => {
     const cases = [{ ACTIVE: 'app.target' }, { ACTIVE: 'a.service' }, { IS_DOWN: '1' }, {}]
     assert.deepEqual(
-      cases.map(env => run(statusMonitorOf('c', COMPONENT), env)[0]),
+      cases.map(env => run(statusMonitorOf(SYSTEM_HOST, 'c', COMPONENT), env)[0]),
       [0, 3, 1, 7],
     )
   })

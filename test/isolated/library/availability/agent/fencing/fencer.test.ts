@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Fencer } from '../../../../../../src/library/availability/agent/fencing/fencer.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
@@ -20,6 +21,7 @@ describe('an agent that may fence', { timeout: 240_000 }, () => {
     const submit = t.mock.fn(async command => side.submit(2, command))
     let members = [1, 2]
     const fencer = new Fencer(
+      SYSTEM_HOST,
       'n2',
       { manager: side.manager, submit, sync: async () => side.manager, warn() {} },
       { members: () => members, isJoined: () => true },

@@ -6,16 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { ProcessGroup } from '../../../../../../src/library/availability/agent/guard/process-group.js'
-import {
-  confirmLease,
-  dropCleanup,
-  forgetProcesses,
-  guardPid,
-  guardUntil,
-  holdCleanup,
-  keepCleanup,
-  startGuarded,
-} from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { guardOf } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
@@ -25,20 +17,20 @@ describe('a guard whose lease expires', { timeout: 240_000 }, () => {
     const keys = ['held', 'late', 'unrecorded']
     const groups = keys.map(key => {
       const file = key === 'unrecorded' ? undefined : join(folder, key)
-      keepCleanup(key, { component: key, unit: key, isStopCommand: false, state: 'running', file })
-      return new ProcessGroup({ path: '/bin/sleep', arguments: ['1000'], environment: {} }, false, key)
+      guardOf(SYSTEM_HOST).keepCleanup(key, { component: key, unit: key, isStopCommand: false, state: 'running', file })
+      return new ProcessGroup(SYSTEM_HOST, { path: '/bin/sleep', arguments: ['1000'], environment: {} }, false, key)
     })
     t.after(async () => {
-      for (const key of keys) dropCleanup(key)
-      for (const until of [hostClock() + 60_000, undefined]) guardUntil('lease', until)
+      for (const key of keys) guardOf(SYSTEM_HOST).dropCleanup(key)
+      for (const until of [hostClock() + 60_000, undefined]) guardOf(SYSTEM_HOST).guardUntil('lease', until)
       await Promise.all(groups.map(group => group.end('SIGKILL', 60_000)))
       rmSync(folder, { recursive: true })
     })
-    await holdCleanup('held', {})
-    await assert.rejects(holdCleanup('unrecorded', {}), /run record/)
-    guardUntil('lease', 0)
-    await assert.rejects(holdCleanup('late', {}), /has begun to stop it/)
-    await assert.rejects(confirmLease(), /has expired/)
+    await guardOf(SYSTEM_HOST).holdCleanup('held', {})
+    await assert.rejects(guardOf(SYSTEM_HOST).holdCleanup('unrecorded', {}), /run record/)
+    guardOf(SYSTEM_HOST).guardUntil('lease', 0)
+    await assert.rejects(guardOf(SYSTEM_HOST).holdCleanup('late', {}), /has begun to stop it/)
+    await assert.rejects(guardOf(SYSTEM_HOST).confirmLease(), /has expired/)
     await eventually(() => !existsSync(join(folder, 'late')) && !groups[2]!.isAlive)
     assert.deepEqual(
       groups.map(({ isAlive }) => isAlive),
@@ -51,15 +43,21 @@ describe('a guard that is killed', { timeout: 240_000 }, () => {
   it('leaves a held component able to write its output', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
     const key = 'writer'
-    keepCleanup(key, { component: key, unit: key, isStopCommand: false, state: 'running', file: join(folder, key) })
+    guardOf(SYSTEM_HOST).keepCleanup(key, {
+      component: key,
+      unit: key,
+      isStopCommand: false,
+      state: 'running',
+      file: join(folder, key),
+    })
     const script = `cd ${folder}; until [ -e go ]; do sleep 0.01; done; echo && echo >&2 && touch written`
     const command = { path: '/bin/sh', arguments: ['-c', script], environment: {} }
-    const family = (await startGuarded(command, false, key).started)!
+    const family = (await guardOf(SYSTEM_HOST).startGuarded(command, false, key).started)!
     t.after(() => family.kill().then(() => rmSync(folder, { recursive: true })))
-    await holdCleanup(key, {})
-    forgetProcesses(key)
-    process.kill(guardPid()!, 'SIGKILL')
-    await eventually(() => guardPid() === undefined)
+    await guardOf(SYSTEM_HOST).holdCleanup(key, {})
+    guardOf(SYSTEM_HOST).forgetProcesses(key)
+    process.kill(guardOf(SYSTEM_HOST).pid()!, 'SIGKILL')
+    await eventually(() => guardOf(SYSTEM_HOST).pid() === undefined)
     writeFileSync(join(folder, 'go'), '')
     await eventually(() => !family.isAlive)
     assert.ok(existsSync(join(folder, 'written')))

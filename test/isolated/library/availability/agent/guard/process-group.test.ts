@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { ProcessGroup } from '../../../../../../src/library/availability/agent/guard/process-group.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { Child } from '../../../../../support/processes/child.js'
 import { eventually, WAIT_MS } from '../../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../../support/processes/is-alive.js'
@@ -15,7 +16,11 @@ const OWNER = fileURLToPath(new URL('../../../../../support/availability/process
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-group-'))
 
 function start(script: string): ProcessGroup {
-  return new ProcessGroup({ path: '/bin/sh', arguments: ['-c', script], environment: { PATH: process.env.PATH ?? '' } })
+  return new ProcessGroup(SYSTEM_HOST, {
+    path: '/bin/sh',
+    arguments: ['-c', script],
+    environment: { PATH: process.env.PATH ?? '' },
+  })
 }
 
 /** Waits for a script to write a process id to that file. */
@@ -31,7 +36,7 @@ describe('a process group', { timeout: 240_000 }, () => {
   it('reports how its process exited', async () => {
     assert.equal(await start('exit 3').ended, 3)
     assert.equal(await start('kill -KILL $$').ended, 'ended by SIGKILL')
-    const missing = new ProcessGroup({ path: '/nowhere/x', arguments: [], environment: {} })
+    const missing = new ProcessGroup(SYSTEM_HOST, { path: '/nowhere/x', arguments: [], environment: {} })
     assert.match(`${await missing.ended}`, /ENOENT/)
     assert.equal(missing.isAlive, false)
   })

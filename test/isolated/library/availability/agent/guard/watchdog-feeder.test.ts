@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { GuardWatchdog } from '../../../../../../src/library/availability/agent/guard/guard-watchdog.js'
 import { openWatchdog } from '../../../../../../src/library/availability/agent/guard/watchdog-feeder.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 import { unless } from '../../../../../support/requirements.js'
 
@@ -38,7 +39,7 @@ function mockDevice(t: TestContext, isNowayout: boolean, options = MAGICCLOSE) {
   const log = (line: string) => {
     state.feeder = Number(/process (\d+) keeps feeding/.exec(line)![1])
   }
-  const guard = () => new GuardWatchdog(log, (path, ms) => openWatchdog(path, ms, log, open))
+  const guard = () => new GuardWatchdog(log, (path, ms) => openWatchdog(SYSTEM_HOST, path, ms, log, open))
   return { setting, state, guard, written: () => readFileSync(setting.device, 'latin1') }
 }
 

@@ -5,6 +5,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { NodeLease } from '../../../../../../src/library/availability/agent/leases/lease.js'
 import { LeaseExpiries } from '../../../../../../src/library/availability/agent/leases/lease-expiries.js'
 import { leaseTimesOf } from '../../../../../../src/library/availability/agent/leases/lease-times.js'
@@ -32,7 +33,7 @@ function stalledLease(t: TestContext) {
     stalled: () => events.push('stalled'),
     expired: () => events.push('expired'),
   }
-  const lease = new NodeLease('test', owner)
+  const lease = new NodeLease(SYSTEM_HOST, 'test', owner)
   t.after(() => {
     lease.end()
     uptime.mock.restore()
@@ -90,7 +91,7 @@ describe('the timer of a lease in memory', () => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { manager, submit, hasLease } = joined(V0_2_LEVEL)
     const waits = [900, undefined, 0]
-    new LeaseExpiries(submit).review(manager.state!, {
+    new LeaseExpiries(SYSTEM_HOST, submit).review(manager.state!, {
       poll: (holder, ms, answer) => {
         assert.deepEqual([holder, ms], [7, 900])
         const waitMs = waits.shift()

@@ -11,8 +11,9 @@ import { checkUser, commandOf } from '../../../../../../src/library/availability
 import { GuardCleanups } from '../../../../../../src/library/availability/agent/guard/guard-cleanups.js'
 import type { Cleanup } from '../../../../../../src/library/availability/agent/guard/guard-messages.js'
 import { ProcessGroup } from '../../../../../../src/library/availability/agent/guard/process-group.js'
-import { guardPid } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
+import { guardOf } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
 import { killDeadline } from '../../../../../../src/library/availability/agent/guard/stop-deadlines.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
 import {
   delegatedCgroup,
@@ -53,13 +54,13 @@ after(() => rmSync(FOLDER, { recursive: true }))
 
 describe('a daemon', { timeout: 240_000 }, () => {
   it('stops with its own command and no other, and is reaped', { skip: unless('linux') }, async t => {
-    const groups = ['a', 'b'].map(name => new ProcessGroup(shell(`${daemonize(name)}; exec sleep 1000`)))
+    const groups = ['a', 'b'].map(name => new ProcessGroup(SYSTEM_HOST, shell(`${daemonize(name)}; exec sleep 1000`)))
     const [a, b] = [await pidIn(t, 'a'), await pidIn(t, 'b')]
-    await eventually(() => [a, b].every(pid => readProcess(pid)?.parent === guardPid()))
+    await eventually(() => [a, b].every(pid => readProcess(SYSTEM_HOST, pid)?.parent === guardOf(SYSTEM_HOST).pid()))
     await groups[0]!.end('SIGTERM', 30_000)
     assert.deepEqual([isAlive(a), isAlive(b)], [false, true])
     await groups[1]!.end('SIGKILL', 30_000)
-    await eventually(() => [a, b].every(pid => readProcess(pid) === undefined))
+    await eventually(() => [a, b].every(pid => readProcess(SYSTEM_HOST, pid) === undefined))
   })
 
   it('is stopped even if it has lost its marks', { skip: unless('binding') }, async t => {
@@ -70,11 +71,11 @@ describe('a daemon', { timeout: 240_000 }, () => {
   })
 
   it('is found without its supervisor, from the identity of its command', { skip: unless('linux') }, async t => {
-    const { family, ended } = new GuardCleanups().spawn(undefined, shell(daemonize('left')))
+    const { family, ended } = new GuardCleanups(SYSTEM_HOST).spawn(undefined, shell(daemonize('left')))
     const recorded = JSON.stringify(family!.identity)
     await ended
     const pid = await pidIn(t, 'left')
-    await new ProcessFamily(JSON.parse(recorded)).kill()
+    await new ProcessFamily(SYSTEM_HOST, JSON.parse(recorded)).kill()
     assert.equal(isAlive(pid), false)
   })
 })
@@ -85,24 +86,26 @@ describe('a mock cgroup', () => {
   writeFileSync(join(scope, 'cgroup.procs'), '')
 
   it('is used only if it is the scope of the guard', () => {
-    const found = ['own', 'other', undefined].map(name => delegatedCgroup(name, '0::/own.scope\n', FOLDER))
+    const found = ['own', 'other', undefined].map(name => delegatedCgroup(SYSTEM_HOST, name, '0::/own.scope\n', FOLDER))
     assert.deepEqual(found, [scope, undefined, undefined])
-    assert.equal(delegatedCgroup('own', '1:name=systemd:/own.scope\n', FOLDER), undefined)
+    assert.equal(delegatedCgroup(SYSTEM_HOST, 'own', '1:name=systemd:/own.scope\n', FOLDER), undefined)
     assert.deepEqual(
-      inNewCgroup(join(FOLDER, 'missing'), () => 'started'),
+      inNewCgroup(SYSTEM_HOST, join(FOLDER, 'missing'), () => 'started'),
       ['started'],
     )
   })
 
   it('adds its processes to a family, except the supervisor', t => {
-    const [child, cgroup] = inNewCgroup(scope, () => spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' }))
+    const [child, cgroup] = inNewCgroup(SYSTEM_HOST, scope, () =>
+      spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' }),
+    )
     t.after(() => child.kill())
     assert.equal(dirname(cgroup!), scope)
     for (const each of [scope, cgroup!])
       assert.equal(readFileSync(join(each, 'cgroup.procs'), 'latin1'), `${process.pid}`)
     writeFileSync(join(cgroup!, 'cgroup.procs'), `${process.pid}\n${child.pid}\n`)
-    const family = new ProcessFamily({ pid: 0, hasLeftSession: true, reapers: [process.pid], cgroup })
-    assert.deepEqual([...family.find(scanProcesses([])!)], [child.pid])
+    const family = new ProcessFamily(SYSTEM_HOST, { pid: 0, hasLeftSession: true, reapers: [process.pid], cgroup })
+    assert.deepEqual([...family.find(scanProcesses(SYSTEM_HOST, [])!)], [child.pid])
   })
 })
 
@@ -110,7 +113,7 @@ describe('the time after SIGTERM', { timeout: 240_000 }, () => {
   it('lets programs save their data in the reverse order of their starts, even if they are frozen', {
     skip: unless('linux'),
   }, async t => {
-    const cleanups = new GuardCleanups(() => hostClock() + 600_000)
+    const cleanups = new GuardCleanups(SYSTEM_HOST, () => hostClock() + 600_000)
     for (const name of ['store', 'web']) {
       cleanups.keep(name, PROGRAM)
       cleanups.spawn(
@@ -118,14 +121,14 @@ describe('the time after SIGTERM', { timeout: 240_000 }, () => {
         shell(`trap 'sleep 0.05; echo ${name} >> saved; exit' TERM; echo $$ > ${name}; kill -STOP $$`),
       )
       const pid = await pidIn(t, name)
-      await eventually(() => readProcess(pid)!.isStopped)
+      await eventually(() => readProcess(SYSTEM_HOST, pid)!.isStopped)
     }
     await cleanups.runAll()
     assert.equal(readFileSync(join(FOLDER, 'saved'), 'latin1'), 'web\nstore\n')
   })
 
   it('ends at the deadline', async t => {
-    const cleanups = new GuardCleanups(() => 0)
+    const cleanups = new GuardCleanups(SYSTEM_HOST, () => 0)
     cleanups.keep('c', PROGRAM)
     const { ended } = cleanups.spawn('c', shell("trap '' TERM; echo $$ > deaf; exec sleep 1000"))
     await pidIn(t, 'deaf')
@@ -167,14 +170,23 @@ describe('the user of a component', { timeout: 240_000 }, () => {
   it('runs its commands', { skip: unless('root') }, async () => {
     const script = 'test "$(id -G)" = "$(id -G nobody)" && echo $(id -un) $USER $HOME $LD_X >/dev/stdout'
     const component = componentOf(`run = /bin/sh -c '${script}'\nuser = nobody\nenv = HOME=/srv LD_X=late`)
-    const group = new ProcessGroup({ ...commandOf('c', component, 'instantiate')!, isQuiet: true })
+    const group = new ProcessGroup(SYSTEM_HOST, {
+      ...commandOf(SYSTEM_HOST, 'c', component, 'instantiate')!,
+      isQuiet: true,
+    })
     assert.deepEqual([await group.ended, group.output()], [0, 'nobody nobody /srv late'])
   })
 
   it('must exist, and no exit code then suggests that the component has stopped', async () => {
     const component = componentOf('run = /bin/true\nuser = no-such-user')
-    await assert.rejects(checkUser(component), /cannot run as user no-such-user: this host has no such user/)
-    const group = new ProcessGroup({ ...commandOf('c', component, 'instantiate')!, isQuiet: true })
+    await assert.rejects(
+      checkUser(SYSTEM_HOST, component),
+      /cannot run as user no-such-user: this host has no such user/,
+    )
+    const group = new ProcessGroup(SYSTEM_HOST, {
+      ...commandOf(SYSTEM_HOST, 'c', component, 'instantiate')!,
+      isQuiet: true,
+    })
     assert.equal(await group.ended, 'ended by SIGKILL')
   })
 

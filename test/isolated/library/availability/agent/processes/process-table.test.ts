@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { afterEach, describe, it } from 'node:test'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import {
   GroupLife,
   readProcess,
@@ -21,7 +22,7 @@ Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
 
 describe('a signal', () => {
   it('is never sent to process group 0 or 1', () => {
-    for (const group of [0, 1]) assert.equal(signalGroup(group, 'SIGCONT'), false)
+    for (const group of [0, 1]) assert.equal(signalGroup(SYSTEM_HOST, group, 'SIGCONT'), false)
   })
 })
 
@@ -36,18 +37,18 @@ describe('a process group', { skip: unless('linux'), timeout: 240_000 }, () => {
 
   it('exists while one of its processes runs, not counting zombies', async () => {
     const group = await start('exec sleep 1000')
-    const life = new GroupLife(group)
+    const life = new GroupLife(SYSTEM_HOST, group)
     assert.equal(life.isThere, true)
     process.kill(group, 'SIGKILL')
-    await eventually(() => readProcess(group)?.ends !== undefined)
+    await eventually(() => readProcess(SYSTEM_HOST, group)?.ends !== undefined)
     assert.equal(process.kill(-group, 0), true)
     assert.equal(life.isThere, false)
   })
 
   it('still exists after its leader has exited', async () => {
     const group = await start('sleep 1000 & exit 0')
-    const life = new GroupLife(group)
-    await eventually(() => readProcess(group)?.ends !== undefined)
+    const life = new GroupLife(SYSTEM_HOST, group)
+    await eventually(() => readProcess(SYSTEM_HOST, group)?.ends !== undefined)
     assert.equal(life.isThere, true)
     process.kill(-group, 'SIGKILL')
     await eventually(() => !life.isThere)

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { afterEach, describe, it } from 'node:test'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import {
   ProcessEnd,
   type ProcessOutcome,
@@ -21,6 +22,7 @@ describe('a process watch', { timeout: 240_000 }, () => {
   const failed: number[] = []
   const outcomes = new Map<number, ProcessOutcome>()
   const watches = new ProcessWatches(
+    SYSTEM_HOST,
     ({ pid }) => failed.push(pid),
     (_, pid) => outcomes.get(pid),
   )

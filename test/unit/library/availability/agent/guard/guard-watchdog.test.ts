@@ -4,6 +4,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { GuardWatchdog } from '../../../../../../src/library/availability/agent/guard/guard-watchdog.js'
+import { openWatchdog } from '../../../../../../src/library/availability/agent/guard/watchdog-feeder.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 
 const SETTING = { device: '/fake', timeoutMs: 2500 }
 
@@ -40,6 +42,7 @@ describe('the watchdog of a guard', () => {
 
   it('refuses a file that is not a device', () => {
     const device = fileURLToPath(import.meta.url)
-    assert.equal(new GuardWatchdog(assert.fail).use({ ...SETTING, device }, true), `${device} is not a device`)
+    const watchdog = new GuardWatchdog(assert.fail, (...args) => openWatchdog(SYSTEM_HOST, ...args))
+    assert.equal(watchdog.use({ ...SETTING, device }, true), `${device} is not a device`)
   })
 })

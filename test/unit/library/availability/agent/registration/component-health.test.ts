@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { afterEach, describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { HealthWatch } from '../../../../../../src/library/availability/agent/registration/component-health.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
@@ -10,7 +11,7 @@ describe('a health check', { timeout: 240_000 }, () => {
   const failures: string[] = []
   let watch: HealthWatch | undefined
   const start = (periodMs: number, ask?: () => Promise<void>) => {
-    watch = new HealthWatch(periodMs, ask, reason => failures.push(reason))
+    watch = new HealthWatch(SYSTEM_HOST, periodMs, ask, reason => failures.push(reason))
     return watch
   }
   afterEach(() => {

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, it } from 'node:test'
 import { CsError } from '../../../../../../src/base/cs-errors.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import {
   type AgentMessage,
   ComponentFrames,
@@ -47,7 +48,7 @@ describe('the agent of a node', { timeout: 240_000 }, () => {
     const folder = mkdtempSync(join(tmpdir(), 'amf-stage-'))
     const path = join(folder, 'agent.sock')
     const listener = { asked: async () => ({}), disconnected: () => {} }
-    const [one, two, three] = [1, 2, 3].map(() => new ComponentServer(listener)) as [
+    const [one, two, three] = [1, 2, 3].map(() => new ComponentServer(SYSTEM_HOST, listener)) as [
       ComponentServer,
       ...ComponentServer[],
     ]

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { FenceTester } from '../../../../../../src/library/availability/agent/fencing/fence-tester.js'
+import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { loadAmfModel } from '../../../../../../src/library/availability/agent/model-source.js'
 import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
 import { runSideCommand } from '../../../../../../src/library/availability/agent/processes/side-command.js'
@@ -158,6 +159,7 @@ describe('the monitoring of services', { timeout: 240_000 }, () => {
     const abort = new AbortController()
     const run = (script: string, timeoutMs = HOUR_MS) =>
       runSideCommand(
+        SYSTEM_HOST,
         { path: '/bin/sh', arguments: ['-c', script], environment: {}, timeoutMs, input: 'a\nb' },
         abort.signal,
       )
@@ -169,7 +171,7 @@ describe('the monitoring of services', { timeout: 240_000 }, () => {
     abort.abort()
     await hanging
     await eventually(() => {
-      const child = readProcess(Number(readFileSync(file, 'latin1')))
+      const child = readProcess(SYSTEM_HOST, Number(readFileSync(file, 'latin1')))
       return child === undefined || child.ends !== undefined
     })
   })
@@ -179,7 +181,7 @@ describe('the monitoring of services', { timeout: 240_000 }, () => {
     writeFileSync(join(folder, 'fence'), content, { mode: 0o755 })
     const side = started(`${SERVICE}node = n1 {\nfence = ${folder}/fence ${settings}\n}`)
     const device = { side, outcome: 0, inputs: [] as unknown[], lines: [] as string[], poll }
-    const tester = new FenceTester('n2', {
+    const tester = new FenceTester(SYSTEM_HOST, 'n2', {
       run: async ({ input }) => {
         device.inputs.push(input)
         return { outcome: device.outcome, text: 'no route' }
