@@ -298,6 +298,22 @@ describe('the layers of src/', () => {
     assert.deepEqual(crowded, [])
   })
 
+  it('let the availability agent use the operating system only through its host', () => {
+    // The real host, and code that runs outside agents and guards.
+    const exempt = /\/(system-host|host-clock|model-source|component-connection|address-duplicates)$/
+    const direct = [
+      /(?<![\w.])(Date\.now|performance\.now|hostClock|set(Timeout|Interval|Immediate)\((?!act:)|process\.(env|pid|kill|on)\b)/,
+      /^import (?!type |\{ (constants|createHash) \})[^']*'node:(?!path|util|events)/m,
+    ]
+    const found = files
+      .filter(({ file }) => file.startsWith('library/availability/agent/') && !exempt.test(file))
+      .filter(({ source }) => direct.some(pattern => pattern.test(withoutComments(source))))
+    assert.deepEqual(
+      found.map(({ file }) => file),
+      [],
+    )
+  })
+
   it('have no import cycle', () => {
     assert.equal(cycleIn(valueImports), undefined)
     assert.equal(cycleIn(new Map(Object.entries({ a: ['b'], b: ['c'], c: ['b'] }))), 'b -> c -> b')

@@ -30,7 +30,7 @@ const AMF_SERVICE = new FeatureKey<AmfService>()
 const SERVICE = 'amf'
 const AGAIN_MS = 1000
 
-/** What the manager and the agent use of the replicated log. */
+/** The parts of the replicated log that the manager and the agent use. */
 export interface AmfReplication {
   readonly ServiceReplica: typeof ServiceReplica<AmfManager, AmfAnswer>
   readonly serviceVoters: typeof serviceVoters

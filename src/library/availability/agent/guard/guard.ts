@@ -75,7 +75,9 @@ export class Guard {
     this.#scheduleTurn()
   }
 
-  /** Checks deadlines only after pending input is read: if the guard was stalled, lease renewals may be waiting there. */
+  /**
+   * Checks deadlines only after pending input is read: if the guard was stalled, lease renewals may be waiting there.
+   */
   #scheduleTurn(): void {
     if (this.#isTurnScheduled) return
     this.#isTurnScheduled = true
@@ -121,7 +123,8 @@ export class Guard {
           .then(({ failure, ...rest }) => this.#report({ id: message.id, outcome: failure ?? 0, ...rest }))
         break
       case 'watchdog': {
-        // Disarm only after all components have stopped, even under a valid lease: other nodes may rely on the watchdog.
+        // Disarm only after all components have stopped, even under a valid lease: other nodes may rely on the
+        // watchdog.
         const isDisarming = message.setting === undefined && this.#watchdog.isArmed
         this.#report({
           id: message.id,

@@ -191,7 +191,9 @@ export class ProcessGuard {
     else this.#killUnguarded()
   }
 
-  /** Passes the components, and the stops in progress, to a new guard. Only the exit codes of their commands are lost. */
+  /**
+   * Passes the components, and the stops in progress, to a new guard. Only the exit codes of their commands are lost.
+   */
   #handOver(): void {
     try {
       this.#startGuard()
@@ -207,8 +209,8 @@ export class ProcessGuard {
   }
 
   /**
-   * Without a guard, nothing would stop the processes if this one hung. Daemons that have a stop or cleanup command wait
-   * for the next guard.
+   * Without a guard, nothing would stop the processes if this one hung. Daemons that have a stop or cleanup command
+   * wait for the next guard.
    */
   #killUnguarded(): void {
     for (const [family, key] of this.#families) {
@@ -302,7 +304,9 @@ export class ProcessGuard {
     return { started, ended, output: () => output }
   }
 
-  /** Stops the processes that a stopped component has left. Resolves with 0, or with the reason why one may still run. */
+  /**
+   * Stops the processes that a stopped component has left. Resolves with 0, or with the reason why one may still run.
+   */
   sweepProcesses(key: string): Promise<number | string> {
     return this.#request(id => ({ do: 'sweep', id, key })).ended
   }
@@ -326,8 +330,8 @@ export class ProcessGuard {
   }
 
   /**
-   * Registers a cleanup with the guard, which runs it when the lease expires or this process exits, unless it is dropped
-   * first.
+   * Registers a cleanup with the guard, which runs it when the lease expires or this process exits, unless it is
+   * dropped first.
    */
   keepCleanup(key: string, cleanup: Cleanup, groups: readonly FamilyIdentity[] = [], isBeforeStart = false): void {
     this.#startGuard()

@@ -27,11 +27,11 @@ import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/ho
 import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
+import { recordScript } from '../../../../../support/availability/record-script.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../../support/processes/is-alive.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-cleanups-'))
-const RECORDS = new URL('../../../../../../src/library/availability/agent/guard/run-records.js', import.meta.url)
 
 function shell(script: string, timeoutMs = 60_000) {
   return { path: '/bin/sh', arguments: ['-c', `cd ${FOLDER}; ${script}`], environment: {}, timeoutMs }
@@ -268,7 +268,7 @@ describe('the records of running components', { timeout: 240_000 }, () => {
   function leave(name: string, groups: object[], change: object = {}): string {
     const file = join(FOLDER, name)
     const call = [file, stopWith('true'), groups].map(value => JSON.stringify(value)).join()
-    spawnSync(process.execPath, ['-e', `import('${RECORDS}').then(module => module.writeRunRecord(${call}))`])
+    spawnSync(process.execPath, ['-e', recordScript(`writeRunRecord(host, ${call})`)])
     writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...change }))
     return file
   }

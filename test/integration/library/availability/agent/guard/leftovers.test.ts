@@ -15,10 +15,9 @@ import { NO_GUARD, writeRunRecord } from '../../../../../../src/library/availabi
 import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { IdleReporter } from '../../../../../../src/library/availability/agent/idle-reporter.js'
 import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
+import { recordScript } from '../../../../../support/availability/record-script.js'
 import { Child } from '../../../../../support/processes/child.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
-
-const RECORDS = new URL('../../../../../../src/library/availability/agent/guard/run-records.js', import.meta.url)
 
 describe('the leftovers of an agent', { timeout: 240_000 }, () => {
   it('are cleaned up after their frozen guard is killed', async t => {
@@ -29,8 +28,8 @@ describe('the leftovers of an agent', { timeout: 240_000 }, () => {
     writeFileSync(address, '')
     const command = { path: '/bin/rm', arguments: [address], environment: {}, timeoutMs: 60_000 }
     const cleanup = JSON.stringify({ component: 'c', unit: 'u', command, isStopCommand: true, state: 'running' })
-    const write = `writeRunRecord(openRunFolder() + '/daemon+n1+1.json', ${cleanup}, []); console.log(process.pid)`
-    const script = `import('${RECORDS}').then(({ writeRunRecord, openRunFolder }) => { ${write}; process.kill(process.pid, 'SIGSTOP') })`
+    const write = `writeRunRecord(host, openRunFolder(host) + '/daemon+n1+1.json', ${cleanup}, []); console.log(process.pid)`
+    const script = recordScript(`${write}; process.kill(process.pid, 'SIGSTOP')`)
     const guard = new Child('setsid', [process.execPath, '-e', script])
     t.after(() => {
       guard.kill('SIGKILL')
