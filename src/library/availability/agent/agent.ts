@@ -7,6 +7,7 @@ import type { OpenService } from '../../coordination/server/server.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
+import { encodeObservation } from '../manager/copies/evidence-codec.js'
 import { probeIdOf } from '../manager/copies/probe-rounds.js'
 import type { EarlyReport } from '../manager/copies/records.js'
 import { FAILED_CLEANUP } from '../manager/copies/run-state.js'
@@ -209,7 +210,9 @@ export class AmfAgent {
   /** Without this last report, the end of the lease would count as a stop. */
   async #reportFailures(): Promise<void> {
     if (!hasRule(this.#service.replica.level, 'runStates')) return
-    const observed = Object.fromEntries(this.#failures.map(({ component }) => [component, FAILED_CLEANUP]))
+    const observed = Object.fromEntries(
+      this.#failures.map(({ component }) => [component, encodeObservation(FAILED_CLEANUP)]),
+    )
     await this.#commit({ do: 'copies', observed }).catch(({ message }: Error) =>
       this.#log('error', `cannot report the failed cleanup, so without fencing another node takes over: ${message}`),
     )

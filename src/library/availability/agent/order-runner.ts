@@ -1,13 +1,18 @@
 // Executes each of the manager's orders once, and reports its result. In: this node's pending orders. Out: `answer`
 // commands.
 
+import { encodeDoubt } from '../manager/copies/evidence-codec.js'
 import type { AmfOrder } from '../manager/manager.js'
+import type { DoubtCause } from '../manager/state.js'
 import type { KillNotice } from './components/kill-notice.js'
 import type { ManagerAccess, NodeComponents } from './components/node-components.js'
-import type { StopVerdict } from './guard/guard-messages.js'
 import type { Host } from './host/host.js'
 
 const AGAIN_MS = 1000
+
+interface OrderError extends Error, Partial<KillNotice> {
+  readonly doubt?: DoubtCause
+}
 
 export class OrderRunner {
   readonly #host: Host
@@ -47,11 +52,10 @@ export class OrderRunner {
     const { number } = order
     const answer = await this.#components.perform(order).then(
       () => ({ isDone: true }),
-      ({ message, isInconclusive, hasNotRun, isKillDue }: Error & Partial<StopVerdict & KillNotice>) => ({
+      ({ message, doubt, isKillDue }: OrderError) => ({
         isDone: false,
         reason: message,
-        ...(isInconclusive && { isInconclusive }),
-        ...(hasNotRun && { hasNotRun }),
+        ...encodeDoubt(doubt),
         ...(isKillDue && { isKillDue }),
       }),
     )

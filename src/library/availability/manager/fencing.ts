@@ -78,7 +78,7 @@ function hasFailedCleanup(context: ManagerContext, nodeDn: string): boolean {
 /** A failed cleanup of a component that has never come up only blocks, because each node in turn would be fenced. */
 function cannotStopWork(context: ManagerContext, nodeDn: string): boolean {
   const states = context.componentsOn(nodeDn).map(each => context.component(each))
-  return states.some(({ presence, hasNotRun }) => presence === 'termination_failed' && !hasNotRun)
+  return states.some(({ presence, doubt }) => presence === 'termination_failed' && doubt !== 'never_up')
 }
 
 function mayRunSomething(context: ManagerContext, nodeDn: string): boolean {

@@ -2,9 +2,11 @@
 // orders to instantiate, terminate and clean up.
 
 import type { ManagerContext } from './context.js'
+import { isAmbiguous } from './copies/run-state.js'
 import { backoffMs } from './fencing.js'
 import { fitnessProblemOf } from './fitness.js'
 import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
+import type { DoubtCause } from './state.js'
 
 export class Lifecycle {
   readonly #context: ManagerContext
@@ -43,7 +45,7 @@ export class Lifecycle {
     // Its restart in place is no longer due, so its stop must be confirmed after all.
     if (
       this.#context.isIdle(component) &&
-      this.#context.copies.of(component)?.isUnconfirmed &&
+      this.#context.copies.of(component)?.stop === 'unconfirmed' &&
       !this.#staysActive(component)
     )
       this.#context.stop(component, 'terminating')
@@ -117,13 +119,15 @@ export class Lifecycle {
 
   // Applies the result of the component's pending order.
 
-  answered(component: CatalogComponent, isDone: boolean, isInconclusive = false): void {
+  answered(component: CatalogComponent, isDone: boolean, doubt?: DoubtCause): void {
     const state = this.#context.component(component)
     const kind = state.order?.kind
     state.order = undefined
+    if (doubt === 'never_up') state.doubt = doubt
+    else delete state.doubt
     this.#context.isChanged = true
     if (isDone && (kind === 'instantiate' || kind === 'cleanup')) this.#context.copies.answered(component, kind)
-    const restartsInPlace = kind === 'cleanup' && isInconclusive && this.#mayRestartInPlace(component)
+    const restartsInPlace = kind === 'cleanup' && isAmbiguous(doubt) && this.#mayRestartInPlace(component)
     if (restartsInPlace) this.#context.copies.unconfirmed(component)
     if (kind === 'instantiate' && isDone) {
       Object.assign(state, { presence: 'instantiated', attempts: 0 })

@@ -11,7 +11,7 @@ import { BASE_LEVEL, hasRule, RULE_LEVELS } from '../../replication/consensus/fe
 import type { AmfOperation, AmfRefusal } from './administration.js'
 import { restrictToLevel } from './command-rules.js'
 import { ManagerContext } from './context.js'
-import { withRestoredEvidence, withStoredEvidence } from './copies/evidence-codes.js'
+import { type ReportedDoubt, withRestoredEvidence, withStoredEvidence } from './copies/evidence-codec.js'
 import { convertToObservations } from './copies/level-5.js'
 import type { CopyReport, EarlyReport } from './copies/records.js'
 import { decide, STARTUP } from './decide.js'
@@ -76,18 +76,15 @@ export type AmfCommand =
   /** The sender accepts no more orders, and has stopped all components that it has started. */
   | ({ readonly do: 'leave' } & CopyReport)
   | ({ readonly do: 'fitness' } & FitnessReport)
-  /** Reports that an order has succeeded or failed. `isInconclusive`: a stop and then the monitor have failed. */
-  | {
+  /** Reports that an order has succeeded or failed. */
+  | ({
       readonly do: 'answer'
       readonly number: number
       readonly isDone: boolean
       readonly reason?: string
-      readonly isInconclusive?: boolean
-      /** No start has succeeded since the component was last stopped. */
-      readonly hasNotRun?: boolean
       /** @internal */
       readonly isKillDue?: boolean
-    }
+    } & ReportedDoubt)
   /** Reports a component failure. `reason` is human-readable text. */
   | {
       readonly do: 'error'

@@ -283,7 +283,7 @@ export class NodeAgents {
         const hasFailed = failed.includes(component.dn)
         // rule: failed-cleanup-survives-join
         if (!hasFailed) context.forget(component)
-        if (!hasFailed) delete state.hasNotRun
+        if (!hasFailed) delete state.doubt
         for (const part of context.partsOf({ component: component.dn })) part.order = undefined
         for (const purpose of ['attempt', 'cleanup']) context.stopTimer(`${purpose} ${component.dn}`)
         const presence = hasFailed ? 'termination_failed' : 'uninstantiated'

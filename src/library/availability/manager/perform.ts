@@ -3,6 +3,7 @@
 
 import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS } from './administration.js'
 import type { ManagerContext } from './context.js'
+import { decodeDoubt } from './copies/evidence-codec.js'
 import { lifecycleOf, STARTUP } from './decide.js'
 import { noteFenceTest } from './fence-tests.js'
 import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost } from './fencing.js'
@@ -129,15 +130,10 @@ function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
   return DONE
 }
 
-function answered(
-  context: ManagerContext,
-  { number, isDone, isInconclusive, hasNotRun }: AmfCommand & { do: 'answer' },
-): AmfAnswer {
+function answered(context: ManagerContext, { number, isDone, ...rest }: AmfCommand & { do: 'answer' }): AmfAnswer {
   for (const component of context.catalog.components.values()) {
     if (context.component(component).order?.number !== number) continue
-    if (hasNotRun) context.component(component).hasNotRun = true
-    else delete context.component(component).hasNotRun
-    lifecycleOf(context).answered(component, isDone, isInconclusive)
+    lifecycleOf(context).answered(component, isDone, decodeDoubt(rest))
     return DONE
   }
   for (const part of context.state.parts.values()) {

@@ -50,6 +50,17 @@ export interface TakeoverParts {
 
 export type RunState = 'stopped' | 'running' | 'unknown'
 
+/** Why a cleanup has failed. */
+export type DoubtCause =
+  /** Its monitor succeeds, or a tracked process may still run. */
+  | 'running'
+  /** A command has timed out, the monitor itself has failed, or there is no plain monitor. */
+  | 'no_evidence'
+  /** Its plain monitor has an ordinary failure, which proves nothing here. */
+  | 'inconclusive'
+  /** The same, and no start has succeeded since it was stopped. A typo must not get every node fenced in turn. */
+  | 'never_up'
+
 /** The known state of a component on its node. */
 export interface Observation {
   readonly state: RunState
@@ -57,12 +68,11 @@ export interface Observation {
   readonly evidence: string
   /** Set for the evidence on which a decision depends. */
   readonly code?: EvidenceCode
-  /** Set if the cleanup of a copy has failed, which gets its node fenced. */
-  readonly isStuck?: true
-  /** Set while a copy with plain commands remains after a failed stop. */
-  readonly hasStopFailed?: boolean
-  /** Set while it restarts in place, although nothing has confirmed its stop. */
-  readonly isUnconfirmed?: true
+  /**
+   * The result of its last stop. `failed`: a copy with plain commands remains. `stuck`: the cleanup of a copy has
+   * failed, which gets its node fenced. `unconfirmed`: it restarts in place, although nothing has confirmed its stop.
+   */
+  readonly stop?: 'failed' | 'stuck' | 'unconfirmed'
   /** Set while starts elsewhere wait for the node's next probe. */
   readonly isProbeDue?: true
 }
@@ -177,10 +187,10 @@ export interface ComponentState {
   /** True while the component waits for its next start attempt. */
   isDelayed: boolean
   /**
-   * Set if its last cleanup has failed although nothing shows that it has run.
+   * Why its last cleanup has failed. Only `never_up` is kept.
    * @internal
    */
-  hasNotRun?: true
+  doubt?: DoubtCause
   /**
    * Set if the node has joined with a failed cleanup, and it is unknown which work the component may still be doing.
    */

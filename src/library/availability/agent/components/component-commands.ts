@@ -209,6 +209,11 @@ export class StartedByCommand {
     if (group.isAttached && !isMonitored) this.#watch(group, 'last')
   }
 
+  /** The exit status of the start command. */
+  get outcome(): ProcessOutcome | undefined {
+    return this.#group?.outcome
+  }
+
   get launched(): LaunchedCommand {
     return { pid: this.#group?.pid, watched: this.#watched }
   }

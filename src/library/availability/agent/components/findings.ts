@@ -1,12 +1,15 @@
 // What an agent knows of the components that the manager has not started on its node. In: the results of probes and
 // stops. Out: a report whenever the manager's records differ.
 
+import { encodeObservation, reportsFailedCleanup } from '../../manager/copies/evidence-codec.js'
 import { isReportable, probeIdOf } from '../../manager/copies/probe-rounds.js'
 import type { CopyReport } from '../../manager/copies/records.js'
 import { isCopy } from '../../manager/copies/run-state.js'
 import { AmfManager } from '../../manager/manager.js'
 import type { Observation } from '../../manager/state.js'
 import type { Host } from '../host/host.js'
+import { copyOf, observationOf } from '../state/views.js'
+import type { ComponentStates } from './component-states.js'
 import type { ManagerAccess } from './node-components.js'
 
 const REPORT_AGAIN_MS = 100
@@ -17,40 +20,39 @@ export class Findings {
   readonly #host: Host
   readonly #nodeDn: string
   readonly #access: ManagerAccess
-  /** By component. One that is running by the manager's order has none. */
-  readonly #observations = new Map<string, Observation>()
+  readonly #states: ComponentStates
   #isReporting = false
   /** Identifies the last probe, once the stop commands of the components that it has found have run. */
   probeId: string | undefined
 
-  constructor(host: Host, nodeDn: string, access: ManagerAccess) {
+  constructor(host: Host, nodeDn: string, access: ManagerAccess, states: ComponentStates) {
     this.#host = host
     this.#nodeDn = nodeDn
     this.#access = access
+    this.#states = states
+    // Other changes can wait for the next command, such as the answer to a stop, for which a takeover waits.
+    states.onChange = state => {
+      if (copyOf(state) !== undefined) this.report()
+    }
   }
 
   of(dn: string): Observation | undefined {
-    return this.#observations.get(dn)
-  }
-
-  /** A copy keeps the result of its last stop, unless `observation` has a new one. */
-  set(dn: string, observation: Observation | undefined): void {
-    const { state, evidence, isStuck, hasStopFailed = this.of(dn)?.hasStopFailed } = observation ?? {}
-    const flags = { ...(isStuck && { isStuck }), ...(hasStopFailed && isCopy(observation) && { hasStopFailed }) }
-    if (state === undefined) this.#observations.delete(dn)
-    else this.#observations.set(dn, { state, evidence: evidence!, ...flags })
-    // Other changes can wait for the next command, such as the answer to a stop, for which a takeover waits.
-    if (isCopy(observation)) this.report()
+    return observationOf(this.#states.of(dn))
   }
 
   /** The fields for a command. `copies` is for a manager below feature level 6. */
   get fields(): Pick<CopyReport, 'observed' | 'copies'> {
     const { manager } = this.#access
-    const known = [...this.#observations].filter(([dn, observation]) => {
-      const component = manager.catalog?.components.get(dn)
-      return component !== undefined && isReportable(manager.catalog!, component, observation)
+    const known = [...this.#states.all.keys()].flatMap(dn => {
+      const [component, observation] = [manager.catalog?.components.get(dn), this.of(dn)]
+      const reported = observation && encodeObservation(observation)
+      return component && reported && isReportable(manager.catalog!, component, reported)
+        ? [[dn, reported] as const]
+        : []
     })
-    const copies = known.filter(([dn, each]) => isCopy(each) && !each.isStuck && !manager.componentOf(dn)!.address)
+    const copies = known.filter(
+      ([dn, each]) => isCopy(each) && !reportsFailedCleanup(each) && !manager.componentOf(dn)!.address,
+    )
     return { observed: Object.fromEntries(known), copies: copies.map(([dn]) => dn) }
   }
 

@@ -3,11 +3,12 @@
 
 import type { Component } from '../../../../engine/config/amf/model.js'
 import type { Host } from '../host/host.js'
+import type { ProcessOutcome } from '../processes/process-table.js'
 import { attributesInText, type ComponentWork } from '../registration/component-frames.js'
 import { StartedByCommand } from './component-commands.js'
 import type { ComponentProgram, HeldProcesses } from './component-program.js'
 
-type LaunchListener = (pid: number | undefined, hasSucceeded: boolean) => void
+type LaunchListener = (pid: number | undefined, hasSucceeded: boolean, outcome: ProcessOutcome | undefined) => void
 
 export class LocalProgram implements ComponentProgram {
   readonly #started: StartedByCommand
@@ -32,7 +33,7 @@ export class LocalProgram implements ComponentProgram {
       await this.#started.start(Object.assign({}, ...work.map(({ attributes }) => attributesInText(attributes))))
       hasSucceeded = true
     } finally {
-      this.#onLaunch?.(this.#started.launched.pid, hasSucceeded)
+      this.#onLaunch?.(this.#started.launched.pid, hasSucceeded, this.#started.outcome)
     }
   }
 

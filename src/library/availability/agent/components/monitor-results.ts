@@ -1,9 +1,10 @@
 // Interprets monitors. In: a monitor, and a way to run it. Out: whether the component runs.
 
-import type { MonitorCommand, StopVerdict } from '../guard/guard-messages.js'
+import type { MonitorCommand } from '../guard/guard-messages.js'
 import type { Host } from '../host/host.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
-import { isOrdinaryFailure, isPlainMonitor, judge, judgeWithoutMonitor, type StopFacts } from './evidence.js'
+import type { Monitored, Transition } from '../state/component-state.js'
+import { isPlainMonitor } from '../state/exit-codes.js'
 
 export type MonitorVerdict = 'running' | 'stopped' | 'unclear'
 
@@ -40,38 +41,33 @@ export async function askMonitor(
   return { ...end, verdict: verdictOf(monitor, end.outcome) }
 }
 
-/**
- * The state after a stop, once all tracked processes have exited. A stop may return early, so the monitor is repeated
- * until `deadline` on the host's clock.
- */
+export interface StopConfirmation {
+  readonly monitor: MonitorCommand | undefined
+  /** The end of the time for the stop, on the host's clock. */
+  readonly deadline: number
+  run(command: MonitorCommand): Promise<CommandEnd>
+  apply(event: Monitored): Transition
+}
+
+/** Runs the monitor for as long as the state machine asks for it. Resolves with the last transition. */
 export async function confirmStop(
   host: Host,
-  facts: StopFacts,
-  deadline: number,
-  run: (command: MonitorCommand) => Promise<CommandEnd>,
-): Promise<StopVerdict> {
-  // rule: evidence-confirms-stop
-  const known = judgeWithoutMonitor(facts)
-  if (known !== undefined) return known
-  const monitor = facts.monitor!
-  const isPlain = isPlainMonitor(monitor)
-  let { stop } = facts
-  for (let pauseMs = FIRST_REPEAT_MS; ; pauseMs = Math.min(2 * pauseMs, REPEAT_MS)) {
-    const timeoutMs =
-      isPlain || stop !== 'succeeded' ? monitor.timeoutMs : Math.min(monitor.timeoutMs, CONTRADICTION_MS)
-    const { outcome } = await askMonitor(host, { ...monitor, timeoutMs }, run)
-    if (!isPlain && (verdictOf(monitor, outcome) === 'running' || (outcome && outcome === monitor.transientCode)))
-      stop = 'none'
-    const observation = judge({ ...facts, stop }, outcome)
-    if (observation.state === 'stopped') return observation
-    if (facts.stop === 'failed' || host.uptimeMs() + pauseMs >= deadline)
-      return { ...observation, isInconclusive: isPlain && isOrdinaryFailure(outcome) }
-    await host.pause(pauseMs)
+  first: Transition,
+  { monitor, deadline, run, apply }: StopConfirmation,
+): Promise<Transition> {
+  let next = first
+  for (let pauseMs = FIRST_REPEAT_MS; next.effect?.do === 'monitor'; pauseMs = Math.min(2 * pauseMs, REPEAT_MS)) {
+    const isAnswered = next.state.is === 'stopping' && next.state.phase === 'succeeded' && !isPlainMonitor(monitor!)
+    const timeoutMs = isAnswered ? Math.min(monitor!.timeoutMs, CONTRADICTION_MS) : monitor!.timeoutMs
+    const { outcome } = await askMonitor(host, { ...monitor!, timeoutMs }, run)
+    next = apply({ on: 'monitored', outcome, isLate: host.uptimeMs() + pauseMs >= deadline })
+    if (next.effect?.do === 'monitor') await host.pause(pauseMs)
   }
+  return next
 }
 
 /** The failure of a stop that has finished without an error. */
-export function unconfirmedText({ evidence }: StopVerdict): string {
+export function unconfirmedText(evidence: string | undefined): string {
   return `its monitor does not confirm that it has stopped (${evidence})`
 }
 

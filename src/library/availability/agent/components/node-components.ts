@@ -25,12 +25,15 @@ import { ComponentRequests } from '../registration/component-requests.js'
 import { ComponentServer, type ComponentServerListener } from '../registration/component-server.js'
 import { ActiveHistory, standbyRankOf, workNameOf } from '../registration/component-work.js'
 import type { CoordinationSocket } from '../registration/coordination-socket.js'
+import type { StopMode } from '../state/component-state.js'
 import { AwareProgram } from './aware-program.js'
-import { type CleanupFailure, ComponentCleanups, evidenceMonitorOf } from './component-cleanups.js'
+import { evidenceMonitorOf } from './cleanup-settings.js'
+import { type CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { checkUser, graceMsOf } from './component-commands.js'
 import { MonitoredProgram } from './component-monitor.js'
 import { ComponentProbes } from './component-probes.js'
 import type { ComponentProgram } from './component-program.js'
+import { ComponentStarts } from './component-starts.js'
 import { ConsecutiveFailures } from './consecutive-failures.js'
 import { Findings } from './findings.js'
 import { HeldComponents } from './held-components.js'
@@ -83,6 +86,7 @@ export class NodeComponents {
   readonly findings: Findings
   readonly probes: ComponentProbes
   readonly #cleanups: ComponentCleanups
+  readonly #starts: ComponentStarts
   /** The cleanups in progress. Errors of these components are not reported as failures. */
   readonly #cleaning = new Map<string, Promise<void>>()
   /** For each component whose last cleanup failed, the number of the order that requested it. */
@@ -113,11 +117,13 @@ export class NodeComponents {
     this.#access = access
     this.#path = path
     guardOf(host).listeners.add(this.#guardEnded)
-    this.findings = new Findings(host, this.#nodeDn, access)
-    this.#cleanups = new ComponentCleanups(host, words => access.warn(words), this.findings)
+    this.#cleanups = new ComponentCleanups(host, words => access.warn(words))
+    this.#starts = new ComponentStarts(host, this.#cleanups)
+    this.findings = new Findings(host, this.#nodeDn, access, this.#cleanups.states)
     this.probes = new ComponentProbes(host, this.#nodeDn, {
       access,
       cleanups: this.#cleanups,
+      starts: this.#starts,
       findings: this.findings,
       runnable: ({ dn, component }) => this.#withVariables(dn, component),
       endAll: names => this.endAll(names),
@@ -245,7 +251,9 @@ export class NodeComponents {
       case 'instantiate':
         return this.#instantiate(order, program)
       case 'terminate': {
-        const stop = this.#terminate(dn, program)
+        this.#running.delete(dn)
+        const hasCommand = this.#runnable.get(dn)!.commands.terminate !== undefined
+        const stop = this.#cleanups.stop(dn, hasCommand, () => program.terminate())
         this.#cleanups.stopping(dn, stop)
         return stop
       }
@@ -285,28 +293,12 @@ export class NodeComponents {
     // rule: gate-applies-at-execution
     if (copy !== undefined) throw new Error(`it was not started, because ${copy} may be running`)
     this.#failedOrders.delete(dn)
-    this.#cleanups.starting(dn, this.#runnable.get(dn)!)
+    this.#starts.begin(dn, this.#runnable.get(dn)!)
     await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
     this.#failures.started(dn, this.#host.uptimeMs())
     if (isCancelled()) return
-    this.#cleanups.started(dn, this.#runnable.get(dn)!, program.launched?.pid)
+    this.#starts.succeeded(dn, this.#runnable.get(dn)!, program.launched?.pid)
     this.#running.add(dn)
-  }
-
-  async #terminate(dn: string, program: ComponentProgram): Promise<void> {
-    this.#running.delete(dn)
-    const ends = this.#ends.get(dn)
-    const hasStop = this.#runnable.get(dn)?.commands.terminate !== undefined
-    await program.terminate().catch(error => {
-      // A program without a stop command has already had SIGTERM, and its time.
-      if (this.#ends.get(dn) === ends && !hasStop) this.#cleanups.endGrace(dn)
-      throw error
-    })
-    const observation =
-      this.#ends.get(dn) === ends ? await this.#cleanups.sweep(dn, hasStop ? 'succeeded' : 'signalled') : undefined
-    if (this.#ends.get(dn) === ends) this.#cleanups.stopped(dn, observation)
-    // A cleanup has taken over, and only its result says whether the component has stopped.
-    else if (this.#cleanups.has(dn)) throw new Error('its stop was interrupted by a cleanup')
   }
 
   async #cleanUpByOrder(order: Exclude<AmfOrder, { kind: 'assign' }>): Promise<void> {
@@ -318,28 +310,24 @@ export class NodeComponents {
     const isMarked = AmfManager.contextOf(this.#access.manager)?.has('runStates')
     // rule: retry-is-no-repair
     const isRepair = isMarked ? order.isRepair : !isRetry && (this.#failedOrders.get(dn) ?? number) !== number
-    if (isRepair) this.probes.repaired(dn)
     // A retry that is still running does not know of the repair, so its failure must not be the result.
     if (isRepair) await Promise.allSettled(names.map(name => this.#cleaning.get(name)))
-    for (const name of isRepair ? names : []) this.#cleanups.repaired(name)
     try {
-      await Promise.all(names.map(name => this.#cleanUp(name, false)))
+      await Promise.all(names.map(name => this.#cleanUp(name, false, isRepair ? 'repair' : 'cleanup')))
     } catch (error) {
-      // A failed repair must not excuse a later retry.
-      for (const name of isRepair ? names : []) this.#cleanups.move(name, ['unknown'], 'running')
       this.#failedOrders.set(dn, number)
       throw error
     }
   }
 
-  #cleanUp(name: string, isInOrder: boolean): Promise<void> {
+  #cleanUp(name: string, isInOrder: boolean, mode: StopMode = 'cleanup'): Promise<void> {
     const running = this.#cleaning.get(name)
     if (running !== undefined) return running
     this.#running.delete(name)
     this.#ends.set(name, (this.#ends.get(name) ?? 0) + 1)
     const dn = this.#cleanups.componentOf(name)
     const cleaning = this.#cleanups
-      .run(name, isInOrder, () => this.#programs.get(name)?.cleanUp())
+      .run(name, isInOrder, () => this.#programs.get(name)?.cleanUp(), mode)
       .then(() => void this.#failedOrders.delete(dn))
       .finally(() => this.#cleaning.delete(name))
     this.#cleaning.set(name, cleaning)
@@ -460,7 +448,7 @@ export class NodeComponents {
       return new AddressProgram(this.#host, dn, component, this.addresses, failed, () => this.#isAddressFree(dn))
     if (component.category === 'proxied') return new ProxiedProgram(dn, component, this.#registry)
     if (!isPreinstantiable(component))
-      return new LocalProgram(this.#host, dn, component, failed, (...result) => this.#cleanups.launched(dn, ...result))
+      return new LocalProgram(this.#host, dn, component, failed, (...result) => this.#starts.exited(dn, ...result))
     const program = new AwareProgram(this.#host, dn, component, this.#registry)
     this.#aware.set(dn, program)
     return program

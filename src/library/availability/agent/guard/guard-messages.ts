@@ -1,9 +1,11 @@
 // The messages between an agent and its guard (guard.ts): one JSON text per line.
 
 import type { MonitorCodes } from '../../../../engine/config/amf/component-types.js'
-import type { Observation } from '../../manager/state.js'
 import type { FamilyIdentity } from '../processes/process-family.js'
 import { exitInWords, type ProcessOutcome } from '../processes/process-table.js'
+import type { ComponentEvent, ComponentState, Policy, StopMode } from '../state/component-state.js'
+import { step } from '../state/step.js'
+import { isStartUnfinished } from '../state/views.js'
 
 export const COMPONENT_VARIABLE = 'SA_AMF_COMPONENT_NAME'
 /** The environment variable that holds the node id and the socket path. */
@@ -54,16 +56,8 @@ export interface LaunchedCommand {
   readonly watched?: 'first' | 'last' | undefined
 }
 
-/** The state of a component after a stop. */
-export interface StopVerdict extends Observation {
-  /** Its processes have exited and its plain monitor has failed ordinarily, but that proves nothing. */
-  readonly isInconclusive?: boolean
-  /** Nor has any start succeeded since it was stopped. The cause may be a typo, which would get every node fenced. */
-  readonly hasNotRun?: boolean
-}
-
 /** The steps to stop a component that may be running. */
-export interface Cleanup {
+export interface CleanupSettings {
   readonly component: string
   /** The components of one unit are cleaned up in the reverse order of their starts. */
   readonly unit: string
@@ -72,30 +66,28 @@ export interface Cleanup {
   readonly command?: TimedCommand | undefined
   /** The time between SIGTERM and SIGKILL, as far as the lease allows. If absent, there is no SIGTERM. */
   readonly graceMs?: number | undefined
-  /** The monitor that confirms the stop (../components/evidence.ts). */
+  /** The monitor that confirms the stop (../state/evidence.ts). */
   readonly monitor?: MonitorCommand | undefined
-  /** Only a plain monitor has found it. After a failed stop, the agent reports it, and no watchdog resets the host. */
-  readonly isPossibleCopy?: boolean
   /** True if `command` is the stop command, because the component has no cleanup command. */
   readonly isStopCommand: boolean
-  /** `unknown`: the manager has not started the component, or its stop command or an administrator has stopped it. */
-  readonly state: 'starting' | 'running' | 'unknown'
-  /** The exit code with which the resource agent has refused its probe. A start with that code has done nothing. */
-  readonly refusalCode?: number | undefined
   /** Set in the run record of a component in maintenance mode, which no guard stops. */
   readonly held?: LaunchedCommand | undefined
   /** Maintenance mode was turned off without this node. No lease has covered it, so no takeover is timed. */
   readonly isAbandoned?: true
-  /** Set beside `held` if processes of the start command were running. */
-  readonly hadProcesses?: boolean
-  /** The start has left processes, and no administrator can have replaced them since. */
-  readonly isTracked?: boolean
-  /** No start has succeeded since the component was last known to be stopped. */
-  readonly hasNotRun?: boolean
-  /** Set beside the state `unknown` if the stop command is the reason for it. */
-  readonly hasStopSucceeded?: boolean
   /** The path of the component's run record (run-records.ts). */
   readonly file?: string | undefined
+}
+
+export interface Cleanup extends CleanupSettings {
+  readonly state: ComponentState
+}
+
+export function policyOf({ monitor, command, isStopCommand }: CleanupSettings): Policy {
+  return { monitor, command: command === undefined ? 'none' : isStopCommand ? 'stop' : 'cleanup' }
+}
+
+export function afterEvent(cleanup: Cleanup, event: ComponentEvent): Cleanup {
+  return { ...cleanup, state: step(cleanup.state, event, policyOf(cleanup)).state }
 }
 
 /**
@@ -104,7 +96,7 @@ export interface Cleanup {
  */
 export function stopsBeforeKill({ isStopCommand, state }: Cleanup): boolean {
   // rule: unfinished-start-is-killed-first
-  return isStopCommand && state !== 'starting'
+  return isStopCommand && !isStartUnfinished(state)
 }
 
 /**
@@ -128,22 +120,29 @@ export type GuardMessage =
   | { readonly do: 'sweep'; readonly id: number; readonly key: string }
   /**
    * Registers the cleanup to run when the lease expires or the agent exits. `groups`: processes from an earlier
-   * guard. `isBeforeStart`: the start command is still to come.
+   * guard. If the guard has the same run record already, it takes only the settings, and keeps its state.
    */
   | {
       readonly do: 'keep'
       readonly key: string
       readonly cleanup: Cleanup
       readonly groups?: readonly FamilyIdentity[]
-      readonly isBeforeStart?: boolean
     }
+  /** Applies an event to the component's state, unless a cleanup is running. */
+  | { readonly do: 'step'; readonly key: string; readonly event: ComponentEvent }
   | { readonly do: 'drop'; readonly key: string }
   /** Marks the run record as held, and forgets the component. The outcome is 0, or the reason for a refusal. */
   | { readonly do: 'hold'; readonly id: number; readonly key: string; readonly held: LaunchedCommand }
   /** The outcome is 0 if the guard has a lease, at whose end it runs the cleanups that it has received. */
   | { readonly do: 'confirm'; readonly id: number }
   /** Runs the cleanup now. With `isInOrder`, the unit's components that started later are cleaned up first. */
-  | { readonly do: 'cleanUp'; readonly id: number; readonly key: string; readonly isInOrder: boolean }
+  | {
+      readonly do: 'cleanUp'
+      readonly id: number
+      readonly key: string
+      readonly isInOrder: boolean
+      readonly mode: StopMode
+    }
   /** Sets the lease deadline, after which the guard stops all components. Null removes the deadline. */
   | { readonly do: 'lease'; readonly key: string; readonly until: number | null; readonly stopBy?: number | undefined }
   /** Arms the watchdog device, or disarms the current one. The outcome is the timeout in ms, or an error text. */
@@ -156,7 +155,8 @@ export type GuardMessage =
   | { readonly do: 'awake'; readonly until: number }
 
 export interface CleanupReport {
-  readonly verdict?: StopVerdict | undefined
+  /** The state afterwards. Absent if the guard has already dropped the component. */
+  readonly state?: ComponentState
   /** True if a process has not exited in its time after SIGTERM. */
   readonly wasKilled?: boolean
   /** Set by the agent if the guard has exited without an answer. */
@@ -172,6 +172,8 @@ export type GuardReport =
       readonly output?: string
       readonly family?: FamilyIdentity | undefined
     } & CleanupReport)
+  /** The guard has changed the state of the component with this key. Its successor would need that. */
+  | { readonly changed: string; readonly state: ComponentState }
   | { readonly pong: true }
   /** The guard stops all components, because one of these leases has expired. */
   | { readonly expired: readonly string[] }

@@ -55,8 +55,10 @@ export class Guard {
     this.#host = host
     this.#owner = Number(host.argv[2])
     this.#reports = host.openOutput(3)
-    this.#cleanups = new GuardCleanups(host, (key, all) =>
-      killDeadline(key, all, this.#deadlines.values(), this.#watchdog.isArmed),
+    this.#cleanups = new GuardCleanups(
+      host,
+      (key, all) => killDeadline(key, all, this.#deadlines.values(), this.#watchdog.isArmed),
+      (changed, state) => this.#report({ changed, state }),
     )
     // Any local user can connect, so close every connection immediately.
     this.#server = host.createServer(socket => socket.destroy()).on('error', () => {})
@@ -106,7 +108,10 @@ export class Guard {
         this.#cleanups.sweep(message.key).then(failure => this.#report({ id: message.id, outcome: failure ?? 0 }))
         break
       case 'keep':
-        this.#cleanups.keep(message.key, message.cleanup, message.groups, message.isBeforeStart)
+        this.#cleanups.keep(message.key, message.cleanup, message.groups)
+        break
+      case 'step':
+        this.#cleanups.step(message.key, message.event)
         break
       case 'hold':
         this.#report({ id: message.id, outcome: this.#cleanups.hold(message.key, message.held) ?? 0 })
@@ -119,7 +124,7 @@ export class Guard {
         break
       case 'cleanUp':
         this.#cleanups
-          .cleanUp(message.key, message.isInOrder)
+          .cleanUp(message.key, message.isInOrder, message.mode)
           .then(({ failure, ...rest }) => this.#report({ id: message.id, outcome: failure ?? 0, ...rest }))
         break
       case 'watchdog': {

@@ -8,6 +8,7 @@ import { BUNDLE_ADVICE, hasPackageFile } from '../../../../base/sys/package-file
 import { type Host, type HostTimer, perHost } from '../host/host.js'
 import { type FamilyIdentity, ProcessFamily, type ProcessIdentity } from '../processes/process-family.js'
 import { readProcess, readProcessFile, signalGroup } from '../processes/process-table.js'
+import type { ComponentEvent, StopMode } from '../state/component-state.js'
 import { launchGuard } from './guard-launcher.js'
 import type {
   Cleanup,
@@ -18,6 +19,7 @@ import type {
   LaunchedCommand,
   WatchdogSetting,
 } from './guard-messages.js'
+import { afterEvent } from './guard-messages.js'
 import { isProcessRunning, recordedGroups } from './run-records.js'
 import { killDeadline, type LeaseDeadlines } from './stop-deadlines.js'
 
@@ -152,7 +154,12 @@ export class ProcessGuard {
     for (const [key, cleanup] of this.#cleanups) {
       const groups = [...this.#families].flatMap(([family, owner]) => (owner === key ? [family.identity] : []))
       // The record comes first, because it knows which processes have had SIGTERM.
-      this.#tell({ do: 'keep', key, cleanup, groups: [...recordedGroups(this.#host, cleanup), ...groups] })
+      this.#tell({
+        do: 'keep',
+        key,
+        cleanup: forNextGuard(cleanup),
+        groups: [...recordedGroups(this.#host, cleanup), ...groups],
+      })
     }
     for (const [key, { until, stopBy }] of this.#leases) this.#tell({ do: 'lease', key, until, stopBy })
     for (const path of this.#folders) this.#tell({ do: 'folder', path })
@@ -224,6 +231,11 @@ export class ProcessGuard {
   #take(report: GuardReport): void {
     if ('pong' in report) {
       this.#silentSeconds = 0
+      return
+    }
+    if ('changed' in report) {
+      const known = this.#cleanups.get(report.changed)
+      if (known !== undefined) this.#cleanups.set(report.changed, { ...known, state: report.state })
       return
     }
     if ('expired' in report) {
@@ -333,10 +345,23 @@ export class ProcessGuard {
    * Registers a cleanup with the guard, which runs it when the lease expires or this process exits, unless it is
    * dropped first.
    */
-  keepCleanup(key: string, cleanup: Cleanup, groups: readonly FamilyIdentity[] = [], isBeforeStart = false): void {
+  keepCleanup(key: string, cleanup: Cleanup, groups: readonly FamilyIdentity[] = []): void {
     this.#startGuard()
-    this.#cleanups.set(key, cleanup)
-    this.#tell({ do: 'keep', key, cleanup, groups, isBeforeStart })
+    const known = this.#cleanups.get(key)
+    const isUpdate = known !== undefined && known.file === cleanup.file
+    // Cleanups run in the reverse order of their registration, so a restart in place moves to the end.
+    if (!isUpdate) this.#cleanups.delete(key)
+    this.#cleanups.set(key, isUpdate ? { ...cleanup, state: known.state } : cleanup)
+    this.#tell({ do: 'keep', key, cleanup, groups })
+  }
+
+  stepCleanup(key: string, event: ComponentEvent): void {
+    const known = this.#cleanups.get(key)
+    if (known === undefined) return
+    this.#startGuard()
+    const next = afterEvent(afterEvent(known, { on: 'spawned' }), event)
+    if ('run' in next.state) this.#cleanups.set(key, next)
+    this.#tell({ do: 'step', key, event })
   }
 
   /** Resolves when the guard has confirmed that it will not stop the component. */
@@ -384,8 +409,13 @@ export class ProcessGuard {
   }
 
   /** Resolves with 0, or with the reason why the component may still be running. `judged` gets the evidence first. */
-  runCleanup(key: string, isInOrder: boolean, judged?: OpenProcess['judged']): Promise<number | string> {
-    return this.#request(id => ({ do: 'cleanUp', id, key, isInOrder }), undefined, judged).ended
+  runCleanup(
+    key: string,
+    isInOrder: boolean,
+    judged?: OpenProcess['judged'],
+    mode: StopMode = 'cleanup',
+  ): Promise<number | string> {
+    return this.#request(id => ({ do: 'cleanUp', id, key, isInOrder, mode }), undefined, judged).ended
   }
 
   /**
@@ -415,3 +445,11 @@ export class ProcessGuard {
 
 /** All agents of a process share one guard. */
 export const guardOf = perHost(host => new ProcessGuard(host))
+
+/** The last guard may have spawned the start command, and has left its cleanup unfinished. */
+function forNextGuard(cleanup: Cleanup): Cleanup {
+  const { state } = cleanup
+  const isInCleanup = state.is === 'doubt' || (state.is === 'stopping' && state.mode !== 'planned')
+  // rule: spawned-start-counts
+  return afterEvent(cleanup, isInCleanup ? { on: 'inherited', hasProcesses: true } : { on: 'spawned' })
+}

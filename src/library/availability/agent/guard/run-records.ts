@@ -6,6 +6,7 @@ import type { Host } from '../host/host.js'
 import { type FamilyIdentity, ProcessFamily, type ProcessIdentity } from '../processes/process-family.js'
 import { readProcess, readProcesses, readProcessFile } from '../processes/process-table.js'
 import { type Cleanup, COMPONENT_VARIABLE } from './guard-messages.js'
+import { decodeCleanup, encodeCleanup, type StoredCleanup } from './record-codec.js'
 import {
   createPrivateFolder,
   findRecordFile,
@@ -15,14 +16,13 @@ import {
   writeRecordFile,
 } from './record-files.js'
 
-interface RunRecord {
+interface RunRecord extends StoredCleanup {
   readonly version: 1
   readonly bootId: string
   /** The network namespace, because containers may share the folder. */
   readonly network: string
   readonly guard: ProcessIdentity
   readonly groups: readonly FamilyIdentity[]
-  readonly cleanup: Cleanup
 }
 
 export interface Leftover {
@@ -52,7 +52,14 @@ export function writeRunRecord(
   groups: readonly FamilyIdentity[],
   guard: ProcessIdentity = identityOfProcess(host, host.pid),
 ): void {
-  const record: RunRecord = { version: 1, bootId: host.bootId, network: host.identity.network, guard, groups, cleanup }
+  const record: RunRecord = {
+    version: 1,
+    bootId: host.bootId,
+    network: host.identity.network,
+    guard,
+    groups,
+    ...encodeCleanup(cleanup),
+  }
   writeRecordFile(host, file, JSON.stringify(record))
 }
 
@@ -64,7 +71,7 @@ export function copyOfRunRecord(host: Host, { cleanup, groups }: Leftover): stri
     network: host.identity.network,
     guard: NO_GUARD,
     groups,
-    cleanup,
+    ...encodeCleanup(cleanup),
   }
   return JSON.stringify(record)
 }
@@ -123,11 +130,12 @@ export function recordedGroups(host: Host, { file }: Cleanup): readonly FamilyId
 function leftoverOf(
   host: Host,
   file: string,
-  { version, bootId, network, guard, groups, cleanup }: RunRecord,
+  { version, bootId, network, guard, groups, ...stored }: RunRecord,
 ): Leftover | undefined {
   if (version !== 1) throw new Error(`its version is ${version}`)
   if (bootId !== host.bootId) return void removeRecordFile(host, file)
   if (network !== host.identity.network) return undefined
+  const cleanup = decodeCleanup(stored)
   const own = groups
     .map(group => (isSameGroup(host, group, cleanup.component) ? group : { ...group, hasLeftSession: true }))
     .filter(group => new ProcessFamily(host, group).isAlive)

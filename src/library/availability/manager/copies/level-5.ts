@@ -170,7 +170,8 @@ export function convertToObservations(context: ManagerContext): void {
     const observation = copies.of(component)
     const isReachable = context.isReachable(catalog.units.get(component.unitDn)!)
     // No agent would ever report on the finding of a monitor that is no longer probed.
-    const isVoid = isReachable && !observation?.isStuck && !component.component.address && !hasProbe(catalog, component)
+    const isVoid =
+      isReachable && observation?.stop !== 'stuck' && !component.component.address && !hasProbe(catalog, component)
     if (observation !== undefined && !isVoid) observations.set(component.dn, observation)
   }
   for (const node of state.nodes.values()) {
@@ -191,7 +192,7 @@ export function withLevel5Fields(context: ManagerContext): AmfState {
     const names = context
       .componentsOn(nodeDn)
       .flatMap(({ dn, component }) => (component.address && node.owner ? [] : dn))
-    const copies = names.filter(dn => isCopy(observations.get(dn)) && !observations.get(dn)!.isStuck)
+    const copies = names.filter(dn => isCopy(observations.get(dn)) && observations.get(dn)!.stop !== 'stuck')
     const unprobed = names.filter(dn => observations.get(dn)?.isProbeDue)
     // An agent repeats its probe for as long as its copies are listed as lingering.
     nodes.set(nodeDn, { ...node, unprobed, ...(copies.length > 0 && { copies, lingering: copies }) })
@@ -202,7 +203,7 @@ export function withLevel5Fields(context: ManagerContext): AmfState {
       units.set(unit.dn, { ...rest, fitness: { ...fitness, isTaken: true } })
   }
   for (const [dn, component] of components)
-    if (observations.get(dn)?.isStuck) components.set(dn, { ...component, isStray: true })
+    if (observations.get(dn)?.stop === 'stuck') components.set(dn, { ...component, isStray: true })
   return { ...state, nodes, units, components }
 }
 

@@ -9,7 +9,7 @@ import { type CatalogComponent, type CatalogGroup, type CatalogUnit, nodeDnOf } 
 import type { JoinRequest } from '../node-agents.js'
 import { isFreeOfCopies } from '../start-gate.js'
 import { type AmfOwner, isSameOwner, type Observation, type PartState } from '../state.js'
-import { translateEvidence } from './evidence-codes.js'
+import { decodeObservation, type ReportedObservation, reportsFailedCleanup } from './evidence-codec.js'
 import { hasProbe, isReportable, probeIdOf, startableComponents } from './probe-rounds.js'
 import type { CopyRecords, CopyReport, EarlyReport } from './records.js'
 import { copyEvidence, FAILED_CLEANUP, FOREIGN_ADDRESS, isCopy, NEVER_STARTED, REPORTED_COPY } from './run-state.js'
@@ -37,7 +37,7 @@ export class Observations implements CopyRecords {
 
   isInDoubt(unit: CatalogUnit): boolean {
     const isAbsent = !this.#context.isReachable(unit)
-    return unit.components.some(each => isCopy(this.of(each)) && (isAbsent || this.of(each)!.isStuck))
+    return unit.components.some(each => isCopy(this.of(each)) && (isAbsent || this.of(each)!.stop === 'stuck'))
   }
 
   blocks(part: PartState): boolean {
@@ -60,8 +60,13 @@ export class Observations implements CopyRecords {
     return this.#monitoredOn(nodeDn).some(each => {
       const [known, next] = [this.of(each), observed[each.dn]]
       if (known?.isProbeDue && probed !== undefined) return true
-      if (next === undefined || known?.isStuck || !isReportable(this.#context.catalog, each, next)) return false
-      return next.state !== known?.state || copyEvidence(next) !== copyEvidence(known) || this.#isNewFailure(each, next)
+      if (next === undefined || known?.stop === 'stuck' || !isReportable(this.#context.catalog, each, next))
+        return false
+      return (
+        next.state !== known?.state ||
+        copyEvidence(decodeObservation(next)) !== copyEvidence(known) ||
+        this.#isNewFailure(each, next)
+      )
     })
   }
 
@@ -72,7 +77,7 @@ export class Observations implements CopyRecords {
     // Another host with the same node name cannot rule out a copy.
     const mayClear = (state.lastNodeId ?? owner.nodeId) === owner.nodeId
     for (const each of this.#on(nodeDn).filter(one => this.#context.isIdle(one))) {
-      const next = reportedFor(each, observed)
+      const next = observed?.[each.dn]
       if (components.includes(each.dn) && !isCopy(next)) this.#set(each, REPORTED_COPY)
       else if (next !== undefined && (mayClear || isCopy(next))) this.#set(each, next)
     }
@@ -99,7 +104,7 @@ export class Observations implements CopyRecords {
     const components = this.#on(nodeDn).filter(({ dn }) => !context.isComponentHeld(dn))
     // Without a probe, the evidence is that the agent has cleaned up all its run records.
     for (const each of components) if (!hasProbe(context.catalog, each)) this.#all.delete(each.dn)
-    for (const each of components) if (this.of(each)?.isStuck) this.#all.set(each.dn, REPORTED_COPY)
+    for (const each of components) if (this.of(each)?.stop === 'stuck') this.#all.set(each.dn, REPORTED_COPY)
     admit()
     context.state.nodes.get(nodeDn)!.reportsProbes = request.probed !== undefined
     this.#note(components, request)
@@ -120,14 +125,14 @@ export class Observations implements CopyRecords {
     this.#all.set(component.dn, {
       state: 'unknown',
       evidence: 'its stop and its monitor have failed',
-      isUnconfirmed: true,
+      stop: 'unconfirmed',
     })
   }
 
   answered(component: CatalogComponent, kind: 'instantiate' | 'cleanup'): void {
     // The cleanup after a start that was refused does not stop a copy.
-    const { isStuck, isUnconfirmed } = this.of(component) ?? {}
-    if (kind === 'instantiate' || isStuck || isUnconfirmed) this.#all.delete(component.dn)
+    const { stop } = this.of(component) ?? {}
+    if (kind === 'instantiate' || stop === 'stuck' || stop === 'unconfirmed') this.#all.delete(component.dn)
   }
 
   left(nodeDn: string, report: CopyReport): void {
@@ -155,7 +160,11 @@ export class Observations implements CopyRecords {
       if (this.#context.isIdle(each) || this.#context.isComponentHeld(each.dn)) continue
       if (known?.code === 'node_down') continue
       // The guard knows of a failed cleanup, so the watchdog covers it.
-      if (known === undefined || known.isStuck || this.#context.component(each).presence === 'termination_failed')
+      if (
+        known === undefined ||
+        known.stop === 'stuck' ||
+        this.#context.component(each).presence === 'termination_failed'
+      )
         this.#all.set(each.dn, PAST_LEASE)
     }
   }
@@ -169,14 +178,14 @@ export class Observations implements CopyRecords {
 
   modelChanged({ catalog: before }: ManagerContext, isNew: (dn: string) => boolean): void {
     const { catalog } = this.#context
-    for (const [dn, { isStuck, isUnconfirmed }] of this.#all) {
+    for (const [dn, { stop }] of this.#all) {
       const [old, next] = [before.components.get(dn)!, catalog.components.get(dn)]
       const isSame =
         next !== undefined &&
         old.component.address?.ip === next.component.address?.ip &&
         before.units.get(old.unitDn)!.nodeDn === catalog.units.get(next.unitDn)!.nodeDn
       // With `probe = no`, the administrator declares that the finding means nothing.
-      if (!isSame || (!isStuck && !isUnconfirmed && hasProbe(before, old) && !hasProbe(catalog, next)))
+      if (!isSame || (stop !== 'stuck' && stop !== 'unconfirmed' && hasProbe(before, old) && !hasProbe(catalog, next)))
         this.#all.delete(dn)
     }
     this.#requireProbes(isNew)
@@ -193,10 +202,10 @@ export class Observations implements CopyRecords {
     return this.#on(nodeDn).filter(({ component }) => component.address === undefined)
   }
 
-  #isNewFailure(component: CatalogComponent, reported: Observation | undefined): boolean {
+  #isNewFailure(component: CatalogComponent, reported: ReportedObservation | undefined): boolean {
     const context = this.#context
     const isManaged = !context.isMaintained(context.groupOf(component.unitDn).dn)
-    return reported?.isStuck === true && isManaged && context.isIdle(component)
+    return reportsFailedCleanup(reported) && isManaged && context.isIdle(component)
   }
 
   #note(components: readonly CatalogComponent[], { observed, probed, copies = [], lingering = [] }: CopyReport): void {
@@ -204,20 +213,15 @@ export class Observations implements CopyRecords {
       // The lists of an older agent are complete only after a probe.
       const unlisted = probed === undefined ? undefined : NEVER_STARTED
       const listed = copies.includes(each.dn) || lingering.includes(each.dn) ? REPORTED_COPY : unlisted
-      const next = observed === undefined ? listed : reportedFor(each, observed)
+      const next = observed === undefined ? listed : observed[each.dn]
       if (next !== undefined && isReportable(this.#context.catalog, each, next)) this.#set(each, next)
     }
   }
 
   /** A failed cleanup ends only with a successful one. */
-  #set({ dn }: CatalogComponent, { state, evidence, code, hasStopFailed }: Observation): void {
-    const known = this.#all.get(dn)
-    const flags = {
-      ...(code && { code }),
-      ...(hasStopFailed && { hasStopFailed }),
-      ...(known?.isProbeDue && { isProbeDue: known.isProbeDue }),
-    }
-    if (!known?.isStuck) this.#all.set(dn, { state, evidence, ...flags })
+  #set({ dn }: CatalogComponent, reported: ReportedObservation): void {
+    const { stop, isProbeDue } = this.#all.get(dn) ?? {}
+    if (stop !== 'stuck') this.#all.set(dn, { ...decodeObservation(reported), ...(isProbeDue && { isProbeDue }) })
   }
 
   #requireProbes(isDue: (dn: string) => boolean): void {
@@ -243,9 +247,4 @@ export class Observations implements CopyRecords {
     this.#context.stopTimer(straysTimer(nodeDn))
     if (this.awaitsNode(nodeDn)) this.#context.startTimer(straysTimer(nodeDn), PROBE_WAIT_MS)
   }
-}
-
-function reportedFor({ dn }: CatalogComponent, observed: CopyReport['observed']): Observation | undefined {
-  const observation = observed?.[dn]
-  return observation && translateEvidence(observation)
 }

@@ -5,7 +5,8 @@ import { isProbed } from '../../../../engine/config/amf/probe-default.js'
 import type { ManagerContext } from '../context.js'
 import { type Catalog, type CatalogComponent, type CatalogGroup, cleanupCommandName } from '../model/catalog.js'
 import { digestOf } from '../model/model-copies.js'
-import type { AmfState, Observation } from '../state.js'
+import type { AmfState } from '../state.js'
+import { type ReportedObservation, reportsFailedCleanup } from './evidence-codec.js'
 
 /** Changes whenever earlier probes no longer count. */
 export function probeIdOf({ model, probeRound }: AmfState): string {
@@ -18,8 +19,13 @@ export function hasProbe({ units }: Catalog, { component, unitDn }: CatalogCompo
 }
 
 /** False for a copy that was found before `probe = no` was loaded, which no later probe would end. */
-export function isReportable(catalog: Catalog, each: CatalogComponent, { state, isStuck }: Observation): boolean {
-  return state === 'stopped' || isStuck || each.component.address !== undefined || hasProbe(catalog, each)
+export function isReportable(catalog: Catalog, each: CatalogComponent, reported: ReportedObservation): boolean {
+  return (
+    reported.state === 'stopped' ||
+    reportsFailedCleanup(reported) ||
+    each.component.address !== undefined ||
+    hasProbe(catalog, each)
+  )
 }
 
 /** The components of these groups that may start, and run on no node. */

@@ -6,10 +6,10 @@ import { builtInMonitor } from '../../../../engine/config/amf/component-types.js
 import type { ManagerContext } from '../context.js'
 import { mayHaveDecided } from '../fencing.js'
 import type { CatalogComponent } from '../model/catalog.js'
-import type { Observation } from '../state.js'
+import type { DoubtCause, Observation } from '../state.js'
 
 export const FOREIGN_ADDRESS: Observation = { state: 'running', evidence: 'the host has the address' }
-export const FAILED_CLEANUP: Observation = { state: 'unknown', evidence: 'its cleanup has failed', isStuck: true }
+export const FAILED_CLEANUP: Observation = { state: 'unknown', evidence: 'its cleanup has failed', stop: 'stuck' }
 export const REPORTED_COPY: Observation = {
   state: 'unknown',
   evidence: EVIDENCE_SENTENCES.reported_copy,
@@ -23,9 +23,14 @@ export function isCopy(observation: Observation | undefined): boolean {
   return observation !== undefined && observation.state !== 'stopped'
 }
 
+/** True if the commands of the component work, but cannot tell a stopped workload from an unhealthy one. */
+export function isAmbiguous(doubt: DoubtCause | undefined): boolean {
+  return doubt === 'inconclusive' || doubt === 'never_up'
+}
+
 /** The evidence for a copy, as a clause. */
-export function copyEvidence({ evidence, hasStopFailed }: Observation): string {
-  return hasStopFailed ? `${evidence}, and its stop has failed` : evidence
+export function copyEvidence({ evidence, stop }: Observation): string {
+  return stop === 'failed' ? `${evidence}, and its stop has failed` : evidence
 }
 
 /**
@@ -37,7 +42,7 @@ export function isLastingCopy(context: ManagerContext, each: CatalogComponent): 
   if (!isCopy(known)) return false
   if (each.component.address || context.copies.isInDoubt(context.catalog.units.get(each.unitDn)!)) return true
   // rule: move-needs-working-stop
-  if (known.hasStopFailed) return true
+  if (known.stop === 'failed') return true
   return known.state === 'unknown' && !known.isProbeDue && known.code !== 'reported_copy'
 }
 

@@ -211,11 +211,12 @@ export class Blockers {
       const elsewhere = instances
         .flatMap(({ dn }) => unitsWith(this.#context, dn, 'active'))
         .find(each => each !== unit)
-      const isTwice = this.#context.copies.of(stuck)?.isStuck && elsewhere !== undefined
+      const isTwice = this.#context.copies.of(stuck)?.stop === 'stuck' && elsewhere !== undefined
       const twice = isTwice ? `, beside the active unit on ${this.words(elsewhere.nodeDn)}` : ''
-      const load = this.#context.component(stuck).hasNotRun
-        ? ' If amf.conf is wrong, load the right file with --force before a repair.'
-        : ''
+      const load =
+        this.#context.component(stuck).doubt === 'never_up'
+          ? ' If amf.conf is wrong, load the right file with --force before a repair.'
+          : ''
       const fencing = needsFence(this.#context, unit.nodeDn) ? this.#fencingOf(unit.nodeDn) : ''
       return {
         cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run${twice}${fencing}`,

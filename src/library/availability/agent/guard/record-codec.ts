@@ -1,0 +1,56 @@
+// The state of a component in its run record. Versions up to 0.3.0 store flags in the cleanup. A record has both forms,
+// because an upgrade or a rollback in maintenance mode passes it to another version. Those versions drop the field
+// `state` of a record when they rewrite it. In: a cleanup, or the fields of a record. Out: the other one.
+
+import { REPORTED_COPY } from '../../manager/copies/run-state.js'
+import type { ComponentState, Run } from '../state/component-state.js'
+import { hasStopped } from '../state/views.js'
+import { afterEvent, type Cleanup } from './guard-messages.js'
+
+interface Flags {
+  /** `unknown`: the manager has not started the component, or its stop command has succeeded. */
+  readonly state: 'starting' | 'running' | 'unknown'
+  readonly hasStopSucceeded?: boolean
+  readonly isTracked?: boolean
+  readonly hasNotRun?: boolean
+  readonly isPossibleCopy?: boolean
+  readonly hadProcesses?: boolean
+}
+
+export interface StoredCleanup {
+  readonly cleanup: Omit<Cleanup, 'state'> & Flags
+  readonly state?: ComponentState
+}
+
+export function encodeCleanup(cleanup: Cleanup): StoredCleanup {
+  // The guard may die between the spawn and the next write.
+  const { state, ...settings } = afterEvent(cleanup, { on: 'spawned' })
+  return { cleanup: { ...settings, ...flagsOf(state) }, state }
+}
+
+export function decodeCleanup(stored: StoredCleanup): Cleanup {
+  const { state, hasStopSucceeded, isTracked, hasNotRun, isPossibleCopy, hadProcesses, ...settings } = stored.cleanup
+  if (stored.state !== undefined) return { ...settings, state: stored.state }
+  const workload = state === 'unknown' && !hasStopSucceeded ? 'absent' : isTracked ? 'tracked' : 'untracked'
+  const last = hasStopSucceeded ? 'stop' : state === 'starting' ? 'start' : 'unverified'
+  const copy = { state: 'unknown', evidence: REPORTED_COPY.evidence, certainty: 'suspected', stop: 'none' } as const
+  const run: Run = isPossibleCopy
+    ? { workload, last, origin: 'plain copy', copy }
+    : { workload, last, origin: hasNotRun ? 'first start' : 'service' }
+  if (settings.held === undefined) return { ...settings, state: { is: 'failed', run } }
+  return { ...settings, state: { is: 'held', run, processes: hadProcesses ? 'running' : 'none' } }
+}
+
+function flagsOf(state: ComponentState): Flags {
+  if (!('run' in state)) return { state: 'unknown' }
+  const { workload, last, origin } = state.run
+  const hasStopSucceeded = hasStopped(state.run)
+  return {
+    state: hasStopSucceeded || workload === 'absent' ? 'unknown' : last === 'start' ? 'starting' : 'running',
+    hasStopSucceeded,
+    isTracked: workload === 'tracked',
+    hasNotRun: origin === 'first start',
+    isPossibleCopy: origin === 'plain copy',
+    ...(state.is === 'held' && { hadProcesses: state.processes === 'running' }),
+  }
+}

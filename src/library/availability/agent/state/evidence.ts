@@ -1,0 +1,66 @@
+// Decides whether a component has stopped on this host: the rows of evidence in docs/reference/availability.md. In:
+// what is known of its workload, the result of its stop, and how its monitor has exited once all tracked processes
+// were gone. Out: stopped, running or unknown, with the evidence.
+
+import type { Observation } from '../../manager/state.js'
+import type { MonitorOutcome, Policy, Run, StopResult } from './component-state.js'
+import { isMissing, isOrdinaryFailure, isPlainMonitor, isSuccess, resultText } from './exit-codes.js'
+
+type Facts = Pick<Run, 'workload' | 'last'>
+
+/** The evidence of a stop that needs no monitor (row 5). */
+export function judgeWithoutMonitor(facts: Facts, stop: StopResult, { monitor }: Policy): string | undefined {
+  const isAnswer = monitor?.kind === 'address' && stop === 'succeeded'
+  if (monitor !== undefined && monitor.kind !== 'unprobed' && !isAnswer) return undefined
+  if (stop === 'succeeded') return 'its stop has succeeded'
+  if (stop === 'signalled') return 'its processes have exited'
+  // Stop commands fail if there is nothing to stop: `ip addr del` exits with 2.
+  // rule: stop-may-find-nothing
+  if (facts.workload === 'absent') return 'it was not started'
+  return undefined
+}
+
+export function judge(
+  facts: Facts,
+  stop: StopResult,
+  outcome: MonitorOutcome,
+  policy: Policy,
+): Pick<Observation, 'state' | 'evidence'> {
+  const monitor = policy.monitor!
+  const result = resultText(monitor, outcome)
+  if (isSuccess(monitor, outcome)) return { state: 'running', evidence: result }
+  // rule: evidence-stopped-code
+  if (monitor.stoppedCodes?.some(code => code === outcome)) return { state: 'stopped', evidence: result }
+  const reason = isPlainMonitor(monitor)
+    ? plainEvidence(facts, stop, outcome, policy)
+    : agentEvidence(facts, stop, outcome)
+  return reason === undefined
+    ? { state: 'unknown', evidence: result }
+    : { state: 'stopped', evidence: `${reason}, and ${result}` }
+}
+
+function plainEvidence(
+  facts: Facts,
+  stop: StopResult,
+  outcome: MonitorOutcome,
+  { monitor }: Policy,
+): string | undefined {
+  // rule: evidence-not-started
+  if (facts.workload === 'absent' && (isOrdinaryFailure(outcome) || isMissing(outcome))) return 'it was not started'
+  // rule: evidence-needs-ordinary-failure
+  if (!isOrdinaryFailure(outcome)) return undefined
+  // `docker stop || true` also succeeds if the engine is dead.
+  // rule: evidence-codes-replace-processes
+  if (monitor!.stoppedCodes !== undefined) return undefined
+  // rule: evidence-stop-succeeded
+  if (stop === 'succeeded') return 'its stop has succeeded'
+  // rule: evidence-processes-exited
+  return facts.workload === 'tracked' || stop === 'signalled' ? 'its processes have exited' : undefined
+}
+
+/** A resource agent or systemd answers for its own stop. A typo or a missing package must not get every node fenced. */
+function agentEvidence({ workload }: Facts, stop: StopResult, outcome: MonitorOutcome): string | undefined {
+  if (stop === 'succeeded') return 'its stop has succeeded'
+  const hasRefused = stop === 'failed' && (isOrdinaryFailure(outcome) || isMissing(outcome))
+  return workload === 'absent' && hasRefused ? 'it was not started' : undefined
+}

@@ -1,0 +1,40 @@
+// Classifies how a monitor has ended. In: the monitor's configuration, and its exit code or the reason why it has none.
+// Out: the class of that result, and its text. Must not know: what was done to the component.
+
+import type { MonitorOutcome, Policy } from './component-state.js'
+
+type Monitor = NonNullable<Policy['monitor']>
+
+/** Higher exit codes come from timeout(1), from a shell that cannot run a command, or from a signal. */
+const ORDINARY_FAILURE_MAX = 123
+const NOT_EXECUTABLE = 126
+const NOT_FOUND = 127
+
+/** Run records of earlier releases have no kind. */
+export function isPlainMonitor({ kind, stoppedCodes }: Monitor): boolean {
+  return kind === undefined ? stoppedCodes === undefined : kind === 'plain' || kind === 'unprobed'
+}
+
+export function isSuccess({ degradedCodes = [] }: Monitor, outcome: MonitorOutcome): boolean {
+  return outcome === 0 || degradedCodes.some(code => code === outcome)
+}
+
+export function isOrdinaryFailure(outcome: MonitorOutcome): boolean {
+  return typeof outcome === 'number' && outcome >= 1 && outcome <= ORDINARY_FAILURE_MAX
+}
+
+export function isMissing(outcome: MonitorOutcome): boolean {
+  if (typeof outcome === 'string') return /^spawn .*E(NOENT|ACCES)/.test(outcome)
+  return outcome === NOT_FOUND || outcome === NOT_EXECUTABLE
+}
+
+/** The result as a clause. */
+export function resultText(monitor: Monitor, outcome: MonitorOutcome): string {
+  const isAddress = monitor.kind === 'address'
+  if (isSuccess(monitor, outcome)) return isAddress ? 'the host has the address' : 'its monitor succeeds'
+  if (monitor.stoppedCodes?.some(code => code === outcome))
+    return isAddress ? 'the host does not have the address' : `its monitor exits with ${outcome}, which means stopped`
+  if (outcome === undefined) return 'its monitor has timed out'
+  if (isMissing(outcome)) return 'its monitor is missing'
+  return `its monitor ${typeof outcome === 'number' ? `exits with ${outcome}` : `has no exit code (${outcome})`}`
+}

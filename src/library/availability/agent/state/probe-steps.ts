@@ -1,0 +1,79 @@
+// The transitions of step.ts for a component that the manager has not started on this host. In: the result of a probe,
+// and what the other nodes did meanwhile. Out: whether there is a copy, how certain that is, and whether to stop it.
+
+import { OCF_REFUSALS } from '../../../../engine/config/amf/component-types.js'
+import {
+  type ComponentState,
+  type Copy,
+  type Policy,
+  type Probed,
+  type Transition,
+  UNPROBED,
+} from './component-state.js'
+import { judge } from './evidence.js'
+import { isMissing, isPlainMonitor, isSuccess } from './exit-codes.js'
+
+/** A copy that is busy fails its monitor too, so only this many failures in a row end it. */
+const STOPPED_RESULTS = 3
+
+export function probed(state: ComponentState, event: Probed, policy: Policy): Transition | undefined {
+  const { outcome, occasion, othersBefore, othersAfter } = event
+  const monitor = policy.monitor!
+  const known = knownCopy(state, event, policy)
+  // rule: leave-probe-needs-success
+  const isRoutine = occasion === 'periodic' || occasion === 'leave'
+  // rule: periodic-probe-needs-success
+  if (isRoutine && known === undefined && !isSuccess(monitor, outcome)) return undefined
+  const certainty = certaintyOf(known, event, policy)
+  // After a failed stop, only the stop of the active node can explain why the monitor no longer succeeds.
+  const isUnexplained = known?.stop === 'failed' && known.certainty === 'remote' && othersAfter === 'active'
+  // Below level 6, `repair` could not end such a copy.
+  // rule: evidence-copy-counts-as-started
+  const hasRun = (certainty === 'confirmed' || isUnexplained) && event.level5 === undefined
+  const observation = judge({ workload: hasRun ? 'untracked' : 'absent', last: 'unverified' }, 'none', outcome, policy)
+  if (observation.state !== 'stopped')
+    return found({ ...observation, certainty, stop: known?.stop ?? 'none' }, hasRun, event, policy)
+  const hasEndedRemotely = known?.certainty === 'remote' && othersBefore !== 'active'
+  const mayBeBusy = known !== undefined && !hasEndedRemotely && monitor.stoppedCodes === undefined
+  if (mayBeBusy && event.attempt < STOPPED_RESULTS) return { state, effect: { do: 'probe' } }
+  return { state: { is: 'stopped', evidence: observation.evidence } }
+}
+
+function knownCopy(state: ComponentState, { reported, othersBefore }: Probed, { monitor }: Policy): Copy | undefined {
+  if (state.is === 'copy') return state.copy
+  if (state.is === 'stopped' || reported === undefined) return undefined
+  const isLocal = othersBefore !== 'active' || monitor!.stoppedCodes !== undefined
+  return { ...reported, certainty: isLocal ? 'confirmed' : 'suspected', stop: 'none' }
+}
+
+function certaintyOf(known: Copy | undefined, event: Probed, { monitor }: Policy): Copy['certainty'] {
+  const { outcome, occasion, othersBefore, othersAfter } = event
+  if (known?.certainty === 'confirmed') return 'confirmed'
+  // A monitor that has only reached the active node does not disappear when that node stops.
+  if (isMissing(outcome)) return known?.certainty === 'remote' || known?.state === 'running' ? 'confirmed' : 'suspected'
+  // rule: evidence-maintenance-needs-stopped-code
+  if (occasion === 'moved') return 'confirmed'
+  const isBesideActive = othersBefore === 'active' || othersAfter === 'active'
+  if (isSuccess(monitor!, outcome))
+    return isBesideActive && monitor!.stoppedCodes === undefined ? 'remote' : 'confirmed'
+  return isBesideActive && known?.certainty === 'remote' ? 'remote' : 'suspected'
+}
+
+function found(copy: Copy, hasRun: boolean, event: Probed, { monitor }: Policy): Transition {
+  const { outcome, occasion, othersBefore, othersAfter } = event
+  const isRunning = copy.state === 'running'
+  // An address without a run record is not ours to remove.
+  if (monitor!.kind === 'address') return { state: isRunning ? { is: 'copy', copy } : UNPROBED }
+  const isPlain = isPlainMonitor(monitor!)
+  // Plain commands may reach the active node, so they wait until none is active, and none can become active.
+  // rule: periodic-finding-spares-active
+  const mayReachActive = isPlain && copy.stop === 'none' && (othersBefore !== 'blocked' || othersAfter === 'active')
+  if (occasion === 'periodic' && (mayReachActive || !event.mayStop)) return { state: { is: 'copy', copy } }
+  // Any error of a resource agent, other than a refusal, means that the resource has failed on this host.
+  const hasFailed = !isPlain && !isMissing(outcome) && !OCF_REFUSALS.some(code => code === outcome)
+  const workload = isRunning || hasRun || hasFailed ? 'untracked' : 'absent'
+  // rule: remote-reply-proves-nothing
+  const mayFence = !isPlain || event.level5 === 'fence'
+  const origin = mayFence ? 'copy' : 'plain copy'
+  return { state: { is: 'failed', run: { workload, last: 'unverified', origin, copy } }, effect: { do: 'stop copy' } }
+}

@@ -1,0 +1,68 @@
+// The state machine of one component on one host; docs/reference/availability.md has its table. In: the state, an event
+// and the configuration. Out: the next state, and what the driver must do. An event that does not apply changes
+// nothing. Must not know: processes, files, clocks, or whether the agent or the guard runs it.
+
+import type { ComponentEvent, ComponentState, Policy, Run, Transition, Workload } from './component-state.js'
+import { probed } from './probe-steps.js'
+import { beginStop, examineLeftover, stepStop } from './stop-steps.js'
+
+export function step(state: ComponentState, event: ComponentEvent, policy: Policy): Transition {
+  return transition(state, event, policy) ?? { state }
+}
+
+function transition(state: ComponentState, event: ComponentEvent, policy: Policy): Transition | undefined {
+  if (event.on === 'start') return { state: start(state, event.leavesProcesses) }
+  if (event.on === 'stop') return beginStop(state, event.mode, policy)
+  if (!('run' in state)) return event.on === 'probed' ? probed(state, event, policy) : undefined
+  const { run } = state
+  if (event.on === 'inherited') return { state: { is: event.hasProcesses ? 'failed' : 'leftover', run } }
+  switch (state.is) {
+    case 'prepared':
+      if (event.on === 'spawned') return { state: { is: 'starting', run } }
+      // An address or a proxied component starts without a process.
+      return event.on === 'started' ? stepStart('starting', run, event) : undefined
+    case 'starting':
+    case 'restarting':
+      return stepStart(state.is, run, event)
+    case 'running':
+      if (event.on !== 'hold') return undefined
+      return { state: { is: 'held', run, processes: event.hasProcesses ? 'running' : 'none' } }
+    case 'held': {
+      if (event.on !== 'resume') return undefined
+      // rule: evidence-maintenance-voids-processes
+      const isVoid = run.workload === 'tracked'
+      const isReplaced = state.processes === 'running' && !event.hasProcesses && policy.monitor !== undefined
+      return {
+        state: { is: 'running', run: { ...run, workload: isVoid ? 'untracked' : run.workload } },
+        effect: isReplaced ? { do: 'replace' } : undefined,
+      }
+    }
+    case 'leftover':
+      return event.on === 'monitored' ? examineLeftover(run, event.outcome, policy) : undefined
+    case 'stopping':
+      return stepStop(state, event, policy)
+    default:
+      return undefined
+  }
+}
+
+function start(state: ComponentState, leavesProcesses: boolean): ComponentState {
+  const workload: Workload = leavesProcesses ? 'tracked' : 'untracked'
+  if (state.is === 'copy') return { is: 'restarting', run: { workload: 'untracked', last: 'start', origin: 'service' } }
+  if (!('run' in state)) return { is: 'prepared', run: { workload, last: 'start', origin: 'first start' } }
+  const origin = state.run.origin === 'first start' ? 'first start' : 'service'
+  return { is: 'restarting', run: { workload: 'untracked', last: 'start', origin } }
+}
+
+function stepStart(is: 'starting' | 'restarting', run: Run, event: ComponentEvent): Transition | undefined {
+  if (event.on === 'started') {
+    const workload = event.hasProcesses ? 'tracked' : 'untracked'
+    return { state: { is: 'running', run: { workload, last: 'unverified', origin: 'service' } } }
+  }
+  if (event.on !== 'start exited') return undefined
+  // It may serve clients although its monitor never succeeds, so its stop command must precede any signal.
+  const last = event.result === 'succeeded' ? 'unverified' : run.last
+  if (is === 'restarting') return { state: { is, run: { ...run, last } } }
+  const workload = event.hasProcesses ? 'tracked' : event.result === 'refused' ? 'absent' : run.workload
+  return { state: { is, run: { ...run, workload, last } } }
+}

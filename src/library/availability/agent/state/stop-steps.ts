@@ -1,0 +1,105 @@
+// The transitions of step.ts for planned stops and cleanups. In: the results of the stop and of the monitor. Out: the
+// state `stopped` if evidence.ts finds evidence, and otherwise the next command or the failure.
+
+import type { DoubtCause } from '../../manager/state.js'
+import type {
+  ComponentEvent,
+  ComponentState,
+  Monitored,
+  MonitorOutcome,
+  Policy,
+  Run,
+  StopEnded,
+  StopMode,
+  Stopping,
+  StopResult,
+  Transition,
+} from './component-state.js'
+import { judge, judgeWithoutMonitor } from './evidence.js'
+import { isOrdinaryFailure, isPlainMonitor, isSuccess } from './exit-codes.js'
+
+export function beginStop(state: ComponentState, mode: StopMode, _policy: Policy): Transition | undefined {
+  if (state.is === 'copy' && mode === 'repair')
+    return { state: { is: 'copy', copy: { ...state.copy, certainty: 'suspected' } } }
+  if (!('run' in state)) return undefined
+  const run: Run = state.is === 'prepared' ? { ...state.run, workload: 'absent' } : state.run
+  const cause = 'cause' in state ? state.cause : undefined
+  const phase = 'stop'
+  return { state: { is: 'stopping', run, mode, phase, cause }, effect: { do: phase } }
+}
+
+export function examineLeftover(run: Run, outcome: MonitorOutcome, policy: Policy): Transition {
+  const { state, evidence } = judge(run, countedStop(run, 'none', policy), outcome, policy)
+  return state === 'stopped' ? stopped(evidence) : { state: { is: 'failed', run } }
+}
+
+export function stepStop(state: Stopping, event: ComponentEvent, policy: Policy): Transition | undefined {
+  if (event.on === 'stop succeeded') return { state: { ...state, run: afterStop(state.run) } }
+  if (event.on === 'stop ended') return stopEnded(state, event.result, policy)
+  return event.on === 'monitored' && state.phase !== 'stop' ? monitored(state, state.phase, event, policy) : undefined
+}
+
+function stopEnded(state: Stopping, result: StopEnded['result'], policy: Policy): Transition {
+  // The guard deletes the record of a plain copy even if its stop fails.
+  if (result === 'cleared' && state.run.origin === 'plain copy')
+    return { state: { is: 'copy', copy: { ...state.run.copy, stop: 'unconfirmed' } } }
+  if (result === 'cleared') return stopped('its cleanup has succeeded')
+  if (result === 'survived') return fail(state, 'running', policy)
+  // Unlike a stop command, a cleanup command must succeed when nothing runs, unless a monitor can tell.
+  const mustSucceed = state.mode === 'planned' || (policy.command === 'cleanup' && policy.monitor === undefined)
+  if (result === 'timeout' || (result === 'failed' && mustSucceed)) return fail(state, 'no_evidence', policy)
+  const run = result === 'succeeded' ? afterStop(state.run) : state.run
+  const phase = countedStop(run, result, policy)
+  const next: Stopping = { ...state, run, phase }
+  // rule: evidence-confirms-stop
+  const evidence = judgeWithoutMonitor(judgedRun(next), phase, policy)
+  if (evidence !== undefined) return stopped(evidence)
+  // rule: monitor-judges-failed-stop
+  if (policy.monitor === undefined) return fail(next, 'no_evidence', policy)
+  return { state: next, effect: { do: 'monitor' } }
+}
+
+function monitored(before: Stopping, stop: StopResult, { outcome, isLate }: Monitored, policy: Policy): Transition {
+  const monitor = policy.monitor!
+  const isRunning = isSuccess(monitor, outcome)
+  const isTransient = outcome !== undefined && outcome === monitor.transientCode
+  const phase = !isPlainMonitor(monitor) && (isRunning || isTransient) ? 'none' : stop
+  const state: Stopping = { ...before, phase }
+  const { state: verdict, evidence } = judge(judgedRun(state), phase, outcome, policy)
+  if (verdict === 'stopped') return stopped(evidence)
+  const isAmbiguous = isPlainMonitor(monitor) && isOrdinaryFailure(outcome)
+  // A stop may return early, so the monitor is repeated.
+  if (stop !== 'failed' && !isLate) return { state, effect: { do: 'monitor' } }
+  const ambiguity = state.run.origin === 'first start' ? 'never_up' : 'inconclusive'
+  const cause = isRunning ? 'running' : isAmbiguous ? ambiguity : 'no_evidence'
+  return fail(state, cause, policy, stop === 'failed' ? undefined : evidence)
+}
+
+/** `evidence`: the monitor's result, if the stop itself has not failed. */
+function fail({ run, mode }: Stopping, cause: DoubtCause, { monitor }: Policy, evidence?: string): Transition {
+  const effect = { do: 'fail', evidence } as const
+  if (run.origin === 'plain copy') {
+    // Without stopped codes, a monitor that contradicts the stop command may be reaching another node.
+    const stop = evidence === undefined || monitor?.stoppedCodes !== undefined ? 'failed' : 'unconfirmed'
+    return { state: { is: 'copy', copy: { ...run.copy, stop } }, effect }
+  }
+  return { state: mode === 'planned' ? { is: 'failed', run } : { is: 'doubt', run, cause }, effect }
+}
+
+/** A retry of a successful stop may find nothing to stop. With stopped codes, only the current stop counts. */
+function countedStop({ last }: Run, stop: StopResult, { monitor }: Policy): StopResult {
+  return last === 'stop' && monitor?.stoppedCodes === undefined ? 'succeeded' : stop
+}
+
+/** A repair counts for its own cleanup only. */
+function judgedRun({ run, mode }: Stopping): Run {
+  return mode === 'repair' ? { ...run, workload: 'absent' } : run
+}
+
+function afterStop(run: Run): Run {
+  return { ...run, last: 'stop' }
+}
+
+function stopped(evidence: string): Transition {
+  return { state: { is: 'stopped', evidence } }
+}

@@ -1,0 +1,45 @@
+// What follows from the state of a component. In: the state. Out: its report to the manager, and what the guard needs
+// for the order of a cleanup and for the watchdog.
+
+import type { Observation } from '../../manager/state.js'
+import type { ComponentState, Copy, Run } from './component-state.js'
+
+export function copyOf(state: ComponentState): Copy | undefined {
+  if (state.is === 'copy') return state.copy
+  return 'run' in state && 'copy' in state.run ? state.run.copy : undefined
+}
+
+/** Undefined before the first probe, and for a component that the manager has started. */
+export function observationOf(state: ComponentState): Observation | undefined {
+  if (state.is === 'stopped') return { state: 'stopped', evidence: state.evidence }
+  const copy = copyOf(state)
+  if (copy === undefined) return undefined
+  const stop = hasFailedCleanup(state) ? 'stuck' : copy.stop === 'failed' ? 'failed' : undefined
+  return { state: copy.state, evidence: copy.evidence, ...(stop && { stop }) }
+}
+
+/** True if it was started here, or a resource agent has found it, and no stop has succeeded since. */
+export function isUnstopped(state: ComponentState): boolean {
+  if (!('run' in state) || state.run.workload === 'absent' || state.run.origin === 'plain copy') return false
+  return !hasStopped(state.run) || hasFailedCleanup(state)
+}
+
+/** True if a stop has succeeded, which the monitor has yet to confirm. */
+export function hasStopped({ last }: Run): boolean {
+  return last === 'stop'
+}
+
+/** True from a failed cleanup until a retry has succeeded, or a start begins. */
+export function hasFailedCleanup(state: ComponentState): boolean {
+  return 'cause' in state && state.cause !== undefined
+}
+
+/** True if a watchdog must reset the host, even under a valid lease. */
+export function needsReset(state: ComponentState): boolean {
+  return 'cause' in state && state.cause !== undefined && state.cause !== 'never_up'
+}
+
+/** True if its start command has not succeeded, and so must be ended before the stop command runs. */
+export function isStartUnfinished(state: ComponentState): boolean {
+  return 'run' in state && state.run.last === 'start'
+}
