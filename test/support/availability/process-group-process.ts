@@ -7,6 +7,7 @@ import { guardOf } from '../../../src/library/availability/agent/guard/process-g
 import { SYSTEM_HOST } from '../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../src/library/availability/agent/processes/host-clock.js'
 import { WAIT_MS } from '../processes/eventually.js'
+import { STATES } from './component-states.js'
 
 const [path = '', ...words] = process.argv.slice(2)
 const { LEASE_MS, AWAKE_MS, LAST_COMMAND, PATH = '' } = process.env
@@ -25,7 +26,7 @@ if (LAST_COMMAND !== undefined) {
     unit: 'u',
     command,
     isStopCommand: false,
-    state: 'running',
+    state: STATES.running,
   })
 }
 process.stdin.resume()

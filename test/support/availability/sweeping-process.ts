@@ -7,7 +7,8 @@ const { guardProcessesOf } = await import('../../../src/library/availability/age
 const { SYSTEM_HOST } = await import('../../../src/library/availability/agent/host/system-host.js')
 
 guardProcessesOf(SYSTEM_HOST).supervisor.start()
+const { STATES } = await import('./component-states.js')
 const cleanups = new GuardCleanups(SYSTEM_HOST)
-cleanups.keep('c', { component: 'c', unit: 'u', isStopCommand: false, state: 'running' })
+cleanups.keep('c', { component: 'c', unit: 'u', isStopCommand: false, state: STATES.running })
 await cleanups.spawn('c', { path: '/bin/sh', arguments: ['-c', process.argv[2]!], environment: {} }).ended
 await cleanups.sweep('c')

@@ -436,12 +436,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'whatever a health check says': [
       ['a health check excuses a failed stop', set('health-check-proves-no-stop', 'component.monitor')],
     ],
-    'use the monitor': [
-      [
-        'the monitor is not asked',
-        set('monitor-judges-failed-stop', 'await confirmStop(host, { ...facts, monitor: undefined })'),
-      ],
-    ],
+    'use the monitor': [['the monitor is not asked', force('monitor-judges-failed-stop', true)]],
     'kill an unfinished start': [['a start runs beside the stop', set('unfinished-start-is-killed-first', '$1')]],
     'that the agent has begun': [['two stop commands overlap', set('stop-runs-once', 'undefined')]],
     'after a frozen process': [['a hung stop is final', force('hung-stop-is-repeated', false)]],

@@ -12,6 +12,7 @@ const AGAIN_MS = 1000
 
 interface OrderError extends Error, Partial<KillNotice> {
   readonly doubt?: DoubtCause
+  readonly isLaunched?: boolean
 }
 
 export class OrderRunner {
@@ -52,10 +53,11 @@ export class OrderRunner {
     const { number } = order
     const answer = await this.#components.perform(order).then(
       () => ({ isDone: true }),
-      ({ message, doubt, isKillDue }: OrderError) => ({
+      ({ message, doubt, isLaunched, isKillDue }: OrderError) => ({
         isDone: false,
         reason: message,
         ...encodeDoubt(doubt),
+        ...(isLaunched && { isLaunched }),
         ...(isKillDue && { isKillDue }),
       }),
     )

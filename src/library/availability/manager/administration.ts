@@ -46,6 +46,12 @@ const NEXT: Readonly<Record<AdminState, Partial<Record<Locking, AdminState>>>> =
   locked_instantiation: { 'lock-instantiation': 'locked_instantiation', 'unlock-instantiation': 'locked' },
 }
 
+/** The units that the entity contains, or belongs to. */
+export function unitsOf({ units, components }: Catalog, dn: string): readonly CatalogUnit[] {
+  const unit = components.get(dn)?.unitDn
+  return [...units.values()].filter(each => each.dn === unit || each.around.includes(dn))
+}
+
 export class Administration {
   readonly #context: ManagerContext
 
@@ -95,11 +101,6 @@ export class Administration {
     }
   }
 
-  #unitsOf({ units, components }: Catalog, dn: string): readonly CatalogUnit[] {
-    const unit = components.get(dn)?.unitDn
-    return [...units.values()].filter(each => each.dn === unit || each.around.includes(dn))
-  }
-
   #restart(dn: string): AmfRefusal | undefined {
     const one = this.#context.catalog.components.get(dn)
     const components = one === undefined ? this.#componentsOf(dn) : [one]
@@ -113,7 +114,7 @@ export class Administration {
   }
 
   #componentsOf(dn: string): readonly CatalogComponent[] {
-    return this.#unitsOf(this.#context.catalog, dn).flatMap(unit => unit.components)
+    return unitsOf(this.#context.catalog, dn).flatMap(unit => unit.components)
   }
 
   /** Re-enables a unit after `retry_after`. Unlike an administrator, the timer cannot vouch for a copy. */
@@ -123,7 +124,7 @@ export class Administration {
 
   /** Re-enables the entity. Components that may still be running are cleaned up again. */
   #repaired(dn: string, isAutomatic = false): AmfRefusal | undefined {
-    const units = this.#unitsOf(this.#context.catalog, dn)
+    const units = unitsOf(this.#context.catalog, dn)
     const node = this.#context.state.nodes.get(dn)
     const copies = units
       .filter(unit => !isAutomatic && this.#context.has('runStates') && this.#context.isReachable(unit))

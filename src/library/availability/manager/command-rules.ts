@@ -22,7 +22,7 @@ const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['idle', 'runStates'],
 ])
 
-const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive' | 'hasNotRun' | 'isKillDue', FeatureRule>([
+const FIELD_RULES = new Map<keyof JoinRequest | keyof Extract<AmfCommand, { do: 'answer' }>, FeatureRule>([
   ['leaseMs', 'absentAgents'],
   ['renewsInMemory', 'absentAgents'],
   ['takeover', 'hostFacts'],
@@ -36,6 +36,9 @@ const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive' | 'hasNotRun' |
   ['otherVoters', 'runStates'],
   ['hasNotRun', 'runStates'],
   ['isKillDue', 'reasonCodes'],
+  ['doubt', 'doubtRetries'],
+  ['isLaunched', 'doubtRetries'],
+  ['tracking', 'reportedCertainty'],
 ])
 
 /** Throws if the level lacks the command, and deletes the fields that it lacks. */

@@ -70,6 +70,11 @@ export class ManagerContext {
     return this.#diff?.components.has(dn) === true && this.stopping !== undefined
   }
 
+  /** True if the next model needs the component to stop, even while that change is blocked. */
+  isStoppedByNextModel({ dn, unitDn }: CatalogComponent): boolean {
+    return this.#diff !== undefined && (this.#diff.components.has(dn) || this.#diff.units.has(unitDn))
+  }
+
   get copies(): CopyRecords {
     const { observations } = this.state
     return observations === undefined ? new Level5Copies(this) : new Observations(this, observations)
@@ -256,6 +261,11 @@ export class ManagerContext {
     Object.assign(this.component(component), { presence: 'termination_failed', attempts: 0 })
     Object.assign(this.state.units.get(component.unitDn)!, { isEnabled: false, isRepairing: false })
     this.copies.stuck(component)
+  }
+
+  /** Forgets the failed cleanup of a component that has stopped or started. */
+  endDoubt(component: CatalogComponent): void {
+    for (const key of ['doubt', 'isStartDue', 'isRelaunched'] as const) delete this.component(component)[key]
   }
 
   orderPart(part: PartState, to: HaState, isGraceful = false): void {

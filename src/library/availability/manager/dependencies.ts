@@ -2,7 +2,9 @@
 // whether an order has to wait for them. These rules apply from feature level 4 on.
 
 import type { ManagerContext } from './context.js'
+import { isAmbiguous } from './copies/run-state.js'
 import { type CatalogComponent, unitDnOf } from './model/catalog.js'
+import { isRetried } from './retries.js'
 import type { PartState } from './state.js'
 
 /** True if the part is active, and its component is neither starting nor stopping. */
@@ -36,9 +38,12 @@ export function waitsForDependents(context: ManagerContext, dn: string): boolean
 
 /** True if component `dn` has a pending action for which component `dependency` must wait. */
 function isBusy(context: ManagerContext, dn: string, dependency: string): boolean {
-  const { order, presence } = context.state.components.get(dn)!
+  const { order, presence, doubt } = context.state.components.get(dn)!
+  const unit = context.catalog.units.get(unitDnOf(dn))!
   // Do not wait for an unreachable node, which may never respond.
-  if (!context.isReachable(context.catalog.units.get(unitDnOf(dn))!)) return false
+  if (!context.isReachable(unit)) return false
+  // A restart in place needs its dependencies, so one that has failed must restart first.
+  if (order === undefined && isAmbiguous(doubt) && isRetried(context, unit)) return false
   // Do not stop the dependencies of a component in the same unit whose stop failed. For example, a file system stays
   // mounted under a server that may still be running.
   // rule: failed-stop-halts-the-stops

@@ -81,6 +81,15 @@ function cannotStopWork(context: ManagerContext, nodeDn: string): boolean {
   return states.some(({ presence, doubt }) => presence === 'termination_failed' && doubt !== 'never_up')
 }
 
+/** True if a watchdog or a fence agent is about to end the node's failed cleanup. */
+export function isResetDue(context: ManagerContext, nodeDn: string): boolean {
+  const { nodes } = context.state
+  const { hasWatchdog, fenceFailure } = nodes.get(nodeDn)!
+  if (hasWatchdog && cannotStopWork(context, nodeDn)) return true
+  const hasFencer = [...nodes].some(([dn, { owner }]) => dn !== nodeDn && owner !== undefined)
+  return hasFencer && fenceFailure === undefined && needsFence(context, nodeDn)
+}
+
 function mayRunSomething(context: ManagerContext, nodeDn: string): boolean {
   return !context.unitsOn(nodeDn).every(unit => context.hasEnded(unit) || context.isHeld(unit))
 }

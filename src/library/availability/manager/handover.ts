@@ -3,12 +3,13 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceGroup } from '../../../engine/config/amf/model.js'
-import { type PlannedAssignment, planAssignments } from './assignment.js'
+import { type InstanceAssignment, type PlannedAssignment, planAssignments } from './assignment.js'
 import { type ManagerContext, partKey } from './context.js'
 import { dependentParts, hasDependencies } from './dependencies.js'
 import { doubtfulUnit, lostRival } from './fencing.js'
 import { awaitsFitness, fitnessProblemOf, hasActiveRole } from './fitness.js'
 import type { CatalogGroup, CatalogInstance, CatalogUnit } from './model/catalog.js'
+import { isRetried, withRetriedWork } from './retries.js'
 import { mayStart } from './start-gate.js'
 import type { HaState, PartState } from './state.js'
 
@@ -68,18 +69,20 @@ export class Handover {
       const state = context.state.instances.get(dn)!
       const unit = units.find(each => each.dn === state.lastUnit)
       if (unit === undefined || !context.isReachable(unit)) continue
-      const isUsable = context.isFit(unit) && fitnessProblemOf(context, unit) === undefined
+      const isUsable =
+        (context.isFit(unit) || isRetried(context, unit)) && fitnessProblemOf(context, unit) === undefined
       // rule: idle-unit-loses-precedence
       if (!isUsable || context.adminOf(...unit.around, dn) !== 'unlocked') delete state.lastUnit
     }
   }
 
-  #plan({ dn, group, units, instances }: CatalogGroup, wanted: ReadonlySet<CatalogUnit>): void {
+  #plan(known: CatalogGroup, wanted: ReadonlySet<CatalogUnit>): void {
+    const { dn, group, units, instances } = known
     const inService = units.filter(unit => wanted.has(unit) && this.#isInService(unit))
     const unlocked = instances.filter(instance => this.#context.adminOf(instance.dn) === 'unlocked')
     const names = new Set(inService.map(({ unit }) => unit.name))
     const before = this.#context.state.plans.get(dn)
-    const plan = this.#planFor(group, unlocked, names, before)
+    const plan = this.#planFor(group, unlocked, names, withRetriedWork(this.#context, known, before))
     const isNew = !isDeepStrictEqual(plan, before)
     this.#context.state.plans.set(dn, plan)
     // Other groups may depend on this group's instances.
@@ -102,7 +105,7 @@ export class Handover {
     group: ServiceGroup,
     instances: readonly CatalogInstance[],
     inService: ReadonlySet<string>,
-    current?: readonly PlannedAssignment[],
+    current?: readonly InstanceAssignment[],
   ): readonly PlannedAssignment[] {
     const configured = instances.map(({ instance }) => instance)
     const plan = planAssignments(group, configured, inService, current)

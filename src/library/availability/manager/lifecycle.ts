@@ -3,9 +3,12 @@
 
 import type { ManagerContext } from './context.js'
 import { isAmbiguous } from './copies/run-state.js'
+import { hasDependencies } from './dependencies.js'
 import { backoffMs } from './fencing.js'
 import { fitnessProblemOf } from './fitness.js'
 import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
+import { failedCleanupsOf, isRetried, RETRY_PAUSE_MAX_MS } from './retries.js'
+import { mayStart } from './start-gate.js'
 import type { DoubtCause } from './state.js'
 
 export class Lifecycle {
@@ -20,7 +23,7 @@ export class Lifecycle {
   /** Selects the group's units that should run: first those that are already running, then others by preference. */
   wantedUnits(groupDn: string): ReadonlySet<CatalogUnit> {
     const { units, group } = this.#context.catalog.groups.get(groupDn)!
-    const fit = units.filter(unit => this.#context.isFit(unit))
+    const fit = units.filter(unit => this.#context.isFit(unit) || isRetried(this.#context, unit))
     const running = fit.filter(unit => !this.#context.hasEnded(unit))
     const usable = [...running, ...fit].filter(unit => fitnessProblemOf(this.#context, unit) === undefined)
     return new Set([...new Set([...usable, ...running, ...fit])].slice(0, group.inServiceUnits))
@@ -51,7 +54,10 @@ export class Lifecycle {
       this.#context.stop(component, 'terminating')
     if (state.order !== undefined || state.isDelayed) return
     if (state.presence === 'termination_failed' && this.#context.has('cleanupRetries')) {
-      this.#context.startTimer(`cleanup ${component.dn}`, backoffMs(state.attempts))
+      const restarts = isRetried(this.#context, unit)
+      const pauseMs = backoffMs(state.attempts)
+      this.#context.startTimer(`cleanup ${component.dn}`, restarts ? Math.min(pauseMs, RETRY_PAUSE_MAX_MS) : pauseMs)
+      if (restarts && state.isStartDue) this.#retryStart(component)
     }
     const isWanted =
       isUnitWanted && (component.isPreinstantiable ? !this.#context.isOutdated(component.dn) : this.#hasWork(component))
@@ -113,8 +119,40 @@ export class Lifecycle {
 
   /** Retries a failed cleanup when its backoff has elapsed. */
   retryCleanup(component: CatalogComponent): void {
-    const { presence, order } = this.#context.component(component)
-    if (presence === 'termination_failed' && order === undefined) this.#context.orderComponent(component, 'cleanup')
+    const context = this.#context
+    const state = context.component(component)
+    if (state.presence !== 'termination_failed' || state.order !== undefined) return
+    context.orderComponent(component, 'cleanup')
+    if (!context.has('doubtRetries')) return
+    state.isStartDue = true
+    // `retry_after` does not apply while the unit may run, so the components that this one needs are retried with it.
+    for (const each of context.catalog.units.get(component.unitDn)!.components)
+      if (context.component(each).presence === 'instantiation_failed')
+        context.component(each).presence = 'uninstantiated'
+  }
+
+  #retryStart(component: CatalogComponent): void {
+    const context = this.#context
+    const parts = context.partsOf({ component: component.dn }).filter(part => part.mayBeActive)
+    const isReady = parts.every(
+      part =>
+        context.isPlannedActive(part.instance, part.unit) && hasDependencies(context, part) && mayStart(context, part),
+    )
+    if (parts.length === 0 || !isReady || !context.hasProxy(component)) return
+    for (const part of parts) part.state = 'none'
+    delete context.component(component).isStartDue
+    context.orderComponent(component, 'instantiate')
+  }
+
+  /** A start has ended a failed cleanup. The service stays here, because a move needs the stop that has just failed. */
+  #recovered({ dn, unitDn }: CatalogComponent): void {
+    const context = this.#context
+    const unit = context.catalog.units.get(unitDn)!
+    context.stopTimer(`cleanup ${dn}`)
+    if (failedCleanupsOf(context, unit).some(each => each.dn !== dn)) return
+    Object.assign(context.unit(unit), { isEnabled: true, isRepairing: false })
+    const node = context.node(unit)
+    if (node.isRepairing) Object.assign(node, { isEnabled: true, isRepairing: false, unitFailovers: 0 })
   }
 
   // Applies the result of the component's pending order.
@@ -123,8 +161,11 @@ export class Lifecycle {
     const state = this.#context.component(component)
     const kind = state.order?.kind
     state.order = undefined
-    if (doubt === 'never_up') state.doubt = doubt
-    else delete state.doubt
+    const isRetriedStart = kind === 'instantiate' && state.presence === 'termination_failed'
+    if (isRetriedStart && isDone) this.#recovered(component)
+    if (doubt === 'never_up' || (doubt !== undefined && this.#context.has('doubtRetries'))) state.doubt = doubt
+    else if (isDone) this.#context.endDoubt(component)
+    else if (!isRetriedStart) delete state.doubt
     this.#context.isChanged = true
     if (isDone && (kind === 'instantiate' || kind === 'cleanup')) this.#context.copies.answered(component, kind)
     const restartsInPlace = kind === 'cleanup' && isAmbiguous(doubt) && this.#mayRestartInPlace(component)

@@ -84,6 +84,11 @@ export type AmfCommand =
       readonly reason?: string
       /** @internal */
       readonly isKillDue?: boolean
+      /**
+       * The start has failed although its command has succeeded.
+       * @internal
+       */
+      readonly isLaunched?: boolean
     } & ReportedDoubt)
   /** Reports a component failure. `reason` is human-readable text. */
   | {
@@ -228,7 +233,7 @@ export class AmfManager {
   featureLevelChanged(level: number): void {
     this.#level = level
     // Clients without these rules cannot compute what follows from the commands.
-    for (const rule of ['absentAgents', 'runStates'] as const)
+    for (const rule of ['absentAgents', 'runStates', 'doubtRetries'] as const)
       if (hasRule(level, rule)) this.legacy.level = RULE_LEVELS[rule]
     if (this.#context !== undefined) this.#context.featureLevel = level
   }

@@ -283,7 +283,9 @@ export class NodeAgents {
         const hasFailed = failed.includes(component.dn)
         // rule: failed-cleanup-survives-join
         if (!hasFailed) context.forget(component)
-        if (!hasFailed) delete state.doubt
+        if (!hasFailed) context.endDoubt(component)
+        // The new agent must first confirm that no tracked process is left.
+        delete state.isStartDue
         for (const part of context.partsOf({ component: component.dn })) part.order = undefined
         for (const purpose of ['attempt', 'cleanup']) context.stopTimer(`${purpose} ${component.dn}`)
         const presence = hasFailed ? 'termination_failed' : 'uninstantiated'

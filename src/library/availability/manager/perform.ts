@@ -1,7 +1,7 @@
 // Applies the commands that leave the model as it is. In: the context, a command and its sender. Out: the changed
 // state, and the result. The decisions that follow are made in decide.ts.
 
-import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS } from './administration.js'
+import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS, unitsOf } from './administration.js'
 import type { ManagerContext } from './context.js'
 import { decodeDoubt } from './copies/evidence-codec.js'
 import { lifecycleOf, STARTUP } from './decide.js'
@@ -16,6 +16,7 @@ import { NodeAgents } from './node-agents.js'
 import { addressRefusal, moveRefusal } from './planned-moves.js'
 import { groupsOf } from './progress.js'
 import { ErrorHandling } from './recovery.js'
+import { repairBlocker } from './retries.js'
 import type { AmfOwner } from './state.js'
 import { swapTo } from './swap-target.js'
 
@@ -32,7 +33,10 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
     let reason = new Maintenance(context).operationRefusal(operation, command.name)
     if (isMove) reason ??= addressRefusal(context, command.name)
     if (reason !== undefined) return { ...amfRefused(reason), refusal: 'bad_operation' }
-    const blocker = isMove ? moveRefusal(context, trial => apply(trial, command, owner)) : undefined
+    const repaired = operation === 'repaired' ? unitsOf(context.catalog, command.name) : []
+    const blocker = isMove
+      ? moveRefusal(context, trial => apply(trial, command, owner))
+      : repairBlocker(context, repaired)
     if (blocker !== undefined) return { ...blocker, isDone: false, refusal: 'bad_operation' }
   }
   return apply(context, command, owner)
@@ -130,9 +134,14 @@ function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
   return DONE
 }
 
-function answered(context: ManagerContext, { number, isDone, ...rest }: AmfCommand & { do: 'answer' }): AmfAnswer {
+function answered(
+  context: ManagerContext,
+  { number, isDone, isLaunched, ...rest }: AmfCommand & { do: 'answer' },
+): AmfAnswer {
   for (const component of context.catalog.components.values()) {
     if (context.component(component).order?.number !== number) continue
+    const state = context.component(component)
+    if (isLaunched && state.presence === 'termination_failed') state.isRelaunched = true
     lifecycleOf(context).answered(component, isDone, decodeDoubt(rest))
     return DONE
   }

@@ -12,7 +12,7 @@ import {
   observedStateOf,
 } from './copies/run-state.js'
 import { lostRival, needsConfirmation } from './fencing.js'
-import type { CatalogComponent } from './model/catalog.js'
+import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
 import type { PartState } from './state.js'
 
 export function mayStart(context: ManagerContext, part: PartState): boolean {
@@ -98,10 +98,16 @@ function rivalsOf(context: ManagerContext, part: PartState): readonly CatalogCom
     .filter(({ component }) => !running.includes(component.name))
 }
 
-/** True if a start in the group waits for a copy or a probe. */
-export function awaitsCopy(context: ManagerContext, groupDn: string): boolean {
+/** True if a start in the group waits for a copy or a probe. With `unit`, only its copies count. */
+export function awaitsCopy(context: ManagerContext, groupDn: string, unit?: CatalogUnit): boolean {
+  const isBlocked = (part: PartState): boolean =>
+    unit === undefined
+      ? context.copies.blocks(part)
+      : rivalsOf(context, part).some(each => each.unitDn === unit.dn && isCopy(context.copies.of(each)))
+  const isDown = ({ mayBeActive, component }: PartState): boolean =>
+    !mayBeActive || context.state.components.get(component)!.isStartDue === true
   return context.catalog.groups
     .get(groupDn)!
     .instances.flatMap(({ dn }) => context.partsOf({ instance: dn }))
-    .some(part => !part.mayBeActive && context.isPlannedActive(part.instance, part.unit) && context.copies.blocks(part))
+    .some(part => isDown(part) && context.isPlannedActive(part.instance, part.unit) && isBlocked(part))
 }

@@ -61,6 +61,9 @@ export type DoubtCause =
   /** The same, and no start has succeeded since it was stopped. A typo must not get every node fenced in turn. */
   | 'never_up'
 
+/** `escaped`: the monitor has succeeded after the tracked processes had exited. */
+export type Tracking = 'tracked' | 'untracked' | 'escaped'
+
 /** The known state of a component on its node. */
 export interface Observation {
   readonly state: RunState
@@ -73,6 +76,8 @@ export interface Observation {
    * failed, which gets its node fenced. `unconfirmed`: it restarts in place, although nothing has confirmed its stop.
    */
   readonly stop?: 'failed' | 'stuck' | 'unconfirmed'
+  /** Set for a copy that is not confirmed. */
+  readonly certainty?: 'suspected'
   /** Set while starts elsewhere wait for the node's next probe. */
   readonly isProbeDue?: true
 }
@@ -187,10 +192,22 @@ export interface ComponentState {
   /** True while the component waits for its next start attempt. */
   isDelayed: boolean
   /**
-   * Why its last cleanup has failed. Only `never_up` is kept.
+   * Why its last cleanup has failed. Below feature level 7, only `never_up` is kept.
    * @internal
    */
   doubt?: DoubtCause
+  /**
+   * Set from a retry of the failed cleanup until the start that follows it (retries.ts).
+   * @internal
+   */
+  isStartDue?: true
+  /**
+   * Set once the start command of such an attempt has succeeded, although its monitor has not.
+   * @internal
+   */
+  isRelaunched?: true
+  /** @internal */
+  tracking?: Tracking
   /**
    * Set if the node has joined with a failed cleanup, and it is unknown which work the component may still be doing.
    */

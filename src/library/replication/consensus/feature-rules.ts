@@ -151,6 +151,10 @@ export const RULE_LEVELS = {
   runStates: V0_3_LEVEL,
   /** The evidence for a copy and the event of a failed stop are stored with a code, beside their sentence. */
   reasonCodes: V0_4_LEVEL,
+  /** After a failed cleanup that no reset follows, starts continue on the same node. */
+  doubtRetries: V0_4_LEVEL,
+  /** Agents report whether a workload is among its tracked processes, and whether a copy is only suspected. */
+  reportedCertainty: V0_4_LEVEL,
 } as const
 
 export type FeatureRule = keyof typeof RULE_LEVELS

@@ -26,7 +26,8 @@ export async function awaitCleanup(
     unit.reduce((sum, each) => sum + (msOf(each) ?? 0), 0)
   const commandMs = sumOf(({ command }) => command?.timeoutMs)
   const stopMs = commandMs + sumOf(({ graceMs }) => graceMs)
-  const monitorMs = sumOf(({ monitor, graceMs = 0 }) => monitor && monitor.timeoutMs + graceMs)
+  // A monitor may run before the stop, and is repeated after it.
+  const monitorMs = sumOf(({ monitor, graceMs = 0 }) => monitor && 2 * monitor.timeoutMs + graceMs)
   const since = host.uptimeMs()
   const earliest = stopsBeforeKill(cleanup) ? since + commandMs : 0
   if (stopsBeforeKill(cleanup) || cleanup.graceMs !== undefined)

@@ -38,6 +38,8 @@ export interface CleanupFailure {
   readonly line: string
 }
 
+const INTERRUPTED = 'its stop was interrupted by a cleanup'
+
 export class ComponentCleanups {
   /** Logs each line once. */
   readonly warn: (line: string) => void
@@ -273,7 +275,11 @@ export class ComponentCleanups {
     }
     const apply = (event: ComponentEvent): Transition =>
       isCurrent() ? this.apply(dn, event) : { state: this.states.of(dn) }
-    this.apply(dn, { on: 'stop', mode: 'planned' })
+    if (this.apply(dn, { on: 'stop', mode: 'planned' }).effect?.do === 'check') {
+      const { outcome } = await runMonitor(host, known.cleanup.monitor!)
+      if (!isCurrent()) throw new Error(INTERRUPTED)
+      apply({ on: 'checked', isHealthy: outcome === 0, hasProcesses: false })
+    }
     await terminate().catch(error => {
       // A program without a stop command has already had SIGTERM, and its time.
       if (isCurrent() && !hasCommand) this.endGrace(dn)
@@ -290,7 +296,7 @@ export class ComponentCleanups {
     const deadline = host.uptimeMs() + graceMs
     const { effect } = await confirmStop(host, ended, { monitor, deadline, apply, run: each => runMonitor(host, each) })
     if (effect?.do === 'fail') throw new Error(unconfirmedText(effect.evidence))
-    if (this.has(dn)) throw new Error('its stop was interrupted by a cleanup')
+    if (this.has(dn)) throw new Error(INTERRUPTED)
   }
 
   /** False once the cleanup has been dropped, or replaced by that of a new start. */

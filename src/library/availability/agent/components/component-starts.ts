@@ -1,12 +1,14 @@
-// Turns the progress of a start into events of the state machine. In: exits of start commands and results of monitors.
-// Out: events, with what the process table shows at that moment.
+// Turns the progress of a start, and the health afterwards, into events of the state machine. In: exits of start
+// commands and results of monitors. Out: events, with what the process table shows at that moment.
 
 import { isDeepStrictEqual } from 'node:util'
 import { builtInMonitor, OCF_REFUSALS } from '../../../../engine/config/amf/component-types.js'
 import type { Component, ComponentCommand } from '../../../../engine/config/amf/model.js'
+import { ESCAPED, reliesOnTracking } from '../../manager/copies/run-state.js'
 import { guardOf } from '../guard/process-guard.js'
 import type { Host } from '../host/host.js'
 import type { MonitorOutcome } from '../state/component-state.js'
+import { trackingOf } from '../state/views.js'
 import type { ComponentCleanups } from './component-cleanups.js'
 
 export class ComponentStarts {
@@ -26,14 +28,11 @@ export class ComponentStarts {
     this.#refusals.set(dn, builtInMonitor(component) && OCF_REFUSALS.find(code => code === outcome))
   }
 
-  /** Call this before the start command runs. */
-  begin(dn: string, component: Component): void {
+  /** Call this before the start command runs. `shared`: whether it leaves processes, as far as the manager knows. */
+  begin(dn: string, component: Component, shared?: boolean): void {
     const { instantiate, terminate } = component.commands
-    this.#cleanups.starting(
-      dn,
-      component,
-      terminate === undefined || isDeepStrictEqual(this.#tracked.get(dn), instantiate),
-    )
+    const leavesProcesses = shared ?? isDeepStrictEqual(this.#tracked.get(dn), instantiate)
+    this.#cleanups.starting(dn, component, terminate === undefined || leavesProcesses)
   }
 
   /** `pid` and `outcome` are those of the start command. */
@@ -45,6 +44,24 @@ export class ComponentStarts {
 
   succeeded(dn: string, component: Component, pid: number | undefined): void {
     this.#cleanups.apply(dn, { on: 'started', hasProcesses: this.#observe(dn, component, pid) })
+  }
+
+  /** The periodic monitor has succeeded. The processes are read afterwards, so that no replacement is missed. */
+  healthy(dn: string, component: Component, pid: number | undefined): void {
+    const { states } = this.#cleanups
+    const before = states.of(dn)
+    const hasExited =
+      component.commands.terminate === undefined && pid !== undefined && !guardOf(this.#host).hasProcesses(pid)
+    if (before.is !== 'running' || hasExited) return
+    this.#cleanups.apply(dn, { on: 'checked', isHealthy: true, hasProcesses: this.#observe(dn, component, pid) })
+    if (before.run.workload === 'tracked' && trackingOf(states.of(dn)) === 'escaped' && reliesOnTracking(component))
+      this.#cleanups.warn(`${dn} may have been restarted by hand: ${ESCAPED}. A restart by the manager tracks it again`)
+  }
+
+  /** The periodic monitor has failed, or the program has exited. */
+  unhealthy(dn: string): void {
+    if (this.#cleanups.states.of(dn).is === 'running')
+      this.#cleanups.apply(dn, { on: 'checked', isHealthy: false, hasProcesses: false })
   }
 
   /** The exit of a foreground program is a failure, so it has processes for as long as it counts as running. */

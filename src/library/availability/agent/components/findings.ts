@@ -4,11 +4,11 @@
 import { encodeObservation, reportsFailedCleanup } from '../../manager/copies/evidence-codec.js'
 import { isReportable, probeIdOf } from '../../manager/copies/probe-rounds.js'
 import type { CopyReport } from '../../manager/copies/records.js'
-import { isCopy } from '../../manager/copies/run-state.js'
+import { isCopy, reliesOnTracking } from '../../manager/copies/run-state.js'
 import { AmfManager } from '../../manager/manager.js'
 import type { Observation } from '../../manager/state.js'
 import type { Host } from '../host/host.js'
-import { copyOf, observationOf } from '../state/views.js'
+import { copyOf, observationOf, trackingOf } from '../state/views.js'
 import type { ComponentStates } from './component-states.js'
 import type { ManagerAccess } from './node-components.js'
 
@@ -32,7 +32,7 @@ export class Findings {
     this.#states = states
     // Other changes can wait for the next command, such as the answer to a stop, for which a takeover waits.
     states.onChange = state => {
-      if (copyOf(state) !== undefined) this.report()
+      if (copyOf(state) !== undefined || trackingOf(state) !== undefined) this.report()
     }
   }
 
@@ -56,13 +56,27 @@ export class Findings {
     return { observed: Object.fromEntries(known), copies: copies.map(([dn]) => dn) }
   }
 
+  /** A foreground program is always tracked, and only a plain monitor relies on that. */
+  get #tracking(): Pick<CopyReport, 'tracking'> {
+    const entries = [...this.#states.all].flatMap(([dn, state]) => {
+      const [component, tracking] = [this.#access.manager.componentOf(dn), trackingOf(state)]
+      const isScript = component?.commands.terminate !== undefined && component.monitor !== undefined
+      return tracking !== undefined && isScript && reliesOnTracking(component) ? [[dn, tracking] as const] : []
+    })
+    return entries.length > 0 ? { tracking: Object.fromEntries(entries) } : {}
+  }
+
   /** Call this after each change of the manager's state. */
   async report(): Promise<void> {
     const context = AmfManager.contextOf(this.#access.manager)
     if (!context?.has('possibleCopies') || this.#isReporting || !this.#access.mayReport) return
     const { fields, probeId } = this
     const lingering = context.has('runStates') ? [] : fields.copies!
-    const report = { ...fields, ...(probeId === probeIdOf(context.state) && { probed: probeId, lingering }) }
+    const report = {
+      ...fields,
+      ...this.#tracking,
+      ...(probeId === probeIdOf(context.state) && { probed: probeId, lingering }),
+    }
     if (!context.copies.isNews(this.#nodeDn, report)) return
     this.#isReporting = true
     await this.#access.submit({ do: 'copies', ...report }).catch(() => {})

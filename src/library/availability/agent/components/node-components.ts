@@ -8,6 +8,7 @@ import { CsError } from '../../../../base/cs-errors.js'
 import type { Component, ErrorRecovery } from '../../../../engine/config/amf/model.js'
 import { isProbed } from '../../../../engine/config/amf/probe-default.js'
 import { ClosedError, ClusterError } from '../../../core/errors.js'
+import { leavesProcesses } from '../../manager/copies/tracking.js'
 import { mayRestoreAddress } from '../../manager/fitness.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../../manager/manager.js'
 import { isPreinstantiable, nodeDnOf, unitDnOf } from '../../manager/model/catalog.js'
@@ -26,6 +27,7 @@ import { ComponentServer, type ComponentServerListener } from '../registration/c
 import { ActiveHistory, standbyRankOf, workNameOf } from '../registration/component-work.js'
 import type { CoordinationSocket } from '../registration/coordination-socket.js'
 import type { StopMode } from '../state/component-state.js'
+import { isStartUnfinished } from '../state/views.js'
 import { AwareProgram } from './aware-program.js'
 import { evidenceMonitorOf } from './cleanup-settings.js'
 import { type CleanupFailure, ComponentCleanups } from './component-cleanups.js'
@@ -293,8 +295,11 @@ export class NodeComponents {
     // rule: gate-applies-at-execution
     if (copy !== undefined) throw new Error(`it was not started, because ${copy} may be running`)
     this.#failedOrders.delete(dn)
-    this.#starts.begin(dn, this.#runnable.get(dn)!)
-    await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
+    const known = context?.catalog.components.get(dn)
+    this.#starts.begin(dn, this.#runnable.get(dn)!, known && leavesProcesses(context!, known))
+    await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part))).catch(error => {
+      throw Object.assign(error, { isLaunched: !isStartUnfinished(this.#cleanups.states.of(dn)) })
+    })
     this.#failures.started(dn, this.#host.uptimeMs())
     if (isCancelled()) return
     this.#starts.succeeded(dn, this.#runnable.get(dn)!, program.launched?.pid)
@@ -353,6 +358,7 @@ export class NodeComponents {
   /** Reports a failure to the manager, retrying until it is committed or the component has been cleaned up. */
   async #failed(component: string, recommended: ErrorRecovery, reason: string): Promise<void> {
     if (this.#cleaning.has(component)) return
+    this.#starts.unhealthy(component)
     const ends = this.#ends.get(component)
     let recovery: ErrorRecovery | undefined
     while (this.#ends.get(component) === ends) {
@@ -427,7 +433,11 @@ export class NodeComponents {
       component.monitor === undefined || component.address !== undefined
         ? create(failed)
         : new PolledProgram(this.#host, dn, component, create, failed, warn)
-    if (program instanceof PolledProgram) this.#polled.set(dn, program)
+    if (program instanceof PolledProgram) {
+      this.#polled.set(dn, program)
+      program.onResult = isHealthy =>
+        isHealthy ? this.#starts.healthy(dn, component, program.launched?.pid) : this.#starts.unhealthy(dn)
+    }
     const { startMonitor } = component.commands
     const monitorFailed = (reason: string) => failed(`monitor ${reason}`)
     const watched =

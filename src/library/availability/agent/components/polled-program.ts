@@ -30,6 +30,8 @@ export class PolledProgram implements ComponentProgram {
   readonly #failed: (reason: string) => void
   readonly #warn: (line: string) => void
   #run: Run | undefined
+  /** Called with each result of the monitor. */
+  onResult: ((isHealthy: boolean) => void) | undefined
 
   constructor(
     host: Host,
@@ -103,6 +105,7 @@ export class PolledProgram implements ComponentProgram {
     const { verdict, outcome, text } = await runMonitor(this.#host, monitor, guardKeyOf(this.#dn, this.#component))
     // The monitor cannot be spawned, so waiting would not help.
     if (`${outcome}`.startsWith('spawn ')) run.failure ??= `monitor ${text}`
+    if (this.#run === run) this.onResult?.(verdict === 'running')
     if (verdict !== 'running') return `monitor ${text}`
     run.failures = 0
     if (run.isDegraded !== (outcome !== 0)) {

@@ -121,6 +121,11 @@ export async function stopComponent(
     await killFamilies(groups)
   }
   await later?.done
+  if (!isConfirmed && cleanup.state.is === 'stopping' && cleanup.state.phase === 'check') {
+    // No takeover is timed while the manager retries a failed cleanup.
+    const isUntimed = later === undefined && hasFailedCleanup(cleanup.state)
+    await check(host, kept, isUntimed ? Number.POSITIVE_INFINITY : deadline() - (cleanup.command?.timeoutMs ?? 0))
+  }
   // rule: stop-runs-once
   const begun = kept.stop
   const { command } = cleanup
@@ -140,6 +145,16 @@ export async function stopComponent(
     text: survivor ?? result?.text,
     deadline: result?.deadline,
   }
+}
+
+/** Runs the monitor before the stop command. If it has no result by `deadline`, its last one counts. */
+async function check(host: Host, kept: KeptCleanup, deadline: number): Promise<void> {
+  const monitor = kept.cleanup.monitor!
+  const timeoutMs = Math.min(monitor.timeoutMs, deadline - host.uptimeMs())
+  if (timeoutMs <= 0) return
+  const { outcome } = await runWithin(host, kept, { ...monitor, timeoutMs })
+  if (outcome !== undefined || timeoutMs === monitor.timeoutMs)
+    kept.apply({ on: 'checked', isHealthy: outcome === 0, hasProcesses: false })
 }
 
 function resultOf(command: CommandEnd | undefined): StopEnded['result'] {

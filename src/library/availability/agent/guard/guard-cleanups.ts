@@ -169,6 +169,7 @@ export class GuardCleanups {
     const { family } = spawned
     if (family === undefined) return spawned
     this.#track(kept?.groups ?? this.#others, family)
+    // rule: spawned-start-counts
     if (isStart) kept.cleanup = afterEvent(kept.cleanup, { on: 'spawned' })
     if (kept !== undefined) record(this.#host, kept)
     if (kept !== undefined) guardProcessesOf(this.#host).keepOutputOpen(family)

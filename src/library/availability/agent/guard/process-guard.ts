@@ -450,6 +450,5 @@ export const guardOf = perHost(host => new ProcessGuard(host))
 function forNextGuard(cleanup: Cleanup): Cleanup {
   const { state } = cleanup
   const isInCleanup = state.is === 'doubt' || (state.is === 'stopping' && state.mode !== 'planned')
-  // rule: spawned-start-counts
   return afterEvent(cleanup, isInCleanup ? { on: 'inherited', hasProcesses: true } : { on: 'spawned' })
 }

@@ -4,6 +4,7 @@
 
 import { REPORTED_COPY } from '../../manager/copies/run-state.js'
 import type { ComponentState, Run } from '../state/component-state.js'
+import { lacksHealthyStop } from '../state/evidence.js'
 import { hasStopped } from '../state/views.js'
 import { afterEvent, type Cleanup } from './guard-messages.js'
 
@@ -44,7 +45,7 @@ export function decodeCleanup(stored: StoredCleanup): Cleanup {
 function flagsOf(state: ComponentState): Flags {
   if (!('run' in state)) return { state: 'unknown' }
   const { workload, last, origin } = state.run
-  const hasStopSucceeded = hasStopped(state.run)
+  const hasStopSucceeded = hasStopped(state.run) && !lacksHealthyStop(state.run)
   return {
     state: hasStopSucceeded || workload === 'absent' ? 'unknown' : last === 'start' ? 'starting' : 'running',
     hasStopSucceeded,

@@ -13,14 +13,22 @@ export type Workload =
   | 'tracked'
   /** Its start has left no process, as with a container or a mount. */
   | 'untracked'
+  /** Its processes have exited in maintenance mode, where an administrator may have replaced them. */
+  | 'unwatched'
+  /** Its monitor has succeeded after the tracked processes had exited. */
+  | 'escaped'
 
 /** The latest result that matters to a stop. */
 export type LastResult =
   /** The start command has not succeeded. */
   | 'start'
+  /** The monitor's last run has succeeded. */
+  | 'healthy'
   | 'unverified'
   /** The stop command has succeeded. */
   | 'stop'
+  /** A stop has succeeded, and so had the monitor's last run before it. */
+  | 'healthy stop'
 
 /** A finding of a probe. */
 export interface Copy extends Pick<Observation, 'state' | 'evidence'> {
@@ -34,8 +42,7 @@ export interface Copy extends Pick<Observation, 'state' | 'evidence'> {
 export type Run = {
   readonly workload: Workload
   readonly last: LastResult
-} & /** `first start`: no start has succeeded since it was stopped. The cause may be a typo that all nodes have. */
-(
+} /** `first start`: no start has succeeded since it was stopped. The cause may be a typo that all nodes have. */ & (
   | { readonly origin: 'first start' | 'service' }
   /** `plain copy`: only a plain monitor has found it, which is no reason for a fence. */
   | { readonly origin: 'copy' | 'plain copy'; readonly copy: Copy }
@@ -52,7 +59,7 @@ export interface Stopping {
   readonly run: Run
   readonly mode: StopMode
   /** The effect that is awaited, or the result of the stop while the monitor confirms it. */
-  readonly phase: 'stop' | StopResult
+  readonly phase: 'check' | 'stop' | StopResult
   /** Set while a failed cleanup is retried. */
   readonly cause?: DoubtCause | undefined
 }
@@ -116,6 +123,8 @@ export type ComponentEvent =
   /** `refused`: a resource agent has exited with the code with which it has refused its probe. */
   | { readonly on: 'start exited'; readonly result: 'succeeded' | 'failed' | 'refused'; readonly hasProcesses: boolean }
   | { readonly on: 'started' | 'hold' | 'resume'; readonly hasProcesses: boolean }
+  /** The result of the periodic monitor, or of the effect `check`. An exit of the program counts as a failure. */
+  | { readonly on: 'checked'; readonly isHealthy: boolean; readonly hasProcesses: boolean }
   /** A new agent has found its run record, or a new guard takes over its stop. */
   | { readonly on: 'inherited'; readonly hasProcesses: boolean }
   | { readonly on: 'stop'; readonly mode: StopMode }
@@ -131,6 +140,8 @@ export type Effect =
   | { readonly do: 'stop copy' }
   /** If it works, restart it, so that its processes are tracked. */
   | { readonly do: 'replace' }
+  /** Run the monitor before the stop. */
+  | { readonly do: 'check' }
   /** Run the stop or cleanup command, and end the tracked processes. */
   | { readonly do: 'stop' }
   /** Run the monitor, to confirm the stop. */

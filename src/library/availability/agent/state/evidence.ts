@@ -8,10 +8,22 @@ import { isMissing, isOrdinaryFailure, isPlainMonitor, isSuccess, resultText } f
 
 type Facts = Pick<Run, 'workload' | 'last'>
 
+/** True if the evidence of a stop depends on whether the workload is tracked. */
+export function dependsOnTracking({ monitor }: Policy): boolean {
+  return monitor !== undefined && monitor.stoppedCodes === undefined
+}
+
+/** `redis-cli shutdown` exits with 0 and does nothing while the server is busy, and no signal reaches this workload. */
+export function lacksHealthyStop({ workload, last }: Facts): boolean {
+  // rule: evidence-escaped-needs-healthy-stop
+  return workload === 'escaped' && last !== 'healthy stop'
+}
+
 /** The evidence of a stop that needs no monitor (row 5). */
 export function judgeWithoutMonitor(facts: Facts, stop: StopResult, { monitor }: Policy): string | undefined {
   const isAnswer = monitor?.kind === 'address' && stop === 'succeeded'
   if (monitor !== undefined && monitor.kind !== 'unprobed' && !isAnswer) return undefined
+  if (monitor?.kind === 'unprobed' && lacksHealthyStop(facts)) return undefined
   if (stop === 'succeeded') return 'its stop has succeeded'
   if (stop === 'signalled') return 'its processes have exited'
   // Stop commands fail if there is nothing to stop: `ip addr del` exits with 2.
@@ -52,6 +64,7 @@ function plainEvidence(
   // `docker stop || true` also succeeds if the engine is dead.
   // rule: evidence-codes-replace-processes
   if (monitor!.stoppedCodes !== undefined) return undefined
+  if (lacksHealthyStop(facts)) return undefined
   // rule: evidence-stop-succeeded
   if (stop === 'succeeded') return 'its stop has succeeded'
   // rule: evidence-processes-exited

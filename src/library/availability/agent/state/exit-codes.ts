@@ -5,8 +5,6 @@ import type { MonitorOutcome, Policy } from './component-state.js'
 
 type Monitor = NonNullable<Policy['monitor']>
 
-/** Higher exit codes come from timeout(1), from a shell that cannot run a command, or from a signal. */
-const ORDINARY_FAILURE_MAX = 123
 const NOT_EXECUTABLE = 126
 const NOT_FOUND = 127
 
@@ -20,7 +18,12 @@ export function isSuccess({ degradedCodes = [] }: Monitor, outcome: MonitorOutco
 }
 
 export function isOrdinaryFailure(outcome: MonitorOutcome): boolean {
-  return typeof outcome === 'number' && outcome >= 1 && outcome <= ORDINARY_FAILURE_MAX
+  return (
+    typeof outcome === 'number' &&
+    outcome >= 1 &&
+    ![124, 126, 127].includes(outcome) &&
+    (outcome < 129 || outcome > 192)
+  )
 }
 
 export function isMissing(outcome: MonitorOutcome): boolean {

@@ -25,15 +25,19 @@ function transition(state: ComponentState, event: ComponentEvent, policy: Policy
     case 'restarting':
       return stepStart(state.is, run, event)
     case 'running':
+      if (event.on === 'checked') {
+        const next: Run = event.isHealthy ? healthy(run, event.hasProcesses) : { ...run, last: 'unverified' }
+        return { state: { is: 'running', run: next } }
+      }
       if (event.on !== 'hold') return undefined
       return { state: { is: 'held', run, processes: event.hasProcesses ? 'running' : 'none' } }
     case 'held': {
       if (event.on !== 'resume') return undefined
       // rule: evidence-maintenance-voids-processes
-      const isVoid = run.workload === 'tracked'
+      const isVoid = run.workload === 'tracked' && !event.hasProcesses
       const isReplaced = state.processes === 'running' && !event.hasProcesses && policy.monitor !== undefined
       return {
-        state: { is: 'running', run: { ...run, workload: isVoid ? 'untracked' : run.workload } },
+        state: { is: 'running', run: { ...run, workload: isVoid ? 'unwatched' : run.workload, last: 'unverified' } },
         effect: isReplaced ? { do: 'replace' } : undefined,
       }
     }
@@ -51,13 +55,16 @@ function start(state: ComponentState, leavesProcesses: boolean): ComponentState 
   if (state.is === 'copy') return { is: 'restarting', run: { workload: 'untracked', last: 'start', origin: 'service' } }
   if (!('run' in state)) return { is: 'prepared', run: { workload, last: 'start', origin: 'first start' } }
   const origin = state.run.origin === 'first start' ? 'first start' : 'service'
-  return { is: 'restarting', run: { workload: 'untracked', last: 'start', origin } }
+  // A start can only add to what may run, so the exit of its processes removes no earlier doubt.
+  const isAccounted = state.run.workload === 'absent' || state.run.workload === 'tracked'
+  return { is: 'restarting', run: { workload: isAccounted ? workload : state.run.workload, last: 'start', origin } }
 }
 
 function stepStart(is: 'starting' | 'restarting', run: Run, event: ComponentEvent): Transition | undefined {
   if (event.on === 'started') {
-    const workload = event.hasProcesses ? 'tracked' : 'untracked'
-    return { state: { is: 'running', run: { workload, last: 'unverified', origin: 'service' } } }
+    // The monitor may have reached the earlier workload, while the new processes are about to give up.
+    const hasRival = run.workload === 'escaped'
+    return { state: { is: 'running', run: healthy(run, event.hasProcesses && !hasRival) } }
   }
   if (event.on !== 'start exited') return undefined
   // It may serve clients although its monitor never succeeds, so its stop command must precede any signal.
@@ -65,4 +72,10 @@ function stepStart(is: 'starting' | 'restarting', run: Run, event: ComponentEven
   if (is === 'restarting') return { state: { is, run: { ...run, last } } }
   const workload = event.hasProcesses ? 'tracked' : event.result === 'refused' ? 'absent' : run.workload
   return { state: { is, run: { ...run, workload, last } } }
+}
+
+/** The monitor has succeeded. */
+function healthy({ workload }: Run, hasProcesses: boolean): Run {
+  const without = workload === 'untracked' ? workload : 'escaped'
+  return { workload: hasProcesses ? 'tracked' : without, last: 'healthy', origin: 'service' }
 }

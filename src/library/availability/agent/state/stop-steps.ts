@@ -15,27 +15,35 @@ import type {
   StopResult,
   Transition,
 } from './component-state.js'
-import { judge, judgeWithoutMonitor } from './evidence.js'
+import { dependsOnTracking, judge, judgeWithoutMonitor, lacksHealthyStop } from './evidence.js'
 import { isOrdinaryFailure, isPlainMonitor, isSuccess } from './exit-codes.js'
 
-export function beginStop(state: ComponentState, mode: StopMode, _policy: Policy): Transition | undefined {
+export function beginStop(state: ComponentState, mode: StopMode, policy: Policy): Transition | undefined {
   if (state.is === 'copy' && mode === 'repair')
     return { state: { is: 'copy', copy: { ...state.copy, certainty: 'suspected' } } }
   if (!('run' in state)) return undefined
   const run: Run = state.is === 'prepared' ? { ...state.run, workload: 'absent' } : state.run
   const cause = 'cause' in state ? state.cause : undefined
-  const phase = 'stop'
+  // A check beside a start or a stop in progress would not show what the stop command meets.
+  const isBusy = run.last === 'start' || (state.is === 'stopping' && state.phase !== 'check')
+  const phase = lacksHealthyStop(run) && dependsOnTracking(policy) && !isBusy ? 'check' : 'stop'
   return { state: { is: 'stopping', run, mode, phase, cause }, effect: { do: phase } }
 }
 
 export function examineLeftover(run: Run, outcome: MonitorOutcome, policy: Policy): Transition {
   const { state, evidence } = judge(run, countedStop(run, 'none', policy), outcome, policy)
-  return state === 'stopped' ? stopped(evidence) : { state: { is: 'failed', run } }
+  if (state === 'stopped') return stopped(evidence)
+  return { state: { is: 'failed', run: state === 'running' ? { ...outlived(run), last: 'healthy' } : unverified(run) } }
 }
 
 export function stepStop(state: Stopping, event: ComponentEvent, policy: Policy): Transition | undefined {
   if (event.on === 'stop succeeded') return { state: { ...state, run: afterStop(state.run) } }
   if (event.on === 'stop ended') return stopEnded(state, event.result, policy)
+  if (state.phase === 'check') {
+    if (event.on !== 'checked') return undefined
+    const run: Run = { ...state.run, last: event.isHealthy ? 'healthy' : 'unverified' }
+    return { state: { ...state, run, phase: 'stop' }, effect: { do: 'stop' } }
+  }
   return event.on === 'monitored' && state.phase !== 'stop' ? monitored(state, state.phase, event, policy) : undefined
 }
 
@@ -48,7 +56,9 @@ function stopEnded(state: Stopping, result: StopEnded['result'], policy: Policy)
   // Unlike a stop command, a cleanup command must succeed when nothing runs, unless a monitor can tell.
   const mustSucceed = state.mode === 'planned' || (policy.command === 'cleanup' && policy.monitor === undefined)
   if (result === 'timeout' || (result === 'failed' && mustSucceed)) return fail(state, 'no_evidence', policy)
-  const run = result === 'succeeded' ? afterStop(state.run) : state.run
+  // A monitor may need a moment to notice that the signals have ended a healthy program.
+  const hasEndedWorkload = result === 'signalled' && state.run.workload === 'tracked'
+  const run = result === 'succeeded' || hasEndedWorkload ? afterStop(state.run) : state.run
   const phase = countedStop(run, result, policy)
   const next: Stopping = { ...state, run, phase }
   // rule: evidence-confirms-stop
@@ -64,12 +74,13 @@ function monitored(before: Stopping, stop: StopResult, { outcome, isLate }: Moni
   const isRunning = isSuccess(monitor, outcome)
   const isTransient = outcome !== undefined && outcome === monitor.transientCode
   const phase = !isPlainMonitor(monitor) && (isRunning || isTransient) ? 'none' : stop
-  const state: Stopping = { ...before, phase }
+  const state: Stopping = { ...before, phase, run: isRunning ? outlived(before.run) : before.run }
   const { state: verdict, evidence } = judge(judgedRun(state), phase, outcome, policy)
   if (verdict === 'stopped') return stopped(evidence)
   const isAmbiguous = isPlainMonitor(monitor) && isOrdinaryFailure(outcome)
   // A stop may return early, so the monitor is repeated.
-  if (stop !== 'failed' && !isLate) return { state, effect: { do: 'monitor' } }
+  const isFinal = isLate || stop === 'failed' || (isAmbiguous && monitor.stoppedCodes === undefined)
+  if (!isFinal) return { state, effect: { do: 'monitor' } }
   const ambiguity = state.run.origin === 'first start' ? 'never_up' : 'inconclusive'
   const cause = isRunning ? 'running' : isAmbiguous ? ambiguity : 'no_evidence'
   return fail(state, cause, policy, stop === 'failed' ? undefined : evidence)
@@ -83,12 +94,15 @@ function fail({ run, mode }: Stopping, cause: DoubtCause, { monitor }: Policy, e
     const stop = evidence === undefined || monitor?.stoppedCodes !== undefined ? 'failed' : 'unconfirmed'
     return { state: { is: 'copy', copy: { ...run.copy, stop } }, effect }
   }
-  return { state: mode === 'planned' ? { is: 'failed', run } : { is: 'doubt', run, cause }, effect }
+  // An escaped workload that has outlasted its stop needs another one.
+  const next: Run = run.workload === 'escaped' && cause === 'running' ? { ...run, last: 'unverified' } : unverified(run)
+  return { state: mode === 'planned' ? { is: 'failed', run: next } : { is: 'doubt', run: next, cause }, effect }
 }
 
 /** A retry of a successful stop may find nothing to stop. With stopped codes, only the current stop counts. */
 function countedStop({ last }: Run, stop: StopResult, { monitor }: Policy): StopResult {
-  return last === 'stop' && monitor?.stoppedCodes === undefined ? 'succeeded' : stop
+  const hasSucceeded = last === 'stop' || last === 'healthy stop'
+  return hasSucceeded && stop !== 'signalled' && monitor?.stoppedCodes === undefined ? 'succeeded' : stop
 }
 
 /** A repair counts for its own cleanup only. */
@@ -97,7 +111,16 @@ function judgedRun({ run, mode }: Stopping): Run {
 }
 
 function afterStop(run: Run): Run {
-  return { ...run, last: 'stop' }
+  return { ...run, last: run.last === 'healthy' || run.last === 'healthy stop' ? 'healthy stop' : 'stop' }
+}
+
+function unverified(run: Run): Run {
+  return run.last === 'healthy' ? { ...run, last: 'unverified' } : run
+}
+
+/** The monitor has succeeded after all tracked processes had exited. */
+function outlived(run: Run): Run {
+  return { ...run, workload: run.workload === 'absent' || run.workload === 'untracked' ? 'untracked' : 'escaped' }
 }
 
 function stopped(evidence: string): Transition {

@@ -1,7 +1,7 @@
 // What follows from the state of a component. In: the state. Out: its report to the manager, and what the guard needs
 // for the order of a cleanup and for the watchdog.
 
-import type { Observation } from '../../manager/state.js'
+import type { Observation, Tracking } from '../../manager/state.js'
 import type { ComponentState, Copy, Run } from './component-state.js'
 
 export function copyOf(state: ComponentState): Copy | undefined {
@@ -15,7 +15,15 @@ export function observationOf(state: ComponentState): Observation | undefined {
   const copy = copyOf(state)
   if (copy === undefined) return undefined
   const stop = hasFailedCleanup(state) ? 'stuck' : copy.stop === 'failed' ? 'failed' : undefined
-  return { state: copy.state, evidence: copy.evidence, ...(stop && { stop }) }
+  const certainty = copy.certainty !== 'confirmed' && ({ certainty: 'suspected' } as const)
+  return { state: copy.state, evidence: copy.evidence, ...(stop && { stop }), ...certainty }
+}
+
+/** Undefined unless a success of the monitor has shown it. */
+export function trackingOf(state: ComponentState): Tracking | undefined {
+  const workload = 'run' in state ? state.run.workload : undefined
+  if (workload === 'escaped') return workload
+  return state.is === 'running' && (workload === 'tracked' || workload === 'untracked') ? workload : undefined
 }
 
 /** True if it was started here, or a resource agent has found it, and no stop has succeeded since. */
@@ -26,7 +34,7 @@ export function isUnstopped(state: ComponentState): boolean {
 
 /** True if a stop has succeeded, which the monitor has yet to confirm. */
 export function hasStopped({ last }: Run): boolean {
-  return last === 'stop'
+  return last === 'stop' || last === 'healthy stop'
 }
 
 /** True from a failed cleanup until a retry has succeeded, or a start begins. */

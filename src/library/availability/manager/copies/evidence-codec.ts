@@ -7,13 +7,15 @@ import { hasRule } from '../../../replication/consensus/feature-rules.js'
 import type { AmfState, DoubtCause, Observation } from '../state.js'
 
 /** An observation in the command of an agent. */
-export interface ReportedObservation extends Pick<Observation, 'state' | 'evidence'> {
+export interface ReportedObservation extends Pick<Observation, 'state' | 'evidence' | 'certainty'> {
   readonly isStuck?: true
   readonly hasStopFailed?: boolean
 }
 
 /** The cause of a failed cleanup in an `answer` command. */
 export interface ReportedDoubt {
+  /** Read from feature level 7 on. */
+  readonly doubt?: DoubtCause | undefined
   /** A stop and then the monitor have failed. */
   readonly isInconclusive?: boolean
   /** No start has succeeded since the component was last stopped. */
@@ -35,8 +37,12 @@ export function encodeObservation(observation: Observation): ReportedObservation
 }
 
 /** Ignores a code, as replicas of version 0.3.0 do. For a failed cleanup, see `reportsFailedCleanup`. */
-export function decodeObservation({ state, evidence, hasStopFailed }: ReportedObservation): Observation {
-  return withCode({ state, evidence, ...(hasStopFailed && { stop: 'failed' }) })
+export function decodeObservation(
+  { state, evidence, hasStopFailed, certainty }: ReportedObservation,
+  level: number,
+): Observation {
+  const suspicion = certainty && hasRule(level, 'reportedCertainty') && { certainty }
+  return withCode({ state, evidence, ...(hasStopFailed && { stop: 'failed' }), ...suspicion })
 }
 
 export function reportsFailedCleanup(reported: ReportedObservation | undefined): boolean {
@@ -44,12 +50,12 @@ export function reportsFailedCleanup(reported: ReportedObservation | undefined):
 }
 
 export function encodeDoubt(doubt: DoubtCause | undefined): ReportedDoubt {
-  if (doubt === 'never_up') return { isInconclusive: true, hasNotRun: true }
-  return doubt === 'inconclusive' ? { isInconclusive: true } : {}
+  if (doubt === 'never_up') return { doubt, isInconclusive: true, hasNotRun: true }
+  return doubt === 'inconclusive' ? { doubt, isInconclusive: true } : { doubt }
 }
 
-export function decodeDoubt({ isInconclusive, hasNotRun }: ReportedDoubt): DoubtCause | undefined {
-  return hasNotRun ? 'never_up' : isInconclusive ? 'inconclusive' : undefined
+export function decodeDoubt({ doubt, isInconclusive, hasNotRun }: ReportedDoubt): DoubtCause | undefined {
+  return doubt ?? (hasNotRun ? 'never_up' : isInconclusive ? 'inconclusive' : undefined)
 }
 
 /** The state as a snapshot of this level stores it. The sentences remain, because older clients compare them. */

@@ -7,12 +7,13 @@ import type { ManagerContext } from '../context.js'
 import { PROBE_WAIT_MS, straysTimer } from '../fencing.js'
 import { type CatalogComponent, type CatalogGroup, type CatalogUnit, nodeDnOf } from '../model/catalog.js'
 import type { JoinRequest } from '../node-agents.js'
-import { isFreeOfCopies } from '../start-gate.js'
+import { awaitsCopy, isFreeOfCopies } from '../start-gate.js'
 import { type AmfOwner, isSameOwner, type Observation, type PartState } from '../state.js'
 import { decodeObservation, type ReportedObservation, reportsFailedCleanup } from './evidence-codec.js'
 import { hasProbe, isReportable, probeIdOf, startableComponents } from './probe-rounds.js'
 import type { CopyRecords, CopyReport, EarlyReport } from './records.js'
 import { copyEvidence, FAILED_CLEANUP, FOREIGN_ADDRESS, isCopy, NEVER_STARTED, REPORTED_COPY } from './run-state.js'
+import { noteTracking } from './tracking.js'
 
 const NO_ADDRESS: Observation = { state: 'stopped', evidence: 'the host does not have the address' }
 const DOWN: Observation = { state: 'stopped', evidence: EVIDENCE_SENTENCES.node_down, code: 'node_down' }
@@ -51,22 +52,26 @@ export class Observations implements CopyRecords {
   needsFence(nodeDn: string): boolean {
     const { nodes, timers } = this.#context.state
     if (nodes.get(nodeDn)!.owner !== undefined || timers.has(straysTimer(nodeDn))) return false
+    const isCertain = (each: CatalogComponent): boolean =>
+      isCopy(this.of(each)) && this.of(each)!.certainty === undefined
+    // rule: suspicion-fences-only-for-a-start
+    const isUrgent = (unit: CatalogUnit): boolean =>
+      unit.components.some(isCertain) || awaitsCopy(this.#context, unit.groupDn, unit)
     // rule: gate-fences-lost-copy
-    return this.#context.managedUnitsOn(nodeDn).some(unit => this.isInDoubt(unit))
+    return this.#context.managedUnitsOn(nodeDn).some(unit => this.isInDoubt(unit) && isUrgent(unit))
   }
 
-  isNews(nodeDn: string, { observed = {}, probed }: CopyReport): boolean {
+  isNews(nodeDn: string, { observed = {}, probed, tracking }: CopyReport): boolean {
+    if (this.#newTracking(nodeDn, tracking).length > 0) return true
     if (!this.#context.state.nodes.get(nodeDn)!.reportsProbes) return true
     return this.#monitoredOn(nodeDn).some(each => {
       const [known, next] = [this.of(each), observed[each.dn]]
       if (known?.isProbeDue && probed !== undefined) return true
       if (next === undefined || known?.stop === 'stuck' || !isReportable(this.#context.catalog, each, next))
         return false
-      return (
-        next.state !== known?.state ||
-        copyEvidence(decodeObservation(next)) !== copyEvidence(known) ||
-        this.#isNewFailure(each, next)
-      )
+      const decoded = decodeObservation(next, this.#context.featureLevel)
+      if (decoded.state !== known?.state || decoded.certainty !== known.certainty) return true
+      return copyEvidence(decoded) !== copyEvidence(known) || this.#isNewFailure(each, next)
     })
   }
 
@@ -92,6 +97,8 @@ export class Observations implements CopyRecords {
       node.reportsProbes = true
       const components = this.#monitoredOn(nodeDn)
       this.#note(components, report)
+      for (const each of this.#newTracking(nodeDn, report.tracking))
+        noteTracking(context, each, report.tracking![each.dn]!)
       for (const each of components) if (this.#isNewFailure(each, report.observed?.[each.dn])) context.failCleanup(each)
       if (report.probed === probeIdOf(context.state)) this.#setProbesDue(components, false)
     }
@@ -202,6 +209,14 @@ export class Observations implements CopyRecords {
     return this.#on(nodeDn).filter(({ component }) => component.address === undefined)
   }
 
+  #newTracking(nodeDn: string, tracking: CopyReport['tracking'] = {}): readonly CatalogComponent[] {
+    const context = this.#context
+    const started = this.#on(nodeDn).filter(each => each.dn in tracking && !context.isIdle(each))
+    return context.has('reportedCertainty')
+      ? started.filter(each => tracking[each.dn] !== context.component(each).tracking)
+      : []
+  }
+
   #isNewFailure(component: CatalogComponent, reported: ReportedObservation | undefined): boolean {
     const context = this.#context
     const isManaged = !context.isMaintained(context.groupOf(component.unitDn).dn)
@@ -221,7 +236,11 @@ export class Observations implements CopyRecords {
   /** A failed cleanup ends only with a successful one. */
   #set({ dn }: CatalogComponent, reported: ReportedObservation): void {
     const { stop, isProbeDue } = this.#all.get(dn) ?? {}
-    if (stop !== 'stuck') this.#all.set(dn, { ...decodeObservation(reported), ...(isProbeDue && { isProbeDue }) })
+    if (stop !== 'stuck')
+      this.#all.set(dn, {
+        ...decodeObservation(reported, this.#context.featureLevel),
+        ...(isProbeDue && { isProbeDue }),
+      })
   }
 
   #requireProbes(isDue: (dn: string) => boolean): void {

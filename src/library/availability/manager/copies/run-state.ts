@@ -3,6 +3,7 @@
 
 import { EVIDENCE_SENTENCES } from '../../../../base/wire/released-sentences.js'
 import { builtInMonitor } from '../../../../engine/config/amf/component-types.js'
+import type { Component } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../context.js'
 import { mayHaveDecided } from '../fencing.js'
 import type { CatalogComponent } from '../model/catalog.js'
@@ -18,6 +19,13 @@ export const REPORTED_COPY: Observation = {
 export const NEVER_STARTED: Observation = { state: 'stopped', evidence: 'no start or copy is known' }
 const LOST: Observation = { state: 'unknown', evidence: 'the node is lost' }
 export const NOT_PROBED: Observation = { state: 'unknown', evidence: 'the node must probe it, and stop any copy' }
+export const ESCAPED =
+  'its monitor succeeds although its tracked processes have exited, so their absence is no evidence of a stop'
+
+/** False if a stopped code or a resource agent supplies the evidence of a stop. */
+export function reliesOnTracking(component: Component): boolean {
+  return component.monitorStoppedCodes === undefined && builtInMonitor(component) === undefined
+}
 
 export function isCopy(observation: Observation | undefined): boolean {
   return observation !== undefined && observation.state !== 'stopped'
@@ -72,11 +80,13 @@ export function runStateOf(context: ManagerContext, component: CatalogComponent)
   if (context.isHeld(unit)) return { state: 'unknown', evidence: 'it is in maintenance mode' }
   if (context.isIdle(component) && mayHaveDecided(context, unit)) return LOST
   if (context.isIdle(component)) return observedStateOf(context, component)
-  const { presence, order } = context.component(component)
+  const { presence, order, tracking } = context.component(component)
   if (presence === 'termination_failed') return FAILED_CLEANUP
   if (!context.isReachable(unit)) return LOST
-  if (presence === 'instantiated' && order === undefined)
-    return { state: 'running', evidence: 'its start has succeeded' }
+  if (presence === 'instantiated' && order === undefined) {
+    const isEscaped = tracking === 'escaped' && reliesOnTracking(component.component)
+    return { state: 'running', evidence: isEscaped ? ESCAPED : 'its start has succeeded' }
+  }
   return {
     state: 'unknown',
     evidence: `it is ${(order?.kind ?? 'instantiate') === 'instantiate' ? 'starting' : 'stopping'}`,

@@ -18,6 +18,7 @@ import { Lifecycle } from '../lifecycle.js'
 import type { CatalogComponent, CatalogUnit } from '../model/catalog.js'
 import { hasStopped, stoppingComponents } from '../model/model-change.js'
 import type { AmfNames } from '../model/names.js'
+import { isRetried } from '../retries.js'
 import type { AdminState } from '../state.js'
 import { readinessOf, unitsWith } from './overview.js'
 import { counted, seconds } from './words.js'
@@ -218,9 +219,12 @@ export class Blockers {
           ? ' If amf.conf is wrong, load the right file with --force before a repair.'
           : ''
       const fencing = needsFence(this.#context, unit.nodeDn) ? this.#fencingOf(unit.nodeDn) : ''
+      const restarts = isRetried(this.#context, unit)
+      const retried = restarts ? 'The cleanup and the start are retried there' : 'The cleanup is retried'
+      const lock = restarts ? `end the retries (${this.command('lock', unit.dn)}) and ` : ''
       return {
         cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run${twice}${fencing}`,
-        step: `The cleanup is retried, and no unit takes over until it succeeds.${load} Or stop it on ${this.words(unit.nodeDn)}, then: ${repair}`,
+        step: `${retried}, and no unit takes over until the cleanup succeeds.${load} Or ${lock}stop it on ${this.words(unit.nodeDn)}, then: ${repair}`,
       }
     }
     const { retryAfterMs } = this.#context.catalog.groups.get(unit.groupDn)!.group

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../context.js'
 import { isCopy } from '../copies/run-state.js'
+import { keepTracking } from '../copies/tracking.js'
 import { doubtfulUnit, isLost, mayBeSplit } from '../fencing.js'
 import { addressesOfUnit, reportsFitness } from '../fitness.js'
 import { type AmfState, createAmfState } from '../state.js'
@@ -94,6 +95,7 @@ export function underChangedModel(context: ManagerContext, next: AmfModel): AmfS
   context
     .withState(catalog, changed)
     .copies.modelChanged(context, dn => !context.catalog.components.has(dn) || reset.has(dn))
+  keepTracking(context, context.withState(catalog, changed))
   keepInService(changed, catalog)
   omitFalseEvents(context, catalog)
   return changed

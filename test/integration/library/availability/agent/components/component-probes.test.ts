@@ -229,13 +229,14 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
     }
   })
 
-  it('reports no stale probe result for an address once a new probe is due', t => {
+  it('reports no stale probe result for an address once a new probe is due', async t => {
     const { side, node } = standby(t, {
       edit: text => text.replace(DISK, 'component = ip {\naddress = 192.0.2.1/24\n}'),
     })
-    node.findings.set(side.component('ip', 2), { state: 'stopped', evidence: 'the host does not have the address' })
+    await node.probes.probe()
+    assert.equal(node.findings.of(side.component('ip', 2))?.state, 'stopped')
     node.probes.expire()
-    assert.deepEqual(node.findings.fields.observed, {})
+    assert.equal(node.findings.of(side.component('ip', 2)), undefined)
   })
 
   for (const [level, other, repair] of [
@@ -247,7 +248,7 @@ describe('a standby', { timeout: 240_000, concurrency: true }, () => {
       const order = { component: dn, kind: 'cleanup', work: [] } as const
       await node.perform({ ...order, number: 1, kind: 'instantiate' })
       touch('gone')
-      await assert.rejects(node.perform({ ...order, number: 2 }), { isInconclusive: true })
+      await assert.rejects(node.perform({ ...order, number: 2 }), { doubt: 'inconclusive' })
       await assert.rejects(node.perform({ ...order, number: 3, ...other }), /exit code 1/)
       await node.perform({ ...order, number: 4, ...repair })
     })

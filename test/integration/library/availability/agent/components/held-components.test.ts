@@ -17,6 +17,7 @@ import { hostClock } from '../../../../../../src/library/availability/agent/proc
 import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
 import { Catalog } from '../../../../../../src/library/availability/manager/model/catalog.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
+import { discard, STATES } from '../../../../../support/availability/component-states.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-held-'))
 const UNCLEAR = "monitor = /bin/sh -c 'kill -9 $$'"
@@ -29,7 +30,7 @@ function leftBehind(monitor: string, isAddress = false, works = false) {
   const { dn, component } = units[0]!.components[0]!
   const cleanups = new ComponentCleanups(SYSTEM_HOST, () => {})
   cleanups.adopt(['n1'])
-  const cleanup = { component: dn, unit: 'u', isStopCommand: true, state: 'running', held: {} } as const
+  const cleanup = { component: dn, unit: 'u', isStopCommand: true, state: STATES.held, held: {} } as const
   writeRunRecord(
     SYSTEM_HOST,
     `${cleanups.recordPath}1.json`,
@@ -62,7 +63,7 @@ describe('a held component', { timeout: 240_000 }, () => {
       const { dn, units, cleanups, held } = leftBehind(monitor)
       await held.adopt(units, () => true)
       outcomes.push(await cleanups.run(dn, false, () => undefined).catch(({ message }) => message))
-      cleanups.stopped(dn)
+      discard(cleanups, dn)
     }
     const failure = "'/bin/false': exit code 1"
     assert.deepEqual(outcomes, [failure, failure, undefined, failure])
@@ -71,15 +72,20 @@ describe('a held component', { timeout: 240_000 }, () => {
   it('has stopped only when its monitor says so, if it was restarted by hand', async () => {
     for (const isSwept of [false, true]) {
       const runs = join(FOLDER, `runs-${isSwept}`)
-      const { dn, units, cleanups } = leftBehind(`monitor = /bin/sh -c 'echo >>${runs}; [ $(wc -l <${runs}) = 1 ]'`)
+      const { dn, units, cleanups } = leftBehind(`monitor = /bin/sh -c 'echo >>${runs}; [ $(wc -l <${runs}) -le 2 ]'`)
       const { component } = units[0]!.components[0]!
       Object.assign(component.commands.terminate!, { path: '/bin/true' })
       const record = cleanups.heldRecords()[0]!
-      const cleanup = { ...record.cleanup, hadProcesses: true, monitor: { environment: {}, ...component.monitor! } }
+      const cleanup = {
+        ...record.cleanup,
+        state: STATES.heldDaemon,
+        monitor: { environment: {}, ...component.monitor! },
+      }
       cleanups.resume({ ...record, cleanup }, component)
-      await (isSwept ? cleanups.sweep(dn, 'succeeded') : cleanups.run(dn, false, () => undefined))
-      cleanups.stopped(dn)
-      assert.equal(readFileSync(runs).length, 2)
+      cleanups.apply(dn, { on: 'checked', isHealthy: true, hasProcesses: false })
+      await (isSwept ? cleanups.stop(dn, true, async () => {}) : cleanups.run(dn, false, () => undefined))
+      discard(cleanups, dn)
+      assert.equal(readFileSync(runs).length, 3)
     }
   })
 
@@ -88,19 +94,13 @@ describe('a held component', { timeout: 240_000 }, () => {
       const { dn, units, cleanups, held } = leftBehind('monitor = /bin/false', false, works)
       const { cleanup } = cleanups.heldRecords()[0]!
       const monitor = { environment: {}, ...units[0]!.components[0]!.component.monitor! }
-      writeRunRecord(
-        SYSTEM_HOST,
-        cleanup.file,
-        { ...cleanup, hadProcesses: true, isTracked: true, monitor },
-        [],
-        NO_GUARD,
-      )
+      writeRunRecord(SYSTEM_HOST, cleanup.file, { ...cleanup, state: STATES.heldDaemon, monitor }, [], NO_GUARD)
       assert.deepEqual((await held.adopt(units, () => true)).running, [])
       await assert.rejects(
         cleanups.run(dn, false, () => undefined),
         /exit code 1/,
       )
-      cleanups.stopped(dn)
+      discard(cleanups, dn)
     }
   })
 

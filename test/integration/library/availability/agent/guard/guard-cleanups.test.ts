@@ -13,6 +13,7 @@ import {
   statusMonitorOf,
 } from '../../../../../../src/library/availability/agent/components/component-commands.js'
 import { ComponentProbes } from '../../../../../../src/library/availability/agent/components/component-probes.js'
+import { ComponentStarts } from '../../../../../../src/library/availability/agent/components/component-starts.js'
 import { Findings } from '../../../../../../src/library/availability/agent/components/findings.js'
 import { askMonitor } from '../../../../../../src/library/availability/agent/components/monitor-results.js'
 import { GuardCleanups } from '../../../../../../src/library/availability/agent/guard/guard-cleanups.js'
@@ -26,6 +27,7 @@ import { openRunFolder, readLeftovers } from '../../../../../../src/library/avai
 import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
+import { discard, STATES } from '../../../../../support/availability/component-states.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 import { recordScript } from '../../../../../support/availability/record-script.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
@@ -38,7 +40,7 @@ function shell(script: string, timeoutMs = 60_000) {
 }
 
 function stopWith(script: string, others: Partial<Cleanup> = {}): Cleanup {
-  return { component: 'c', unit: 'u', command: shell(script), isStopCommand: true, state: 'running', ...others }
+  return { component: 'c', unit: 'u', command: shell(script), isStopCommand: true, state: STATES.running, ...others }
 }
 
 function run(cleanup: Cleanup, groups: number[] = []): Promise<string | undefined> {
@@ -62,16 +64,16 @@ describe('a component that restarts in place after its engine', { timeout: 240_0
     const model = readModel(`service = s {\nnodes = n1\n${block('engine')}${block('box')}}`)
     const [engine, box] = model.applications[0]!.groups[0]!.units[0]!.components
     const cleanups = new ComponentCleanups(SYSTEM_HOST, () => {})
-    cleanups.starting('box,u', box!)
-    cleanups.started('box,u', box!, undefined)
+    cleanups.starting('box,u', box!, false)
+    cleanups.apply('box,u', { on: 'started', hasProcesses: false })
     await assert.rejects(
       cleanups.run('box,u', false, () => undefined),
-      { isInconclusive: true },
+      { doubt: 'inconclusive' },
     )
-    cleanups.starting('engine,u', engine!)
-    cleanups.starting('box,u', box!)
+    cleanups.starting('engine,u', engine!, false)
+    cleanups.starting('box,u', box!, false)
     await cleanups.run('engine,u', true, () => undefined)
-    cleanups.stopped('box,u')
+    discard(cleanups, 'box,u')
     assert.equal(readFileSync(stops, 'utf8'), 'box\nbox\nengine\n')
   })
 })
@@ -80,7 +82,7 @@ describe('a foreground program', { timeout: 240_000 }, () => {
   it('runs until the stop command of a later component has finished, which may need it', async () => {
     // The deadline stays a little ahead, so half of the time has passed almost at once.
     const cleanups = new GuardCleanups(SYSTEM_HOST, () => hostClock() + 50)
-    cleanups.keep('engine', { component: 'e', unit: 'u', isStopCommand: false, state: 'running', graceMs: 1000 })
+    cleanups.keep('engine', { component: 'e', unit: 'u', isStopCommand: false, state: STATES.running, graceMs: 1000 })
     const { family } = cleanups.spawn('engine', shell('exec sleep 1000'))
     cleanups.keep('c', stopWith(`sleep 0.5; kill -0 ${family!.pid}`))
     await cleanups.runAll()
@@ -104,27 +106,33 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
       ['/missing', true],
     ] as const) {
       const cleanups = new GuardCleanups(SYSTEM_HOST)
-      cleanups.keep('c', stopWith('exit 2', { state: 'starting' }), [], true)
+      cleanups.keep('c', stopWith('exit 2', { state: STATES.prepared }))
       await cleanups.spawn('c', { ...shell(''), path }).ended
       assert.equal((await cleanups.run('c', false)) === undefined, isExcused, path)
     }
-    // The agent reports a start of which the guard sees no exit code.
-    const cleanups = new GuardCleanups(SYSTEM_HOST)
-    cleanups.keep('c', stopWith('exit 2', { state: 'starting' }), [], true)
-    cleanups.keep('c', stopWith('exit 2', { state: 'starting' }))
-    assert.match(`${await cleanups.run('c', false)}`, /exit code 2$/)
-    assert.equal(await run(stopWith('exit 2', { state: 'unknown' })), undefined)
+    // A new guard does not know whether the start command was spawned.
+    assert.match(`${await run(stopWith('exit 2', { state: STATES.starting }))}`, /exit code 2$/)
+    assert.equal(await run(stopWith('exit 2', { state: STATES.neverStarted })), undefined)
     assert.match((await run(stopWith('exit 2')))!, /exit 2': exit code 2$/)
-    assert.match((await run(stopWith('exit 2', { state: 'unknown', isStopCommand: false })))!, /exit code 2$/)
-    const hanging = stopWith('', { state: 'unknown', command: shell('sleep 1000', 20) })
+    assert.match((await run(stopWith('exit 2', { state: STATES.neverStarted, isStopCommand: false })))!, /exit code 2$/)
+    const hanging = stopWith('', { state: STATES.neverStarted, command: shell('sleep 1000', 20) })
     assert.match((await run(hanging))!, /has not ended within 20 ms$/)
   })
 
   it('use the monitor to check whether a component still runs after a failed stop command', async () => {
-    const checked = (state: Cleanup['state'], code: number) =>
-      run(stopWith('echo busy; exit 1', { state, monitor: { ...shell(`exit ${code}`), stoppedCodes: [7] } }))
-    assert.deepEqual([await checked('running', 7), await checked('unknown', 1)], [undefined, undefined])
-    for (const failure of [await checked('unknown', 0), await checked('starting', 1), await checked('running', 1)]) {
+    const checked = (state: keyof typeof STATES, code: number) =>
+      run(
+        stopWith('echo busy; exit 1', {
+          state: STATES[state],
+          monitor: { ...shell(`exit ${code}`), stoppedCodes: [7] },
+        }),
+      )
+    assert.deepEqual([await checked('running', 7), await checked('neverStarted', 1)], [undefined, undefined])
+    for (const failure of [
+      await checked('neverStarted', 0),
+      await checked('starting', 1),
+      await checked('running', 1),
+    ]) {
       assert.match(failure!, /exit code 1; last output: busy$/)
     }
   })
@@ -133,7 +141,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
     for (const state of ['starting', 'running'] as const) {
       const pid = guardProcessesOf(SYSTEM_HOST).spawnGroup(shell('exec sleep 1000')).family!.pid
       const script = `if grep -qs '^State:.[RSD]' /proc/${pid}/status; then echo running; else echo starting; fi > seen`
-      assert.equal(await run(stopWith(script, { state }), [pid]), undefined)
+      assert.equal(await run(stopWith(script, { state: STATES[state] }), [pid]), undefined)
       assert.equal(readFileSync(join(FOLDER, 'seen'), 'latin1').trim(), state)
       assert.equal(isAlive(pid), false)
     }
@@ -143,6 +151,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
     const cleanups = new GuardCleanups(SYSTEM_HOST)
     const cleanup = stopWith('echo >> begun; until [ -e go ]; do sleep 0.01; done')
     cleanups.keep('c', cleanup)
+    cleanups.step('c', { on: 'stop', mode: 'planned' })
     const { ended } = cleanups.spawn('c', cleanup.command!)
     const cleaning = cleanups.run('c', false)
     await eventually(() => existsSync(join(FOLDER, 'begun')))
@@ -186,10 +195,10 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
   const fileWith = (lines: string) => `service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`
   const componentOf = (lines: string) => readModel(fileWith(lines)).applications[0]!.groups[0]!.units[0]!.components[0]!
 
-  function probe(cleanups: ComponentCleanups, component: never) {
+  function probe(cleanups: ComponentCleanups, component: never, starts = new ComponentStarts(SYSTEM_HOST, cleanups)) {
     const access = { manager: new ManagerSide(fileWith('ocf = a:b')).manager, submit: () => assert.fail(), warn() {} }
-    const findings = new Findings(SYSTEM_HOST, 'safAmfNode=n1', access)
-    const host = { access, cleanups, findings, runnable: () => component, endAll: () => assert.fail() }
+    const findings = new Findings(SYSTEM_HOST, 'safAmfNode=n1', access, cleanups.states)
+    const host = { access, cleanups, starts, findings, runnable: () => component, endAll: () => assert.fail() }
     return new ComponentProbes(SYSTEM_HOST, 'safAmfNode=n1', host).probe()
   }
 
@@ -211,7 +220,7 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
         .run(DN, false, () => undefined)
         .then(
           () => excused.push(code),
-          () => cleanups.stopped(DN),
+          () => discard(cleanups, DN),
         )
     }
     return excused
@@ -219,7 +228,7 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
 
   it('must report "not running" after a failed stop, whatever a health check says', async () => {
     const excused = await excusedCodes((cleanups, component) => {
-      cleanups.starting(DN, component)
+      cleanups.starting(DN, component, false)
       return startCommand(SYSTEM_HOST, DN, component, 'instantiate').ended
     })
     assert.deepEqual(excused, [7])
@@ -227,10 +236,12 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
 
   it('may refuse both the probe and the start', async () => {
     const excused = await excusedCodes(async (cleanups, component) => {
-      await probe(cleanups, component)
-      cleanups.stopped(DN)
-      cleanups.starting(DN, component)
-      await startCommand(SYSTEM_HOST, DN, component, 'instantiate').ended
+      const starts = new ComponentStarts(SYSTEM_HOST, cleanups)
+      await probe(cleanups, component, starts)
+      discard(cleanups, DN)
+      starts.begin(DN, component)
+      const outcome = await startCommand(SYSTEM_HOST, DN, component, 'instantiate').ended
+      starts.exited(DN, undefined, outcome === 0, outcome)
     })
     assert.deepEqual(excused, [5, 6, 7])
   })
@@ -367,7 +378,7 @@ describe('a run record that cannot be written to its folder', () => {
     // No folder belongs to this user.
     t.mock.method(process as { geteuid(): number }, 'geteuid', () => -1)
     const cleanups = new GuardCleanups(SYSTEM_HOST)
-    cleanups.keep('c', stopWith('true', { file: join(FOLDER, 'c.json'), state: 'starting' }), [], true)
+    cleanups.keep('c', stopWith('true', { file: join(FOLDER, 'c.json'), state: STATES.prepared }))
     const { family, ended } = cleanups.spawn('c', shell('true'))
     const reason = `${await ended}`
     for (const path of reason.match(/\S+corosync-amf-records\S+(?= must)/g) ?? [])

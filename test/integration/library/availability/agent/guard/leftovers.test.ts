@@ -15,6 +15,7 @@ import { NO_GUARD, writeRunRecord } from '../../../../../../src/library/availabi
 import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { IdleReporter } from '../../../../../../src/library/availability/agent/idle-reporter.js'
 import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
+import { STATES } from '../../../../../support/availability/component-states.js'
 import { recordScript } from '../../../../../support/availability/record-script.js'
 import { Child } from '../../../../../support/processes/child.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
@@ -27,7 +28,7 @@ describe('the leftovers of an agent', { timeout: 240_000 }, () => {
     process.env.COROSYNC_IPC_PREFIX = ''
     writeFileSync(address, '')
     const command = { path: '/bin/rm', arguments: [address], environment: {}, timeoutMs: 60_000 }
-    const cleanup = JSON.stringify({ component: 'c', unit: 'u', command, isStopCommand: true, state: 'running' })
+    const cleanup = JSON.stringify({ component: 'c', unit: 'u', command, isStopCommand: true, state: STATES.running })
     const write = `writeRunRecord(host, openRunFolder(host) + '/daemon+n1+1.json', ${cleanup}, []); console.log(process.pid)`
     const script = recordScript(`${write}; process.kill(process.pid, 'SIGSTOP')`)
     const guard = new Child('setsid', [process.execPath, '-e', script])
@@ -61,7 +62,7 @@ describe('a voter outside the model', { timeout: 240_000 }, () => {
     writeRunRecord(
       SYSTEM_HOST,
       join(folder, 'daemon+n2+1.json'),
-      { component: 'c', unit: 'u', isStopCommand: false, state: 'running', graceMs: 60_000, held: { pid } },
+      { component: 'c', unit: 'u', isStopCommand: false, state: STATES.held, graceMs: 60_000, held: { pid } },
       [{ pid, startTime: readProcess(SYSTEM_HOST, pid)!.startTime }],
       NO_GUARD,
     )

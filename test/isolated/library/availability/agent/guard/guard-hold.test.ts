@@ -9,6 +9,7 @@ import { ProcessGroup } from '../../../../../../src/library/availability/agent/g
 import { guardOf } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
 import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../../../../src/library/availability/agent/processes/host-clock.js'
+import { STATES } from '../../../../../support/availability/component-states.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
 describe('a guard whose lease expires', { timeout: 240_000 }, () => {
@@ -17,7 +18,13 @@ describe('a guard whose lease expires', { timeout: 240_000 }, () => {
     const keys = ['held', 'late', 'unrecorded']
     const groups = keys.map(key => {
       const file = key === 'unrecorded' ? undefined : join(folder, key)
-      guardOf(SYSTEM_HOST).keepCleanup(key, { component: key, unit: key, isStopCommand: false, state: 'running', file })
+      guardOf(SYSTEM_HOST).keepCleanup(key, {
+        component: key,
+        unit: key,
+        isStopCommand: false,
+        state: STATES.running,
+        file,
+      })
       return new ProcessGroup(SYSTEM_HOST, { path: '/bin/sleep', arguments: ['1000'], environment: {} }, false, key)
     })
     t.after(async () => {
@@ -47,7 +54,7 @@ describe('a guard that is killed', { timeout: 240_000 }, () => {
       component: key,
       unit: key,
       isStopCommand: false,
-      state: 'running',
+      state: STATES.running,
       file: join(folder, key),
     })
     const script = `cd ${folder}; until [ -e go ]; do sleep 0.01; done; echo && echo >&2 && touch written`

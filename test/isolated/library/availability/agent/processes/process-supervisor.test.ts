@@ -25,13 +25,14 @@ import {
 } from '../../../../../../src/library/availability/agent/processes/process-family.js'
 import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
+import { STATES } from '../../../../../support/availability/component-states.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../../support/processes/is-alive.js'
 import { unless } from '../../../../../support/requirements.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-supervisor-'))
 const SWEEPER = fileURLToPath(new URL('../../../../../support/availability/sweeping-process.js', import.meta.url))
-const PROGRAM: Cleanup = { component: 'c', unit: 'u', isStopCommand: false, state: 'running', graceMs: 600_000 }
+const PROGRAM: Cleanup = { component: 'c', unit: 'u', isStopCommand: false, state: STATES.running, graceMs: 600_000 }
 
 function shell(script: string, timeoutMs = 60_000) {
   return { path: '/bin/sh', arguments: ['-c', `cd ${FOLDER}; ${script}`], environment: {}, timeoutMs }

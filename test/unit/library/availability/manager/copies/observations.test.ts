@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { ReportedObservation } from '../../../../../../src/library/availability/manager/copies/evidence-codec.js'
 import { probeIdOf } from '../../../../../../src/library/availability/manager/copies/probe-rounds.js'
 import { explainAmf } from '../../../../../../src/library/availability/manager/explanations/explain.js'
 import { checkAmf } from '../../../../../../src/library/availability/manager/explanations/problems.js'
@@ -32,7 +33,7 @@ function started(text = SERVICE, level: number = FEATURE_LEVEL, facts = {}): Man
   return side
 }
 
-function report(side: ManagerSide, observation: Observation, node = 3): void {
+function report(side: ManagerSide, observation: ReportedObservation & Observation, node = 3): void {
   side.submit(node, { do: 'copies', observed: { [side.component('a', node)]: observation } })
 }
 

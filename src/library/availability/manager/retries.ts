@@ -1,0 +1,98 @@
+// Keeps starting a component on the node where its cleanup has failed, from feature level 7 on. No other node may start
+// it, and a start there cannot make it active twice. It stays `termination_failed` until a start or a cleanup succeeds.
+// In: the context. Out: the work that stays on such a unit, and whether `repair` can be trusted meanwhile.
+
+import type { InstanceAssignment } from './assignment.js'
+import type { ManagerContext } from './context.js'
+import { peersOf } from './copies/probe-rounds.js'
+import { isResetDue } from './fencing.js'
+import type { CatalogComponent, CatalogGroup, CatalogInstance, CatalogUnit } from './model/catalog.js'
+import type { StartBlocker } from './start-gate.js'
+
+/** The longest pause between attempts. It leaves their commands as much time again, so starts are 30 s apart at most. */
+export const RETRY_PAUSE_MAX_MS = 15_000
+
+export function failedCleanupsOf(context: ManagerContext, { components }: CatalogUnit): readonly CatalogComponent[] {
+  return components.filter(each => context.component(each).presence === 'termination_failed')
+}
+
+/** True if the unit keeps or gets the active role, although it is disabled. */
+export function isRetried(context: ManagerContext, unit: CatalogUnit): boolean {
+  return retriedWork(context, unit).length > 0
+}
+
+function retriedWork(context: ManagerContext, unit: CatalogUnit): readonly CatalogInstance[] {
+  const failed = failedCleanupsOf(context, unit)
+  // rule: doubt-is-retried-in-place
+  if (failed.length === 0 || !context.has('doubtRetries')) return []
+  const isStartable = (each: CatalogComponent): boolean =>
+    !each.isPreinstantiable && (context.component(each).doubt ?? 'running') !== 'running'
+  const hasGivenUp = unit.components.some(each => context.component(each).presence === 'instantiation_failed')
+  if (!failed.every(isStartable) || hasGivenUp || isStopOrdered(context, unit) || isResetDue(context, unit.nodeDn))
+    return []
+  const { instances } = context.groupOf(unit.dn)
+  const own = instances.filter(({ dn }) => hasWork(context, unit.dn, dn))
+  // A node that has returned with a failed cleanup has no work, and gets it only once its doubt blocks the service.
+  const isAlone = failed.every(each =>
+    peersOf(context.catalog, each.dn).every(peer => peer === each || context.isIdle(peer)),
+  )
+  const work = own.length > 0 || !isAlone ? own : instances.filter(({ dn }) => !context.isActive(dn))
+  return work.filter(({ dn }) => context.adminOf(dn) === 'unlocked')
+}
+
+function hasWork(context: ManagerContext, unit: string, instance: string): boolean {
+  return context.partsOf({ unit, instance }).some(({ mayBeActive }) => mayBeActive)
+}
+
+function isStopOrdered(context: ManagerContext, unit: CatalogUnit): boolean {
+  const { owner, isLeaving, isEnabled, isRepairing } = context.node(unit)
+  if (owner === undefined || isLeaving || !(isEnabled || isRepairing)) return true
+  const { instances } = context.groupOf(unit.dn)
+  const isLocked = instances.every(({ dn }) => context.adminOf(...unit.around, dn) !== 'unlocked')
+  return isLocked || failedCleanupsOf(context, unit).some(each => context.isStoppedByNextModel(each))
+}
+
+/** The plan with a retried unit as the active one. The unit that has waited to take over becomes its standby. */
+export function withRetriedWork(
+  context: ManagerContext,
+  { dn: groupDn, group, units, instances }: CatalogGroup,
+  plan: readonly InstanceAssignment[] = [],
+): readonly InstanceAssignment[] {
+  let result = plan
+  for (const unit of units) {
+    const work = retriedWork(context, unit)
+    for (const { dn, instance } of group.redundancy === '2n' && work.length > 0 ? instances : work) {
+      const { name } = instance
+      const active = result.filter(each => each.instance === name && each.role === 'active')
+      if (active.some(each => each.unit === unit.unit.name)) continue
+      const displaced = active.map((each): InstanceAssignment => {
+        const stays = group.redundancy === 'nwayactive' && hasWork(context, `safSu=${each.unit},${groupDn}`, dn)
+        return stays ? each : { ...each, role: 'standby', standbyRank: 1 }
+      })
+      const own: InstanceAssignment = { instance: name, unit: unit.unit.name, role: 'active', standbyRank: 0 }
+      result = [...result.filter(each => each.instance !== name), own, ...displaced]
+    }
+    // Two such units block each other.
+    if (work.length > 0) break
+  }
+  return result
+}
+
+/** An administrator who has stopped the workload by hand cannot know that a retry has started it again. */
+export function repairBlocker(context: ManagerContext, units: readonly CatalogUnit[]): StartBlocker | undefined {
+  for (const unit of units.filter(each => context.isReachable(each))) {
+    const { name, node } = unit.unit
+    for (const each of failedCleanupsOf(context, unit)) {
+      const { order, isRelaunched } = context.component(each)
+      const subject = `${each.component.name} on ${node}`
+      if (order?.kind === 'instantiate')
+        return { reason: `a start of ${subject} is in progress. Try again`, isPending: true }
+      // rule: repair-needs-retries-stopped
+      if (isRelaunched && !isStopOrdered(context, unit)) {
+        const steps = `Run 'corosync-amf lock ${name}' first, then stop it by hand, and repeat the repair`
+        return { reason: `the manager keeps starting ${subject}, so it may be running again. ${steps}` }
+      }
+    }
+  }
+  return undefined
+}
