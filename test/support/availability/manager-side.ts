@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import type { ManagerContext } from '../../../src/library/availability/manager/context.js'
+import { encodeDoubt } from '../../../src/library/availability/manager/copies/evidence-codec.js'
 import { explainAmf } from '../../../src/library/availability/manager/explanations/explain.js'
 import {
   type AmfAnswer,
@@ -11,7 +12,7 @@ import {
   amfCommand,
 } from '../../../src/library/availability/manager/manager.js'
 import type { JoinRequest } from '../../../src/library/availability/manager/node-agents.js'
-import type { AmfOwner } from '../../../src/library/availability/manager/state.js'
+import type { AmfOwner, DoubtCause } from '../../../src/library/availability/manager/state.js'
 import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from './amf-models.js'
 
@@ -23,6 +24,8 @@ export class ManagerSide {
   readonly manager = new AmfManager()
   /** Orders for which this is true fail. */
   fails: (words: string) => boolean = () => false
+  /** The cause that a failed cleanup reports. */
+  doubt: DoubtCause | undefined
   readonly #facts: Omit<JoinRequest, 'node'>
 
   /** `facts`: what every agent reports. */
@@ -85,7 +88,9 @@ export class ManagerSide {
       const words = orders.map(({ node, order }) => `n${node} ${wordsOf(order)}`)
       lines.push(words.join(', '))
       for (const [i, { node, order }] of orders.entries()) {
-        this.submit(node, { do: 'answer', number: order.number, isDone: !this.fails(words[i]!), reason: 'it hangs' })
+        const isDone = !this.fails(words[i]!)
+        const doubt = encodeDoubt(isDone || order.kind !== 'cleanup' ? undefined : this.doubt)
+        this.submit(node, { do: 'answer', number: order.number, isDone, reason: 'it hangs', ...doubt })
       }
     }
   }

@@ -1,0 +1,83 @@
+// The table of states in the reference lists exactly the transitions of the state machine.
+
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { it } from 'node:test'
+import {
+  type ComponentEvent,
+  type ComponentState,
+  type Policy,
+  UNPROBED,
+} from '../../../../../../src/library/availability/agent/state/component-state.js'
+import { step } from '../../../../../../src/library/availability/agent/state/step.js'
+
+const PAGE = new URL('../../../../../../../docs/reference/availability.md', import.meta.url)
+const BOTH = [false, true]
+const OUTCOMES = [0, 1, 7, 127, undefined]
+const FIELDS: Record<ComponentEvent['on'], Record<string, readonly unknown[]>> = {
+  probed: {
+    outcome: OUTCOMES,
+    attempt: [3],
+    occasion: ['required', 'periodic'],
+    othersBefore: ['active', 'blocked'],
+    othersAfter: ['idle'],
+    mayStop: [true],
+  },
+  start: { leavesProcesses: BOTH },
+  spawned: {},
+  'start exited': { result: ['succeeded', 'failed', 'refused'], hasProcesses: BOTH },
+  started: { hasProcesses: BOTH },
+  checked: { isHealthy: BOTH, hasProcesses: BOTH },
+  hold: { hasProcesses: BOTH },
+  resume: { hasProcesses: BOTH },
+  inherited: { hasProcesses: BOTH },
+  stop: { mode: ['planned', 'cleanup', 'repair'] },
+  'stop succeeded': {},
+  'stop ended': { result: ['succeeded', 'failed', 'signalled', 'timeout', 'survived', 'cleared'] },
+  monitored: { outcome: OUTCOMES, isLate: BOTH },
+}
+const EVENTS = Object.entries(FIELDS).flatMap(([on, fields]) =>
+  Object.entries(fields).reduce(
+    (events, [key, values]) => events.flatMap(event => values.map(value => ({ ...event, [key]: value }))),
+    [{ on }],
+  ),
+) as ComponentEvent[]
+const MONITORS: Policy['monitor'][] = [
+  { kind: 'plain' },
+  { kind: 'agent', stoppedCodes: [7] },
+  { kind: 'address', stoppedCodes: [7] },
+]
+
+function transitionsOf(policy: Policy): string[] {
+  const found = new Set<string>()
+  const states = new Map<string, ComponentState>([['', UNPROBED]])
+  for (const state of states.values()) {
+    for (const event of EVENTS) {
+      const next = step(state, event, policy).state
+      if (next !== state) states.set(JSON.stringify(next), next)
+      if (next.is !== state.is) found.add(`${state.is}, ${event.on}: ${next.is}`)
+    }
+  }
+  return [...found]
+}
+
+function documentedTransitions(): string[] {
+  const table = readFileSync(PAGE, 'utf8').split('| entered by |')[1]!.split('\n\n')[0]!
+  const rows = [...table.matchAll(/^\| `(\w+)` \|.*\| (.*) \|$/gm)]
+  const states = rows.map(([, state]) => state!)
+  const namesIn = (text: string) => [
+    ...Array.from(text.matchAll(/`(.*?)`/g), ([, name]) => name),
+    ...(text.includes('recorded states') ? states.slice(states.indexOf('prepared')) : []),
+  ]
+  return rows.flatMap(([, to, cell]) =>
+    cell!.split('; ').flatMap(entry => {
+      const [events, sources] = entry.split(' in ').map(namesIn)
+      return sources!.filter(from => from !== to).flatMap(from => events!.map(event => `${from}, ${event}: ${to}`))
+    }),
+  )
+}
+
+it('the table of component states has the same transitions as step', () => {
+  const actual = new Set(MONITORS.flatMap(monitor => transitionsOf({ monitor, command: 'stop' })))
+  assert.deepEqual(documentedTransitions().sort(), [...actual].sort())
+})

@@ -1,0 +1,126 @@
+// Starts on the node whose cleanup has failed. The service is a disk, a server and a proxy, and runs on n1.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { leavesProcesses } from '../../../../../src/library/availability/manager/copies/tracking.js'
+import { runStateLines } from '../../../../../src/library/availability/manager/explanations/run-state-lines.js'
+import { FEATURE_LEVEL, V0_3_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
+import { readModel } from '../../../../support/availability/amf-models.js'
+import { ManagerSide } from '../../../../support/availability/manager-side.js'
+
+const COMPONENTS = ['disk', 'a', 'proxy'].map(
+  name => `component = ${name} {\nstart = /${name}\nstop = /s\nmonitor = /m\n}\n`,
+)
+const SERVICE = `service = s {\nnodes = n1 n2 n3\n${COMPONENTS.join('')}}\n`
+const [UNIT, INSTANCE] = ['safSu=s-n1,safSg=s,safApp=s', 'safSi=s,safApp=s']
+const CLEANUP = ['n1 cleanup a']
+const FAILED_ATTEMPT = [...CLEANUP, 'n1 instantiate a', ...CLEANUP]
+
+function inDoubt(text = SERVICE, level: number = FEATURE_LEVEL, facts = {}) {
+  const side = new ManagerSide(text, facts, level).start()
+  side.doubt = 'inconclusive'
+  side.fails = order => /^n1 \w+ a$/.test(order)
+  side.crash('a', 1)
+  side.obey()
+  return side
+}
+
+function retry(side: ManagerSide) {
+  side.expire('cleanup')
+  return side.obey()
+}
+
+describe('after a failed cleanup', () => {
+  it('starts continue on that node without events, and the service stays when one succeeds', () => {
+    const side = inDoubt()
+    const { length } = side.manager.state!.events
+    for (let i = 0; i < 8; i++) assert.deepEqual(retry(side), FAILED_ATTEMPT)
+    assert.deepEqual([side.timer('cleanup')!.ms, side.manager.state!.events.length], [15_000, length])
+    side.fails = order => order === 'n1 cleanup a'
+    assert.deepEqual(retry(side), [...CLEANUP, 'n1 instantiate a', 'n1 instantiate proxy'])
+    assert.ok(side.context.isActive(INSTANCE))
+  })
+
+  it('a new agent first starts the components before it', () => {
+    const side = inDoubt()
+    side.lose(1)
+    side.join(1, { failed: [{ component: side.component('a', 1), reason: 'exit code 1' }] })
+    assert.deepEqual([...side.obey(), ...retry(side)], ['n1 instantiate disk', ...FAILED_ATTEMPT])
+  })
+
+  it('nothing starts at level 6, before a reset by a watchdog, or beside a running workload', () => {
+    const running = Object.assign(inDoubt(), { doubt: 'running' })
+    for (const side of [inDoubt(SERVICE, V0_3_LEVEL), inDoubt(SERVICE, FEATURE_LEVEL, { hasWatchdog: true }), running])
+      assert.deepEqual(retry(side), CLEANUP)
+  })
+
+  it('nothing starts once an administrator has ordered a stop', () => {
+    for (const command of [
+      { do: 'administer', operation: 'lock', name: UNIT },
+      { do: 'administer', operation: 'shutdown', name: INSTANCE },
+      { do: 'withdraw' },
+      { do: 'replace', model: readModel(SERVICE.replace('n1 ', '')) },
+    ] as const) {
+      const side = inDoubt()
+      side.submit(1, command)
+      assert.deepEqual(retry(side), CLEANUP, command.do)
+    }
+  })
+
+  it('starts continue only once the fence has failed', () => {
+    const side = inDoubt(`${SERVICE}node = n1 {\nfence = fence_x\n}\n`)
+    assert.deepEqual(retry(side), CLEANUP)
+    side.submit(2, { do: 'fenced', number: side.submit(2, { do: 'fence', node: 'n1' }).claim!, isDone: false })
+    assert.ok([...side.obey(), ...retry(side)].includes('n1 instantiate a'))
+  })
+
+  it('a repair waits for a start in progress, and needs a lock if its command has succeeded', () => {
+    const side = inDoubt()
+    const repair = () => side.submit(1, { do: 'administer', operation: 'repaired', name: UNIT })
+    const fail = (fields: object) =>
+      side.submit(1, {
+        do: 'answer',
+        number: side.manager.ordersOf({ nodeId: 1, pid: 1 })[0]!.number,
+        isDone: false,
+        ...fields,
+      })
+    side.expire('cleanup')
+    fail({ doubt: 'inconclusive' })
+    assert.ok(repair().isPending)
+    fail({ isLaunched: true })
+    side.obey()
+    assert.match(repair().reason!, /may be running again.*lock s-n1/)
+    side.submit(1, { do: 'administer', operation: 'lock', name: UNIT })
+    assert.ok(repair().isDone)
+  })
+})
+
+describe('a workload that n1 has tracked', () => {
+  function tracked(level: number = FEATURE_LEVEL) {
+    const side = new ManagerSide(SERVICE, {}, level).start()
+    side.submit(1, { do: 'copies', tracking: { [side.component('a', 1)]: 'tracked' } })
+    return side
+  }
+  const onStandby = (side: ManagerSide) =>
+    leavesProcesses(side.context, side.manager.catalog!.components.get(side.component('a', 2))!)
+
+  it('counts as tracked on n2 from level 7 on, until its start command changes', () => {
+    assert.equal(onStandby(tracked(V0_3_LEVEL)), undefined)
+    for (const [path, expected] of [
+      ['/disk', true],
+      ['/a', undefined],
+    ] as const) {
+      const side = tracked()
+      side.submit(1, { do: 'replace', model: readModel(SERVICE.replace(path, '/new')) })
+      side.obey()
+      assert.equal(onStandby(side), expected)
+    }
+  })
+
+  it('is explained, and not restarted, when its monitor outlives its processes', () => {
+    const side = tracked()
+    side.submit(1, { do: 'copies', tracking: { [side.component('a', 1)]: 'escaped' } })
+    assert.deepEqual([side.obey(), onStandby(side)], [[], false])
+    assert.match(runStateLines(side.context, INSTANCE).join('\n'), /On n1, a .* running .*absence is no evidence/)
+  })
+})
