@@ -530,7 +530,7 @@ export class AmfAgent {
     if (!isAlone || !this.#mayJoin) return undefined
     if (this.#failures.length === 0 && !(await this.#useWatchdog())) return undefined
     const start = { since: this.#host.uptimeMs(), times: this.#times }
-    const failed = this.#failures.map(({ component, reason }) => ({ component, reason }))
+    const failed = this.#failures.map(({ component, reason, doubt }) => ({ component, reason, doubt }))
     const otherVoters = this.#ringChange.otherVoters(this.#service.replica.clients.replica?.configured)
     const request = {
       node: this.#node,

@@ -43,7 +43,9 @@ function isBusy(context: ManagerContext, dn: string, dependency: string): boolea
   // Do not wait for an unreachable node, which may never respond.
   if (!context.isReachable(unit)) return false
   // A restart in place needs its dependencies, so one that has failed must restart first.
-  if (order === undefined && isAmbiguous(doubt) && isRetried(context, unit)) return false
+  const isForeground = context.catalog.components.get(dependency)!.component.commands.terminate === undefined
+  const mayHaveExited = isForeground && context.state.components.get(dependency)!.order?.kind === 'cleanup'
+  if (order === undefined && (isAmbiguous(doubt) || mayHaveExited) && isRetried(context, unit)) return false
   // Do not stop the dependencies of a component in the same unit whose stop failed. For example, a file system stays
   // mounted under a server that may still be running.
   // rule: failed-stop-halts-the-stops

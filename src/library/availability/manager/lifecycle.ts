@@ -11,6 +11,9 @@ import { failedCleanupsOf, isRetried, RETRY_PAUSE_MAX_MS } from './retries.js'
 import { mayStart } from './start-gate.js'
 import type { DoubtCause } from './state.js'
 
+/** The longest pause after an attempt to start that has outlasted its backoff. */
+const SHORT_PAUSE_MS = 2000
+
 export class Lifecycle {
   readonly #context: ManagerContext
   readonly #giveUpNode: (nodeDn: string) => void
@@ -121,12 +124,17 @@ export class Lifecycle {
   retryCleanup(component: CatalogComponent): void {
     const context = this.#context
     const state = context.component(component)
-    if (state.presence !== 'termination_failed' || state.order !== undefined) return
+    const unit = context.catalog.units.get(component.unitDn)!
+    if (state.presence !== 'termination_failed') return
+    if (state.order !== undefined) {
+      if (isRetried(context, unit)) context.startTimer(`cleanup ${component.dn}`, SHORT_PAUSE_MS)
+      return
+    }
     context.orderComponent(component, 'cleanup')
     if (!context.has('doubtRetries')) return
     state.isStartDue = true
     // `retry_after` does not apply while the unit may run, so the components that this one needs are retried with it.
-    for (const each of context.catalog.units.get(component.unitDn)!.components)
+    for (const each of unit.components)
       if (context.component(each).presence === 'instantiation_failed')
         context.component(each).presence = 'uninstantiated'
   }
@@ -151,6 +159,8 @@ export class Lifecycle {
     context.stopTimer(`cleanup ${dn}`)
     if (failedCleanupsOf(context, unit).some(each => each.dn !== dn)) return
     Object.assign(context.unit(unit), { isEnabled: true, isRepairing: false })
+    // This limits automatic failbacks, each of which would repeat that stop.
+    context.unit(unit).failovers++
     const node = context.node(unit)
     if (node.isRepairing) Object.assign(node, { isEnabled: true, isRepairing: false, unitFailovers: 0 })
   }

@@ -85,7 +85,7 @@ export type AmfCommand =
       /** @internal */
       readonly isKillDue?: boolean
       /**
-       * The start has failed although its command has succeeded.
+       * The start has failed, but not by an error of its command.
        * @internal
        */
       readonly isLaunched?: boolean

@@ -9,6 +9,7 @@ import { nodeDnOf } from './model/catalog.js'
 import {
   type AmfNodeState,
   type AmfOwner,
+  type DoubtCause,
   type HostIdentity,
   isSameOwner,
   type QuorumRule,
@@ -53,7 +54,11 @@ export interface JoinRequest extends AgentFacts, CopyReport {
   /** Components that the node has left running in maintenance mode. */
   readonly held?: readonly string[]
   /** Components whose cleanup has failed. All others have stopped. */
-  readonly failed?: readonly { readonly component: string; readonly reason: string }[]
+  readonly failed?: readonly {
+    readonly component: string
+    readonly reason: string
+    readonly doubt?: DoubtCause | undefined
+  }[]
 }
 
 export class NodeAgents {
@@ -105,6 +110,10 @@ export class NodeAgents {
       Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
       this.#note(node, request)
     })
+    for (const each of context.has('doubtRetries') ? context.componentsOn(nodeDn) : []) {
+      const doubt = request.failed?.find(({ component }) => component === each.dn)?.doubt
+      if (doubt !== undefined && !context.isComponentHeld(each.dn)) context.component(each).doubt = doubt
+    }
     // rule: reboot-voids-confirmations
     if ((hasRebooted || (isNewAgent && isAlone)) && mayBeSplit(context)) this.#doubtAbsentNodes()
     if (request.endsWithinMs !== undefined) context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
@@ -284,6 +293,8 @@ export class NodeAgents {
         // rule: failed-cleanup-survives-join
         if (!hasFailed) context.forget(component)
         if (!hasFailed) context.endDoubt(component)
+        else if (state.presence === 'termination_failed' && state.order?.kind === 'instantiate')
+          state.isRelaunched = true
         // The new agent must first confirm that no tracked process is left.
         delete state.isStartDue
         for (const part of context.partsOf({ component: component.dn })) part.order = undefined

@@ -202,7 +202,7 @@ export interface ComponentState {
    */
   isStartDue?: true
   /**
-   * Set once the start command of such an attempt has succeeded, although its monitor has not.
+   * Set once such an attempt has ended without an error of its start command, so that the workload may run again.
    * @internal
    */
   isRelaunched?: true

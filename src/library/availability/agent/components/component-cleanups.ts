@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import type { Component } from '../../../../engine/config/amf/model.js'
 import { COPY_REMEDY } from '../../manager/explanations/run-state-lines.js'
 import { unitDnOf } from '../../manager/model/catalog.js'
+import type { DoubtCause } from '../../manager/state.js'
 import {
   afterEvent,
   type Cleanup,
@@ -34,6 +35,7 @@ interface KnownCleanup {
 export interface CleanupFailure {
   readonly component: string
   readonly reason: string
+  readonly doubt?: DoubtCause | undefined
   /** The log message for this failure. */
   readonly line: string
 }
@@ -357,9 +359,11 @@ export class ComponentCleanups {
     const { component = name, file } = this.#known.get(name)?.cleanup ?? {}
     const advice =
       file === undefined ? '' : `. If you have stopped it by hand, delete ${findRecordFile(this.#host, file) ?? file}`
+    const state = this.states.of(name)
     return {
       component,
       reason,
+      doubt: state.is === 'doubt' ? state.cause : undefined,
       line: `the cleanup of ${component} has failed, so it may still be running: ${reason}${advice}`,
     }
   }

@@ -103,7 +103,9 @@ async function checkCommand(host: Host, group: ProcessGroup, component: Componen
 
 /** Names both keys, because the model does not record which form has set the timeout. */
 export function startTimeoutError(text: string): Error {
-  return new Error(`start_timeout (saAmfCompInstantiateTimeout) has expired: ${text}`)
+  return Object.assign(new Error(`start_timeout (saAmfCompInstantiateTimeout) has expired: ${text}`), {
+    isLaunched: true,
+  })
 }
 
 async function awaitEnd(host: Host, group: ProcessGroup, command: TimedCommand, graceMs?: number): Promise<CommandEnd> {

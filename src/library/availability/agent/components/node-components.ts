@@ -298,7 +298,7 @@ export class NodeComponents {
     const known = context?.catalog.components.get(dn)
     this.#starts.begin(dn, this.#runnable.get(dn)!, known && leavesProcesses(context!, known))
     await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part))).catch(error => {
-      throw Object.assign(error, { isLaunched: !isStartUnfinished(this.#cleanups.states.of(dn)) })
+      throw isStartUnfinished(this.#cleanups.states.of(dn)) ? error : Object.assign(error, { isLaunched: true })
     })
     this.#failures.started(dn, this.#host.uptimeMs())
     if (isCancelled()) return

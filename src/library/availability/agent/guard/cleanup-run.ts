@@ -106,10 +106,13 @@ export async function stopComponent(
   kept: KeptCleanup,
   later: LaterCleanups | undefined,
   deadline: () => number,
+  checkDeadline: () => number,
 ): Promise<StopOutcome> {
   const isConfirmed = isCleared(host, kept)
   const { cleanup, groups } = kept
+  const needsCheck = !isConfirmed && cleanup.state.is === 'stopping' && cleanup.state.phase === 'check'
   if (!stopsBeforeKill(cleanup)) {
+    if (needsCheck) await check(host, kept, checkDeadline())
     if (cleanup.graceMs !== undefined) {
       // Later components stop first, and their commands may need this one. Beyond that they get half of its time.
       const since = host.uptimeMs()
@@ -121,11 +124,7 @@ export async function stopComponent(
     await killFamilies(groups)
   }
   await later?.done
-  if (!isConfirmed && cleanup.state.is === 'stopping' && cleanup.state.phase === 'check') {
-    // No takeover is timed while the manager retries a failed cleanup.
-    const isUntimed = later === undefined && hasFailedCleanup(cleanup.state)
-    await check(host, kept, isUntimed ? Number.POSITIVE_INFINITY : deadline() - (cleanup.command?.timeoutMs ?? 0))
-  }
+  if (needsCheck && stopsBeforeKill(cleanup)) await check(host, kept, checkDeadline())
   // rule: stop-runs-once
   const begun = kept.stop
   const { command } = cleanup
@@ -147,14 +146,13 @@ export async function stopComponent(
   }
 }
 
-/** Runs the monitor before the stop command. If it has no result by `deadline`, its last one counts. */
+/** Runs the monitor before the stop. If there is no time left for that, its last result counts. */
 async function check(host: Host, kept: KeptCleanup, deadline: number): Promise<void> {
   const monitor = kept.cleanup.monitor!
   const timeoutMs = Math.min(monitor.timeoutMs, deadline - host.uptimeMs())
   if (timeoutMs <= 0) return
   const { outcome } = await runWithin(host, kept, { ...monitor, timeoutMs })
-  if (outcome !== undefined || timeoutMs === monitor.timeoutMs)
-    kept.apply({ on: 'checked', isHealthy: outcome === 0, hasProcesses: false })
+  kept.apply({ on: 'checked', isHealthy: outcome === 0, hasProcesses: false })
 }
 
 function resultOf(command: CommandEnd | undefined): StopEnded['result'] {

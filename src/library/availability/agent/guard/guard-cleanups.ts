@@ -6,7 +6,7 @@ import type { Host } from '../host/host.js'
 import type { FamilyIdentity, ProcessFamily } from '../processes/process-family.js'
 import type { ComponentEvent, ComponentState, StopMode, Transition } from '../state/component-state.js'
 import { step } from '../state/step.js'
-import { needsReset } from '../state/views.js'
+import { isStartUnfinished, needsReset } from '../state/views.js'
 import {
   type CleanupResult,
   confirm,
@@ -62,8 +62,7 @@ export class GuardCleanups {
     const old = this.#kept.get(key)
     const kept = old !== undefined && old.cleanup.file === cleanup.file ? old : this.#add(key, cleanup, old)
     kept.cleanup = { ...cleanup, state: kept.cleanup.state }
-    const isStart = cleanup.state.is === 'prepared' || cleanup.state.is === 'restarting'
-    if (cleanup.file !== undefined) this.relay.guarded(cleanup.file, isStart)
+    if (cleanup.file !== undefined) this.relay.guarded(cleanup.file, awaitsSpawn(cleanup))
     for (const group of groups) this.#track(kept.groups, guardProcessesOf(this.#host).supervisor.adopt(group))
     record(this.#host, kept)
     // A component that restarts in place is never without a record.
@@ -163,7 +162,7 @@ export class GuardCleanups {
   spawn(key: string | undefined, command: GuardedCommand): SpawnedGroup {
     const kept = this.#kept.get(key ?? '')
     if (kept?.running !== undefined) return notStarted('it is being cleaned up')
-    const isStart = kept?.cleanup.state.is === 'prepared'
+    const isStart = kept !== undefined && awaitsSpawn(kept.cleanup)
     if (isStart && kept.recordFailure !== undefined) return notStarted(kept.recordFailure)
     const spawned = guardProcessesOf(this.#host).spawnGroup(command)
     const { family } = spawned
@@ -237,10 +236,23 @@ export class GuardCleanups {
     const kept = this.#kept.get(key)
     if (kept === undefined) return Promise.resolve({})
     if (kept.running !== undefined) return kept.running
-    const deadline = (): number =>
-      this.#killDeadline(key, new Map([...this.#kept].map(([each, { cleanup }]) => [each, cleanup])))
+    const all = (): Map<string, Cleanup> => new Map([...this.#kept].map(([each, { cleanup }]) => [each, cleanup]))
+    const deadline = (): number => this.#killDeadline(key, all())
+    // No takeover is timed while the manager retries a failed cleanup.
+    const isUntimed = !isInOrder && kept.cleanup.state.is === 'doubt'
+    // Like the signals before a cleanup command, the check must leave this component's own command its timeout.
+    const checkDeadline = (): number =>
+      isUntimed
+        ? Number.POSITIVE_INFINITY
+        : this.#killDeadline(key, all().set(key, { ...kept.cleanup, isStopCommand: false }))
     kept.apply({ on: 'stop', mode })
-    const stopping = stopComponent(this.#host, kept, isInOrder ? this.#runLater(key) : undefined, deadline)
+    const stopping = stopComponent(
+      this.#host,
+      kept,
+      isInOrder ? this.#runLater(key) : undefined,
+      deadline,
+      checkDeadline,
+    )
     const running = stopping.then(async outcome => {
       const result = await confirm(this.#host, kept, outcome)
       kept.running = undefined
@@ -266,6 +278,11 @@ export class GuardCleanups {
       commandMs: awaited.reduce((sum, [, { cleanup }]) => sum + (cleanup.command?.timeoutMs ?? 0), 0),
     }
   }
+}
+
+/** True if the agent's next command is the start command. */
+function awaitsSpawn({ state }: Cleanup): boolean {
+  return state.is === 'prepared' || (state.is === 'restarting' && isStartUnfinished(state))
 }
 
 function isSameCommand(a: GuardedCommand, b: GuardedCommand): boolean {

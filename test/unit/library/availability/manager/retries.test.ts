@@ -48,6 +48,35 @@ describe('after a failed cleanup', () => {
     assert.deepEqual([...side.obey(), ...retry(side)], ['n1 instantiate disk', ...FAILED_ATTEMPT])
   })
 
+  it('a node that joins with two failed cleanups starts both components', () => {
+    const side = inDoubt()
+    side.fails = order => order.includes('cleanup')
+    side.lose(1)
+    side.join(1, {
+      failed: ['disk', 'a'].map(name => ({ component: side.component(name, 1), reason: '', doubt: 'inconclusive' })),
+    })
+    assert.deepEqual([...retry(side), ...retry(side)].filter(order => order.includes('instantiate')).length, 3)
+    assert.ok(side.context.isActive(INSTANCE))
+  })
+
+  it('an engine that has exited restarts, although the commands of its container hang', () => {
+    const side = inDoubt(SERVICE.replace('start = /disk\nstop = /s', 'run = /engine'))
+    side.doubt = 'no_evidence'
+    retry(side)
+    side.crash('disk', 1)
+    assert.deepEqual(side.obey(), ['n1 cleanup disk', 'n1 instantiate disk'])
+  })
+
+  it('an attempt that outlasts its backoff is followed by a short pause', () => {
+    const side = inDoubt()
+    for (let i = 0; i < 3; i++) retry(side)
+    side.expire('cleanup')
+    const [{ number }] = side.manager.ordersOf({ nodeId: 1, pid: 1 }) as [never]
+    side.submit(1, { do: 'answer', number, isDone: false, doubt: 'inconclusive' })
+    retry(side)
+    assert.equal(side.timer('cleanup')!.ms, 2000)
+  })
+
   it('nothing starts at level 6, before a reset by a watchdog, or beside a running workload', () => {
     const running = Object.assign(inDoubt(), { doubt: 'running' })
     for (const side of [inDoubt(SERVICE, V0_3_LEVEL), inDoubt(SERVICE, FEATURE_LEVEL, { hasWatchdog: true }), running])

@@ -14,6 +14,7 @@ import { amfServiceOf } from '../../../../../../src/library/availability/agent/m
 import { loadAmfModel } from '../../../../../../src/library/availability/agent/model-source.js'
 import { readPlainText, writePlainText } from '../../../../../../src/library/availability/manager/plain-text.js'
 import { keepReplica } from '../../../../../../src/library/operations/services.js'
+import { STATES } from '../../../../../support/availability/component-states.js'
 import { recordScript } from '../../../../../support/availability/record-script.js'
 import { fakeCluster, runUntil } from '../../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../../support/library/fake-cpg.js'
@@ -148,7 +149,7 @@ describe('a component with scripts', { timeout: 240_000 }, () => {
   it('is cleaned up before the first start if an earlier agent has left it', async t => {
     const { folder, is, lines } = fixture(t, { instantiate: 'test ! -e address || echo >> twice', terminate: 'true' })
     const command = { path: '/bin/rm', arguments: [join(folder, 'address')], environment: {}, timeoutMs: 30_000 }
-    const cleanup = { component: COMPONENT, unit: 'u', command, isStopCommand: true, state: 'running' }
+    const cleanup = { component: COMPONENT, unit: 'u', command, isStopCommand: true, state: STATES.running }
     const call = `writeRunRecord(host, openRunFolder(host) + '/embedded-1-${process.pid}+n1+1.json', ${JSON.stringify(cleanup)}, [])`
     writeFileSync(join(folder, 'address'), '')
     spawnSync(process.execPath, ['-e', recordScript(call)])

@@ -319,6 +319,7 @@ describe('the records of running components', { timeout: 240_000 }, () => {
     cleanups.keep('c', cleanup)
     assert.match(`${await repeat()}`, /exit code 1/)
     writeFileSync(join(FOLDER, 'address'), '')
+    cleanups.step('c', { on: 'stop', mode: 'planned' })
     await cleanups.spawn('c', cleanup.command!).ended
     assert.equal(await repeat(), undefined)
   })
