@@ -59,6 +59,7 @@ const COSTS = {
   'embedded-key-rotation': [26, 0.5],
   portable: [26, 1],
   'primary-component': [24, 0.6],
+  'tool-exit-codes': [24, 0.3],
   nodelists: [22, 0.15],
   replicas: [21, 1.05],
   cmapctl: [20, 0.25],

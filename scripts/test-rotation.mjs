@@ -151,8 +151,8 @@ const INTEROP_FILES = `
   operations package portable portable-daemon primary-component private-node programs python-client python-install
   qdevice rdma-layout readiness reconnect record reload replicas rings rings-link rpm services-access sharing shell-data
   shell-detached shell-failover shell-lock shutdown slow-links standalone statefulset status-page status-tls
-  status-usage stream-socket testbed timeline together-example tools tshark tutorial-service two-nodes udpu-ipv6
-  upgrade-daemons upgrade-files upgrade-primary voters
+  status-usage stream-socket testbed timeline together-example tool-exit-codes tools tshark tutorial-service two-nodes
+  udpu-ipv6 upgrade-daemons upgrade-files upgrade-primary voters
 `
   .trim()
   .split(/\s+/)
