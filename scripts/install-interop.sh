@@ -12,7 +12,7 @@ packages=(
   dbus snmptrapd smitools procps systemd
   tshark iproute2 nftables ethtool util-linux chromium prometheus openssl dnsmasq-base
   augeas-tools rpm rpmlint dnf zypper python3 python3-venv librdmacm-dev libibverbs-dev
-  postgresql
+  postgresql curl e2fsprogs
   debootstrap shellcheck flake8 mypy
 )
 

@@ -145,14 +145,14 @@ const SLOW_FILES = {
 const INTEROP_FILES = `
   access alerts augeas availability availability-page blackbox c-confdb-sam c-groups c-libraries capture
   changing-members client client-faults client-programs cmapctl comparison configuration-module container
-  cpg-transcripts cuts defaults dgram embedded-key-rotation events failover-example failure-detection first-cluster
-  floating-address hardening host-answers hostile-programs incidents install interruptions knet-keys knet-links link
-  lint-scripts live-names maintenance managers manual metrics mtu names no-cable node-limit nodelists notifyd old-files
-  operations package portable portable-daemon primary-component private-node programs python-client python-install
-  qdevice rdma-layout readiness reconnect record reload replicas rings rings-link rpm services-access sharing shell-data
-  shell-detached shell-failover shell-lock shutdown slow-links standalone statefulset status-page status-tls
-  status-usage stream-socket testbed timeline together-example tool-exit-codes tools tshark tutorial-service two-nodes
-  udpu-ipv6 upgrade-daemons upgrade-files upgrade-primary voters
+  cpg-transcripts cuts defaults dgram embedded-key-rotation events failover-example failover-recipes failure-detection
+  first-cluster floating-address hardening host-answers hostile-programs incidents install interruptions knet-keys
+  knet-links link lint-scripts live-names maintenance managers manual metrics mtu names no-cable node-limit nodelists
+  notifyd old-files operations package portable portable-daemon primary-component private-node programs python-client
+  python-install qdevice rdma-layout readiness reconnect record reload replicas rings rings-link rpm services-access
+  sharing shell-data shell-detached shell-failover shell-lock shutdown slow-links standalone statefulset status-page
+  status-tls status-usage stream-socket testbed timeline together-example tool-exit-codes tools tshark tutorial-service
+  two-nodes udpu-ipv6 upgrade-daemons upgrade-files upgrade-primary voters
 `
   .trim()
   .split(/\s+/)

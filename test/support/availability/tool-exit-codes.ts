@@ -140,7 +140,8 @@ const DOCKER: Tool = {
 
 /**
  * Busy: as for Docker. Misconfigured: Podman cannot read its configuration. A local Podman has no daemon, so conmon
- * and the container descend from the start command.
+ * and the container descend from the start command. Without --rm, `exec` on a container that exists but does not run
+ * exits with 255, and `stop` with 0 (Podman 4.3).
  */
 const PODMAN: Tool = {
   commands: containerCommands('podman'),

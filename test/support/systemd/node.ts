@@ -44,7 +44,7 @@ amf {
   mode: enabled
 }`
 /** Software emulation is slow. */
-const TIMEOUTS = ['start_timeout = 120000', 'stop_timeout = 120000', 'monitor_timeout = 120000']
+export const TIMEOUTS = ['start_timeout = 120000', 'stop_timeout = 120000', 'monitor_timeout = 120000']
 
 const PROGRAMS = {
   event: 'echo "<2>event: $*" >/dev/kmsg',

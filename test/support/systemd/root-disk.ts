@@ -1,6 +1,7 @@
 // Builds the disks of the systemd campaign: a small Debian with this Node.js and the package of this build, and an
 // empty file system. Debian's packages are downloaded and unpacked, so their maintainer scripts do not run.
 
+import { hash } from 'node:crypto'
 import { cpSync, existsSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { download, makeDisk, SHELL_UNIT, unpack, unpackRoot, withDependencies, writeFiles } from '../qemu/debian.js'
@@ -9,7 +10,7 @@ import { buildInitramfs, type GuestImage, PROJECT, run } from '../qemu/guest-ima
 const PACKAGES = [
   ...['base-files', 'bash', 'coreutils', 'dash', 'debianutils', 'findutils', 'grep', 'hostname', 'libc-bin', 'sed'],
   ...['util-linux', 'e2fsprogs', 'gawk', 'iproute2', 'kmod', 'perl-base', 'libstdc++6', 'procps', 'psmisc', 'wget'],
-  ...['systemd', 'systemd-sysv', 'dbus', 'nginx', 'resource-agents'],
+  ...['systemd', 'systemd-sysv', 'dbus', 'nginx', 'resource-agents', 'podman', 'crun'],
 ]
 /** Packages that the guest does not need. */
 const SKIPPED = /^(python3|libpython3|libsnmp|usrmerge)[\w.+-]*$/
@@ -28,9 +29,9 @@ export interface SystemdImage extends GuestImage {
   readonly disks: readonly string[]
 }
 
-/** Returns the directory with the unpacked packages, which later runs reuse. */
+/** Returns the directory with the unpacked packages, which later runs with the same list reuse. */
 function unpackDebian(cache: string): string {
-  const unpacked = join(cache, 'debian')
+  const unpacked = join(cache, `debian-${hash('sha256', PACKAGES.join()).slice(0, 8)}`)
   if (existsSync(unpacked)) return unpacked
   const downloads = join(cache, 'downloads')
   const root = join(downloads, 'root')

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { ADDRESS, DAEMON_PID, GUARD_PID, type GuestNode } from './node.js'
+import { RECIPE_SCENARIOS } from './recipes.js'
 import { STANDALONE_SCENARIOS } from './standalone.js'
 
 type Passed = (result: string) => void
@@ -245,6 +246,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   agents,
   units,
   maintenance,
+  ...RECIPE_SCENARIOS,
   shutdown,
   ...STANDALONE_SCENARIOS,
   watchdog: watchdogKept,

@@ -19,7 +19,9 @@ describe('the applications in the manual', () => {
   }
 
   it('result in a model that is itself accepted as input', () => {
-    const model = loadAmfModel(exampleOf(PAGE, 'agents') + exampleOf('docs/how-to/fencing.md', 'node'))
+    const model = loadAmfModel(
+      exampleOf('docs/how-to/failover-recipes.md', 'agents') + exampleOf('docs/how-to/fencing.md', 'node'),
+    )
     assert.deepEqual(loadAmfModel(model), model)
   })
 
