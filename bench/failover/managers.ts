@@ -13,7 +13,7 @@ export type StartManager = (site: RedisSite) => Promise<() => Promise<void>>
 const MONITOR_MS = 1000
 const RUN = `/usr/bin/setpriv --reuid=redis --regid=redis --clear-groups /usr/bin/redis-server /etc/redis/cache.conf --save ""`
 const MONITOR = `/usr/bin/redis-cli -h ${ADDRESS} ping`
-const ADDRESS_PARAMETERS = `ip=${ADDRESS} cidr_netmask=24`
+export const ADDRESS_PARAMETERS: string = `ip=${ADDRESS} cidr_netmask=24`
 
 /** Debian's `redis` agent sleeps and its `anything` agent starts login shells, which would count against Pacemaker. */
 const REDIS_AGENT = `#!/bin/sh
@@ -67,14 +67,22 @@ export const startUnfencedEarlier: StartManager = site => {
 }
 
 /** Converts `NAME=VALUE ...` to CIB nvpair elements. */
-function nvpairs(id: string, pairs: string): string {
+export function nvpairs(id: string, pairs: string): string {
   return pairs.replace(/([^ =]+)=(\S+)/g, `<nvpair id="${id}-$1" name="$1" value="$2"/>`)
 }
 
-function primitive(id: string, agent: string, parameters: string, monitorMs: number): string {
+/** The attributes of a primitive that uses one of Debian's resource agents. */
+export function ocf(type: string): string {
+  return `class="ocf" provider="heartbeat" type="${type}"`
+}
+
+/** A CIB resource. `operations` is the interval of its monitor in milliseconds, or its `op` elements. */
+export function primitive(id: string, agent: string, parameters: string, operations: number | string): string {
+  const elements =
+    typeof operations === 'string' ? operations : `<op id="${id}-monitor" name="monitor" interval="${operations}ms"/>`
   return `<primitive id="${id}" ${agent}>
     <instance_attributes id="${id}-parameters">${nvpairs(id, parameters)}</instance_attributes>
-    <operations><op id="${id}-monitor" name="monitor" interval="${monitorMs}ms"/></operations>
+    <operations>${elements}</operations>
   </primitive>`
 }
 
@@ -82,24 +90,20 @@ function primitive(id: string, agent: string, parameters: string, monitorMs: num
  * Pacemaker's configuration. Two options differ from the defaults, so that it starts sooner and does not throttle
  * itself on a busy machine.
  */
-function cibOf(site: RedisSite): string {
+export function cibOf(site: RedisSite, group: string, constraints = ''): string {
   const fences = [...site.fencing.matchAll(/node = (\S+) {\s+fence = (\S+) (.*)/g)].map(([, node, agent, parameters]) =>
     primitive(`fence-${node}`, `class="stonith" type="${agent}"`, `${parameters} pcmk_host_list=${node}`, 60_000),
   )
-  const ocf = (type: string) => `class="ocf" provider="heartbeat" type="${type}"`
   const options = nvpairs('options', 'stonith-enabled=true dc-deadtime=2s load-threshold=1000%')
   return `<cib crm_feature_set="3.0.0" validate-with="pacemaker-3.0" epoch="1" num_updates="0" admin_epoch="1">
   <configuration>
     <crm_config><cluster_property_set id="options">${options}</cluster_property_set></crm_config>
     <nodes/>
     <resources>
-      <group id="redis">
-        ${primitive('address', ocf('IPaddr2'), ADDRESS_PARAMETERS, MONITOR_MS)}
-        ${primitive('server', ocf('redis'), '', MONITOR_MS)}
-      </group>
+      ${group}
       ${fences.join('\n')}
     </resources>
-    <constraints/>
+    <constraints>${constraints}</constraints>
     <rsc_defaults>
       <meta_attributes id="defaults">${nvpairs('defaults', 'resource-stickiness=100')}</meta_attributes>
     </rsc_defaults>
@@ -109,16 +113,31 @@ function cibOf(site: RedisSite): string {
 `
 }
 
+/** Prepares the nodes for the C daemon and Pacemaker, and starts neither. */
+export function preparePacemaker(site: RedisSite, cib: string): Pacemaker {
+  const { nodes } = site
+  for (const node of nodes) {
+    // In a network namespace, libknet cannot enlarge its socket buffers.
+    appendFileSync(
+      join(site.host(node).directory, 'etc/corosync/corosync.conf'),
+      'system {\nallow_knet_handle_fallback: yes\n}\n',
+    )
+  }
+  return new Pacemaker({ nodes: [...nodes], living: [...nodes], host: node => site.host(node) }, cib)
+}
+
 export const startPacemaker: StartManager = async site => {
   const { nodes } = site
-  const pacemaker = new Pacemaker({ nodes: [...nodes], living: [...nodes], host: node => site.host(node) }, cibOf(site))
+  const group = `<group id="redis">
+    ${primitive('address', ocf('IPaddr2'), ADDRESS_PARAMETERS, MONITOR_MS)}
+    ${primitive('server', ocf('redis'), '', MONITOR_MS)}
+  </group>`
+  const pacemaker = preparePacemaker(site, cibOf(site, group))
   for (const node of nodes) {
     const host = site.host(node)
     const agent = join(host.directory, 'redis-agent')
     writeFileSync(agent, REDIS_AGENT, { mode: 0o755 })
     await site.sh(node, `mount --bind ${agent} /usr/lib/ocf/resource.d/heartbeat/redis`)
-    // In a network namespace, libknet cannot enlarge its socket buffers.
-    appendFileSync(join(host.directory, 'etc/corosync/corosync.conf'), 'system {\nallow_knet_handle_fallback: yes\n}\n')
     host.daemon = host.spawn('/usr/sbin/corosync', ['-f'])
   }
   for (const node of nodes) await pacemaker.start(node)

@@ -18,17 +18,23 @@ export function hasAddress({ pid }: Host, address: string): boolean {
   return readFileSync(`/proc/${pid}/net/fib_trie`, 'latin1').includes(`-- ${address}\n`)
 }
 
-function hasProcess({ pid }: Host, name: string): boolean {
+/** The pids, within the host's PID namespace, of the processes whose `file` in /proc matches. */
+export function findProcesses({ pid }: Host, file: 'stat' | 'cmdline', pattern: RegExp): string[] {
   const folder = `/proc/${pid}/root/proc`
-  const alive = new RegExp(`\\(${name}\\) [^ZX]`)
-  return readdirSync(folder).some(entry => {
+  return readdirSync(folder).filter(entry => {
     try {
-      return /^\d/.test(entry) && alive.test(readFileSync(`${folder}/${entry}/stat`, 'latin1'))
+      return (
+        /^\d/.test(entry) && pattern.test(readFileSync(`${folder}/${entry}/${file}`, 'latin1').replaceAll('\0', ' '))
+      )
     } catch {
       // The process has exited.
       return false
     }
   })
+}
+
+function hasProcess(host: Host, name: string): boolean {
+  return findProcesses(host, 'stat', new RegExp(`\\(${name}\\) [^ZX]`)).length > 0
 }
 
 export class Observer {
