@@ -30,14 +30,15 @@ const NEEDED: Readonly<Record<RedundancyModel, readonly ComponentCapability[] | 
 const WITHOUT_STANDBY: readonly ComponentCapability[] = ['x_active', '1_active']
 const FENCE_ACTIONS: readonly string[] = ['reboot', 'off']
 
-export function checkAmfModel(model: AmfModel): readonly AmfProblem[] {
+/** `isStoppedCode`: the narrower rule of an earlier release. */
+export function checkAmfModel(model: AmfModel, isStoppedCode?: (code: number) => boolean): readonly AmfProblem[] {
   const nodes = new Set(model.nodes.map(({ name }) => name))
   const ofApplications = model.applications.flatMap(application => [...problemsOf(application, nodes)])
   return [
     ...model.nodes.flatMap(node => [...fencingProblems(node)]),
     ...ofApplications,
     ...checkFloatingAddresses(model),
-    ...checkMonitors(model),
+    ...checkMonitors(model, isStoppedCode),
   ]
 }
 

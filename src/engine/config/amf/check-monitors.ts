@@ -3,22 +3,29 @@
 
 import { builtInMonitor } from './component-types.js'
 import { type AmfModel, allUnits, type Component, type ServiceUnit } from './model.js'
-import { isStoppedCode, MONITOR_KEYS, type MonitorSettings, STOPPED_CODES_HELP } from './monitor-keys.js'
+import { isOrdinaryExitCode, MONITOR_KEYS, type MonitorSettings, STOPPED_CODES_HELP } from './monitor-keys.js'
 import type { AmfProblem } from './object-reader.js'
 import { cannotFail, reasonNotToProbe } from './probe-default.js'
 
 type Problem = readonly [message: string, help: string]
 
-export function checkMonitors(model: AmfModel): readonly AmfProblem[] {
+export function checkMonitors(model: AmfModel, isStoppedCode = isOrdinaryExitCode): readonly AmfProblem[] {
   const problems = allUnits(model).flatMap(unit =>
-    unit.components.flatMap(each => [...valueProblems(each), ...typeProblems(each), ...conflicts(each, unit)]),
+    unit.components.flatMap(each => [
+      ...valueProblems(each, isStoppedCode),
+      ...typeProblems(each),
+      ...conflicts(each, unit),
+    ]),
   )
   // The map removes duplicates, because every service unit has its own copy of a component.
   return Array.from(new Map(problems), ([message, help]) => ({ line: 0, message, help }))
 }
 
 /** Only the long object form can have these. The reader of a file reports them with their line. */
-function* valueProblems({ name, monitorStoppedCodes: codes, monitorFailures = 1 }: Component): Generator<Problem> {
+function* valueProblems(
+  { name, monitorStoppedCodes: codes, monitorFailures = 1 }: Component,
+  isStoppedCode: (code: number) => boolean,
+): Generator<Problem> {
   if (codes !== undefined && (codes.length === 0 || !codes.every(isStoppedCode)))
     yield [`monitorStoppedCodes of component ${name} is ${JSON.stringify(codes)}`, STOPPED_CODES_HELP]
   if (!Number.isSafeInteger(monitorFailures) || monitorFailures < 1)

@@ -56,7 +56,7 @@ function adviceOnMonitor(component: Component, unit: ServiceUnit): readonly Advi
   if (category !== 'local' || (monitorStoppedCodes ?? monitor.stoppedCodes) !== undefined) return []
   const message = `component ${name} has no monitor_stopped_codes, so after a crash, the exit of its processes may be the only evidence that it has stopped`
   const cleanup = commands.terminate || commands.cleanup ? '' : ', and add a cleanup command'
-  const help = `if it runs outside them, as a container does, list the monitor's exit codes that mean "stopped"${cleanup}`
+  const help = `a daemon that the guard tracks needs none; if it runs outside those processes, as a container does, list the monitor's exit codes that mean "stopped"${cleanup}`
   return [[message, help]]
 }
 

@@ -14,11 +14,17 @@ export const MONITOR_KEYS = {
 export type MonitorSettings = Pick<Component, keyof typeof MONITOR_KEYS>
 
 export const DEFAULT_MONITOR_FAILURES = 1
-const STOPPED_CODE_MAX = 123
-export const STOPPED_CODES_HELP = `list exit codes from 1 to ${STOPPED_CODE_MAX}, such as 3 7; 0 means running, and higher codes mean a timeout, a missing command or a signal`
+const STOPPED_CODE_MAX = 255
+/** timeout(1) exits with 124, and a shell with 126 or 127 if it cannot run the command. */
+const WRAPPER_CODES = [124, 126, 127]
+/** A shell reports a signal as 128 plus its number. */
+const SIGNAL_CODES = { min: 129, max: 192 }
+export const STOPPED_CODES_HELP = `list exit codes from 1 to ${STOPPED_CODE_MAX}; 0 means running, and ${WRAPPER_CODES.join(', ')} and ${SIGNAL_CODES.min} to ${SIGNAL_CODES.max} mean a timeout, a missing command or a signal`
 const PROBE_VALUES = new Map(Object.entries({ yes: true, no: false, true: true, false: false, 1: true, 0: false }))
 
-export function isStoppedCode(code: number): boolean {
+/** True if the code means neither success nor a failure of the monitor itself. Only these can be stopped codes. */
+export function isOrdinaryExitCode(code: number): boolean {
+  if (WRAPPER_CODES.includes(code) || (code >= SIGNAL_CODES.min && code <= SIGNAL_CODES.max)) return false
   return Number.isInteger(code) && code >= 1 && code <= STOPPED_CODE_MAX
 }
 
@@ -41,7 +47,7 @@ function readStoppedCodes(reader: ObjectReader): readonly number[] | undefined {
     ?.join(' ')
     .split(/[\s,]+/)
   if (words === undefined) return undefined
-  const wrong = words.find(word => !/^\d+$/.test(word) || !isStoppedCode(Number(word)))
+  const wrong = words.find(word => !/^\d+$/.test(word) || !isOrdinaryExitCode(Number(word)))
   if (wrong !== undefined)
     reader.report(`${key} has an invalid code: '${wrong}'`, STOPPED_CODES_HELP, reader.lineOf(key))
   return [...new Set(words.map(Number))].sort((a, b) => a - b)

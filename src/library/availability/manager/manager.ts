@@ -3,7 +3,6 @@
 // departures. Out: orders, timers. Must not know: processes, clocks.
 
 import { isDeepStrictEqual } from 'node:util'
-import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel, Component, ComponentServiceInstance, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import { throwViolation, type ViolationListener } from '../../coordination/state/invariants.js'
 import type { Stake } from '../../coordination/state/tickets.js'
@@ -24,6 +23,7 @@ import { Maintenance, type MaintenanceReport } from './maintenance.js'
 import { Catalog } from './model/catalog.js'
 import { underChangedModel } from './model/model-change.js'
 import { type CopyKind, noteDepartures, noteLoad, noteStart } from './model/model-copies.js'
+import { problemsAtLevel } from './model/model-level.js'
 import { underNextModel } from './model/replace-model.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
 import { needsSubstitute, olderSnapshot } from './older-clients.js'
@@ -231,7 +231,7 @@ export class AmfManager {
   featureLevelChanged(level: number): void {
     this.#level = level
     // Clients without these rules cannot compute what follows from the commands.
-    for (const rule of ['absentAgents', 'runStates'] as const)
+    for (const rule of ['absentAgents', 'runStates', 'highStoppedCodes'] as const)
       if (hasRule(level, rule)) this.legacy.level = RULE_LEVELS[rule]
     if (this.#context !== undefined) this.#context.featureLevel = level
   }
@@ -298,7 +298,7 @@ export class AmfManager {
 
   #load(model: AmfModel, kind: CopyKind | undefined, owner: AmfOwner): AmfAnswer {
     if (this.#context !== undefined) return this.#reload(this.#context, model, kind, owner)
-    const [problem] = checkAmfModel(model)
+    const [problem] = problemsAtLevel(model, this.#level)
     if (problem !== undefined) return amfRefused(problem.message)
     const catalog = new Catalog(model)
     this.#context = new ManagerContext(catalog, createAmfState(model, catalog), this.#level)
@@ -317,7 +317,7 @@ export class AmfManager {
   }
 
   #replace({ catalog, state }: ManagerContext, model: AmfModel): AmfAnswer {
-    const [problem] = checkAmfModel(model)
+    const [problem] = problemsAtLevel(model, this.#level)
     if (problem !== undefined) return amfRefused(problem.message)
     const refusal = new Maintenance(this.#context!).modelRefusal(model)
     if (refusal !== undefined) return amfRefused(refusal)

@@ -3,6 +3,7 @@
 
 import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ManagerContext } from './context.js'
+import { withStoredEvidence } from './copies/evidence-codes.js'
 import { withLevel5Fields } from './copies/level-5.js'
 import type { AmfCommand } from './manager.js'
 import { type AmfEventKind, writeAmfState } from './state.js'
@@ -13,7 +14,9 @@ const OF_AGENTS: readonly (AmfCommand['do'] | undefined)[] = ['join', 'withdraw'
 
 export function olderSnapshot(context: ManagerContext | undefined, clientLevel: number): Uint8Array {
   if (context === undefined) return new Uint8Array()
-  const state = withLevel5Fields(context)
+  const state = hasRule(clientLevel, 'runStates')
+    ? withStoredEvidence(context.state, clientLevel)
+    : withLevel5Fields(context)
   const events = state.events.filter(({ what }) => hasRule(clientLevel, 'nodeFencing') || !NEW_EVENTS.includes(what))
   return new TextEncoder().encode(writeAmfState({ ...state, events }))
 }

@@ -145,6 +145,8 @@ export const RULE_LEVELS = {
   extendedModel: V0_2_LEVEL,
   /** A component may have `monitor_stopped_codes`, `monitor_failures` and `probe`. */
   monitorSettings: V0_3_LEVEL,
+  /** `monitor_stopped_codes` may have codes above 123. */
+  highStoppedCodes: V0_4_LEVEL,
   /** A swap may name its target. */
   swapTargets: V0_2_LEVEL,
   /** Each pair of node and component is stopped, running or unknown, and standbys are probed periodically. */

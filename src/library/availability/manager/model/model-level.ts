@@ -1,6 +1,7 @@
 // The settings that earlier releases would ignore. A model that has one is not loaded below its feature level. In: a
 // model. Out: the keys of amf.conf that need a higher level.
 
+import { checkAmfModel } from '../../../../engine/config/amf/check-model.js'
 import {
   type AmfModel,
   type AmfNode,
@@ -9,7 +10,8 @@ import {
   type FenceAgent,
   type ServiceGroup,
 } from '../../../../engine/config/amf/model.js'
-import { MONITOR_KEYS } from '../../../../engine/config/amf/monitor-keys.js'
+import { isOrdinaryExitCode, MONITOR_KEYS } from '../../../../engine/config/amf/monitor-keys.js'
+import type { AmfProblem } from '../../../../engine/config/amf/object-reader.js'
 import { BASE_LEVEL, hasRule } from '../../../replication/consensus/feature-rules.js'
 
 /** For each field of the model, the key that sets it. */
@@ -25,11 +27,29 @@ const GROUP_KEYS: Keys<ServiceGroup> = { standbyCheck: 'standby_check' }
 
 const COMPONENT_KEYS: Keys<Component> = { address: 'address', user: 'user' }
 
+/** The highest stopped code that version 0.3.0 accepts. */
+const LOW_CODE_MAX = 123
+
+function isLowCode(code: number): boolean {
+  return isOrdinaryExitCode(code) && code <= LOW_CODE_MAX
+}
+
+/** The problems for which the replicas of all releases refuse the model at this level. */
+export function problemsAtLevel(model: AmfModel, level: number): readonly AmfProblem[] {
+  return checkAmfModel(model, hasRule(level, 'highStoppedCodes') ? isOrdinaryExitCode : isLowCode)
+}
+
 export function newerKeysOf(model: AmfModel, level: number = BASE_LEVEL): readonly string[] {
   return [
     ...(hasRule(level, 'extendedModel') ? [] : extendedKeysOf(model)),
     ...(hasRule(level, 'monitorSettings') ? [] : usedKeys<Component>(MONITOR_KEYS, allComponents(model))),
+    ...(hasRule(level, 'highStoppedCodes') ? [] : highCodesOf(model)),
   ]
+}
+
+function highCodesOf(model: AmfModel): readonly string[] {
+  const codes = allComponents(model).flatMap(({ monitorStoppedCodes = [] }) => monitorStoppedCodes)
+  return codes.every(isLowCode) ? [] : [`${MONITOR_KEYS.monitorStoppedCodes} above ${LOW_CODE_MAX}`]
 }
 
 function extendedKeysOf(model: AmfModel): readonly string[] {

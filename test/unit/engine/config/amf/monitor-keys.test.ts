@@ -33,8 +33,8 @@ function load(source: ModelSource) {
 
 describe('the monitor settings', () => {
   it('are the same in all forms', () => {
-    const settings = { monitorStoppedCodes: [1, 123], monitorFailures: 2, probe: true }
-    const component = `${PLAIN}\nmonitor_stopped_codes = 1 123\nmonitor_failures = 2\nprobe = yes`
+    const settings = { monitorStoppedCodes: [1, 123, 125, 128, 193, 255], monitorFailures: 2, probe: true }
+    const component = `${PLAIN}\nmonitor_stopped_codes = 1 123 125 128 193 255\nmonitor_failures = 2\nprobe = yes`
     const long = amfText({
       group: 'saAmfSGRedundancyModel=2n',
       units: ['n1'],
@@ -61,10 +61,10 @@ describe('the monitor settings', () => {
   })
 
   it('name the line of an invalid value', () => {
-    for (const code of ['0', '124', '-1', '1.5', '1-3', '0x3'])
+    for (const code of ['0', '124', '126', '127', '129', '192', '256', '-1', '1.5', '1-3', '0x3'])
       assert.throws(
         () => load(file(`${PLAIN}\nmonitor_stopped_codes = 3 ${code}`)),
-        new RegExp(`:7: .*'${code}'.*1 to 123`),
+        new RegExp(`:7: .*'${code}'.*1 to 255`),
       )
     assert.throws(() => load(file(`${PLAIN}\nmonitor_stopped_codes =`)), /:7: monitor_stopped_codes is empty/)
     assert.throws(() => load(file(`${PLAIN}\nmonitor_failures = 0`)), /:7: monitor_failures .* at least 1/)
@@ -73,7 +73,7 @@ describe('the monitor settings', () => {
 
   it('reject invalid values in objects', () => {
     for (const form of [shortObject, longObject]) {
-      for (const monitorStoppedCodes of [[], [0], [124], [1.5], ['3'], 3, null])
+      for (const monitorStoppedCodes of [[], [0], [124], [137], [256], [1.5], ['3'], 3, null])
         assert.throws(() => load(form({ monitorStoppedCodes })), /monitor_?stopped_?codes/i)
       for (const monitorFailures of [0, -1, 1.5, Number.POSITIVE_INFINITY, '2'])
         assert.throws(() => load(form({ monitorFailures })), /monitor_?failures/i)
