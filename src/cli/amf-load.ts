@@ -6,6 +6,7 @@ import { escapeControls } from '../base/printable.js'
 import { fixedInterfaces, type HostNetwork, newAddresses } from '../engine/config/amf/check-addresses.js'
 import { checkHost, textOf } from '../engine/config/amf/check-host.js'
 import { type AmfModel, allComponents, type FloatingAddress } from '../engine/config/amf/model.js'
+import { withProbeDefaults } from '../engine/config/amf/named-monitors.js'
 import { isProbed } from '../engine/config/amf/probe-default.js'
 import { parseIp } from '../engine/config/ip.js'
 import { isOnAnotherHost } from '../library/availability/agent/addresses/address-duplicates.js'
@@ -55,6 +56,7 @@ export async function loadModelFile(
   const model = loadAmfModel(path, warn)
   const service = amfServiceOf(cluster)
   await service.checkLevel(model)
+  const names = await service.lookUpNames(model, line => warn(`${path}: ${line}`))
   const current = (await service.sync()).state?.model
   const nodelist = (await readNodeKeys(cluster.cmap)).flatMap(keys => [...keys.values()])
   const network = { interfaces: fixedInterfaces(current, hostInterfaces()), nodelist }
@@ -70,7 +72,7 @@ export async function loadModelFile(
     throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed. Correct it, or use --force`)
   }
   if (current === undefined) {
-    if (!isDryRun) await service.replace(model)
+    if (!isDryRun) await service.replace(model, names)
     return terminal.out(`${file} ${isDryRun ? 'would be' : 'is in force as'} the first configuration of this cluster.`)
   }
   const preview = await availability.previewModel(model)
@@ -82,14 +84,14 @@ export async function loadModelFile(
     throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed: ${preview.blockedBy}. ${advice}`)
   }
   const earlier = await availability.state()
-  if (!isDryRun) await service.replace(model)
+  if (!isDryRun) await service.replace(model, names)
   if (!preview.isChanged) return terminal.out(`the cluster already runs the applications of ${file}`)
   for (const effect of EFFECTS) {
     const names = preview[effect].map(dn => `${nameInDn(dn)} of ${nameInDn(unitDnOf(dn))}`)
     if (names.length > 0) terminal.out(escapeControls(`To be ${effect}: ${names.join(', ')}.`))
   }
   const affected = [...preview.restarted, ...preview.stopped, ...preview.suspended, ...preview.retried]
-  const catalog = new Catalog(model)
+  const catalog = new Catalog(withProbeDefaults(model, names.lookups))
   const probed = new Set(preview.added.filter(dn => findsCopies(catalog, dn)).map(nameInDn))
   if (probed.size > 0)
     terminal.out(escapeControls(`To be stopped first, if started by hand: ${[...probed].join(', ')}.`))

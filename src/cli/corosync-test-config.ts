@@ -5,8 +5,10 @@
 import { closeSync, openSync } from 'node:fs'
 import { type ConfigurationSource, configurationSource } from '../daemon/configuration-source.js'
 import { withEngineLimits } from '../daemon/engine-limits.js'
+import { namedMonitorWarnings } from '../engine/config/amf/named-monitors.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import {
+  amfFilePath,
   effectiveTable,
   failureLines,
   type HostInfo,
@@ -17,6 +19,9 @@ import {
   successLines,
   unusedKeyWarnings,
 } from '../engine/config/index.js'
+import { SYSTEM_HOST } from '../library/availability/agent/host/system-host.js'
+import { loadAmfModel } from '../library/availability/agent/model-source.js'
+import { lookUpMonitorNames } from '../library/availability/agent/monitor-names.js'
 import { whyCredentialsInvalid } from '../library/health/credentials.js'
 import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
 import { compressionWarnings } from '../runtime/executive/host-compression.js'
@@ -36,6 +41,8 @@ export interface TestOptions {
   readonly environment: Readonly<Record<string, string | undefined>>
   /** Host information, with the host names in the file already resolved. */
   readonly host: HostInfo
+  /** The warnings about amf.conf that need name lookups. */
+  readonly monitorWarnings?: readonly string[]
   readonly stdout: (text: string) => void
   readonly stderr: (text: string) => void
   /** Wall clock, milliseconds since 1970. */
@@ -65,10 +72,11 @@ export function testConfiguration(options: TestOptions): number {
   const invalid = statusListen && whyCredentialsInvalid(statusListen)
   const credentials = invalid === undefined ? [] : [{ message: `The status server cannot start: ${invalid}` }]
   const compression = compressionWarnings(result.configuration.knet?.compression?.model)
+  const monitors = (result.configuration.availability && options.monitorWarnings?.map(message => ({ message }))) ?? []
   const limited = withEngineLimits(result.configuration, options.environment)
   const configuration = withHostCrypto({
     ...limited,
-    warnings: [...limited.warnings, ...votes.warnings, ...unusedKey, ...credentials, ...compression],
+    warnings: [...limited.warnings, ...votes.warnings, ...unusedKey, ...credentials, ...compression, ...monitors],
     refusals: [...limited.refusals, ...votes.refusals],
   })
   if (options.verbose) {
@@ -98,7 +106,18 @@ export async function testConfigurationHere(
     ...options,
     source,
     host,
+    monitorWarnings: await monitorWarnings(amfFilePath({ ...HOST_FILES, environment: options.environment })),
     stdout: text => process.stdout.write(text),
     stderr: text => process.stderr.write(text),
   })
+}
+
+async function monitorWarnings(file: string): Promise<readonly string[]> {
+  try {
+    const model = loadAmfModel(file)
+    return namedMonitorWarnings(model, await lookUpMonitorNames(SYSTEM_HOST, model)).map(line => `${file}: ${line}.`)
+  } catch {
+    // `testConfiguration` reports a file that is missing or invalid.
+    return []
+  }
 }

@@ -51,8 +51,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
                              library/replication library/coordination`,
   'library/evs':            'engine/services library/codecs library/core',
   'library/supervision':    'library/core',
-  'library/availability':   `engine/config runtime/observe library/core library/replication library/call-protocol
-                             library/coordination`,
+  'library/availability':   `engine/config runtime/observe runtime/executive library/core library/replication
+                             library/call-protocol library/coordination`,
   'library/saforum':        `engine/config engine/services library/codecs library/core library/daemon-ipc
                              library/call-protocol library/replication library/coordination library/evs
                              library/supervision library/availability`,

@@ -22,12 +22,15 @@ export function reasonNotToProbe(monitor: ComponentCommand, unit: ServiceUnit): 
   return address === undefined ? undefined : `uses the floating address ${address}`
 }
 
+/** The built-in addresses of a unit, and those of resource agents such as IPaddr2. */
+export function floatingAddressesOf({ components }: ServiceUnit): readonly string[] {
+  return components.flatMap(({ address, environment }) => address?.ip ?? environment[`${OCF_PARAMETER}ip`] ?? [])
+}
+
 /** The floating addresses of a unit that are among the arguments of a command. */
-function addressesUsedBy(command: ComponentCommand, { components }: ServiceUnit): readonly string[] {
+function addressesUsedBy(command: ComponentCommand, unit: ServiceUnit): readonly string[] {
   const text = command.arguments.join(' ')
-  return components
-    .flatMap(({ address, environment }) => address?.ip ?? environment[`${OCF_PARAMETER}ip`] ?? [])
-    .filter(ip => text.split(ip.includes(':') ? /[^\w.:]+/ : /[^\w.]+/).includes(ip))
+  return floatingAddressesOf(unit).filter(ip => text.split(ip.includes(':') ? /[^\w.:]+/ : /[^\w.]+/).includes(ip))
 }
 
 export function cannotFail({ path, arguments: [option, script] }: ComponentCommand): boolean {

@@ -13,7 +13,7 @@ import { FAILED_CLEANUP } from '../manager/copies/run-state.js'
 import { seconds } from '../manager/explanations/words.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { type AmfAnswer, type AmfCommand, AmfManager } from '../manager/manager.js'
-import { type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
+import { type Catalog, type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
 import type { AgentFacts } from '../manager/node-agents.js'
 import { isSameOwner } from '../manager/state.js'
 import { AGENT_CLOSE_MS, stopTimeOf } from '../manager/times.js'
@@ -33,6 +33,7 @@ import { MajorityWait } from './leases/majority-wait.js'
 import { NodeTimes, WATCHDOG_TIMEOUTS } from './leases/node-times.js'
 import type { AmfListener, AmfService } from './manager-service.js'
 import { ManagerTimers } from './manager-timers.js'
+import { NameReporter } from './monitor-names.js'
 import { NodeMaintenance } from './node-maintenance.js'
 import { OrderRunner } from './order-runner.js'
 import { resultWithin } from './processes/long-timer.js'
@@ -66,6 +67,7 @@ export class AmfAgent {
   readonly #nodeTimes: NodeTimes
   readonly #watchdog: NodeWatchdog
   readonly #fencer: Fencer
+  readonly #names: NameReporter
   readonly #maintenance: NodeMaintenance
   readonly #events: EventLog
   readonly #stopMonitoring: () => void
@@ -87,8 +89,8 @@ export class AmfAgent {
   /** The model that was last checked for components that already run. Orders wait until that is done. */
   #probeId: string | undefined
   #isProbing = false
-  /** The last model for whose stop timeouts the other nodes are known to wait. */
-  #coveredModel: AmfModel | undefined
+  /** The last catalog for whose stop timeouts the other nodes are known to wait. */
+  #coveredCatalog: Catalog | undefined
   /** The `endsWithinMs` of the latest heartbeat, which may still be in flight. */
   #announcedMs = Number.POSITIVE_INFINITY
   #hasWarnedOfLevel = false
@@ -125,6 +127,7 @@ export class AmfAgent {
     this.#orders = new OrderRunner(host, this, this.#components)
     this.#fitness = new FitnessReporter(host, node, this, this.#components.addresses, () => this.mayReport)
     this.#events = new EventLog(node, (level, message) => cluster.context.log(level, message))
+    this.#names = new NameReporter(host, node, this)
     this.#fencer = new Fencer(host, node, this, { members: () => cluster.members, isJoined: () => this.#isJoined })
     this.#maintenance = new NodeMaintenance(host, node, this, this.#components.held, {
       isJoined: () => this.#isJoined,
@@ -383,6 +386,7 @@ export class AmfAgent {
   #stopRetries(): void {
     this.#isClosed = true
     this.#orders.close()
+    this.#names.close()
     this.#stopMonitoring()
     this.#host.clearTimer(this.#nextCleanup)
     this.#host.clearTimer(this.#nextJoin)
@@ -415,6 +419,7 @@ export class AmfAgent {
     this.#timers.review(this.manager.timers.filter(timer => !polled.has(timer)))
     this.#events.review(this.manager.state, this.manager.catalog!, this.#failures.length > 0)
     this.#fencer.review()
+    this.#names.review()
     if (!this.#isJoined) {
       this.#join()
       return
@@ -431,14 +436,14 @@ export class AmfAgent {
    * extend the wait of the other nodes. Returns false until then.
    */
   #followTimeouts(): boolean {
-    const { model, nodes } = this.manager.state ?? {}
-    if (model === this.#coveredModel) return true
+    const { catalog, state } = this.manager
+    if (catalog === this.#coveredCatalog) return true
     // After a merge, the components stop with the timeouts under which they have run.
     if (!this.manager.hasJoined(this.#service.self) && this.#failures.length === 0) return false
-    const waitMs = Math.min(nodes?.get(nodeDnOf(this.#node))?.endsWithinMs ?? 0, this.#announcedMs)
+    const waitMs = Math.min(state?.nodes.get(nodeDnOf(this.#node))?.endsWithinMs ?? 0, this.#announcedMs)
     // rule: takeover-wait-grows-first
     if (waitMs < this.#times.endsWithinMs) return false
-    if (this.#components.updateSettings()) this.#coveredModel = model
+    if (this.#components.updateSettings()) this.#coveredCatalog = catalog
     return true
   }
 

@@ -4,6 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../../base/cs-errors.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
+import { monitorNamesOf, namedMonitorWarnings } from '../../../engine/config/amf/named-monitors.js'
 import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { spaceOf } from '../../coordination/replica/disk/service-space.js'
 import { serviceVoters } from '../../coordination/replica/service-voters.js'
@@ -18,12 +19,14 @@ import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../mana
 import { nodeDnOf } from '../manager/model/catalog.js'
 import type { CopyKind } from '../manager/model/model-copies.js'
 import { newerKeysOf } from '../manager/model/model-level.js'
+import type { LookupReport } from '../manager/model/name-lookups.js'
 import { asReplicated } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
 import type { Host } from './host/host.js'
 import { SYSTEM_HOST } from './host/system-host.js'
 import { IdleReporter } from './idle-reporter.js'
 import { LeaseExpiries } from './leases/lease-expiries.js'
+import { lookUpMonitorNames, START_LOOKUP_WAIT_MS } from './monitor-names.js'
 
 const AMF_SERVICE = new FeatureKey<AmfService>()
 
@@ -147,28 +150,50 @@ export class AmfService {
     if (keys.length > 0) throw this.replica.unsupported(`a configuration with ${keys.join(' and ')}`)
   }
 
+  /** Looks up the host names in the model's monitors, and warns of those that resolve to a floating address. */
+  async lookUpNames(model: AmfModel, warn: (line: string) => void, waitMs?: number): Promise<LookupReport> {
+    if (monitorNamesOf(model).length === 0) return {}
+    await this.sync()
+    const lookups = await lookUpMonitorNames(this.host, model, waitMs)
+    const isSupported = hasRule(this.replica.level, 'monitorNames')
+    for (const line of namedMonitorWarnings(model, lookups, isSupported)) warn(line)
+    return isSupported ? { lookups } : {}
+  }
+
+  readonly #warn = (line: string): void => this.replica.cluster.context.log('warning', `Availability model: ${line}.`)
+
   /** Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. */
-  async load(model: AmfModel, kind: CopyKind = 'program'): Promise<boolean> {
+  async load(model: AmfModel, kind: CopyKind = 'program', names?: LookupReport): Promise<boolean> {
     await this.checkLevel(model)
-    const { isDone, reason = '' } = await this.submit({ do: 'load', model, kind })
+    const report = names ?? (await this.#lookUpAtStart(model))
+    const { isDone, reason = '' } = await this.submit({ do: 'load', model, kind, ...report })
     const loaded = this.manager.state?.next ?? this.manager.state?.model
     if (loaded === undefined) throw new ClusterError(CsError.INVALID_PARAM, reason)
     return isDone || isDeepStrictEqual(loaded, asReplicated(model))
+  }
+
+  /** An agent that restarts in a running cluster must join within its lease, so it waits for no name server. */
+  async #lookUpAtStart(model: AmfModel): Promise<LookupReport> {
+    if (monitorNamesOf(model).length === 0) return {}
+    const { state } = await this.sync()
+    const isRunning = state?.isStarted === true && state.awaitsModel !== true
+    return isRunning ? {} : this.lookUpNames(model, this.#warn, START_LOOKUP_WAIT_MS)
   }
 
   /**
    * Replaces the cluster's model. Resolves once committed, with false if the model is unchanged. Changed parts are
    * stopped and then restarted.
    */
-  async replace(model: AmfModel): Promise<boolean> {
+  async replace(model: AmfModel, names?: LookupReport): Promise<boolean> {
     await this.checkLevel(model)
+    const report = names ?? (await this.lookUpNames(model, this.#warn))
     const { state } = await this.sync()
     if (state === undefined || !hasRule(this.replica.level, 'inPlaceModelChanges')) {
-      if (await this.load(model)) return false
+      if (await this.load(model, 'program', report)) return false
     }
     // Even an unchanged model is submitted, because it supersedes earlier edits of the nodes' files.
     const isChanged = !isDeepStrictEqual(state?.next ?? state?.model, asReplicated(model))
-    const { isDone, reason = '' } = await this.submit({ do: 'replace', model })
+    const { isDone, reason = '' } = await this.submit({ do: 'replace', model, ...report })
     if (!isDone) throw new ClusterError(CsError.INVALID_PARAM, reason)
     return isChanged
   }

@@ -18,17 +18,19 @@ const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['copies', 'possibleCopies'],
   ['strays', 'possibleCopies'],
   ['file', 'modelCopies'],
+  ['resolved', 'monitorNames'],
   ['swap', 'swapTargets'],
   ['idle', 'runStates'],
 ])
 
-const FIELD_RULES = new Map<keyof JoinRequest | 'isInconclusive' | 'hasNotRun' | 'isKillDue', FeatureRule>([
+const FIELD_RULES = new Map<keyof JoinRequest | 'lookups' | 'isInconclusive' | 'hasNotRun' | 'isKillDue', FeatureRule>([
   ['leaseMs', 'absentAgents'],
   ['renewsInMemory', 'absentAgents'],
   ['takeover', 'hostFacts'],
   ['recordPath', 'hostFacts'],
   ['host', 'hostFacts'],
   ['isDiskFull', 'hostFacts'],
+  ['lookups', 'monitorNames'],
   ['held', 'maintenanceMode'],
   ['copies', 'possibleCopies'],
   ['probed', 'possibleCopies'],

@@ -12,7 +12,8 @@ import { possibleMoves } from './copies/probe-rounds.js'
 import type { CopyReport } from './copies/records.js'
 import { awaitsProbe, PROBE_WAIT_MS, probeTimer, quorumRuleOf } from './fencing.js'
 import type { AmfAnswer } from './manager.js'
-import { Catalog, type CatalogGroup, type CatalogUnit } from './model/catalog.js'
+import type { Catalog, CatalogGroup, CatalogUnit } from './model/catalog.js'
+import { catalogOf } from './model/name-lookups.js'
 import type { JoinRequest } from './node-agents.js'
 import { groupsOf } from './progress.js'
 import { type AmfNodeState, type AmfOwner, isSameOwner, type MaintenanceState } from './state.js'
@@ -277,7 +278,7 @@ export class Maintenance {
       // JSON omits the undefined fields, which only a model that is not replicated yet has.
       const contentIn = (each: Catalog): unknown =>
         JSON.parse(JSON.stringify([each.groups.get(dn), nodes.map(node => each.nodes.get(node)?.clusterNode)]))
-      if (isDeepStrictEqual(contentIn(catalog), contentIn(new Catalog(next)))) continue
+      if (isDeepStrictEqual(contentIn(catalog), contentIn(catalogOf(state, next)))) continue
       return `the model changes ${catalog.groups.get(dn)!.group.name}, which is in maintenance mode; turn that off first`
     }
     return undefined

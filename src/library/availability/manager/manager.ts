@@ -24,6 +24,7 @@ import { Catalog } from './model/catalog.js'
 import { underChangedModel } from './model/model-change.js'
 import { type CopyKind, noteDepartures, noteLoad, noteStart } from './model/model-copies.js'
 import { problemsAtLevel } from './model/model-level.js'
+import { catalogOf, type LookupReport, noteLookups } from './model/name-lookups.js'
 import { underNextModel } from './model/replace-model.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
 import { needsSubstitute, olderSnapshot } from './older-clients.js'
@@ -44,13 +45,15 @@ import {
 
 export type AmfCommand =
   /** Loads the initial model. The first model wins. */
-  | { readonly do: 'load'; readonly model: AmfModel; readonly kind?: CopyKind | undefined }
+  | ({ readonly do: 'load'; readonly model: AmfModel; readonly kind?: CopyKind | undefined } & LookupReport)
+  /** Reports the addresses that the host names in monitors have on the sender's node. */
+  | ({ readonly do: 'resolved' } & LookupReport)
   /** Reports the content of the sender's amf.conf. */
   | { readonly do: 'file'; readonly digest: string }
   /** Moves a service instance to that unit or node. */
   | { readonly do: 'swap'; readonly name: string; readonly to: string }
   /** Replaces the model. What is the same in both keeps running. */
-  | { readonly do: 'replace'; readonly model: AmfModel }
+  | ({ readonly do: 'replace'; readonly model: AmfModel } & LookupReport)
   /** The sender becomes the agent of that node. */
   | ({ readonly do: 'join' } & JoinRequest)
   /** Before its join, an agent reports the components that it has found, and is still stopping. */
@@ -156,6 +159,7 @@ const CLOCK = 'clock'
 const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'load',
   'file',
+  'resolved',
   'join',
   'copies',
   'strays',
@@ -212,6 +216,7 @@ export class AmfManager {
     this.#convertCopies()
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
+    if ('lookups' in command && this.#context !== undefined) this.#context = noteLookups(this.#context, command.lookups)
     // Heartbeats are frequent and change no decision, so skip the decision step.
     if (command.do !== 'alive') {
       this.#decide()
@@ -337,7 +342,7 @@ export class AmfManager {
     if (!units.every(unit => context.hasEnded(unit) && context.partsOf({ unit: unit.dn }).length === 0)) return false
     const state = context.state.isNextInPlace ? underChangedModel(context, next) : underNextModel(context.state, next)
     if (state === undefined) return false
-    this.#context = new ManagerContext(new Catalog(next), state, this.#level)
+    this.#context = new ManagerContext(catalogOf(state), state, this.#level)
     new NodeAgents(this.#context).modelChanged()
     return true
   }
@@ -432,7 +437,7 @@ export class AmfManager {
   restore(snapshot: Uint8Array): void {
     const state =
       snapshot.length === 0 ? undefined : withRestoredEvidence(readAmfState(new TextDecoder().decode(snapshot)))
-    this.#context = state === undefined ? undefined : new ManagerContext(new Catalog(state.model), state, this.#level)
+    this.#context = state === undefined ? undefined : new ManagerContext(catalogOf(state), state, this.#level)
     this.#checkInvariants()
   }
 }

@@ -42,6 +42,8 @@ function apply(context: ManagerContext, command: AmfCommand, owner: AmfOwner): A
     case 'file':
       noteCopy(context.state, owner, 'file', command.digest)
       return DONE
+    case 'resolved':
+      return DONE
     case 'swap':
       return swapTo(context, lifecycleOf(context), command.name, command.to)
     case 'join':

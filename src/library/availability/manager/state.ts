@@ -3,6 +3,7 @@
 
 import type { EvidenceCode } from '../../../base/wire/released-sentences.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
+import type { NameLookup } from '../../../engine/config/amf/named-monitors.js'
 import type { PlannedAssignment } from './assignment.js'
 import type { Catalog } from './model/catalog.js'
 import { readPlainText, writePlainText } from './plain-text.js'
@@ -326,6 +327,11 @@ export interface AmfState {
   /** Set if only the components that differ stop for the next model (model-change.ts). */
   isNextInPlace?: true
   copies?: readonly ModelCopy[]
+  /**
+   * The addresses of the host names in monitors (name-lookups.ts).
+   * @internal
+   */
+  lookups?: readonly NameLookup[]
   /** The digests of the models that were replaced, oldest first. */
   replaced?: readonly string[]
   /** True once work is being assigned. Before that, units have the startup timeout in which to start. */

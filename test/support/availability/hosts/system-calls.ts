@@ -240,5 +240,6 @@ export function createHost(owner: HostProcess): Host {
     createServer: () => createServer(owner),
     connect: path => connect(owner, path),
     isServed: unsupported,
+    lookUp: async () => [],
   }
 }

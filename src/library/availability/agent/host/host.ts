@@ -129,6 +129,8 @@ export interface Host extends HostTime {
   createServer(accept: (socket: Socket) => void): Server
   connect(path: string): Socket
   isServed(path: string): Promise<boolean>
+  /** The addresses of a host name, or none if the lookup fails. It may take minutes. */
+  lookUp(name: string): Promise<readonly string[]>
 }
 
 /** Returns the accessor of an object that exists once in each process. The first access creates it. */

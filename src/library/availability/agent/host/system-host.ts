@@ -22,6 +22,7 @@ import {
   swapFileLockLimit,
 } from '../../../../base/sys/subreaper.js'
 import { armWatchdog, openWatchdogFile } from '../../../../base/sys/watchdog-device.js'
+import { queryResolver } from '../../../../runtime/executive/resolver-process.js'
 import { SYSTEM_CLOCK } from '../processes/host-clock.js'
 import type { Host } from './host.js'
 
@@ -93,6 +94,7 @@ export const SYSTEM_HOST: Host = {
   createServer,
   connect: path => connect(path),
   isServed,
+  lookUp: async text => (await queryResolver({ kind: 'addresses', text })).found,
 }
 
 /** Clones of a disk share the machine id, but not the firmware's UUID. machine-id(5) forbids publishing the id. */

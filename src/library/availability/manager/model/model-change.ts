@@ -9,8 +9,9 @@ import { isCopy } from '../copies/run-state.js'
 import { doubtfulUnit, isLost, mayBeSplit } from '../fencing.js'
 import { addressesOfUnit, reportsFitness } from '../fitness.js'
 import { type AmfState, createAmfState } from '../state.js'
-import { Catalog, type CatalogComponent } from './catalog.js'
+import type { Catalog, CatalogComponent } from './catalog.js'
 import type { ModelDiff } from './model-diff.js'
+import { catalogOf } from './name-lookups.js'
 
 export function stoppingComponents({ components }: Catalog, diff: ModelDiff): readonly CatalogComponent[] {
   return [...components.values()].filter(({ dn, unitDn }) => diff.components.has(dn) || diff.units.has(unitDn))
@@ -59,7 +60,7 @@ export function underChangedModel(context: ManagerContext, next: AmfModel): AmfS
   const stopped = stoppingComponents(context.catalog, stopping)
   // rule: old-components-stop-first
   if (!stopped.every(component => hasStopped(context, component))) return undefined
-  const catalog = new Catalog(next)
+  const catalog = catalogOf(state, next)
   const fresh = createAmfState(next, catalog)
   const reset = new Set([...stopping.units, ...stopped.map(({ dn }) => dn), ...repairedBy(context, catalog)])
   const isKept = (dn: string): boolean => (catalog.lockable.has(dn) || catalog.components.has(dn)) && !reset.has(dn)

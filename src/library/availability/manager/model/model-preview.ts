@@ -4,9 +4,10 @@ import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../context.js'
 import { Maintenance } from '../maintenance.js'
-import { Catalog, unitDnOf } from './catalog.js'
+import { type Catalog, unitDnOf } from './catalog.js'
 import { changeBlocker, hasStopped, repairedBy, stoppingComponents } from './model-change.js'
 import { diffModels, type ModelDiff } from './model-diff.js'
+import { catalogOf } from './name-lookups.js'
 import { endingGroups } from './replace-model.js'
 
 /** The lists have distinguished names of components. */
@@ -32,7 +33,7 @@ export interface ModelPreview {
 /** `isInPlace`: false below feature level 5, where changed service groups restart as a whole. */
 export function previewModel(context: ManagerContext, model: AmfModel, isInPlace: boolean): ModelPreview {
   const { catalog, state } = context
-  const next = new Catalog(model)
+  const next = catalogOf(state, model)
   const diff = isInPlace ? diffModels(catalog, next) : wholeGroups(context, model)
   const running = stoppingComponents(catalog, diff)
     .filter(each => !hasStopped(context, each))

@@ -1,0 +1,37 @@
+// The addresses of the host names in monitors, from feature level 7 on. They are stored beside the model, so that a
+// file has the same digest whatever a name server replies. In: the lookups of loaders and agents. Out: catalogs with
+// the resulting defaults of `probe`.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { AmfModel } from '../../../../engine/config/amf/model.js'
+import { monitorNamesOf, type NameLookup, withProbeDefaults } from '../../../../engine/config/amf/named-monitors.js'
+import type { ManagerContext } from '../context.js'
+import type { AmfState } from '../state.js'
+import { Catalog } from './catalog.js'
+
+export interface LookupReport {
+  /** @internal */
+  readonly lookups?: readonly NameLookup[]
+}
+
+export function catalogOf(state: AmfState, model: AmfModel = state.model): Catalog {
+  return new Catalog(withProbeDefaults(model, state.lookups))
+}
+
+/** Keeps the latest lookup of each name and node that the models have. Returns the context from then on. */
+export function noteLookups(context: ManagerContext, reported: readonly NameLookup[]): ManagerContext {
+  const { state } = context
+  const models = [state.model, state.next ?? []].flat()
+  const names = models.flatMap(monitorNamesOf)
+  const nodes = [undefined, ...models.flatMap(model => model.nodes.map(({ name }) => name))]
+  const latest = new Map([...(state.lookups ?? []), ...reported].map(each => [`${each.name} ${each.node ?? ''}`, each]))
+  const lookups = [...latest.values()].filter(({ name, node }) => names.includes(name) && nodes.includes(node))
+  if (!lookups.every(({ addresses }) => addresses.every(each => typeof each === 'string')))
+    throw new TypeError('the addresses of a lookup must be strings')
+  state.lookups = lookups
+  const catalog = catalogOf(state)
+  if (isDeepStrictEqual(catalog.components, context.catalog.components)) return context
+  const changed = context.withState(catalog, state)
+  changed.copies.modelChanged(context, () => false)
+  return changed
+}

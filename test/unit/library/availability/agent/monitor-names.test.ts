@@ -1,0 +1,127 @@
+// A monitor that reaches the floating address by a name, with a mock resolver and a virtual clock.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { monitorNamesOf, namedMonitorWarnings } from '../../../../../src/engine/config/amf/named-monitors.js'
+import {
+  LOOKUP_WAIT_MS,
+  lookUpMonitorNames,
+  NameReporter,
+} from '../../../../../src/library/availability/agent/monitor-names.js'
+import { hasProbe } from '../../../../../src/library/availability/manager/copies/probe-rounds.js'
+import { differingFiles, digestOf } from '../../../../../src/library/availability/manager/model/model-copies.js'
+import { previewModel } from '../../../../../src/library/availability/manager/model/model-preview.js'
+import {
+  FEATURE_LEVEL,
+  V0_2_LEVEL,
+  V0_3_LEVEL,
+} from '../../../../../src/library/replication/consensus/feature-rules.js'
+import { readModel } from '../../../../support/availability/amf-models.js'
+import { ManagerSide } from '../../../../support/availability/manager-side.js'
+import { manualClock } from '../../../../support/availability/manual-clock.js'
+
+const IP = '192.0.2.9'
+const FOUND = [{ name: 'db.test', addresses: [IP] }]
+const file = (keys = '', address = `ocf = heartbeat:IPaddr2 ip=${IP}`) =>
+  `service = s {\nnodes = n1 n2\ncomponent = ip {\n${address}\n}\n` +
+  `component = c {\nstart = /a\nstop = /b\nmonitor = /c -h db.test\n${keys}\n}\n}`
+const started = (text = file(), level = FEATURE_LEVEL) => new ManagerSide(text, {}, level).start()
+
+function probedNodes(side: ManagerSide): readonly number[] {
+  const { catalog } = side.context
+  return [1, 2].filter(node => hasProbe(catalog, catalog.components.get(side.component('c', node))!))
+}
+
+describe('a name that resolves to the floating address', () => {
+  it('ends the probes and their copies, without a restart or another model', () => {
+    const side = started()
+    const standby = side.component('c', 2)
+    side.submit(2, { do: 'copies', observed: { [standby]: { state: 'running', evidence: 'its monitor succeeds' } } })
+    side.submit(2, { do: 'file', digest: digestOf(readModel(file())) })
+    assert.ok(side.context.state.observations!.has(standby))
+    side.submit(1, { do: 'resolved', lookups: FOUND })
+    assert.ok(!side.context.state.observations!.has(standby))
+    assert.deepEqual([probedNodes(side), probedNodes(side.copy()), side.obey()], [[], [], []])
+    assert.deepEqual(differingFiles(side.context.state), [])
+    assert.deepEqual(previewModel(side.context, side.context.state.model, true).updated, [])
+  })
+
+  it('is recognized in any spelling of an IPv6 address', () => {
+    const side = started(file('', 'address = 2001:DB8:0::9/64'))
+    side.submit(1, { do: 'resolved', lookups: [{ name: 'db.test', addresses: ['192.0.2.1', '2001:db8::9'] }] })
+    assert.deepEqual(probedNodes(side), [])
+  })
+
+  it('outlasts a load without lookups, even in maintenance mode', () => {
+    const side = started()
+    side.submit(1, { do: 'replace', model: readModel(file()), lookups: FOUND })
+    const model = readModel(file('monitor_interval = 7'))
+    side.submit(1, { do: 'replace', model })
+    assert.ok(side.submit(1, { do: 'maintenance', name: 'safApp=s', isOn: true }).isDone)
+    assert.ok(side.submit(1, { do: 'replace', model }).isDone)
+    assert.deepEqual(probedNodes(side), [])
+  })
+
+  it('stays probed on a node where it has another address', () => {
+    const side = started()
+    side.submit(2, { do: 'resolved', lookups: [{ name: 'db.test', addresses: ['127.0.0.1'], node: 'n2' }] })
+    side.submit(1, { do: 'resolved', lookups: FOUND })
+    assert.deepEqual(probedNodes(side), [2])
+  })
+
+  it('stays probed with probe = yes or stopped codes', () => {
+    for (const [keys, warning] of [
+      ['probe = yes', /^$/],
+      ['monitor_stopped_codes = 3', /remove the codes/],
+    ] as const) {
+      const side = started(file(keys))
+      side.submit(1, { do: 'resolved', lookups: FOUND })
+      assert.deepEqual(probedNodes(side), [1, 2])
+      assert.match(namedMonitorWarnings(side.context.state.model, FOUND).join(), warning)
+    }
+  })
+
+  it('is not stored below level 7', () => {
+    for (const level of [V0_2_LEVEL, V0_3_LEVEL]) {
+      const side = started(file(), level)
+      side.submit(1, { do: 'replace', model: readModel(file()), lookups: FOUND })
+      assert.throws(() => side.submit(1, { do: 'resolved', lookups: FOUND }), /unknown command/)
+      assert.deepEqual([side.context.state.lookups, probedNodes(side)], [undefined, [1, 2]])
+    }
+  })
+})
+
+describe('the lookups of monitor names', () => {
+  it('are omitted where they would decide nothing', () => {
+    for (const text of [file('probe = no'), file('', 'run = /a')]) assert.deepEqual(monitorNamesOf(readModel(text)), [])
+  })
+
+  it('delay a load for a limited time', async () => {
+    const clock = manualClock()
+    const lookups = lookUpMonitorNames({ ...clock, lookUp: () => new Promise(() => {}) }, readModel(file()))
+    await clock.advance(LOOKUP_WAIT_MS)
+    assert.deepEqual(await lookups, [])
+  })
+
+  it('cover a stored model after an upgrade, outlast an outage, and are repeated after a load', async () => {
+    const [side, clock] = [started(file(), V0_3_LEVEL), manualClock()]
+    let addresses: readonly string[] = []
+    const reporter = new NameReporter({ ...clock, lookUp: async () => addresses }, 'n1', {
+      manager: side.manager,
+      submit: async command => side.submit(1, command),
+    })
+    const probedWith = async (...found: string[]) => {
+      addresses = found
+      reporter.review()
+      await clock.advance(60_000)
+      return probedNodes(side)
+    }
+    assert.deepEqual(await probedWith(IP), [1, 2])
+    side.manager.featureLevelChanged(FEATURE_LEVEL)
+    assert.deepEqual(await probedWith(), [1, 2])
+    assert.deepEqual(await probedWith(IP), [])
+    side.submit(1, { do: 'replace', model: readModel(file()) })
+    assert.deepEqual(await probedWith(), [])
+    assert.deepEqual(await probedWith('127.0.0.1'), [1, 2])
+  })
+})
