@@ -167,7 +167,7 @@ export function fenceTurnMs(context: ManagerContext, targetDn: string): number {
 }
 
 /**
- * How long the agent of `fromDn` waits before its first attempt. The side with active work goes first, and otherwise
+ * When the opening turn of `fromDn` begins (fence-turns.ts). The side with active work goes first, and otherwise
  * the node that the model lists first. A node that cannot serve lets both turns pass, because the other may not know.
  */
 export function fenceDelayMs(context: ManagerContext, fromDn: string, targetDn: string): number {

@@ -132,7 +132,7 @@ export interface AmfNodeState extends Level5NodeFields {
   /** The number of failed attempts to fence this node, and the reason of the last one. */
   fenceFailure?: { readonly count: number; readonly reason: string }
   /**
-   * When this side of a partition first tried to fence the node, in ms since 1970. Its later turns count from then.
+   * The time from which this side of a partition counts its turns to fence the node, in ms since 1970.
    * @internal
    */
   firstFenceAt?: number

@@ -149,6 +149,8 @@ export const RULE_LEVELS = {
   highStoppedCodes: V0_4_LEVEL,
   /** The manager stores the addresses of the host names in monitors, on which the default of `probe` depends. */
   monitorNames: V0_4_LEVEL,
+  /** The agents of both quorate sides end each attempt to fence with their turn. */
+  fenceTurns: V0_4_LEVEL,
   /** A swap may name its target. */
   swapTargets: V0_2_LEVEL,
   /** Each pair of node and component is stopped, running or unknown, and standbys are probed periodically. */

@@ -1,16 +1,15 @@
 // Runs the fence agent for the nodes that the manager wants fenced (manager/fencing.ts). In: the manager after each
 // change, and the members of the ring. Out: claims, runs of fence agents, and their results.
 
-import type { AmfNode } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../../manager/context.js'
 import { fenceCause, fenceDelayMs, fenceTimer, fenceTurnMs, lostTimer, needsFence } from '../../manager/fencing.js'
 import { AmfManager } from '../../manager/manager.js'
 import { nodeDnOf } from '../../manager/model/catalog.js'
-import { runToEnd } from '../components/component-commands.js'
 import type { ReplicaAccess } from '../components/node-components.js'
 import type { Host } from '../host/host.js'
 import { startLongTimer } from '../processes/long-timer.js'
-import { fenceCommand } from './fence-commands.js'
+import { runFenceAgent } from './fence-run.js'
+import { type FenceAttemptKind, type FenceTurns, nextFenceAttempt, OPENING_TURNS } from './fence-turns.js'
 
 /** The extra delay after an agent's own attempt has failed, so that other agents try first. */
 const TURN_MS = 500
@@ -24,6 +23,16 @@ export interface FencerEnvironment {
   isJoined(): boolean
 }
 
+/** The turns against a node that may be fencing this one (fence-turns.ts). */
+interface Race {
+  /** The uptime from which the turns count. */
+  readonly since: number
+  rank: number
+  next: FenceAttemptKind
+  /** Kills the fence agent of the latest attempt. */
+  cancel?: (reason: string) => void
+}
+
 export class Fencer {
   readonly #host: Host
   readonly #nodeDn: string
@@ -33,6 +42,7 @@ export class Fencer {
   readonly #attempts = new Map<string, ReturnType<typeof startLongTimer> | 'running'>()
   /** For each target node: why this agent's last attempt failed. */
   readonly #failures = new Map<string, string>()
+  readonly #races = new Map<string, Race>()
 
   constructor(host: Host, node: string, access: ReplicaAccess, environment: FencerEnvironment) {
     this.#host = host
@@ -44,8 +54,11 @@ export class Fencer {
   review(): void {
     const context = AmfManager.contextOf(this.#access.manager)
     if (context === undefined) return
-    for (const [dn, { fenceFailure }] of context.state.nodes) {
+    for (const [dn, { fenceFailure, owner }] of context.state.nodes) {
       if (fenceFailure === undefined) this.#failures.delete(dn)
+      // After a merge, a waiting fence agent would reset a healthy node, outside the turns of the next partition.
+      if (owner !== undefined) this.#races.get(dn)?.cancel?.('cancelled, because the node has returned')
+      if (this.#races.has(dn) && (fenceTurnMs(context, dn) === 0 || !needsFence(context, dn))) this.#races.delete(dn)
       const attempt = this.#attempts.get(dn)
       if (attempt === 'running') continue
       if (!this.#isDue(dn)) {
@@ -56,23 +69,47 @@ export class Fencer {
   }
 
   #schedule(context: ManagerContext, dn: string): void {
-    const { fenceFailure, firstFenceAt, lastNodeId } = context.state.nodes.get(dn)!
-    const periodMs = 2 * fenceTurnMs(context, dn)
-    if (firstFenceAt !== undefined && periodMs > 0) {
-      // Retries keep to this side's turns, so that they never coincide with those of the other side.
-      this.#attemptIn(periodMs - ((this.#host.timeOfDayMs() - firstFenceAt) % periodMs), dn)
+    const { fenceFailure, lastNodeId } = context.state.nodes.get(dn)!
+    const unseenMs = lastNodeId === undefined && fenceFailure === undefined ? UNSEEN_MS : 0
+    if (fenceTurnMs(context, dn) === 0) {
+      this.#attemptIn(unseenMs + (this.#failures.has(dn) ? TURN_MS : 0), dn, Number.POSITIVE_INFINITY)
       return
     }
-    const isUnseen = lastNodeId === undefined && fenceFailure === undefined
-    const extraMs = (isUnseen ? UNSEEN_MS : 0) + (this.#failures.has(dn) ? TURN_MS : 0)
-    const delayMs = fenceDelayMs(context, this.#nodeDn, dn)
-    this.#attemptIn(delayMs + extraMs, dn, delayMs)
+    const race = this.#races.get(dn) ?? this.#newRace(context, dn, unseenMs)
+    this.#races.set(dn, race)
+    const elapsedMs = this.#host.uptimeMs() - race.since
+    const { startMs, endMs } = nextFenceAttempt(this.#turnsOf(context, dn, race), elapsedMs, race.next)
+    this.#attemptIn(Math.max(0, startMs - elapsedMs), dn, race.since + endMs)
   }
 
-  #attemptIn(ms: number, dn: string, delayMs = Number.POSITIVE_INFINITY): void {
+  #newRace(context: ManagerContext, dn: string, waitMs: number): Race {
+    const { firstFenceAt } = context.state.nodes.get(dn)!
+    const [now, rank] = [this.#host.uptimeMs(), this.#rankOf(context, dn)]
+    if (firstFenceAt === undefined) return { since: now + waitMs, rank, next: 'first' }
+    // An earlier agent has begun. Its exit may have changed the rank, so this one takes no opening turn.
+    const since = now - Math.max(0, this.#host.timeOfDayMs() - firstFenceAt)
+    return { since, rank: rank + OPENING_TURNS.length, next: 'retry' }
+  }
+
+  #rankOf(context: ManagerContext, dn: string): number {
+    return fenceDelayMs(context, this.#nodeDn, dn) / fenceTurnMs(context, dn)
+  }
+
+  #turnsOf(context: ManagerContext, dn: string, { rank }: Race): FenceTurns {
+    const order = [...context.catalog.nodes.keys()]
+    return {
+      delayMs: fenceTurnMs(context, dn),
+      timeoutMs: Math.max(...context.state.model.nodes.map(({ fence }) => fence?.timeoutMs ?? 0)),
+      rank,
+      isListedFirst: order.indexOf(this.#nodeDn) < order.indexOf(dn),
+      keepsParity: !context.has('fenceTurns'),
+    }
+  }
+
+  #attemptIn(ms: number, dn: string, deadline: number): void {
     this.#attempts.set(
       dn,
-      startLongTimer(this.#host, ms, () => this.#attempt(dn, delayMs)),
+      startLongTimer(this.#host, ms, () => this.#attempt(dn, deadline)),
     )
   }
 
@@ -88,16 +125,20 @@ export class Fencer {
     return !mayReturn || !this.#environment.members().includes(node.lastNodeId!)
   }
 
-  /** `waitedMs`: the result of `fenceDelayMs` for which this attempt has waited. */
-  async #attempt(dn: string, waitedMs: number): Promise<void> {
+  /** `deadline`: the end of this side's turn, as an uptime. */
+  async #attempt(dn: string, deadline: number): Promise<void> {
     this.#attempts.set(dn, 'running')
     try {
-      if (fenceTurnMs(AmfManager.contextOf(this.#access.manager)!, dn) > 0) {
+      const race = this.#races.get(dn)
+      if (race?.next === 'first') {
         // The fault may have cost this node its carrier too, and that report may still be in flight.
-        const delayMs = fenceDelayMs(AmfManager.contextOf(await this.#access.sync())!, this.#nodeDn, dn)
-        if (delayMs > waitedMs) return this.#attemptIn(delayMs - waitedMs, dn, delayMs)
+        const rank = this.#rankOf(AmfManager.contextOf(await this.#access.sync())!, dn)
+        if (rank > race.rank) {
+          race.rank = rank
+          return this.#resume(dn)
+        }
       }
-      if (this.#isDue(dn)) await this.#fence(dn, this.#access.manager.catalog!.nodes.get(dn)!)
+      if (this.#isDue(dn) && this.#host.uptimeMs() < deadline) await this.#fence(dn, deadline)
     } catch {
       // The claim or the result was not committed. An open claim expires.
     }
@@ -113,15 +154,22 @@ export class Fencer {
     this.review()
   }
 
-  async #fence(dn: string, node: AmfNode): Promise<void> {
+  async #fence(dn: string, deadline: number): Promise<void> {
+    const node = this.#access.manager.catalog!.nodes.get(dn)!
     const { name, fence } = node
-    const { claim } = await this.#access.submit({ do: 'fence', node: name, startedAt: this.#host.timeOfDayMs() })
+    const race = this.#races.get(dn)
+    const cancelled = new Promise<string>(resolve => {
+      if (race !== undefined) race.cancel = resolve
+    })
+    const startedAt = Math.round(this.#host.timeOfDayMs() - (race ? this.#host.uptimeMs() - race.since : 0))
+    const { claim } = await this.#access.submit({ do: 'fence', node: name, startedAt })
     if (claim === undefined) return
     if (!this.#failures.has(dn))
       this.#access.warn(
         `fencing node ${name} with ${fence!.path}, because ${fenceCause(AmfManager.contextOf(this.#access.manager)!, dn)}`,
       )
-    const { outcome, text } = await runToEnd(this.#host, fenceCommand(this.#host, node))
+    const { outcome, text } = await runFenceAgent(this.#host, node, deadline, cancelled)
+    if (race !== undefined) race.next = outcome === undefined ? 'slow' : 'retry'
     if (outcome !== 0) this.#failures.set(dn, text)
     await this.#access.submit({ do: 'fenced', number: claim, isDone: outcome === 0, reason: text })
   }
