@@ -3,12 +3,11 @@
 import { uptime } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { HostTime } from '../host/host.js'
-
-const MS_PER_SECOND = 1000
+import { FineUptime } from './fine-uptime.js'
 
 /** The host's uptime in ms. It is the same in all processes, and keeps advancing while the host is suspended. */
 export function hostClock(): number {
-  return uptime() * MS_PER_SECOND
+  return UPTIME.nowMs()
 }
 
 export const SYSTEM_CLOCK: HostTime = {
@@ -23,3 +22,5 @@ export const SYSTEM_CLOCK: HostTime = {
   pause: (ms, options) => pause(ms, undefined, options),
   block: ms => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms),
 }
+
+const UPTIME = new FineUptime({ ...SYSTEM_CLOCK, platform: process.platform, uptimeSeconds: () => uptime() })

@@ -1,8 +1,6 @@
 // The lease of a node whose heartbeats are not committed, on a mock clock.
 
 import assert from 'node:assert/strict'
-import { syncBuiltinESMExports } from 'node:module'
-import os from 'node:os'
 import { describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
@@ -20,9 +18,8 @@ const never = (): Promise<never> => new Promise(() => {})
 
 function stalledLease(t: TestContext) {
   // The guard has the real clock, on which these deadlines are a day away.
-  const clock = { seconds: os.uptime() + 86_400 }
-  const uptime = t.mock.method(os, 'uptime', () => clock.seconds)
-  syncBuiltinESMExports()
+  const clock = { seconds: Math.round(hostClock() / 1000) + 86_400 }
+  const uptime = t.mock.method(SYSTEM_HOST, 'uptimeMs', () => clock.seconds * 1000)
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const events: string[] = []
   const owner = {
@@ -38,9 +35,8 @@ function stalledLease(t: TestContext) {
     lease.end()
     uptime.mock.restore()
     t.mock.timers.reset()
-    syncBuiltinESMExports()
   })
-  lease.begin(hostClock())
+  lease.begin(SYSTEM_HOST.uptimeMs())
   const run = async (seconds: number): Promise<string> => {
     for (let i = 0; i < seconds; i++) {
       clock.seconds++
