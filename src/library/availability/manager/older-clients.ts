@@ -14,7 +14,9 @@ const OF_AGENTS: readonly (AmfCommand['do'] | undefined)[] = ['join', 'withdraw'
 
 export function olderSnapshot(context: ManagerContext | undefined, clientLevel: number): Uint8Array {
   if (context === undefined) return new Uint8Array()
-  const state = withStoredEvidence(withLevel5Fields(context), clientLevel)
+  const state = hasRule(clientLevel, 'runStates')
+    ? withStoredEvidence(context.state, clientLevel)
+    : withLevel5Fields(context)
   const events = state.events.filter(({ what }) => hasRule(clientLevel, 'nodeFencing') || !NEW_EVENTS.includes(what))
   return new TextEncoder().encode(writeAmfState({ ...state, events }))
 }

@@ -1,6 +1,7 @@
 // Classifies how a monitor has ended. In: the monitor's configuration, and its exit code or the reason why it has none.
 // Out: the class of that result, and its text. Must not know: what was done to the component.
 
+import { isOrdinaryExitCode } from '../../../../engine/config/amf/monitor-keys.js'
 import type { MonitorOutcome, Policy } from './component-state.js'
 
 type Monitor = NonNullable<Policy['monitor']>
@@ -18,12 +19,7 @@ export function isSuccess({ degradedCodes = [] }: Monitor, outcome: MonitorOutco
 }
 
 export function isOrdinaryFailure(outcome: MonitorOutcome): boolean {
-  return (
-    typeof outcome === 'number' &&
-    outcome >= 1 &&
-    ![124, 126, 127].includes(outcome) &&
-    (outcome < 129 || outcome > 192)
-  )
+  return typeof outcome === 'number' && isOrdinaryExitCode(outcome)
 }
 
 export function isMissing(outcome: MonitorOutcome): boolean {
