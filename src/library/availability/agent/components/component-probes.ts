@@ -242,7 +242,7 @@ export class ComponentProbes {
     const isSameBoot = context?.state.nodes.get(this.#nodeDn)?.bootId === this.#host.bootId
     return {
       othersBefore: runsElsewhere(context, each.dn) ? 'active' : isCopy(known) ? 'blocked' : 'idle',
-      reported: known && isCopy(known) && isSameBoot ? { state: known.state, evidence: known.evidence } : undefined,
+      reported: isCopy(known) && isSameBoot ? known : undefined,
     }
   }
 

@@ -93,8 +93,8 @@ export interface Probed {
   /** The other nodes when the probe began. `blocked`: none ran the component, and none could start it. */
   readonly othersBefore: 'active' | 'idle' | 'blocked'
   readonly othersAfter: 'active' | 'idle'
-  /** The copy that an earlier agent has reported since the boot. */
-  readonly reported?: Pick<Observation, 'state' | 'evidence'> | undefined
+  /** The manager's record of a copy or a doubt, from an earlier agent since the boot. */
+  readonly reported?: Observation | undefined
   /** False while a periodic probe must not stop a copy, as during the backoff after an attempt. */
   readonly mayStop: boolean
   /** Set below feature level 6: whether the failed stop of a plain copy would be a failed cleanup. */

@@ -43,7 +43,10 @@ function knownCopy(state: ComponentState, { reported, othersBefore }: Probed, { 
   if (state.is === 'copy') return state.copy
   if (state.is === 'stopped' || reported === undefined) return undefined
   const isLocal = othersBefore !== 'active' || monitor!.stoppedCodes !== undefined
-  return { ...reported, certainty: isLocal ? 'confirmed' : 'suspected', stop: 'none' }
+  // The report was about a run record. That is gone, so the guard has found evidence after its agent had exited.
+  const hadRecord = reported.stop === 'unconfirmed' || reported.stop === 'stuck' || reported.code === 'reported_copy'
+  const certainty = isLocal && !hadRecord ? 'confirmed' : 'suspected'
+  return { state: reported.state, evidence: reported.evidence, certainty, stop: 'none' }
 }
 
 function certaintyOf(known: Copy | undefined, event: Probed, { monitor }: Policy): Copy['certainty'] {
