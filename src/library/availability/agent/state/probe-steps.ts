@@ -45,7 +45,7 @@ function knownCopy(state: ComponentState, { reported, othersBefore }: Probed, { 
   const isLocal = othersBefore !== 'active' || monitor!.stoppedCodes !== undefined
   // The report was about a run record. That is gone, so the guard has found evidence after its agent had exited.
   const hadRecord = reported.stop === 'unconfirmed' || reported.stop === 'stuck' || reported.code === 'reported_copy'
-  const certainty = isLocal && !hadRecord ? 'confirmed' : 'suspected'
+  const certainty = reported.certainty ?? (isLocal && !hadRecord ? 'confirmed' : 'suspected')
   return { state: reported.state, evidence: reported.evidence, certainty, stop: 'none' }
 }
 
