@@ -13,6 +13,11 @@ export function dependsOnTracking({ monitor }: Policy): boolean {
   return monitor !== undefined && monitor.stoppedCodes === undefined
 }
 
+/** True if a workload that was tracked may have been replaced by one that no signal reaches. */
+export function mayHaveEscaped({ workload }: Facts): boolean {
+  return workload === 'escaped' || workload === 'unwatched'
+}
+
 /** `redis-cli shutdown` exits with 0 and does nothing while the server is busy, and no signal reaches this workload. */
 export function lacksHealthyStop({ workload, last }: Facts): boolean {
   // rule: evidence-escaped-needs-healthy-stop

@@ -3,6 +3,7 @@
 // nothing. Must not know: processes, files, clocks, or whether the agent or the guard runs it.
 
 import type { ComponentEvent, ComponentState, Policy, Run, Transition, Workload } from './component-state.js'
+import { mayHaveEscaped } from './evidence.js'
 import { probed } from './probe-steps.js'
 import { beginStop, examineLeftover, stepStop } from './stop-steps.js'
 
@@ -34,7 +35,7 @@ function transition(state: ComponentState, event: ComponentEvent, policy: Policy
     case 'held': {
       if (event.on !== 'resume') return undefined
       // rule: evidence-maintenance-voids-processes
-      const isVoid = run.workload === 'tracked' && !event.hasProcesses
+      const isVoid = run.workload === 'tracked' && !event.hasProcesses && policy.command !== 'none'
       const isReplaced = state.processes === 'running' && !event.hasProcesses && policy.monitor !== undefined
       return {
         state: { is: 'running', run: { ...run, workload: isVoid ? 'unwatched' : run.workload, last: 'unverified' } },
@@ -63,7 +64,7 @@ function start(state: ComponentState, leavesProcesses: boolean): ComponentState 
 function stepStart(is: 'starting' | 'restarting', run: Run, event: ComponentEvent): Transition | undefined {
   if (event.on === 'started') {
     // The monitor may have reached the earlier workload, while the new processes are about to give up.
-    const hasRival = run.workload === 'escaped'
+    const hasRival = mayHaveEscaped(run)
     return { state: { is: 'running', run: healthy(run, event.hasProcesses && !hasRival) } }
   }
   if (event.on !== 'start exited') return undefined
