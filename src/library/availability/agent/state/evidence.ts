@@ -19,9 +19,9 @@ export function mayHaveEscaped({ workload }: Facts): boolean {
 }
 
 /** `redis-cli shutdown` exits with 0 and does nothing while the server is busy, and no signal reaches this workload. */
-export function lacksHealthyStop({ workload, last }: Facts): boolean {
+export function lacksHealthyStop(facts: Facts): boolean {
   // rule: evidence-escaped-needs-healthy-stop
-  return workload === 'escaped' && last !== 'healthy stop'
+  return mayHaveEscaped(facts) && facts.last !== 'healthy stop'
 }
 
 /** The evidence of a stop that needs no monitor (row 5). */
