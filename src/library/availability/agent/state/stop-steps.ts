@@ -57,7 +57,7 @@ function stopEnded(state: Stopping, result: StopEnded['result'], policy: Policy)
   const mustSucceed = state.mode === 'planned' || (policy.command === 'cleanup' && policy.monitor === undefined)
   if (result === 'timeout' || (result === 'failed' && mustSucceed)) return fail(state, 'no_evidence', policy)
   // A monitor may need a moment to notice that the signals have ended a healthy program.
-  const hasEndedWorkload = result === 'signalled' && state.run.workload === 'tracked'
+  const hasEndedWorkload = result === 'signalled' && state.run.workload === 'tracked' && dependsOnTracking(policy)
   const run = result === 'succeeded' || hasEndedWorkload ? afterStop(state.run) : state.run
   const phase = countedStop(run, result, policy)
   const next: Stopping = { ...state, run, phase }
