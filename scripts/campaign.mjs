@@ -131,6 +131,11 @@ await runNamed(
       usage: HISTORIES_USAGE,
     },
     {
+      name: 'amf-search',
+      what: 'every state of the manager and three agents within a budget of faults: safe, and available',
+      file: 'dist/test/support/availability/search/campaign.js',
+    },
+    {
       name: 'amf-hosts',
       what: 'the real manager, agent and guard on simulated hosts: each type of component under each pair of faults',
       file: 'dist/test/support/availability/hosts/campaign.js',

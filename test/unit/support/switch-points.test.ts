@@ -15,6 +15,7 @@ import { BROKEN_OPERATOR_RULES } from '../../sim/replica-rules/operator-rules.js
 import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
 import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
 import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
+import { SEARCH_RULES } from '../../support/availability/search/rules.js'
 import { TIMED_RULES } from '../../support/coordination/timed-rules.js'
 import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import { GATE_RULES } from '../../support/mutants/gate-rules.js'
@@ -47,6 +48,7 @@ describe('the switch points in src/', () => {
       BROKEN_MEMBERSHIP_RULES,
       TIMED_RULES,
       SESSION_RULES,
+      SEARCH_RULES,
       MAINTENANCE_RULES,
       TESTED_MUTATIONS,
     ].flatMap(table => table.map(({ change }) => change)),

@@ -1,0 +1,38 @@
+// The search of failover on the shipped code, and on mutants of it. Its work is fixed, and does not depend on time.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { expectClean } from '../support/availability/search/expect-clean.js'
+import { firstViolation, MutantSearch } from '../support/availability/search/mutants.js'
+import { loadWithChange, stateMutants } from '../support/availability/search/mutations.js'
+import { MUTANT_SCENARIOS, PARTS, scenariosOf } from '../support/availability/search/plan.js'
+import { SEARCH_RULES } from '../support/availability/search/rules.js'
+import { reasonToSurvive } from '../support/availability/search/survivors.js'
+
+/** The campaign searches all of them. */
+const MUTANT_STRIDE = 8
+
+describe('a service is safe and available', () => {
+  for (const text of [...PARTS.singles, ...PARTS.sequences]) it(text, () => expectClean(text))
+})
+
+describe('the search alone finds a mutant in which', () => {
+  for (const { words, change, scenario, violation } of SEARCH_RULES) {
+    it(words, async () => {
+      expectClean(scenario)
+      assert.match(firstViolation(await loadWithChange(change), scenariosOf(scenario)[0]!) ?? 'none', violation)
+    })
+  }
+
+  it('a condition of step is forced, or a transition is removed', async () => {
+    const search = new MutantSearch(MUTANT_SCENARIOS.flatMap(scenariosOf))
+    const sample = (await stateMutants()).filter(
+      ({ name }, index) => index % MUTANT_STRIDE === 0 && !reasonToSurvive(name),
+    )
+    assert.ok(sample.length > 0)
+    assert.deepEqual(
+      sample.filter(each => 'survival' in search.fateOf(each)).map(({ name }) => name),
+      [],
+    )
+  })
+})

@@ -1,0 +1,280 @@
+// The faults and administrative commands of one node. Each costs one unit of the budget, and may come between any two
+// moves. restrictions.ts has the assumptions that limit them; the conditions here only say when one is possible.
+
+import type { AmfOperation } from '../../../../src/library/availability/manager/administration.js'
+import { cleanUp, endStart, follow, isInCleanup, othersOf, probe } from './agent.js'
+import { peekMonitor, RARE_RESULTS } from './commands.js'
+import {
+  isPolled,
+  isReady,
+  type Move,
+  mayAdopt,
+  mayProbe,
+  moveOf,
+  powerOff,
+  probePeriodically,
+  setMaintenance,
+} from './moves.js'
+import { classOf } from './promises.js'
+import { removeAddress, reportFitness, unitOf } from './reports.js'
+import { mayCopyByHand, mayVouch } from './restrictions.js'
+import { hasCodes, hasCommand, isTracked } from './services.js'
+import { type Defect, NO_JOB, NO_WORKLOAD, type Turn } from './world.js'
+
+const fault = moveOf('fault')
+
+function runs({ host }: Turn): boolean {
+  return host.workload !== 'none'
+}
+
+/** Two nodes keep the majority. */
+function mayBeLost(turn: Turn): boolean {
+  return turn.host.hasPower && !turn.someOther(({ hasPower, hasLink }) => !hasPower || !hasLink)
+}
+
+/** Rows 2, 4 and 6 give evidence although the stop command fails. */
+function isExitEvidence({ host, service, view }: Turn): boolean {
+  return (
+    hasCodes(service) ||
+    service.type === 'run' ||
+    (host.workload === 'tracked' && (host.progress === 'up' || host.task === 'await') && !view.isHeld)
+  )
+}
+
+function impair(turn: Turn, isHarmless = false): void {
+  if (!isHarmless) turn.set({ mayLackEvidence: true })
+}
+
+function crash(turn: Turn): void {
+  impair(turn, isExitEvidence(turn))
+  turn.set(NO_WORKLOAD)
+}
+
+function sicken(health: 'busy' | 'hung'): Move {
+  return fault(
+    health,
+    turn => runs(turn) && turn.host.health === 'healthy' && (health === 'busy' || turn.service.outcomes.frozen),
+    turn => {
+      impair(
+        turn,
+        turn.host.workload === 'tracked' &&
+          turn.host.progress === 'up' &&
+          health === 'busy' &&
+          turn.service.outcomes.busy.stop.exit !== 'hangs',
+      )
+      turn.set({ health })
+    },
+  )
+}
+
+/** The command that the node runs next, unless it is a periodic probe whose failure would change nothing. */
+function nextCommand(turn: Turn): string | undefined {
+  const { task, progress } = turn.host
+  if (task === 'spawn') return 'start'
+  if (task === 'stop' && hasCommand(turn.service)) return 'stop'
+  if (task === 'start' || task === 'stop' || task === 'sweep' || turn.service.monitor === 'none') return undefined
+  const isDue =
+    task !== undefined || isPolled(turn) || (turn.view.copy && mayProbe(turn)) || (progress === 'up' && mayAdopt(turn))
+  return isDue ? 'monitor' : undefined
+}
+
+/** A defect begins just before a command that it affects. An earlier beginning would give the same results. */
+function defect(name: Defect): Move {
+  const applies = (turn: Turn): boolean => {
+    if (name === 'processes survive SIGKILL') return turn.host.task === 'stop' && turn.hasProcesses
+    const command = nextCommand(turn)
+    return command !== undefined && (name === 'misconfigured' || name === 'not installed' || name.startsWith(command))
+  }
+  return fault(
+    name,
+    turn => turn.host.defect === undefined && applies(turn),
+    turn => {
+      const { service, host } = turn
+      // A typo is harmless once the same definition has run as tracked processes.
+      const isTypo = name === 'misconfigured' || name === 'start fails' || name === 'start is missing'
+      impair(turn, isTypo && host.pastRuns === 'tracked' && service.monitor === 'plain' && !hasCodes(service))
+      turn.set({ defect: name })
+    },
+  )
+}
+
+/** The node is lost, and its guard cleans up. */
+function abandon(turn: Turn): void {
+  turn.submit({ do: 'left' })
+  if (turn.host.server.state.is !== 'held') removeAddress(turn)
+  turn.set({ job: 'abandon' })
+  if (turn.host.hasGuard) cleanUp(turn)
+  else turn.set(NO_JOB)
+}
+
+/** A guard that lives knows whether it has spawned the start command. */
+function interruptStart(turn: Turn, hasGuard = true): void {
+  impair(turn, turn.host.progress !== 'tried' || (hasGuard && turn.host.task === 'spawn'))
+}
+
+function killGuard(turn: Turn): void {
+  const { task, server } = turn.host
+  impair(turn, task === undefined)
+  const wasInCleanup = isInCleanup(turn) && task !== 'examine'
+  turn.step(wasInCleanup || server.state.is === 'doubt' ? { on: 'inherited', hasProcesses: true } : { on: 'spawned' })
+  if (wasInCleanup) cleanUp(turn)
+  else if (task === 'spawn' || task === 'start') endStart(turn, false)
+  else if (task === 'stop') follow(turn, { on: 'stop ended', result: 'failed' })
+}
+
+function restartByHand(turn: Turn): void {
+  const { host, service, manager } = turn
+  const isHidden =
+    !hasCodes(service) &&
+    (host.hasHelper || (manager.maintenance === undefined && (isTracked(service) || service.hasHelper === true)))
+  turn.set({ ...NO_WORKLOAD, workload: 'outside', byHand: 'restart', isHidden, wasHealthy: true })
+  noteRunByHand(turn)
+}
+
+/** A tracked run no longer vouches for a failed start, on any node. */
+function noteRunByHand(turn: Turn): void {
+  turn.setAll({ pastRuns: 'mixed' })
+  for (const [node, each] of turn.hosts.entries())
+    if (each.defect !== undefined) turn.set({ mayLackEvidence: true }, node)
+}
+
+function copyByHand(turn: Turn): void {
+  turn.set({
+    workload: 'outside',
+    byHand: 'copy',
+    isHidden: !hasCodes(turn.service) || turn.manager.maintenance !== undefined,
+  })
+  noteRunByHand(turn)
+  turn.isExcluded ||= classOf(turn, peekMonitor(turn)) !== 'success'
+  if (turn.host.task === 'probe') probe(turn)
+  else if (turn.manager.maintenance === undefined) probePeriodically(turn)
+}
+
+function administer(turn: Turn, operation: AmfOperation, name = unitOf(turn)): void {
+  turn.isExcluded ||= !turn.submit({ do: 'administer', operation, name })
+}
+
+export const FAULTS: readonly Move[] = [
+  fault('crash', runs, crash),
+  sicken('busy'),
+  sicken('hung'),
+  defect('misconfigured'),
+  ...(['start', 'stop', 'monitor'] as const).flatMap(action =>
+    (['fails', 'hangs', 'is missing'] as const).map(how => defect(`${action} ${how}`)),
+  ),
+  ...Array.from(RARE_RESULTS.keys(), name => defect(name!)),
+  defect('not installed'),
+  defect('start fails after the launch'),
+  defect('stop returns early'),
+  defect('processes survive SIGKILL'),
+  fault(
+    'helper exits',
+    ({ host }) => host.hasHelper,
+    turn => turn.set({ hasHelper: false }),
+  ),
+  fault(
+    'restart by hand',
+    turn =>
+      turn.service.type !== 'run' &&
+      turn.host.progress === 'up' &&
+      (isPolled(turn) || turn.manager.maintenance === 'on'),
+    restartByHand,
+  ),
+  fault('copy by hand', turn => !runs(turn) && !turn.host.server.hasRecord && mayCopyByHand(turn), copyByHand),
+  fault(
+    'foreign address',
+    turn =>
+      turn.service.hasAddress &&
+      turn.view.hasEnded &&
+      isReady(turn) &&
+      !turn.someOther((_, view) => view.addressOrder !== undefined),
+    turn => {
+      turn.set({ address: 'foreign' })
+      reportFitness(turn)
+    },
+  ),
+  fault('slow probe', mayProbe, turn =>
+    turn.set({
+      job: 'periodic',
+      task: 'probe',
+      othersBefore: othersOf(turn),
+      lateOutcome: peekMonitor(turn) === 0 ? 0 : undefined,
+    }),
+  ),
+  fault(
+    'agent dies',
+    turn => turn.host.agent !== 'none',
+    turn => {
+      interruptStart(turn)
+      turn.set({ agent: 'none' })
+      abandon(turn)
+    },
+  ),
+  fault('guard dies', ({ host }) => host.agent !== 'none' && host.server.hasRecord, killGuard),
+  fault(
+    'agent and guard die',
+    turn => turn.host.hasGuard && turn.host.server.hasRecord,
+    turn => {
+      interruptStart(turn, false)
+      turn.set({ agent: 'none', hasGuard: false })
+      abandon(turn)
+    },
+  ),
+  fault('power loss', mayBeLost, powerOff),
+  fault(
+    'partition',
+    turn => mayBeLost(turn) && turn.host.hasLink && turn.host.agent !== 'none',
+    turn => {
+      interruptStart(turn)
+      turn.set({ hasLink: false, agent: 'joining' })
+      abandon(turn)
+    },
+  ),
+  fault(
+    'fence fails',
+    ({ view, host }) => view.needsFence && !host.isFenceBroken,
+    turn => turn.set({ isFenceBroken: true }),
+  ),
+  fault(
+    'leave',
+    ({ view }) => view.isJoined && !view.isLeaving,
+    turn => turn.submit({ do: 'withdraw' }),
+  ),
+  fault(
+    'swap',
+    ({ node }) => node === 0,
+    turn => administer(turn, 'swap', turn.setup.managers.instance),
+  ),
+  fault(
+    'lock',
+    ({ view }) => !view.isLocked,
+    turn => administer(turn, 'lock'),
+  ),
+  fault(
+    'maintenance',
+    ({ node, manager }) => node === 0 && manager.maintenance === undefined,
+    turn => setMaintenance(turn, true),
+  ),
+  fault(
+    'run record deleted',
+    turn =>
+      turn.host.task === 'stop' &&
+      turn.view.presence === 'termination_failed' &&
+      turn.host.job === 'order' &&
+      !runs(turn),
+    turn => {
+      follow(turn, { on: 'stop ended', result: 'cleared' })
+      turn.check(!turn.host.server.hasRecord, 'operator: deleting the run record does not end a failed cleanup')
+    },
+  ),
+  fault(
+    'stop by hand',
+    turn => turn.view.presence === 'termination_failed' && isReady(turn),
+    turn => turn.set({ ...NO_WORKLOAD, wasStoppedByHand: true }),
+  ),
+  fault(
+    'repair',
+    turn => (turn.view.copy || turn.view.presence.endsWith('_failed')) && mayVouch(turn),
+    turn => administer(turn, 'repaired'),
+  ),
+]

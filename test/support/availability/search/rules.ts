@@ -1,0 +1,44 @@
+// The switch points of feature level 7, each with a scenario in which the search finds its mutant. A scenario names the
+// faults, but not their timing.
+
+import { type Change, force, set } from '../../mutants/edits.js'
+
+export interface SearchRule {
+  readonly words: string
+  readonly change: Change
+  readonly scenario: string
+  readonly violation: RegExp
+}
+
+export const SEARCH_RULES: readonly SearchRule[] = [
+  {
+    words: 'any successful stop ends a workload that was restarted by hand',
+    change: force('evidence-escaped-needs-healthy-stop', false),
+    scenario: 'redis-grep/none/restart by hand@n1,busy@n1',
+    violation: /^safe/,
+  },
+  {
+    words: 'a suspected copy gets a lost node fenced at once',
+    change: set('suspicion-fences-only-for-a-start', '() => true'),
+    scenario: 'remote/fence/partition@n2',
+    violation: /^reset/,
+  },
+  {
+    words: 'a tracked run does not count on other nodes',
+    change: force('tracking-counts-on-all-nodes', true),
+    scenario: 'redis-grep/fence/swap,misconfigured@n2',
+    violation: /^needless doubt/,
+  },
+  {
+    words: 'no start follows a failed cleanup',
+    change: force('doubt-is-retried-in-place', true),
+    scenario: 'docker/none/crash@n1',
+    violation: /^available/,
+  },
+  {
+    words: 'a repair is trusted after a retry has launched the workload',
+    change: force('repair-needs-retries-stopped', false),
+    scenario: 'docker/none/crash@n1,stop by hand@n1,misconfigured@n1,repair@n1',
+    violation: /^safe/,
+  },
+]

@@ -1,0 +1,3 @@
+export function reasonToSurvive(_: string): string | undefined {
+  return undefined
+}

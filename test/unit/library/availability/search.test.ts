@@ -1,0 +1,13 @@
+// The smallest bounds of the search over the manager and three agents.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { expectClean } from '../../../support/availability/search/expect-clean.js'
+import { PARTS, scenariosOf } from '../../../support/availability/search/plan.js'
+
+describe('the search of failover', () => {
+  for (const text of PARTS.quick) it(`finds ${text} safe and available`, () => expectClean(text))
+
+  it('refuses an unknown fault', () =>
+    assert.throws(() => scenariosOf('redis/none/crush'), /'crush' is none of: crash/))
+})
