@@ -17,6 +17,7 @@ import type {
 } from './component-state.js'
 import { dependsOnTracking, judge, judgeWithoutMonitor, lacksHealthyStop } from './evidence.js'
 import { isOrdinaryFailure, isPlainMonitor, isSuccess } from './exit-codes.js'
+import { hasStopped } from './views.js'
 
 export function beginStop(state: ComponentState, mode: StopMode, policy: Policy): Transition | undefined {
   if (state.is === 'copy' && mode === 'repair')
@@ -33,6 +34,8 @@ export function beginStop(state: ComponentState, mode: StopMode, policy: Policy)
 export function examineLeftover(run: Run, outcome: MonitorOutcome, policy: Policy): Transition {
   const { state, evidence } = judge(run, countedStop(run, 'none', policy), outcome, policy)
   if (state === 'stopped') return stopped(evidence)
+  // With `probe = no`, the monitor may reach the node that has taken over, so it cannot contradict a successful stop.
+  if (policy.monitor!.kind === 'unprobed' && hasStopped(run)) return { state: { is: 'failed', run } }
   return { state: { is: 'failed', run: state === 'running' ? { ...outlived(run), last: 'healthy' } : unverified(run) } }
 }
 
@@ -100,9 +103,8 @@ function fail({ run, mode }: Stopping, cause: DoubtCause, { monitor }: Policy, e
 }
 
 /** A retry of a successful stop may find nothing to stop. With stopped codes, only the current stop counts. */
-function countedStop({ last }: Run, stop: StopResult, { monitor }: Policy): StopResult {
-  const hasSucceeded = last === 'stop' || last === 'healthy stop'
-  return hasSucceeded && stop !== 'signalled' && monitor?.stoppedCodes === undefined ? 'succeeded' : stop
+function countedStop(run: Run, stop: StopResult, { monitor }: Policy): StopResult {
+  return hasStopped(run) && stop !== 'signalled' && monitor?.stoppedCodes === undefined ? 'succeeded' : stop
 }
 
 /** A repair counts for its own cleanup only. */
