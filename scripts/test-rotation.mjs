@@ -24,6 +24,7 @@ const SLOW_FILES = {
   'mutations/replicas': 130,
   'mutations/availability': 60,
   'mutations/availability-hosts': 50,
+  'mutations/availability-search': 35,
   'mutations/coordination': 40,
   'mutations/sessions': 40,
   'integration/base/sys/disk': 8,

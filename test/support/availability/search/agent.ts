@@ -154,9 +154,10 @@ export function beginOrder(turn: Turn): void {
 }
 
 export function endStart(turn: Turn, isDone: boolean): void {
-  const { job, task } = turn.host
+  const { job, task, lateOutcome } = turn.host
+  const hasTimedOut = task === 'start' && lateOutcome === undefined
   turn.set(NO_JOB)
-  if (job === 'order') answer(turn, isDone, { isLaunched: !isDone && task === 'await' })
+  if (job === 'order') answer(turn, isDone, { isLaunched: !isDone && (task === 'await' || hasTimedOut) })
 }
 
 function spawn(turn: Turn): void {
@@ -218,7 +219,8 @@ function stop(turn: Turn): void {
   let exit = runStop(turn)
   if (exit === 'hangs' && !isPlanned && !signalsFirst && host.job === 'order' && killProcesses(turn))
     exit = runStop(turn)
-  turn.set({ launch: undefined, hasStopFailed: exit !== 0, hasStopSucceeded: host.hasStopSucceeded || exit === 0 })
+  const hasSucceeded = exit === 0 && (isPlanned || killProcesses(turn))
+  turn.set({ launch: undefined, hasStopFailed: exit !== 0, hasStopSucceeded: host.hasStopSucceeded || hasSucceeded })
   if (isPlanned && exit === 0) {
     apply(turn, { on: 'stop succeeded' })
     turn.set({ task: 'sweep' })
@@ -231,7 +233,10 @@ function sweep(turn: Turn, result: 'succeeded' | 'timeout' | 'failed' = 'succeed
 }
 
 function examine(turn: Turn): void {
-  const { next } = apply(turn, { on: 'monitored', outcome: runMonitor(turn), isLate: true })
+  const outcome = runMonitor(turn)
+  const { next } = apply(turn, { on: 'monitored', outcome, isLate: true })
+  // It may have been started again since that stop.
+  if (outcome === 0 && turn.service.monitor !== 'unprobed') turn.set({ hasStopSucceeded: false, hadHealthyStop: false })
   if (next.hasRecord) follow(turn, { on: 'stop', mode: modeOf(turn) })
   else finish(turn)
 }

@@ -2,7 +2,7 @@
 // moment when the shipped code acts. Out: a violation. It excuses nothing. explore.ts checks availability.
 
 import type { Step } from './component-states.js'
-import { hasCodes, isTracked } from './services.js'
+import { isTracked } from './services.js'
 import type { Turn, World } from './world.js'
 
 export function isServed({ hosts, manager }: World, needsAddress: boolean): boolean {
@@ -64,6 +64,11 @@ export function checkStopOrder(turn: Turn, signalsFirst: boolean): void {
 
 export function checkReset(turn: Turn): void {
   const { host, view, service, manager } = turn
+  if (turn.setup.fencing === 'watchdog' && !host.hasGuard) {
+    // No decision has caused this reset: no process is left to feed the watchdog.
+    turn.reset = 'dead guard'
+    return
+  }
   const isStandby = host.progress === 'none' && (view.isIdle || (host.hasPower && view.copy !== undefined))
   const isFound =
     host.byHand === 'copy' ||

@@ -46,7 +46,8 @@ function impair(turn: Turn, isHarmless = false): void {
 }
 
 function crash(turn: Turn): void {
-  impair(turn, isExitEvidence(turn))
+  // Once another node has taken over, a monitor that reaches it cannot confirm the exit.
+  impair(turn, isExitEvidence(turn) && !turn.service.isRemote)
   turn.set(NO_WORKLOAD)
 }
 
@@ -154,6 +155,15 @@ function administer(turn: Turn, operation: AmfOperation, name = unitOf(turn)): v
   turn.isExcluded ||= !turn.submit({ do: 'administer', operation, name })
 }
 
+/** A request or a result arrives after the state for which it was meant. */
+function deliverLateEvent(turn: Turn): void {
+  const { server, task } = turn.host
+  const { next, effect } = turn.step(
+    task === 'stop' ? { on: 'monitored', outcome: 1, isLate: true } : { on: 'hold', hasProcesses: true },
+  )
+  turn.check(next === server && effect === undefined, 'late event: it changes a state to which it does not apply')
+}
+
 export const FAULTS: readonly Move[] = [
   fault('crash', runs, crash),
   sicken('busy'),
@@ -220,6 +230,7 @@ export const FAULTS: readonly Move[] = [
       abandon(turn)
     },
   ),
+  fault('late event', ({ host }) => host.server.state.is !== 'running', deliverLateEvent),
   fault('power loss', mayBeLost, powerOff),
   fault(
     'partition',

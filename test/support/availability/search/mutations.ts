@@ -62,7 +62,7 @@ export async function stateMutants(): Promise<readonly Mutant[]> {
   const counts = new Map<string, number>()
   fullAncestor(parse(text, { ecmaVersion: 'latest' }), (node, _, ancestors) => {
     const owner = (ancestors as AnyNode[]).find(each => each.type === 'FunctionDeclaration')
-    if (!owner || !files.findLast(({ index }) => index < node.start)?.[1]!.includes('agent/state/')) return
+    if (!owner || !files.findLast(({ index }) => index < node.start)?.[0].includes('agent/state/')) return
     const original = text.slice(node.start, node.end).replaceAll(/\s+/g, ' ').replaceAll('void 0', 'undefined')
     for (const replacement of replacementsOf(node as AnyNode, ancestors.at(-2) as AnyNode)) {
       const name = `${owner.id!.name}: ${original.slice(0, NAME_LENGTH_MAX)} -> ${replacement}`

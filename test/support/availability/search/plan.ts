@@ -52,7 +52,7 @@ const SEQUENCES = [
   'redis-grep|docker/none/agent and guard die@n1,agent dies@n1',
   'redis-grep|docker/none/partition@n1,agent dies@n1',
   'redis-grep|docker/none/start fails after the launch@n1,misconfigured@n1',
-  'redis-grep|docker/none/swap,agent and guard die@n1',
+  'redis-grep|docker|no-probe/none/swap,agent and guard die@n1',
   'redis-grep|container-codes/none/agent dies@n2,monitor hangs@n2,agent dies@n2,swap',
   'docker/none/crash@n1,monitor fails@n1,repair@n1,stop fails@n1',
   'docker/none/crash@n1,run record deleted@n1',
@@ -70,6 +70,17 @@ const SEQUENCES = [
   'ocf/none/lock@n3,agent dies@n2,misconfigured@n2,swap',
   'no-monitor|run-cleanup/none/agent dies@n1,stop fails@n1,stop by hand@n1,repair@n1',
   'redis-grep/none/crash@n1',
+  'redis-grep/none/restart by hand@n1,swap,late event@n1',
+  'docker/none/maintenance,agent and guard die@n1,late event@n1',
+  'redis-grep/none/restart by hand@n1,swap,stop returns early@n1,agent and guard die@n1',
+  'no-probe/none/restart by hand@n1,agent and guard die@n1',
+  'redis-grep/none/crash@n1,agent and guard die@n1,monitor hangs@n1',
+  'redis-grep/none/crash@n1,monitor hangs@n1,start fails@n1',
+  'systemd/none/swap,stop returns early@n1,monitor hangs@n1',
+  'container-codes/none/copy by hand@n2,partition@n2,misconfigured@n2',
+  'remote/none/swap,slow probe@n3',
+  'remote/none/monitor hangs@n2,monitor is missing@n2/safety',
+  'remote/none/agent dies@n2,monitor is missing@n2/safety',
   'redis-e/none/restart by hand@n1,swap,stop fails@n1,busy@n1',
   'redis-grep/none/restart by hand@n1,swap,monitor hangs@n1',
   'redis-grep/none/restart by hand@n1,swap,stop fails@n1,busy@n1',
@@ -114,7 +125,10 @@ export const PARTS = {
   ],
   singles: ['any/any/any'],
   sequences: SEQUENCES,
-  pairs: ['any/none/any,any'],
+  pairs: [
+    'redis-grep|docker/any/any,any',
+    'postgres|mount|helper|postgres-codes|ocf|no-probe|run-monitor/none/any,any',
+  ],
 } as const satisfies Record<string, readonly string[]>
 
 export const MUTANT_SCENARIOS: readonly string[] = [...SEQUENCES, 'any/none/any']

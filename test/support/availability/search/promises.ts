@@ -37,13 +37,18 @@ export function checkStep(turn: Turn, step: Step): void {
   if (event.on === 'stop' && effect !== undefined) {
     const mayNeedCheck = host.hasOutlived && !hasCodes(service) && service.monitor !== 'none'
     const isSettled =
-      host.task === undefined && host.launch === 'succeeded' && host.progress === 'up' && host.workload === 'outside'
+      (host.task ?? 'check') === 'check' &&
+      (host.launch === 'succeeded' || (from.is === 'doubt' && from.cause === 'running')) &&
+      host.progress === 'up' &&
+      host.workload === 'outside'
     if (effect === 'check') turn.check(mayNeedCheck, 'needless wait: the monitor runs before an ordinary stop')
     else
       turn.check(
         !(mayNeedCheck && isSettled && host.byHand === 'restart' && isTracked(service)),
         'safe: a stop relies on an old result of the monitor',
       )
+    if (from.is === 'stopping' && host.task !== 'check')
+      turn.check(effect !== 'check', 'order: the check runs beside a stop in progress')
     if (from.is === 'doubt' && from.cause !== 'never_up')
       turn.check(next.needsReset, 'reset: a retry feeds the watchdog')
   }
@@ -101,6 +106,12 @@ function checkEvidence(turn: Turn, { next, evidence, effect }: Step, { outcome }
   const result = classOf(turn, outcome)
   const isStopped = next.state.is === 'stopped'
   const row = rowOf(turn, result)
+  const isLocal = service.monitor === 'plain' || !host.hasStopSucceeded
+  if (result === 'success' && isLocal && isTracked(service) && host.byHand === 'restart')
+    turn.check(next.tracking === 'escaped', 'report: a restart by hand goes unnoticed')
+  if (next.tracking === 'escaped')
+    turn.check(host.hasOutlived || host.byHand !== undefined, 'report: a tracked workload counts as restarted by hand')
+  turn.check(next.state.is !== 'leftover', 'needless wait: a leftover is examined twice')
   if (row !== undefined) turn.check(isStopped, `needless doubt: row ${row} holds`)
   if (evidence && (isStopped || effect === 'fail')) checkText(turn, evidence, outcome)
   const isRepair = host.job === 'order' && view.order?.isRepair === true
@@ -180,6 +191,8 @@ function checkProbe(turn: Turn, step: Step, event: Probed): void {
     (result === 'ordinary' || (result === 'missing' && !host.isVouched))
   )
     turn.check(!isFound || effect === 'probe', 'needless doubt: row 3 holds')
+  if (isFound && host.sight === 'beside' && from.is === 'stopped')
+    turn.check(next.observation!.certainty === 'suspected', 'probe: a success beside an active node confirms a copy')
   if (from.is === 'copy') checkKnownCopy(turn, step, event)
   else if (effect === 'probe')
     turn.check(from.is === 'unprobed' && event.reported !== undefined, 'needless wait: a clear probe is repeated')

@@ -61,7 +61,8 @@ export function reportEarly(turn: Turn): void {
 
 export function join(turn: Turn): void {
   const { setup, node, host } = turn
-  const { is } = host.server.state
+  const { state } = host.server
+  const { is } = state
   if (is !== 'doubt') reportEarly(turn)
   if (!turn.view.isHeld) removeAddress(turn)
   const isJoined = turn.submit({
@@ -70,7 +71,7 @@ export function join(turn: Turn): void {
     endsWithinMs: 1,
     quorum: 'majority',
     hasWatchdog: setup.fencing === 'watchdog',
-    failed: is === 'doubt' ? [{ component: serverOf(turn), reason: '' }] : [],
+    failed: is === 'doubt' ? [{ component: serverOf(turn), reason: '', doubt: state.cause }] : [],
     held: namesOf(turn, is === 'held'),
     probed: setup.managers.probeId,
     ...findingsOf(turn),

@@ -51,7 +51,7 @@ interface Truth {
   readonly address: 'none' | 'managed' | 'foreign'
 }
 
-/** What has happened on a host since its last accepted stop. Only restrictions.ts and checker.ts read it. */
+/** What has happened on a host since its last accepted stop. The shipped code never sees it. */
 interface History {
   /** How far the manager's starts have come. */
   readonly progress: 'none' | 'tried' | 'refused' | 'up'
@@ -111,6 +111,7 @@ interface Agent {
   /** The facts of the probe in progress. */
   readonly attempt: number
   readonly othersBefore: Probed['othersBefore'] | undefined
+  /** The result of a start or a slow probe that the agent has yet to see. */
   readonly lateOutcome: MonitorOutcome
   /** A resource agent has refused its last probe. */
   readonly hasRefused: boolean
