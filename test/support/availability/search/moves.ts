@@ -110,6 +110,11 @@ function isWatchdogDue({ setup, host: { server, agent, job }, view }: Turn): boo
   return server.hasRecord && server.state.is !== 'held'
 }
 
+/** A new agent that comes too late for the countdown of a dead guard is the same as a reset before its start. */
+function mayWatchdogFire(turn: Turn): boolean {
+  return isWatchdogDue(turn) && (turn.host.agent !== 'joining' || turn.host.server.state.is === 'doubt')
+}
+
 function mayLeaseExpire(turn: Turn): boolean {
   const { host, view, setup } = turn
   if (view.isJoined || host.job !== undefined || isWatchdogDue(turn)) return false
@@ -213,7 +218,7 @@ export const MOVES: readonly Move[] = [
   ...['cleanup', 'attempt', 'fence'].map(purpose => timer(purpose)),
   ...['retry', 'strays', 'probe'].map(purpose => timer(purpose, areAgentsIdle)),
   work('is fenced', turn => turn.view.needsFence && turn.view.timers.fence === undefined && fencerOf(turn) >= 0, fence),
-  work('its watchdog fires', isWatchdogDue, turn => {
+  work('its watchdog fires', mayWatchdogFire, turn => {
     checkReset(turn)
     powerOff(turn)
   }),
