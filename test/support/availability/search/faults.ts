@@ -195,6 +195,7 @@ export const FAULTS: readonly Move[] = [
     'foreign address',
     turn =>
       turn.service.hasAddress &&
+      turn.host.address === 'none' &&
       turn.view.hasEnded &&
       isReady(turn) &&
       !turn.someOther((_, view) => view.addressOrder !== undefined),
