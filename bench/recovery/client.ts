@@ -1,5 +1,6 @@
 // The outside client of the recovery benchmark. It opens a new connection for each request, without waiting for the
-// previous one. In: the address, the service, and the interval in milliseconds. Out: a line with the time of each reply.
+// previous one. In: the address, the service, and the interval in milliseconds. Out: a line with the time of each
+// reply.
 
 import { connect } from 'node:net'
 import { SERVICES } from './services.js'

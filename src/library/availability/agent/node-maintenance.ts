@@ -126,7 +126,9 @@ export class NodeMaintenance {
     const isExpected = (dn: string): boolean => context.state.components.get(dn)!.presence === 'instantiated'
     this.#held.restore(context.state.maintenance!.get(group)!.records)
     const findings =
-      phase === 'ending' ? await this.#held.adopt(units, isExpected) : { running: await this.#held.hold(units) }
+      phase === 'ending'
+        ? await this.#held.adopt(units, isExpected, context.has('runStates'))
+        : { running: await this.#held.hold(units) }
     // The active node restores a deleted address as soon as the idle ones have reported.
     const isIdle = units.every(({ components }) => components.every(({ dn }) => !isExpected(dn)))
     for (const unit of phase === 'ending' && isIdle ? units : []) {

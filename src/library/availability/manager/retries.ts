@@ -9,7 +9,7 @@ import { isResetDue } from './fencing.js'
 import type { CatalogComponent, CatalogGroup, CatalogInstance, CatalogUnit } from './model/catalog.js'
 import type { StartBlocker } from './start-gate.js'
 
-/** The longest pause between attempts. It leaves their commands as much time again, so starts are 30 s apart at most. */
+/** The longest pause between attempts. Their commands have as much time again, so starts are at most 30 s apart. */
 export const RETRY_PAUSE_MAX_MS = 15_000
 
 export function failedCleanupsOf(context: ManagerContext, { components }: CatalogUnit): readonly CatalogComponent[] {

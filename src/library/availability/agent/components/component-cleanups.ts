@@ -164,10 +164,14 @@ export class ComponentCleanups {
    * Registers the cleanup of a held component again, with the commands of this release. `isReplaced`: the processes of
    * its start are gone, so the guard could not kill whatever its monitor finds.
    */
-  resume(record: Leftover, component: Component): { readonly isReplaced: boolean } {
+  resume(record: Leftover, component: Component, cannotRestart = false): { readonly isReplaced: boolean } {
     const { component: dn, isStopCommand, state, file } = record.cleanup
     this.states.set(dn, state)
-    const { effect } = this.states.apply(dn, resumption(record), policyOf(cleanupSettingsOf(this.#host, dn, component)))
+    const { effect } = this.states.apply(
+      dn,
+      resumption(record, cannotRestart),
+      policyOf(cleanupSettingsOf(this.#host, dn, component)),
+    )
     this.#add(dn, component, { isStopCommand, file }, record.groups)
     return { isReplaced: effect?.do === 'replace' }
   }
@@ -178,7 +182,7 @@ export class ComponentCleanups {
     this.warn(`cleaning up ${cleanup.component}, for which maintenance mode has ended without this node`)
     this.#inherit(
       cleanup.file,
-      afterEvent({ ...cleanup, isAbandoned: true }, resumption(record)),
+      afterEvent({ ...cleanup, isAbandoned: true }, resumption(record, true)),
       record.groups.length > 0,
     )
     this.#register(cleanup.file, record.groups)
@@ -389,6 +393,6 @@ export class ComponentCleanups {
   }
 }
 
-function resumption({ cleanup: { held }, groups }: Leftover): ComponentEvent {
-  return { on: 'resume', hasProcesses: groups.some(({ pid }) => pid === held?.pid) }
+function resumption({ cleanup: { held }, groups }: Leftover, cannotRestart: boolean): ComponentEvent {
+  return { on: 'resume', hasProcesses: groups.some(({ pid }) => pid === held?.pid), cannotRestart }
 }

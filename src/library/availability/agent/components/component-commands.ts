@@ -20,6 +20,7 @@ import type { Host } from '../host/host.js'
 import { resultWithin } from '../processes/long-timer.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
 import { AGENT_VARIABLE } from '../registration/component-frames.js'
+import { isMissing } from '../state/exit-codes.js'
 import type { HeldProcesses } from './component-program.js'
 import { survivorError, withKillNotice } from './kill-notice.js'
 import { askMonitor, type CommandEnd, type MonitorResult } from './monitor-results.js'
@@ -98,7 +99,9 @@ async function checkCommand(host: Host, group: ProcessGroup, component: Componen
   const graceMs = name === 'instantiate' ? graceMsOf(component, name, 'terminate') : undefined
   const { outcome, text } = await awaitEnd(host, group, { environment: {}, ...component.commands[name]! }, graceMs)
   if (outcome === undefined && name === 'instantiate') throw startTimeoutError(text)
-  if (outcome !== 0) throw new Error(text)
+  // A start whose exit code is lost may have succeeded.
+  const isLaunched = name === 'instantiate' && typeof outcome !== 'number' && !isMissing(outcome)
+  if (outcome !== 0) throw Object.assign(new Error(text), isLaunched && { isLaunched })
 }
 
 /** Names both keys, because the model does not record which form has set the timeout. */

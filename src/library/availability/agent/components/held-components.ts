@@ -113,6 +113,7 @@ export class HeldComponents {
   async adopt(
     units: readonly CatalogUnit[],
     isExpected: (dn: string) => boolean,
+    restartsInPlace = true,
   ): Promise<Readonly<Record<'running' | 'replaced' | 'stuck', readonly string[]>>> {
     const node = this.#node
     const { cleanups, running } = node
@@ -125,7 +126,7 @@ export class HeldComponents {
     const adoptions = records.map(async record => {
       const { component: dn, held, expires } = record.cleanup
       const { program, component } = node.open(dn)
-      const { isReplaced } = cleanups.resume(record, component)
+      const { isReplaced } = cleanups.resume(record, component, !restartsInPlace)
       if (!isExpected(dn)) return
       running.add(dn)
       try {

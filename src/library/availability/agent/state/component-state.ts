@@ -122,7 +122,9 @@ export type ComponentEvent =
   | { readonly on: 'spawned' }
   /** `refused`: a resource agent has exited with the code with which it has refused its probe. */
   | { readonly on: 'start exited'; readonly result: 'succeeded' | 'failed' | 'refused'; readonly hasProcesses: boolean }
-  | { readonly on: 'started' | 'hold' | 'resume'; readonly hasProcesses: boolean }
+  | { readonly on: 'started' | 'hold'; readonly hasProcesses: boolean }
+  /** `cannotRestart`: no start here could end a doubt, as below level 6, or if the mode has ended without this node. */
+  | { readonly on: 'resume'; readonly hasProcesses: boolean; readonly cannotRestart?: boolean }
   /** The result of the periodic monitor, or of the effect `check`. An exit of the program counts as a failure. */
   | { readonly on: 'checked'; readonly isHealthy: boolean; readonly hasProcesses: boolean }
   /** A new agent has found its run record, or a new guard takes over its stop. */

@@ -36,9 +36,10 @@ function transition(state: ComponentState, event: ComponentEvent, policy: Policy
       if (event.on !== 'resume') return undefined
       // rule: evidence-maintenance-voids-processes
       const isVoid = run.workload === 'tracked' && !event.hasProcesses && policy.command !== 'none'
+      const voided = event.cannotRestart ? 'untracked' : 'unwatched'
       const isReplaced = state.processes === 'running' && !event.hasProcesses && policy.monitor !== undefined
       return {
-        state: { is: 'running', run: { ...run, workload: isVoid ? 'unwatched' : run.workload, last: 'unverified' } },
+        state: { is: 'running', run: { ...run, workload: isVoid ? voided : run.workload, last: 'unverified' } },
         effect: isReplaced ? { do: 'replace' } : undefined,
       }
     }
