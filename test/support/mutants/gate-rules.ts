@@ -25,7 +25,7 @@ export const GATE_RULES: readonly GateRule[] = [
   rule('a copy counts as stopped', skip('gate-copy-is-not-stopped'), CASES.hungCopy, TWICE),
   rule('a start does not wait for probes', skip('gate-awaits-probe'), CASES.unlock, TWICE),
   rule('a start does not wait for the checks of addresses', skip('gate-awaits-address-check'), CASES.newAddress, TWICE),
-  rule('a start that has waited ignores a new copy', skip('gate-applies-at-execution'), CASES.lateCopy, TWICE),
+  rule('a start that has waited ignores a new copy', skip('gate-applies-at-execution'), CASES.staleReplica, TWICE),
   rule('a start trusts a stale replica', skip('start-follows-read-barrier'), CASES.staleReplica, TWICE),
   rule('a node starts over its own copy', skip('gate-own-copy-stops-first'), CASES.localCopy, OTHER_RESULT),
   rule(
@@ -75,7 +75,7 @@ export const GATE_RULES: readonly GateRule[] = [
   rule('a node leaves without a probe', skip('leave-follows-probe'), CASES.leave, TWICE),
   rule(
     'no monitor confirms a stop',
-    set('evidence-confirms-stop', 'judgeWithoutMonitor({ ...$1, monitor: undefined })'),
+    set('evidence-confirms-stop', 'judgeWithoutMonitor($1, $2, { ...$3, monitor: undefined })'),
     CASES.earlyStop,
     TWICE,
   ),
@@ -97,7 +97,7 @@ export const GATE_RULES: readonly GateRule[] = [
   rule('processes count beside stopped codes', skip('evidence-codes-replace-processes'), CASES.deadClient, TWICE),
   rule(
     'processes count after maintenance mode',
-    force('evidence-maintenance-voids-processes', true),
+    force('evidence-maintenance-voids-processes', false),
     CASES.refusedStop,
     TWICE,
   ),

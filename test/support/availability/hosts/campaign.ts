@@ -68,7 +68,9 @@ async function work(index: number): Promise<void> {
       name = next
       const used = new Set<Command>()
       for (const total of ['cases', `cases of ${part}`]) count(total)
-      for (const note of (await runCase(name, undefined, used).catch(reduceAndReport)) ?? []) count(note)
+      const notes = new Map((await runCase(name, undefined, used).catch(reduceAndReport)) ?? [])
+      for (const note of notes.keys()) count(note)
+      count('resets', notes.get('fenced') ?? 0)
       if (totals.cases! % PROGRESS_CASES === 0) console.error(`worker ${index}: ${totals.cases} cases, now ${name}`)
       await nextTurn()
       return used

@@ -1,6 +1,10 @@
 // The names of cases, such as `daemon/fence/copy-n2,during,swap-n3/n2:ok,fail,hang/fence:hang`: the type, the site, the
-// events, the outcomes of start, stop and monitor on a node, and those of the fence agent and of commits.
+// events, the outcomes of start, stop and monitor on a node, and those of the fence agent and of commits. A site such as
+// `fence@6` begins at that feature level.
 
+import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import type { Prng } from '../../../../src/sim/prng.js'
+import { GATE_LEVEL } from './checker.js'
 import { type ComponentType, TYPES } from './component-types.js'
 import { EVENTS, type EventName } from './events.js'
 import { ACTIONS, FAULTY_NODES, OUTCOMES, type Outcome, type Plan, SHARED_COMMANDS } from './outcomes.js'
@@ -12,9 +16,15 @@ export const TIMINGS = ['before', 'during', 'at-start', 'after'] as const
 export interface Case {
   readonly type: ComponentType
   readonly site: Site
+  readonly level: number
   readonly first: EventName
   readonly later: readonly { readonly timing: (typeof TIMINGS)[number]; readonly event: EventName }[]
   readonly outcomes: Plan
+}
+
+/** The suffix of the site in a random case. Most run at the current level. */
+export function drawLevel(prng: Prng): string {
+  return prng.chance(0.1) ? `@${GATE_LEVEL}` : ''
 }
 
 export function namesOf<Name extends string>(table: Readonly<Record<Name, unknown>>): readonly Name[] {
@@ -27,9 +37,12 @@ export function oneOf<Word extends string>(words: readonly Word[], word: string 
 }
 
 export function parseCase(name: string): Case {
-  const [type, site, events = '', ...outcomes] = name.split('/')
+  const [type, place = '', events = '', ...outcomes] = name.split('/')
   const [first, ...words] = events.split(',')
+  const [site, level] = place.split('@')
+  const defaultLevel = [first, ...words].includes('upgrade') ? GATE_LEVEL - 1 : FEATURE_LEVEL
   return {
+    level: level === undefined ? defaultLevel : Number(oneOf([`${GATE_LEVEL}`], level)),
     type: TYPES[oneOf(namesOf(TYPES), type)],
     site: SITES[oneOf(namesOf(SITES), site)],
     first: oneOf(namesOf(EVENTS), first),

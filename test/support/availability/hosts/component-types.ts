@@ -14,7 +14,11 @@ export interface ComponentType {
   readonly managesEngine?: true
   /** The nodes also run the service `db`, a foreground program. */
   readonly hasNeighbour?: true
-  /** The monitor's exit code when nothing runs, if that is not 1. */
+  /** The start command leaves a process that is not the workload. */
+  readonly hasHelper?: true
+  /** The monitor's exit code for a failure, if that is not 1. */
+  readonly failureCode?: number
+  /** The monitor's exit code when nothing runs, if that differs. */
   readonly stoppedCode?: number
   /** The stop command fails when nothing runs, as `redis-cli shutdown` does. */
   readonly isStopStrict?: true
@@ -33,11 +37,13 @@ const MONITOR = 'monitor = /app/monitor'
 const SCRIPTS = ['start = /app/start', 'stop = /app/stop', MONITOR]
 const CLIENT = [RUN, 'cleanup = /app/stop', MONITOR]
 const CODES = 'monitor_stopped_codes = 3'
+const PODMAN_CODES = 'monitor_stopped_codes = 255'
 
 const NO_PROBE = 'probe = no'
 /** These bypass the parser, so that the campaign also runs on builds that lack them. */
 const NEWER_KEYS: Readonly<Record<string, Partial<Component>>> = {
   [CODES]: { monitorStoppedCodes: [3] },
+  [PODMAN_CODES]: { monitorStoppedCodes: [255] },
   [NO_PROBE]: { probe: false },
 }
 
@@ -54,6 +60,16 @@ export const TYPES = {
     stoppedCode: 3,
     isStopStrict: true,
   },
+  // Like a mount, it leaves no process, and its stop fails if nothing runs.
+  podman: { keys: SCRIPTS, monitor: 'local', hasEngine: true, failureCode: 125, isStopStrict: true },
+  'podman-codes': {
+    keys: [...SCRIPTS, PODMAN_CODES],
+    monitor: 'local',
+    hasEngine: true,
+    failureCode: 125,
+    stoppedCode: 255,
+  },
+  helper: { keys: SCRIPTS, monitor: 'local', hasEngine: true, hasHelper: true },
   // As `run = docker run`.
   client: { keys: CLIENT, monitor: 'local', hasEngine: true },
   'client-codes': { keys: [...CLIENT, CODES], monitor: 'local', hasEngine: true, stoppedCode: 3 },

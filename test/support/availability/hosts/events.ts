@@ -1,10 +1,12 @@
 // The faults and administrative commands of the campaign. At first, n1 is active, n2 its standby and n3 a spare.
 
-import { GATE_LEVEL } from './checker.js'
+import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { type ComponentType, hasKey, TYPES } from './component-types.js'
 import type { Host } from './host.js'
+import { confirmDown, followAdvice, repair } from './operator.js'
 import { RING_CHANGE_MS } from './ordered-log.js'
 import type { Site } from './sites.js'
+import type { Copy } from './workload.js'
 import type { World } from './world.js'
 
 export interface ClusterEvent {
@@ -16,9 +18,15 @@ export interface ClusterEvent {
   readonly isCompound?: true
   /** Only long histories have it: it mirrors another event, or matters only after two others. */
   readonly isLate?: true
+  /** Only named cases have it. */
+  readonly isScripted?: true
+  /** The assumption for whose sake it waits until the reaction to earlier events is over. */
+  readonly needsRest?: 2 | 4
 }
 
 const COMMAND_MS = RING_CHANGE_MS + 2000
+/** Long enough for a backoff to reach its maximum. */
+const WAIT_MS = 90_000
 const LOSSES = /^(power|partition|freeze|kill-agent|kill-both|leave)/
 /** The events after which n2 may run the service. */
 const MOVES = /^(copy|boot|swap-n2|lock-copy|maintenance-move)|-n1$/
@@ -27,8 +35,10 @@ function on(nodeId: number, act: (host: Host) => unknown, more: Omit<ClusterEven
   return { ...more, act: ({ hosts }) => act(hosts[nodeId - 1]!) }
 }
 
-function hang({ workload: { copy } }: Host): void {
-  if (copy !== undefined) copy.isHung = true
+function become(health: Copy['health']): (host: Host) => void {
+  return ({ workload: { copy } }) => {
+    if (copy !== undefined) copy.health = health
+  }
 }
 
 function killGuard({ guards, workload }: Host): void {
@@ -52,26 +62,27 @@ function breakEngine({ workload }: Host): void {
 }
 
 function startCopy(host: Host): void {
-  if (!host.isOn || host.workload.isEngineDead) return
-  host.workload.startByHand()
-  host.world.checker.expectPeriodicProbe(host)
+  const { isOn, workload, world } = host
+  if (isOn && !workload.isEngineDead && workload.copy === undefined && world.assumptions.allowsCopy(host))
+    workload.startByHand()
 }
 
 function bootWithCopy(host: Host): void {
+  const hasCopy = host.world.assumptions.allowsCopyAtBoot(host)
   host.powerOff('a reboot')
   host.restore()
-  host.workload.startByHand()
+  if (hasCopy) host.workload.startByHand()
 }
 
-function addAddress({ isOn, workload }: Host): void {
-  if (isOn) workload.startByHand('hand', 'address')
+function addAddress(host: Host): void {
+  if (host.isOn && host.world.assumptions.allowsCopy(host, 'address')) host.workload.startByHand('address')
 }
 
 /** Loads an address that n2 already has. */
 function addTakenAddress(world: World): void {
   const host = world.hosts[1]!
-  addAddress(host)
-  if (host.isConnected && world.hasJoined(host)) world.checker.expectProbe(host, 'address')
+  if (world.presenceOn(host, 'address') !== undefined) return
+  if (world.assumptions.allowsTakenAddress(host)) host.workload.startByHand('address')
   world.administer((_, service) => service.replace(world.nextModel({ hasAddress: true })))
 }
 
@@ -92,9 +103,15 @@ function inMaintenance(act: (active: Host) => unknown): ClusterEvent {
   }
 }
 
-function restartByHand({ workload }: Host): void {
-  workload.copy!.process.kill()
-  workload.startByHand('replacement')
+function restartByHand({ workload, world }: Host): void {
+  if (world.assumptions.allowsReplacement()) workload.restartByHand()
+}
+
+/** Between two runs of the monitor, and without maintenance mode. */
+function restartUnannounced(host: Host): void {
+  const { workload, world } = host
+  if (workload.copy === undefined || workload.copy.origin === 'hand') return
+  if (world.assumptions.allowsEscape(host)) workload.restartByHand()
 }
 
 function adopt(host: Host): void {
@@ -115,14 +132,12 @@ export function resume(world: World): void {
     if (world.log.managerOf(nodeId).state!.admin.has(`safAmfNode=${name}`)) world.administer(amf => amf.unlock(name))
 }
 
-export function repair(host: Host): void {
-  host.workload.copy?.process.kill()
-  host.world.administer(amf => amf.repair(`web-${host.name}`))
-}
-
-export function confirmDown(host: Host): void {
-  host.powerOff('an administrator')
-  host.world.administer(amf => amf.confirmDown(host.name))
+/** The manager has time to retry the start between the stop by hand and the command. */
+async function repairSlowly({ workload, world, name }: Host): Promise<void> {
+  workload.copy?.process.kill()
+  await world.until(() => workload.copy !== undefined, WAIT_MS)
+  await world.settle()
+  world.administer(amf => amf.repair(`web-${name}`))
 }
 
 /** An event during a partition of two quorate nodes. Each step waits for the reaction to the one before. */
@@ -174,8 +189,12 @@ function administerOnly(host: Host): void {
 
 const COMPOUND = { isCompound: true } as const
 const LATE = { isLate: true } as const
+const SCRIPTED = { ...LATE, isScripted: true } as const
+const AT_REST = { needsRest: 2 } as const
 const LATE_SPLIT = { ...LATE, appliesTo: (_: ComponentType, { quorum }: Site) => quorum === 'split' }
 const WITH_SERVER = { appliesTo: ({ keys }: ComponentType) => keys.length > 0 }
+const WITH_SCRIPTS = { appliesTo: (type: ComponentType) => hasKey(type, 'stop', 'ocf') && type.monitor !== 'none' }
+
 /** Ends the partition, and keeps the state of this node's side, even if the other side is active. */
 function winMerge({ world, nodeId }: Host): void {
   world.log.preferSide(nodeId)
@@ -188,13 +207,23 @@ const WITH_COPIES = { appliesTo: ({ managesEngine }: ComponentType) => !managesE
 export const EVENTS = {
   'crash-n1': on(1, host => host.workload.copy?.process.kill()),
   'crash-n2': on(2, host => host.workload.copy?.process.kill(), { follows: MOVES }),
-  'hang-n1': on(1, hang, WITH_SERVER),
-  'hang-n2': on(2, hang, { ...WITH_SERVER, follows: MOVES }),
+  'hang-n1': on(1, become('hung'), WITH_SERVER),
+  'hang-n2': on(2, become('hung'), { ...WITH_SERVER, follows: MOVES }),
+  'busy-n1': on(1, become('busy'), WITH_SCRIPTS),
+  'deaf-n1': on(1, become('deaf'), WITH_SCRIPTS),
+  'busy-n2': on(2, become('busy'), { ...WITH_SCRIPTS, ...LATE }),
+  'hand-restart-n1': on(1, restartUnannounced, {
+    needsRest: 4,
+    appliesTo: type => WITH_SCRIPTS.appliesTo(type) && !type.hasEngine,
+  }),
+  'helper-exit-n1': on(1, host => host.workload.copy?.companion?.exit(0), {
+    appliesTo: type => type.hasHelper === true,
+  }),
   'engine-n1': on(1, breakEngine, { appliesTo: type => type.hasEngine === true }),
   'engine-crash-n1': on(1, host => host.workload.killEngine(), { appliesTo: type => type.managesEngine === true }),
-  'copy-n2': on(2, startCopy, WITH_COPIES),
-  'boot-copy-n2': on(2, bootWithCopy, { ...WITH_COPIES, ...COMPOUND }),
-  'address-n2': on(2, addAddress, { appliesTo: type => type === TYPES['address-daemon'] }),
+  'copy-n2': on(2, startCopy, { ...WITH_COPIES, ...AT_REST }),
+  'boot-copy-n2': on(2, bootWithCopy, { ...AT_REST, ...WITH_COPIES, ...COMPOUND }),
+  'address-n2': on(2, addAddress, { ...AT_REST, appliesTo: type => type === TYPES['address-daemon'] }),
   'power-n1': on(1, host => host.powerOff('a power loss')),
   'power-n2': on(2, host => host.powerOff('a power loss')),
   'partition-n1': on(1, host => host.partition()),
@@ -218,7 +247,7 @@ export const EVENTS = {
   rename: {
     act: world => world.administer((_, service) => service.replace(world.nextModel({ suffix: `${world.faults}` }))),
   },
-  'add-address': { appliesTo: type => type === TYPES.daemon, act: addTakenAddress },
+  'add-address': { ...AT_REST, appliesTo: type => type === TYPES.daemon, act: addTakenAddress },
   lock: { act: world => world.administer(amf => amf.lock('web')) },
   'lock-copy': { ...WITH_COPIES, ...COMPOUND, act: lockAndCopy },
   maintenance: inMaintenance(() => {}),
@@ -247,7 +276,7 @@ export const EVENTS = {
   'freeze-n2': on(2, host => host.freeze(), LATE),
   'pause-n1': on(1, host => host.pause(), LATE),
   'pause-n2': on(2, host => host.pause(), LATE),
-  'copy-n1': on(1, startCopy, { ...WITH_COPIES, ...LATE }),
+  'copy-n1': on(1, startCopy, { ...AT_REST, ...WITH_COPIES, ...LATE }),
   'rejoin-n1': on(1, host => host.restore(), LATE),
   'rejoin-n2': on(2, host => host.restore(), LATE),
   'restart-apart-n1': on(1, restartApart, LATE),
@@ -263,9 +292,12 @@ export const EVENTS = {
   'administer-n2': on(2, administerOnly, LATE_SPLIT),
   'win-merge-n1': on(1, winMerge, LATE_SPLIT),
   'win-merge-n2': on(2, winMerge, LATE_SPLIT),
+  wait: { ...SCRIPTED, act: ({ scheduler }) => scheduler.sleep(WAIT_MS) },
+  'follow-advice': { ...SCRIPTED, act: followAdvice },
+  'slow-repair-n2': on(2, repairSlowly, SCRIPTED),
   upgrade: {
     appliesTo: type => !hasKey(type, 'probe', 'monitor_stopped_codes'),
-    act: ({ log }) => log.setLevel(GATE_LEVEL),
+    act: ({ log }) => log.setLevel(FEATURE_LEVEL),
   },
 } as const satisfies Record<string, ClusterEvent>
 

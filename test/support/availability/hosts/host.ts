@@ -30,10 +30,11 @@ export class Host implements Machine {
   readonly workload: Workload
   kernel: Kernel
   isOn = true
+  offCause: string | undefined
   isPartitioned = false
   isLeaving = false
-  /** When its agent has started, or begun to leave. Both include a probe. */
-  probesSince = 0
+  /** When the last pause of its agent ends. */
+  resumesAt = 0
   #pause: object | undefined
   #handle: NodeHandle | undefined
   #agent: AmfAgent | undefined
@@ -69,13 +70,13 @@ export class Host implements Machine {
     const { scheduler, log } = this.world
     if (!this.isOn) this.kernel = new Kernel(scheduler, this, this.kernel.lastPid)
     this.isOn = true
+    this.offCause = undefined
     this.isPartitioned = false
     log.setLink(this.nodeId, 'ring')
     if (this.daemon?.isBlocked === false) return
     for (const copy of this.workload.copies.values()) copy.hasUnknownLease ||= copy.isUnguarded
     if (this.daemon !== undefined) return void scheduler.unblock(this.daemon, true)
     this.isLeaving = false
-    this.probesSince = scheduler.now
     this.#availability = undefined
     const daemon = new HostProcess(this.kernel, ['corosync'])
     this.#handle = new NodeHandle(log, this.nodeId, daemon)
@@ -104,10 +105,9 @@ export class Host implements Machine {
     const { daemon } = this
     if (this.isLeaving) return
     this.isLeaving = true
-    this.probesSince = this.world.scheduler.now
     daemon?.after(0, async () => {
       await this.#agent!.close()
-      this.world.checker.shutDown(this)
+      this.world.assumptions.shutDown(this)
       daemon.exit(0)
       this.world.progress(`${this.name} corosync has stopped`)
       this.world.log.setLink(this.nodeId, 'down', false)
@@ -131,6 +131,7 @@ export class Host implements Machine {
       world.scheduler.unblock(daemon!, true)
     })
     this.#pause = pause
+    this.resumesAt = world.scheduler.now + PAUSE_MS
   }
 
   freeze(): void {
@@ -141,11 +142,16 @@ export class Host implements Machine {
 
   powerOff(cause: string): void {
     this.world.progress(`${this.name} is powered off by ${cause}`)
-    if (cause === 'its watchdog') this.world.checker.fencing(this, !this.guards.some(guard => guard.isBlocked))
+    if (cause === 'its watchdog') {
+      const isGuardFrozen = this.guards.some(guard => guard.isBlocked)
+      if (!isGuardFrozen && !this.workload.wasStarted) this.world.checker.resetting(this)
+      this.world.checker.fencing(this, !isGuardFrozen)
+    }
     this.isOn = false
+    this.offCause = cause
     this.world.log.setLink(this.nodeId, 'down')
     this.kernel.halt()
-    Object.assign(this.workload, { isEngineBroken: false, wasStarted: false })
+    Object.assign(this.workload, { isEngineBroken: false, wasStarted: false, remoteFinder: undefined })
   }
 
   hasProgram(path: string): boolean {
@@ -174,6 +180,7 @@ export class Host implements Machine {
   #fence(agent: HostProcess, input: string): void {
     const { hosts, outcomes, checker } = this.world
     const target = hosts.find(({ name }) => input.includes(`plug=${name}`))!
+    checker.resetting(target)
     const wasAnswering = checker.isAnswering(target)
     agent.after(FENCE_MS, () => {
       const outcome = outcomes.of('fence')
@@ -187,7 +194,7 @@ export class Host implements Machine {
 
   get hasAddress(): boolean {
     const copy = this.workload.copies.get('address')
-    if (copy !== undefined) this.world.checker.seen(this, copy)
+    if (copy !== undefined) this.workload.seen(copy)
     return copy !== undefined
   }
 

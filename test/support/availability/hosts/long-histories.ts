@@ -2,7 +2,7 @@
 // to disagree: a partition, a restart, a confirmation and a merge.
 
 import { Prng } from '../../../../src/sim/prng.js'
-import { namesOf } from './cases.js'
+import { drawLevel, namesOf } from './cases.js'
 import { TYPES } from './component-types.js'
 import { type ClusterEvent, EVENTS } from './events.js'
 import { SITES } from './sites.js'
@@ -15,7 +15,17 @@ const RETURNS = /^(rejoin|restart-apart|resume|confirm-exited)/
 /** Each history draws from this share of the other events, so that the same few meet repeatedly. */
 const EVENT_SHARE = 0.3
 const TIMINGS = ['before', 'during', 'after', 'after', 'after'] as const
-const OUTCOMES = ['', '', '', '/n1:ok,fail,ok', '/n2:ok,fail,ok', '/n1:ok,hang,ok', '/fence:fail', '/commit:fail']
+const OUTCOMES = [
+  '',
+  '',
+  '',
+  '/n1:ok,fail,ok',
+  '/n2:ok,fail,ok',
+  '/n1:ok,hang,ok',
+  '/n1:refuse,ok,ok',
+  '/fence:fail',
+  '/commit:fail',
+]
 
 export function* longHistories(seed: number): Generator<string> {
   const prng = new Prng(seed, 'long histories')
@@ -23,13 +33,19 @@ export function* longHistories(seed: number): Generator<string> {
     const type = prng.pick(namesOf(TYPES))
     const site = prng.pick([...namesOf(SITES), 'two', 'two', 'two-fence'] as const)
     const events = namesOf(EVENTS).filter(name => {
-      const { appliesTo, isCompound, follows }: ClusterEvent = EVENTS[name]
-      if (name === 'upgrade' || (isCompound && follows) || appliesTo?.(TYPES[type], SITES[site]) === false) return false
+      const { appliesTo, isCompound, isScripted, follows }: ClusterEvent = EVENTS[name]
+      if (
+        name === 'upgrade' ||
+        isScripted ||
+        (isCompound && follows) ||
+        appliesTo?.(TYPES[type], SITES[site]) === false
+      )
+        return false
       return RETURNS.test(name) || prng.chance(EVENT_SHARE)
     })
     const length = EVENTS_MIN + prng.int(EVENTS_MAX - EVENTS_MIN + 1)
     const words = Array.from({ length }, () => [prng.pick(TIMINGS), prng.pick(events)]).flat()
-    yield `${type}/${site}/${words.slice(1)}${prng.pick(OUTCOMES)}`
+    yield `${type}/${site}${drawLevel(prng)}/${words.slice(1)}${prng.pick(OUTCOMES)}`
   }
 }
 

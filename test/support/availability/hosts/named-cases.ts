@@ -5,11 +5,12 @@ import type { Note } from './checker.js'
 export interface NamedCase {
   readonly title: string
   readonly name: string
-  /** All that the checker notes, so no assumption, fence or command beyond these is allowed. */
+  /** All that the checker notes, so no restriction, fence or exception beyond these is allowed. */
   readonly notes: readonly Note[]
 }
 
-const UP = 'recovered unattended'
+const UP = 'up during the faults'
+const ADDRESS = 'exception: foreign address'
 const STOP = 'stop on a standby'
 
 function named(title: string, name: string, ...notes: readonly Note[]): NamedCase {
@@ -23,7 +24,6 @@ export const NAMED_CASES = {
   unlockAfterFailure: named(
     'an unlock probes although a start has failed',
     'daemon/none/swap-n2,after,lock-copy/n2:fail,ok,hang',
-    'advised repair',
   ),
   processesExited: named('a crashed daemon moves although its stop fails', 'daemon/fence/crash-n1,after,crash-n1', UP),
   noMonitor: named('a stop counts by itself without a monitor', 'no-monitor/fence/swap-n2', UP),
@@ -44,7 +44,6 @@ export const NAMED_CASES = {
   silentCopy: named(
     'a failing monitor does not end a confirmed copy',
     'daemon/none/lock-copy,after,resume/n2:ok,fail,fail',
-    'advised repair',
   ),
   missingMonitor: named(
     'a missing monitor does not end a copy',
@@ -60,8 +59,8 @@ export const NAMED_CASES = {
     'a node reports a failed cleanup before it exits',
     'remote-monitor/none/adopt,during,leave-n1/n1:ok,fail,ok',
     STOP,
-    'advised confirm-down',
-    'advised repair',
+    'exception: absent node in doubt',
+    'exception: misled monitor',
   ),
   joinAtLevel5: named(
     'a monitor that reaches the active node fences no standby at level 5',
@@ -88,7 +87,6 @@ export const NAMED_CASES = {
     'a timeout does not end a copy',
     'address-daemon/fence/boot-copy-n2,after,lock-n1/n2:ok,fail,hang',
     STOP,
-    'advised repair',
   ),
   refusedStop: named(
     'a server that refuses its commands is fenced',
@@ -109,7 +107,7 @@ export const NAMED_CASES = {
   stoppedWithoutEngine: named(
     'a standby without an engine needs a repair if the container may have moved',
     'engine-codes/fence/maintenance,after,crash-n1',
-    'advised repair',
+    'exception: possible move',
   ),
   restartedInPlace: named(
     'a daemon that was restarted by hand has not moved',
@@ -139,17 +137,14 @@ export const NAMED_CASES = {
   staleAddress: named(
     'a rejoin does not clear a foreign address',
     'address/none/lock-copy,after,partition-n2',
-    'advised a stop by hand',
+    ADDRESS,
   ),
-  addressAfterLoad: named(
-    'a load does not clear a foreign address',
-    'address/none/copy-n2,after,load',
-    'advised a stop by hand',
-  ),
+  addressAfterLoad: named('a load does not clear a foreign address', 'address/none/copy-n2,after,load', ADDRESS),
   restartBesideAddress: named(
     'a server restarts beside a copy of its address',
     'address-daemon/none/address-n2,after,crash-n1',
     UP,
+    ADDRESS,
   ),
   lease: named('a takeover waits for the lease', 'daemon/none/partition-n1', UP),
   killedGuard: named('a program outlives its guard', 'run/none/kill-guard-n1,after,partition-n1', UP),
@@ -195,10 +190,9 @@ export const NAMED_CASES = {
     'daemon/two/only-n1-naming-all,after,partition-n1,after,leave-n1,after,confirm-exited,after,all-nodes,after,restart-apart-n1,after,administer-n1,after,only-n1',
     UP,
   ),
-  repairedLeftover: named(
-    'a repair ends the unconfirmed stop of an earlier agent',
+  retriedLeftover: named(
+    'a retry ends the unconfirmed stop of an earlier agent',
     'engine-codes/two/kill-agent-n1/n1:ok,early,ok',
-    'advised repair',
   ),
   idleNode: named(
     'a restarted node waits for a node without a service',
@@ -208,16 +202,12 @@ export const NAMED_CASES = {
   newAddress: named(
     'a new address waits for the checks of all nodes',
     'address/fence/only-n1,after,copy-n2,after,all-nodes/commit:fail',
-    'advised a stop by hand',
+    ADDRESS,
   ),
   newPrefix: named(
     'a new prefix length does not clear the address of a lost node',
     'address/none/copy-n2,after,partition-n2,after,load',
-    'advised a stop by hand',
-  ),
-  lateCopy: named(
-    'a start that has waited on its node heeds a copy reported meanwhile',
-    'ocf/none/only-n1-naming-all,after,kill-both-n1,after,all-nodes,before,boot-copy-n2/n2:ok,fail,ok',
+    ADDRESS,
   ),
   staleReplica: named(
     'an agent that was paused heeds a copy reported meanwhile',
@@ -227,12 +217,126 @@ export const NAMED_CASES = {
     'a start waits if the read before it fails',
     'container-codes/none/swap-n2,during,pause-n2,after,copy-n1/commit:fail',
   ),
-  lastUnit: named('one of two nodes restarts its own service', 'daemon/two/power-n2,after,crash-n1', UP),
+  lastUnit: named(
+    'one of two nodes restarts its own service',
+    'daemon/two/power-n2,after,crash-n1',
+    UP,
+    'exception: absent node that may be quorate',
+  ),
   engineRestart: named('a container survives a restart of its engine', 'engine-container/fence/engine-crash-n1', UP),
   refusedShutdown: named(
     'a shutdown repeats the commands that were not committed',
     'daemon/fence/lock-copy,before,leave-n2/n2:ok,fail,ok/commit:fail',
     'fenced',
+    UP,
+  ),
+  handRestart: named('a restart by hand alone restarts nothing', 'daemon/fence/hand-restart-n1', UP),
+  escapedMove: named(
+    'a healthy daemon moves after a restart by hand',
+    'daemon/fence/hand-restart-n1,after,swap-n2',
+    UP,
+  ),
+  escapedBusy: named(
+    'a busy daemon that was restarted by hand is fenced',
+    'daemon/fence/hand-restart-n1,after,busy-n1',
+    'fenced',
+    UP,
+  ),
+  escapedDeaf: named(
+    'a stop that does nothing is no evidence after a restart by hand',
+    'daemon/none/hand-restart-n1,after,deaf-n1',
+  ),
+  escapedAtLevel6: named(
+    'an agent observes a restart by hand at level 6 too',
+    'daemon/none@6/hand-restart-n1,after,deaf-n1',
+  ),
+  escapedCrash: named(
+    'a daemon that was restarted by hand restarts after a crash',
+    'daemon/fence/hand-restart-n1,after,crash-n1',
+    UP,
+  ),
+  trackedDeaf: named('signals end a busy daemon that is tracked', 'daemon/fence/deaf-n1', UP),
+  helperExit: named('the exit of a helper restarts nothing', 'helper/fence/helper-exit-n1', UP),
+  helperBusy: named('the exit of a helper is no evidence', 'helper/none/helper-exit-n1,after,busy-n1'),
+  typo: named(
+    'a daemon whose first start on a node launches nothing moves on',
+    'daemon/fence/swap-n2/n2:refuse,ok,ok',
+    UP,
+  ),
+  lateDisk: named(
+    'a start that leaves a doubt is retried until it works',
+    'podman/fence/swap-n2,after,wait/n2:refuse,ok,ok',
+  ),
+  lockedDoubt: named('an unlock resumes the retries', 'podman/none/swap-n2,after,lock,after,wait/n2:refuse,ok,ok'),
+  inheritedDoubt: named(
+    'a new agent continues the retries',
+    'podman/none/swap-n2,after,kill-agent-n2,after,rejoin,after,wait/n2:refuse,ok,ok',
+  ),
+  doubtAtLevel6: named(
+    'an upgrade begins the retries',
+    'podman/none@6/swap-n2/n2:refuse,ok,ok',
+    'exception: doubt at level 6',
+  ),
+  podman: named('exit code 125 is an ordinary failure', 'podman/fence/swap-n2', UP),
+  podmanCodes: named(
+    'exit code 255 can be a stopped code',
+    'podman-codes/fence/crash-n1,after,crash-n1/n1:ok,fail,ok',
+    UP,
+  ),
+  crashAfterMaintenance: named(
+    'a daemon stays tracked through maintenance mode',
+    'daemon/fence/maintenance,after,resume,after,crash-n1/n1:refuse,ok,ok',
+    UP,
+  ),
+  suspectLeaves: named(
+    'a suspected standby is not fenced while no start waits',
+    'remote-monitor/fence/leave-n2,after,wait',
+    STOP,
+    UP,
+  ),
+  suspectBlocks: named(
+    'a suspected standby is fenced when a start waits',
+    'remote-monitor/fence/leave-n2,after,wait,after,crash-n1',
+    STOP,
+    'fenced',
+    UP,
+  ),
+  staleRepair: named(
+    'a repair is refused after a retry has launched the workload',
+    'container/none/swap-n2,after,slow-repair-n2/n2:ok,fail,fail',
+  ),
+  staleRepairOfFailedStart: named(
+    'no other node starts after a repair that a failing retry has overtaken',
+    'container/none/swap-n2,after,slow-repair-n2/n2:fail,fail,fail',
+  ),
+  adviceForDoubt: named(
+    'the advice ends a doubt that is retried',
+    'container/none/engine-n1,after,follow-advice',
+    'advised lock and repair',
+    UP,
+  ),
+  adviceForLoad: named(
+    'the advice ends an ordered stop without evidence',
+    'podman/none/crash-n1,before,load,after,follow-advice',
+    'advised repair',
+    UP,
+  ),
+  adviceForCopy: named(
+    'the advice ends a copy without evidence',
+    'daemon/none/lock-copy,after,crash-n2,after,resume,after,follow-advice/n2:ok,fail,ok',
+    'advised repair',
+    UP,
+  ),
+  adviceForAddress: named(
+    'the advice ends a foreign address',
+    'address/none/lock-copy,after,resume,after,follow-advice',
+    'advised a stop by hand',
+    UP,
+  ),
+  adviceForAbsence: named(
+    'the advice ends the wait for a node that may be quorate',
+    'daemon/two/power-n1,after,follow-advice',
+    'advised confirm-down',
     UP,
   ),
 } as const

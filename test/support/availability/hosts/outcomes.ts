@@ -2,11 +2,11 @@
 // run, and the commands whose outcome was read. The others cannot have influenced the case.
 
 /**
- * A start that fails or hangs has launched the workload. A stop or a fence that does so has had no effect. A commit
- * fails at its first attempt.
+ * A start that fails or hangs has launched the workload; with `refuse`, it fails without that, as after a typo or with
+ * a late disk. A stop or a fence that fails or hangs has had no effect. A commit fails at its first attempt.
  */
 export const OUTCOMES = {
-  start: ['ok', 'fail', 'hang', 'missing'],
+  start: ['ok', 'fail', 'hang', 'missing', 'refuse'],
   stop: ['ok', 'fail', 'hang', 'missing', 'early'],
   monitor: ['ok', 'fail', 'hang', 'missing'],
   fence: ['ok', 'fail', 'hang', 'missing'],

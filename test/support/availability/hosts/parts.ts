@@ -1,7 +1,7 @@
 // The parts of the campaign. Each lists scenarios (a type, a site and events), and says which outcomes search.ts tries.
 
 import { Prng } from '../../../../src/sim/prng.js'
-import { nameOf, namesOf, TIMINGS } from './cases.js'
+import { drawLevel, nameOf, namesOf, TIMINGS } from './cases.js'
 import { type ComponentType, TYPES, type TypeName } from './component-types.js'
 import { type ClusterEvent, EVENTS, type EventName } from './events.js'
 import { longHistories } from './long-histories.js'
@@ -31,7 +31,7 @@ function eventsOf(type: ComponentType, site: Site, earlier?: EventName): readonl
 function timingsOf(first: EventName): readonly string[] {
   if (/^(crash|engine|engine-crash|power)-n1$/.test(first)) return TIMINGS
   if (first === 'swap-n2') return ['during', 'at-start', 'after']
-  if (/^(maintenance|upgrade)/.test(first)) return ['after']
+  if (/^(maintenance|upgrade|hand-restart|helper)/.test(first)) return ['after']
   if (/^(power|partition|kill-agent|leave)-n2$|^kill-both/.test(first)) return ['before', 'after']
   const isImmediate = /^(swap|restart|load|rename|add-address|lock$|adopt|leave|kill)/.test(first)
   return isImmediate ? ['during', 'after'] : ['before', 'during', 'after']
@@ -85,7 +85,7 @@ function* sample(seed: number): Generator<string> {
     for (const site of namesOf(SITES))
       for (const events of allHistories(type, SITES[site])) sitesOf.set(events, [...(sitesOf.get(events) ?? []), site])
     for (const [events, sites] of sitesOf)
-      yield nameOf(`${name}/${prng.pick(sites)}/${events}`, drawOutcomes(prng, type))
+      yield nameOf(`${name}/${prng.pick(sites)}${drawLevel(prng)}/${events}`, drawOutcomes(prng, type))
   }
 }
 

@@ -2,6 +2,7 @@
 // their outcomes, and an administrator's actions. Out: exit codes, and each start for the checker.
 
 import type { Task } from '../../simulation/scheduler.js'
+import { REPORT_MS } from './assumptions.js'
 import { GATE_LEVEL } from './checker.js'
 import { type ComponentType, hasKey } from './component-types.js'
 import type { Host } from './host.js'
@@ -22,25 +23,28 @@ const NEIGHBOUR = '/app/db'
 /** A running instance of a resource, with the facts on which the assumptions depend. */
 export class Copy {
   readonly process: HostProcess
-  /** `replacement`: restarted by hand in maintenance mode, on the active node. */
+  /** `replacement`: restarted by hand on the active node. */
   origin: 'manager' | 'hand' | 'replacement'
-  isHung = false
-  /** A monitor or the address keeper has seen it, and the node could report that. */
-  isReported = false
-  /** That has happened while no other node had the service, which the monitor might have reached. */
-  isReportedAlone = false
-  /** It ran before an occasion at which its node must probe. */
-  isProbeOwed = false
+  /** The monitor of a busy server fails. Its stop fails too, or with `deaf` exits with 0 and does nothing. */
+  health: 'ok' | 'hung' | 'busy' | 'deaf' = 'ok'
+  /** Whether a probe has seen it while the node could report that. `confirmed`: it cannot have seen another node. */
+  finding: 'none' | 'reported' | 'confirmed' = 'none'
+  /** A tracked process that is not the workload: a client, a helper, or the server that it has replaced. */
+  companion: HostProcess | undefined
+  /** The monitor has succeeded after the tracked processes had exited. */
+  isEscaped = false
+  /** It has replaced the tracked processes in maintenance mode, where the agent must expect that. */
+  isAnnounced = false
+  /** The monitor's last run has succeeded. */
+  wasHealthy = false
   /** It was moved there in maintenance mode, as the manual allows. */
   isPermitted = false
   /** A stop command has not ended it. */
   hasSurvivedStop = false
+  /** A stop command has ended it, and the monitor could confirm that. */
+  wasStopped = false
   hasStopLied = false
   hasSigterm = false
-  /** The monitor has failed while it ran. */
-  hasMonitorLied = false
-  hasMonitorHung = false
-  wasMonitorMissing = false
   /** Its guard was killed, and has no successor. */
   isUnguarded = false
   /** Its agent and its guard were both dead or frozen. */
@@ -50,6 +54,10 @@ export class Copy {
     this.process = process
     this.origin = origin
   }
+
+  get isTracked(): boolean {
+    return this.process.parent !== undefined
+  }
 }
 
 export class Workload {
@@ -58,6 +66,14 @@ export class Workload {
   isEngineBroken = false
   /** The manager has ordered a start since the boot. */
   wasStarted = false
+  /** A probe has succeeded here, and cannot have reached an active node. */
+  hadCertainCopy = false
+  /** Its remote monitor has reached a stray copy, or has gone missing. Either looks like a copy on this host. */
+  wasMisled = false
+  /** The first agent since the boot whose monitor has reached another host. */
+  remoteFinder: HostProcess | undefined
+  /** The latest copy of the main resource, even if it has ended. */
+  lastCopy: Copy | undefined
   readonly #host: Host
   readonly #type: ComponentType
   #expiry: Task | undefined
@@ -69,6 +85,30 @@ export class Workload {
 
   outcomeOf(action: Action): Outcome {
     return this.#host.world.outcomes.of(`${this.#host.name} ${action}`)
+  }
+
+  /** What the planned outcome, the engine and the server's health make of a stop. */
+  get #stopFault(): Outcome | 'ignored' {
+    const planned = this.outcomeOf('stop')
+    const health = this.copy?.health
+    if (planned === 'missing') return planned
+    if (planned === 'fail' || this.isEngineDead || health === 'busy') return 'fail'
+    if (planned === 'hang' || (health === 'hung' && !this.#type.hasEngine)) return 'hang'
+    return health === 'deaf' ? 'ignored' : planned
+  }
+
+  get #monitorFault(): Outcome {
+    const planned = this.outcomeOf('monitor')
+    const health = this.copy?.health ?? 'ok'
+    if (planned !== 'ok') return planned
+    if (this.isEngineDead) return 'fail'
+    if (health === 'ok' || hasKey(this.#type, 'systemd')) return 'ok'
+    return health === 'hung' ? 'hang' : 'fail'
+  }
+
+  #isMissing(action: Action): boolean {
+    if (this.outcomeOf(action) !== 'missing') return false
+    return action === 'start' || this.#host.world.assumptions[action](this.#host, 'missing') === 'missing'
   }
 
   get isEngineDead(): boolean {
@@ -89,25 +129,54 @@ export class Workload {
   }
 
   get isServing(): boolean {
-    if (this.copy?.isHung !== false) return false
+    if (this.copy?.health !== 'ok') return false
     return this.copies.has('address') || this.#host.world.presenceOn(this.#host, 'address') === undefined
   }
 
   hasProgram(path: string): boolean {
     // A resource agent is one file.
-    if (path.includes('/ocf/')) return this.outcomeOf('monitor') !== 'missing'
-    return !/^\/app\/(run|start|stop|monitor)$/.test(path) || this.outcomeOf(actionOf([path])) !== 'missing'
+    if (path.includes('/ocf/'))
+      return !this.#isMissing('monitor') || this.#host.world.assumptions.stop(this.#host, 'missing') === 'ok'
+    return !/^\/app\/(run|start|stop|monitor)$/.test(path) || !this.#isMissing(actionOf([path]))
   }
 
   spawnFailed(argv: readonly string[]): void {
     const { copy } = this
+    this.wasMisled ||= this.#type.monitor === 'remote' && actionOf(argv) === 'monitor'
     if (copy === undefined) return
     copy.hasSurvivedStop ||= actionOf(argv) === 'stop'
-    copy.wasMonitorMissing ||= actionOf(argv) === 'monitor'
+    copy.wasHealthy &&= actionOf(argv) !== 'monitor'
   }
 
-  startByHand(origin: Copy['origin'] = 'hand', resource = this.main): void {
-    if (!this.copies.has(resource)) this.#launch(resource, origin, new HostProcess(this.#host.kernel, [resource]))
+  startByHand(resource: Resource = this.main): void {
+    if (!this.copies.has(resource)) this.#launch(resource, 'hand', new HostProcess(this.#host.kernel, [resource]))
+  }
+
+  restartByHand(): void {
+    const old = this.copy!
+    old.process.kill()
+    const copy = this.#launch(this.main, 'replacement', new HostProcess(this.#host.kernel, [this.main]))
+    Object.assign(copy, { companion: old.companion, isEscaped: old.isEscaped, wasHealthy: old.wasHealthy })
+    if (old.isTracked) copy.companion = old.process
+    copy.isAnnounced = this.#host.world.maintenance === 'on' && !this.#type.hasHelper
+  }
+
+  /** A monitor or the address keeper has found the copy. */
+  seen(copy: Copy): void {
+    const host = this.#host
+    const { world, daemon } = host
+    // The exit of a foreground program is a failure, so only the monitor after its cleanup counts.
+    const isWatched = world.maintenance === undefined && (copy.hasSurvivedStop || !hasKey(this.#type, 'run'))
+    copy.isEscaped ||= isWatched && copy.companion?.isAlive === false
+    if (copy.origin !== 'hand' || copy.finding === 'confirmed') return
+    const isAlone = world.hosts.every(each => each === host || world.isIdleOn(each))
+    const isCertain = isAlone || this.#type.stoppedCode !== undefined || copy !== this.copies.get('server')
+    this.hadCertainCopy ||= isCertain
+    if (!world.canReport(host) || world.log.level < GATE_LEVEL) return
+    copy.process.after(REPORT_MS, () => {
+      if (daemon?.isAlive && world.canReport(host) && copy.finding !== 'confirmed')
+        copy.finding = isCertain ? 'confirmed' : 'reported'
+    })
   }
 
   #launch(resource: Resource, origin: Copy['origin'], process: HostProcess): Copy {
@@ -116,11 +185,12 @@ export class Workload {
     const isOnly = world.hosts.every(({ workload }) => !workload.copies.has(resource))
     copy.isPermitted = isOnly && world.maintenance === 'on' && world.log.level >= GATE_LEVEL
     this.copies.set(resource, copy)
+    if (resource === this.main) this.lastCopy = copy
     world.progress(`${this.#host.name} the ${resource} RUNS (${origin})`)
     process.signalHandlers.set('SIGTERM', () => {
       world.reacted()
       world.checker.terminating(this.#host, copy)
-      if (!copy.isHung && !copy.hasStopLied) process.after(EXIT_MS, () => process.exit(0))
+      if (copy.health === 'ok' && !copy.hasStopLied) process.after(EXIT_MS, () => process.exit(0))
     })
     process.exitListeners.push(() => {
       this.copies.delete(resource)
@@ -138,7 +208,7 @@ export class Workload {
       // The refresh of the active node is no start, even if the address was deleted meanwhile.
       const isRefresh =
         this.main === 'address' && world.presenceOn(this.#host) === 'instantiated' && world.maintenance === undefined
-      if (isRefresh) world.checker.notes.add('deleted address refreshed')
+      if (isRefresh) world.checker.note('deleted address refreshed')
       else this.#starting('address')
       copy = this.#launch('address', 'manager', new HostProcess(this.#host.kernel, ['address']))
     }
@@ -194,7 +264,8 @@ export class Workload {
     const isForeground = hasKey(this.#type, 'run')
     const exit = (code: number): void => void command.after(COMMAND_MS, () => command.exit(code))
 
-    if (this.isEngineDead || start === 'missing' || (isForeground && this.copy !== undefined)) return void exit(1)
+    if (this.isEngineDead || start === 'missing' || start === 'refuse' || (isForeground && this.copy !== undefined))
+      return void exit(1)
     // A script that finds a server starts no second one.
     if (this.copy === undefined) {
       this.#starting('server')
@@ -202,10 +273,12 @@ export class Workload {
       const server = isOwn ? command : new HostProcess(command.kernel, ['server'], hasEngine ? undefined : command)
       // Without a monitor, only the exit of a process in the script's group is noticed.
       if (monitor === 'none') server.group = command.group
-      this.#launch('server', 'manager', server).isHung = isForeground && start === 'hang'
-      if (isForeground && hasEngine) this.#attach(command, server)
+      const copy = this.#launch('server', 'manager', server)
+      if (isForeground && start === 'hang') copy.health = 'hung'
+      if (isForeground && hasEngine) this.#attach(command, copy)
+      if (this.#type.hasHelper) copy.companion = new HostProcess(command.kernel, ['helper'], command)
     } else if (this.copy.origin === 'hand') {
-      this.#host.world.checker.notes.add('start over a local copy')
+      this.#host.world.checker.note('start over a local copy')
       // Only the success of the monitor makes it the manager's own.
       if (this.outcomeOf('monitor') === 'ok') this.copy.origin = 'replacement'
     }
@@ -213,7 +286,9 @@ export class Workload {
     else if (start === 'ok' && !isForeground) exit(0)
   }
 
-  #attach(client: HostProcess, server: HostProcess): void {
+  #attach(client: HostProcess, copy: Copy): void {
+    const server = copy.process
+    copy.companion = client
     client.signalHandlers.set('SIGTERM', () => server.receive('SIGTERM'))
     server.exitListeners.push(() => client.after(1, () => client.exit(1)))
   }
@@ -225,14 +300,15 @@ export class Workload {
   /** The exit code, or undefined if the command hangs. */
   #stop(): number | undefined {
     const { copy } = this
-    const stop = this.outcomeOf('stop')
+    const stop = this.#host.world.assumptions.stop(this.#host, this.#stopFault)
     if (copy !== undefined) copy.hasSurvivedStop = true
     if (stop === 'missing') return NOT_FOUND
-    if (stop === 'fail' || this.isEngineDead) return 1
-    if (stop === 'hang' || (copy?.isHung && !this.#type.hasEngine)) return undefined
+    if (stop === 'fail') return 1
+    if (stop === 'hang') return undefined
     if (copy === undefined) return this.#type.isStopStrict ? 1 : 0
+    copy.wasStopped = stop === 'ok' && this.outcomeOf('monitor') === 'ok'
     if (stop === 'ok') copy.process.exit(0)
-    else {
+    else if (stop === 'early') {
       copy.hasStopLied = true
       copy.process.after(LINGER_MS, () => copy.process.exit(0))
     }
@@ -241,20 +317,20 @@ export class Workload {
 
   #monitor(): number | undefined {
     const { copy } = this
-    const monitor = this.outcomeOf('monitor')
     const { world } = this.#host
-    if (monitor === 'hang' && copy !== undefined) copy.hasMonitorHung = true
-    if (monitor === 'hang') return undefined
-    if (monitor !== 'ok' || this.isEngineDead) {
-      if (copy !== undefined) copy.hasMonitorLied = true
-      return 1
-    }
-    if (copy?.isHung && !hasKey(this.#type, 'systemd')) return undefined
-    if (copy !== undefined) world.checker.seen(this.#host, copy)
+    const { failureCode = 1, stoppedCode = failureCode } = this.#type
+    const monitor = world.assumptions.monitor(this.#host, this.#monitorFault)
+    if (copy !== undefined) copy.wasHealthy = monitor === 'ok'
+    if (monitor !== 'ok') return monitor === 'hang' ? undefined : failureCode
+    if (copy !== undefined) this.seen(copy)
     const isRemote = this.#type.monitor === 'remote' && !this.#host.isPartitioned
-    const isFound =
-      copy !== undefined || (isRemote && world.hosts.some(each => !each.isPartitioned && each.workload.isServing))
-    return isFound ? 0 : (this.#type.stoppedCode ?? 1)
+    if (copy !== undefined) return 0
+    const reached = world.hosts.filter(each => isRemote && !each.isPartitioned && each.workload.isServing)
+    this.wasMisled ||= reached.some(each => world.isIdleOn(each))
+    if (reached.length === 0) return stoppedCode
+    this.hadCertainCopy ||= world.hosts.every(each => world.isIdleOn(each))
+    this.remoteFinder ??= this.#host.daemon
+    return 0
   }
 }
 

@@ -8,6 +8,7 @@ import { type AmfAnswer, AmfManager } from '../../../../src/library/availability
 import type { AmfState, MaintenanceState, Presence } from '../../../../src/library/availability/manager/state.js'
 import { ClusterError } from '../../../../src/library/core/errors.js'
 import { Scheduler } from '../../simulation/scheduler.js'
+import { Assumptions } from './assumptions.js'
 import { Checker } from './checker.js'
 import {
   type ComponentType,
@@ -33,6 +34,7 @@ const COMMITS_MAX = 2000
 export class World {
   readonly scheduler = new Scheduler()
   readonly checker = new Checker(this)
+  readonly assumptions = new Assumptions(this)
   readonly type: ComponentType
   readonly site: Site
   readonly outcomes: Outcomes
@@ -47,6 +49,8 @@ export class World {
   onlyAdministered: Host | undefined
   /** A model has had the service on one node only. */
   wasRestricted = false
+  /** The workload has failed or left its node in maintenance mode. */
+  mayHaveMoved = false
   #progressAt = 0
   #revision: Revision = { edition: -1 }
   #commits = 0
@@ -99,7 +103,9 @@ export class World {
     }
     if (!isDone) return
     this.progress()
-    this.checker.committed(host, JSON.parse(text))
+    this.assumptions.committed(host, JSON.parse(text).isInconclusive === true)
+    for (const each of this.hosts) each.workload.wasStarted ||= this.presenceOn(each) === 'instantiating'
+    if (this.maintenance === 'ending') this.mayHaveMoved ||= this.active?.workload.copy?.wasHealthy !== true
   }
 
   nextModel(change: Partial<Revision> = {}): AmfModel {
@@ -114,6 +120,15 @@ export class World {
 
   get maintenance(): MaintenanceState['phase'] | undefined {
     return [...(this.state.maintenance?.values() ?? [])][0]?.phase
+  }
+
+  /** True if the service is locked, and has stopped. */
+  get isLocked(): boolean {
+    return this.state.admin.has('safSi=web,safApp=web') && this.hosts.every(host => this.isIdleOn(host))
+  }
+
+  isIdleOn(host: Host): boolean {
+    return [undefined, 'uninstantiated', 'instantiation_failed'].includes(this.presenceOn(host))
   }
 
   /** True if two sides may be quorate, so that a commit on one means nothing to the other. */

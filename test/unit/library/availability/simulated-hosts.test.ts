@@ -12,10 +12,42 @@ import { type Command, FAULTY_NODES, OUTCOMES, Outcomes } from '../../../support
 import { search } from '../../../support/availability/hosts/search.js'
 import { World } from '../../../support/availability/hosts/world.js'
 
+/** The part of a history between two of its lines. */
+async function linesBetween(name: string, first: string, last = '== the faults end'): Promise<readonly string[]> {
+  const lines: string[] = []
+  await runCase(name, line => lines.push(line))
+  const from = lines.findIndex(line => line.includes(first))
+  const to = lines.findIndex(line => line.includes(last))
+  assert.ok(from >= 0 && to > from)
+  return lines.slice(from, to + 1)
+}
+
 describe('on simulated hosts', () => {
   for (const { title, name, notes } of Object.values(NAMED_CASES)) {
-    it(`${title} (${name})`, async () => assert.deepEqual(await runCase(name), new Set(notes)))
+    it(`${title} (${name})`, async () => assert.deepEqual(new Set((await runCase(name)).keys()), new Set(notes)))
   }
+
+  it('starts in doubt are at most 30 s apart, even after a restart of the agent', async () => {
+    for (const { name } of [NAMED_CASES.lateDisk, NAMED_CASES.inheritedDoubt]) {
+      const lines = await linesBetween(name, '== wait')
+      const times = lines.filter(line => /n2 start:|==/.test(line)).map(line => Number.parseFloat(line))
+      for (const [i, time] of times.slice(1).entries()) assert.ok(time - times[i]! <= 30, `${name}: ${times}`)
+    }
+  })
+
+  it('nothing starts under a lock, after a restart by hand, or after the exit of a helper', async () => {
+    const lines = [
+      ...(await linesBetween(NAMED_CASES.lockedDoubt.name, '== lock', 'operation:unlock')),
+      ...(await linesBetween(NAMED_CASES.handRestart.name, '== hand-restart')),
+      ...(await linesBetween(NAMED_CASES.helperExit.name, '== helper-exit')),
+    ]
+    assert.doesNotMatch(lines.join('\n'), /n\d start:/)
+  })
+
+  it('a repair that a retry has overtaken is refused with the advice to lock the unit', async () => {
+    const lines = await linesBetween(NAMED_CASES.staleRepair.name, '== slow-repair')
+    assert.match(lines.join('\n'), /refused: .*corosync-amf lock web-n2/)
+  })
 
   it('an agent stops its components in maintenance mode if the other nodes may have forgotten the mode', async () => {
     const { type, site, outcomes } = parseCase('daemon/none/maintenance')
