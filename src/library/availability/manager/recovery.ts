@@ -4,7 +4,9 @@
 
 import type { ErrorRecovery } from '../../../engine/config/amf/model.js'
 import type { ManagerContext } from './context.js'
+import { waitsForDependents } from './dependencies.js'
 import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
+import { isForeground } from './retries.js'
 
 export class ErrorHandling {
   readonly #context: ManagerContext
@@ -16,6 +18,10 @@ export class ErrorHandling {
   /** `recommended`: the recovery action suggested by the reporter of the error. */
   failed(component: CatalogComponent, recommended: ErrorRecovery): void {
     const { presence, order } = this.#context.component(component)
+    // Its stop may wait for ever for a dependent whose own stop needs it. After a cleanup, a retry can restart it.
+    const isWaiting = order?.kind === 'terminate' && waitsForDependents(this.#context, component.dn)
+    if (isWaiting && isForeground(component) && this.#context.has('doubtRetries'))
+      this.#context.orderComponent(component, 'cleanup')
     // Ignore errors of a component that is already stopping or has not started.
     if (presence !== 'instantiated' || order !== undefined) return
     const unit = this.#context.catalog.units.get(component.unitDn)!

@@ -26,7 +26,8 @@ function retriedWork(context: ManagerContext, unit: CatalogUnit): readonly Catal
   // rule: doubt-is-retried-in-place
   if (failed.length === 0 || !context.has('doubtRetries')) return []
   const isStartable = (each: CatalogComponent): boolean =>
-    !each.isPreinstantiable && (context.component(each).doubt ?? 'running') !== 'running'
+    !each.isPreinstantiable &&
+    ((context.component(each).doubt ?? 'running') !== 'running' || lacksProgram(context, unit, each))
   const hasGivenUp = unit.components.some(each => context.component(each).presence === 'instantiation_failed')
   if (!failed.every(isStartable) || hasGivenUp || isStopOrdered(context, unit) || isResetDue(context, unit.nodeDn))
     return []
@@ -38,6 +39,22 @@ function retriedWork(context: ManagerContext, unit: CatalogUnit): readonly Catal
   )
   const work = own.length > 0 || !isAlone ? own : instances.filter(({ dn }) => !context.isActive(dn))
   return work.filter(({ dn }) => context.adminOf(dn) === 'unlocked')
+}
+
+/**
+ * True if a foreground program before the component is down, as after the loss of an agent. The stop of a running
+ * container fails until its engine is back, so the unit is retried that far.
+ */
+function lacksProgram(context: ManagerContext, { components }: CatalogUnit, failed: CatalogComponent): boolean {
+  if (context.component(failed).doubt !== 'running') return false
+  return components.slice(0, components.indexOf(failed)).some(each => {
+    const { presence, order } = context.component(each)
+    return isForeground(each) && presence !== 'instantiated' && order?.kind !== 'terminate'
+  })
+}
+
+export function isForeground({ component, isPreinstantiable }: CatalogComponent): boolean {
+  return component.commands.terminate === undefined && component.address === undefined && !isPreinstantiable
 }
 
 function hasWork(context: ManagerContext, unit: string, instance: string): boolean {

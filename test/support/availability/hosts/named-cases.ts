@@ -272,6 +272,16 @@ export const NAMED_CASES = {
     'a new agent continues the retries',
     'podman/none/swap-n2,after,kill-agent-n2,after,rejoin,after,wait/n2:refuse,ok,ok',
   ),
+  engineForStop: named(
+    'a new agent starts the engine that the stop of a running container needs',
+    'engine-container/none/deaf-n1,after,kill-agent-n1',
+    'assumption 3: monitor works',
+  ),
+  engineExitInDoubt: named(
+    'an engine that exits during a failed cleanup is restarted',
+    'engine-container/none/deaf-n1,after,engine-n1',
+    'assumption 3: monitor works',
+  ),
   doubtAtLevel6: named(
     'an upgrade begins the retries',
     'podman/none@6/swap-n2/n2:refuse,ok,ok',
