@@ -22,9 +22,9 @@ export interface Case {
   readonly outcomes: Plan
 }
 
-/** The suffix of the site in a random case. Most run at the current level. */
-export function drawLevel(prng: Prng): string {
-  return prng.chance(0.1) ? `@${GATE_LEVEL}` : ''
+/** The suffix of the site in a random case. Most run at the current level, which stopped codes above 123 need. */
+export function drawLevel(prng: Prng, type: ComponentType): string {
+  return prng.chance(0.1) && type !== TYPES['podman-codes'] ? `@${GATE_LEVEL}` : ''
 }
 
 export function namesOf<Name extends string>(table: Readonly<Record<Name, unknown>>): readonly Name[] {

@@ -24,6 +24,7 @@ export const NAMED_CASES = {
   unlockAfterFailure: named(
     'an unlock probes although a start has failed',
     'daemon/none/swap-n2,after,lock-copy/n2:fail,ok,hang',
+    'exception: copy without evidence',
   ),
   processesExited: named('a crashed daemon moves although its stop fails', 'daemon/fence/crash-n1,after,crash-n1', UP),
   noMonitor: named('a stop counts by itself without a monitor', 'no-monitor/fence/swap-n2', UP),
