@@ -305,6 +305,12 @@ export const NAMED_CASES = {
     STOP,
     UP,
   ),
+  suspectWithoutMonitor: named(
+    'a suspected standby is not fenced because its monitor goes missing',
+    'remote-monitor/fence/kill-guard-n1,after,leave-n2/n2:ok,ok,missing',
+    STOP,
+    UP,
+  ),
   suspectBlocks: named(
     'a suspected standby is fenced when a start waits',
     'remote-monitor/fence/leave-n2,after,wait,after,crash-n1',

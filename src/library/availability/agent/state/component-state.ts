@@ -32,8 +32,11 @@ export type LastResult =
 
 /** A finding of a probe. */
 export interface Copy extends Pick<Observation, 'state' | 'evidence'> {
-  /** `remote`: the monitor has succeeded only beside an active node, which it may have reached. */
-  readonly certainty: 'suspected' | 'remote' | 'confirmed'
+  /**
+   * `remote`: the monitor has succeeded only beside an active node, which it may have reached. `presumed`: it has then
+   * gone missing, so the copy needs the evidence of a confirmed one, but is reported as a suspicion.
+   */
+  readonly certainty: 'suspected' | 'remote' | 'presumed' | 'confirmed'
   /** The result of the last attempt to stop it. */
   readonly stop: 'none' | 'unconfirmed' | 'failed'
 }

@@ -29,7 +29,7 @@ export function probed(state: ComponentState, event: Probed, policy: Policy): Tr
   const isUnexplained = known?.stop === 'failed' && known.certainty === 'remote' && othersAfter === 'active'
   // Below level 6, `repair` could not end such a copy.
   // rule: evidence-copy-counts-as-started
-  const hasRun = (certainty === 'confirmed' || isUnexplained) && event.level5 === undefined
+  const hasRun = (certainty === 'confirmed' || certainty === 'presumed' || isUnexplained) && event.level5 === undefined
   const observation = judge({ workload: hasRun ? 'untracked' : 'absent', last: 'unverified' }, 'none', outcome, policy)
   if (observation.state !== 'stopped')
     return found({ ...observation, certainty, stop: known?.stop ?? 'none' }, hasRun, event, policy)
@@ -51,9 +51,9 @@ function knownCopy(state: ComponentState, { reported, othersBefore }: Probed, { 
 
 function certaintyOf(known: Copy | undefined, event: Probed, { monitor }: Policy): Copy['certainty'] {
   const { outcome, occasion, othersBefore, othersAfter } = event
-  if (known?.certainty === 'confirmed') return 'confirmed'
+  if (known?.certainty === 'confirmed' || known?.certainty === 'presumed') return known.certainty
   // A monitor that has only reached the active node does not disappear when that node stops.
-  if (isMissing(outcome)) return known?.certainty === 'remote' || known?.state === 'running' ? 'confirmed' : 'suspected'
+  if (isMissing(outcome)) return known?.certainty === 'remote' || known?.state === 'running' ? 'presumed' : 'suspected'
   // rule: evidence-maintenance-needs-stopped-code
   if (occasion === 'moved') return 'confirmed'
   const isBesideActive = othersBefore === 'active' || othersAfter === 'active'
