@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 const CAMPAIGN = fileURLToPath(new URL('../../../support/availability/hosts/campaign.js', import.meta.url))
 
 it('a service on simulated hosts has at most one active, and returns after pairs of faults', () => {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [CAMPAIGN, '--every=97', '--jobs=1'], {
+  const { status, stdout, stderr } = spawnSync(process.execPath, [CAMPAIGN, '--every=127', '--jobs=1'], {
     encoding: 'utf8',
   })
   assert.equal(status, 0, stdout + stderr)

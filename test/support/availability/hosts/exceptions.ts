@@ -87,7 +87,9 @@ function lastingDoubt(host: Host): Doubt | undefined {
   const isInherited = (workload.remoteFinder ?? host.daemon) !== host.daemon
   if (isInherited) return 'inherited remote finding'
   if (isInDoubt(host) && world.state.next !== undefined) return 'ordered stop without evidence'
-  return world.hosts.some(each => each !== host && isInDoubt(each)) ? 'two doubts' : undefined
+  // A copy is not stopped while another node may be active, and it blocks the retries there.
+  const isRival = (each: Host): boolean => isInDoubt(each) || (isInDoubt(host) && each.workload.copy?.origin === 'hand')
+  return world.hosts.some(each => each !== host && isRival(each)) ? 'two doubts' : undefined
 }
 
 /** Without a monitor, nothing notices the exit of a server that a start script has not left behind. */

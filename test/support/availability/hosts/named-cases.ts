@@ -326,6 +326,18 @@ export const NAMED_CASES = {
     'no other node starts after a repair that a failing retry has overtaken',
     'container/none/swap-n2,after,slow-repair-n2/n2:fail,fail,fail',
   ),
+  doubtBesideCopy: named(
+    'a doubt and a copy block each other until a repair',
+    'podman/none/copy-n2,after,crash-n1/n1:ok,hang,ok',
+    'exception: two doubts',
+  ),
+  inheritedFinding: named(
+    'a suspected standby that returns to a stopped service needs a repair',
+    'remote-monitor/none/leave-n2,after,lock',
+    STOP,
+    'exception: absent node in doubt',
+    'exception: inherited remote finding',
+  ),
   adviceForDoubt: named(
     'the advice ends a doubt that is retried',
     'container/none/engine-n1,after,follow-advice',
