@@ -81,7 +81,8 @@ function lastingDoubt(host: Host): Doubt | undefined {
   const { world, workload } = host
   const isInDoubt = (each: Host): boolean => lacksEvidence(each) && world.presenceOn(each) === 'termination_failed'
   if (!lacksEvidence(host) || !hasReportedDoubt(host) || !world.hasJoined(host)) return undefined
-  if (workload.lastCopy?.origin === 'hand' && !workload.lastCopy.wasStopped) return 'copy without evidence'
+  if (workload.lastCopy?.origin === 'hand' && workload.lastCopy.stoppedBy !== host.daemon)
+    return 'copy without evidence'
   if (world.mayHaveMoved && world.type.stoppedCode !== undefined) return 'possible move'
   if (workload.wasMisled) return 'misled monitor'
   const isInherited = (workload.remoteFinder ?? host.daemon) !== host.daemon

@@ -41,8 +41,8 @@ export class Copy {
   isPermitted = false
   /** A stop command has not ended it. */
   hasSurvivedStop = false
-  /** A stop command has ended it, and the monitor could confirm that. */
-  wasStopped = false
+  /** The agent under which a stop has ended it, if the monitor could confirm that. */
+  stoppedBy: HostProcess | undefined
   hasStopLied = false
   hasSigterm = false
   /** Its guard was killed, and has no successor. */
@@ -306,7 +306,7 @@ export class Workload {
     if (stop === 'fail') return 1
     if (stop === 'hang') return undefined
     if (copy === undefined) return this.#type.isStopStrict ? 1 : 0
-    copy.wasStopped = stop === 'ok' && this.outcomeOf('monitor') === 'ok'
+    if (stop === 'ok' && this.outcomeOf('monitor') === 'ok') copy.stoppedBy = this.#host.daemon
     if (stop === 'ok') copy.process.exit(0)
     else if (stop === 'early') {
       copy.hasStopLied = true
