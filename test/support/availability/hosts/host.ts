@@ -151,7 +151,7 @@ export class Host implements Machine {
     this.offCause = cause
     this.world.log.setLink(this.nodeId, 'down')
     this.kernel.halt()
-    Object.assign(this.workload, { isEngineBroken: false, wasStarted: false, remoteFinder: undefined })
+    Object.assign(this.workload, { isEngineBroken: false, wasStarted: false })
   }
 
   hasProgram(path: string): boolean {

@@ -332,11 +332,10 @@ export const NAMED_CASES = {
     'exception: two doubts',
   ),
   inheritedFinding: named(
-    'a suspected standby that returns to a stopped service needs a repair',
+    'a suspected standby that returns to a stopped service needs no repair',
     'remote-monitor/none/leave-n2,after,lock',
     STOP,
     'exception: absent node in doubt',
-    'exception: inherited remote finding',
   ),
   adviceForDoubt: named(
     'the advice ends a doubt that is retried',

@@ -70,8 +70,6 @@ export class Workload {
   hadCertainCopy = false
   /** Its remote monitor has reached a stray copy, or has gone missing. Either looks like a copy on this host. */
   wasMisled = false
-  /** The first agent since the boot whose monitor has reached another host. */
-  remoteFinder: HostProcess | undefined
   /** The latest copy of the main resource, even if it has ended. */
   lastCopy: Copy | undefined
   readonly #host: Host
@@ -329,7 +327,6 @@ export class Workload {
     this.wasMisled ||= reached.some(each => world.isIdleOn(each))
     if (reached.length === 0) return stoppedCode
     this.hadCertainCopy ||= world.hosts.every(each => world.isIdleOn(each))
-    this.remoteFinder ??= this.#host.daemon
     return 0
   }
 }
