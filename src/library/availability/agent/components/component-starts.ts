@@ -52,8 +52,13 @@ export class ComponentStarts {
     const before = states.of(dn)
     const hasExited =
       component.commands.terminate === undefined && pid !== undefined && !guardOf(this.#host).hasProcesses(pid)
-    if (before.is !== 'running' || hasExited) return
-    this.#cleanups.apply(dn, { on: 'checked', isHealthy: true, hasProcesses: this.#observe(dn, component, pid) })
+    // With `probe = no`, the exit of a foreground program is evidence by itself.
+    if (before.is !== 'running' || (hasExited && component.probe === false)) return
+    this.#cleanups.apply(dn, {
+      on: 'checked',
+      isHealthy: true,
+      hasProcesses: !hasExited && this.#observe(dn, component, pid),
+    })
     if (before.run.workload === 'tracked' && trackingOf(states.of(dn)) === 'escaped' && reliesOnTracking(component))
       this.#cleanups.warn(`${dn} may have been restarted by hand: ${ESCAPED}. A restart by the manager tracks it again`)
   }
