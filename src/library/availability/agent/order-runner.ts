@@ -31,13 +31,19 @@ export class OrderRunner {
 
   /** Executes the new ones among the pending orders. Starts wait until `mayStart` is true. */
   review(orders: readonly AmfOrder[], mayStart: boolean): void {
-    for (const number of this.#begun) if (orders.every(order => order.number !== number)) this.#begun.delete(number)
+    for (const number of this.#begun) if (!this.#isOpen(number)) this.#begun.delete(number)
     for (const order of orders) {
       if (this.#begun.has(order.number) || (order.kind === 'instantiate' && !mayStart)) continue
       if (!this.#access.manager.mayExecute(order)) continue
       this.#begun.add(order.number)
       this.#execute(order)
     }
+  }
+
+  /** A stop that has begun is missing from the pending orders whenever a dependent is busy again, as in a retry. */
+  #isOpen(number: number): boolean {
+    const { components, parts } = this.#access.manager.state!
+    return [...components.values(), ...parts.values()].some(({ order }) => order?.number === number)
   }
 
   forgetAll(): void {
