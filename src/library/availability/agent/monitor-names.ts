@@ -68,10 +68,12 @@ export class NameReporter {
     const isObsolete = (): boolean => this.#isClosed || model !== this.#model
     if (isObsolete()) return
     const lookup = { name, addresses: (await this.#host.lookUp(name)).toSorted(), node: this.#node }
-    if (isObsolete() || this.#access.manager.state?.lookups?.some(each => isDeepStrictEqual(each, lookup))) return
+    const isStored = (): boolean =>
+      this.#access.manager.state?.lookups?.some(each => isDeepStrictEqual(each, lookup)) === true
+    if (isObsolete() || isStored()) return
     if (lookup.addresses.length > 0) {
-      const answer = await this.#access.submit({ do: 'resolved', lookups: [lookup] }).catch(() => undefined)
-      if (answer?.isDone) return
+      await this.#access.submit({ do: 'resolved', lookups: [lookup] }).catch(() => {})
+      if (isStored()) return
     }
     this.#host.setTimeout(() => this.#report(model, name, Math.min(2 * retryMs, RETRY_MAX_MS)), retryMs).unref()
   }

@@ -8,6 +8,7 @@ import {
   lookUpMonitorNames,
   NameReporter,
 } from '../../../../../src/library/availability/agent/monitor-names.js'
+import type { ReportedObservation } from '../../../../../src/library/availability/manager/copies/evidence-codec.js'
 import { hasProbe } from '../../../../../src/library/availability/manager/copies/probe-rounds.js'
 import { differingFiles, digestOf } from '../../../../../src/library/availability/manager/model/model-copies.js'
 import { previewModel } from '../../../../../src/library/availability/manager/model/model-preview.js'
@@ -32,6 +33,13 @@ function probedNodes(side: ManagerSide): readonly number[] {
   return [1, 2].filter(node => hasProbe(catalog, catalog.components.get(side.component('c', node))!))
 }
 
+function reporterOf(side: ManagerSide, clock: ReturnType<typeof manualClock>, addresses: () => readonly string[]) {
+  return new NameReporter({ ...clock, lookUp: async () => addresses() }, 'n1', {
+    manager: side.manager,
+    submit: async command => side.submit(1, command),
+  })
+}
+
 describe('a name that resolves to the floating address', () => {
   it('ends the probes and their copies, without a restart or another model', () => {
     const side = started()
@@ -44,6 +52,35 @@ describe('a name that resolves to the floating address', () => {
     assert.deepEqual([probedNodes(side), probedNodes(side.copy()), side.obey()], [[], [], []])
     assert.deepEqual(differingFiles(side.context.state), [])
     assert.deepEqual(previewModel(side.context, side.context.state.model, true).updated, [])
+  })
+
+  it('does not end a confirmed copy, which the monitor has found while no node was active', () => {
+    const side = started()
+    const report = (observed: ReportedObservation) =>
+      side.submit(2, { do: 'copies', observed: { [side.component('c', 2)]: observed } })
+    side.crash('c', 1)
+    report({ state: 'running', evidence: 'its monitor succeeds', hasStopFailed: true })
+    assert.deepEqual(side.obey(), ['n1 cleanup c'])
+    side.submit(1, { do: 'resolved', lookups: FOUND })
+    assert.deepEqual([side.obey(), probedNodes(side)], [[], [1, 2]])
+    report({ state: 'running', evidence: 'its monitor succeeds', certainty: 'suspected' })
+    side.submit(1, { do: 'resolved', lookups: FOUND })
+    assert.deepEqual([side.obey(), probedNodes(side)], [['n1 instantiate c'], []])
+  })
+
+  it('does not overrule a monitor that has contradicted a stop, and is reported again later', async () => {
+    const [side, clock] = [started(), manualClock()]
+    Object.assign(side, { doubt: 'running', fails: () => true })
+    side.crash('c', 1)
+    side.obey()
+    reporterOf(side, clock, () => [IP]).review()
+    await clock.advance(60_000)
+    assert.deepEqual(probedNodes(side), [1, 2])
+    side.fails = () => false
+    side.expire('cleanup')
+    side.obey()
+    await clock.advance(60_000)
+    assert.deepEqual(probedNodes(side), [])
   })
 
   it('is recognized in any spelling of an IPv6 address', () => {
@@ -106,10 +143,7 @@ describe('the lookups of monitor names', () => {
   it('cover a stored model after an upgrade, outlast an outage, and are repeated after a load', async () => {
     const [side, clock] = [started(file(), V0_3_LEVEL), manualClock()]
     let addresses: readonly string[] = []
-    const reporter = new NameReporter({ ...clock, lookUp: async () => addresses }, 'n1', {
-      manager: side.manager,
-      submit: async command => side.submit(1, command),
-    })
+    const reporter = reporterOf(side, clock, () => addresses)
     const probedWith = async (...found: string[]) => {
       addresses = found
       reporter.review()
