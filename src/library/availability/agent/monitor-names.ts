@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
-import { monitorNamesOf, type NameLookup } from '../../../engine/config/amf/named-monitors.js'
+import { monitorNamesOf, type NameLookup, namedMonitorWarnings } from '../../../engine/config/amf/named-monitors.js'
 import { type AmfAnswer, type AmfCommand, AmfManager } from '../manager/manager.js'
 import type { Host, HostTimer } from './host/host.js'
 
@@ -37,6 +37,7 @@ export async function lookUpMonitorNames(
 interface ManagerAccess {
   readonly manager: AmfManager
   submit(command: AmfCommand): Promise<AmfAnswer>
+  warn(words: string): void
 }
 
 /** Reports this node's lookups for each model that comes into force, even one that an earlier release has stored. */
@@ -73,7 +74,10 @@ export class NameReporter {
     if (isObsolete() || isStored()) return
     if (lookup.addresses.length > 0) {
       await this.#access.submit({ do: 'resolved', lookups: [lookup] }).catch(() => {})
-      if (isStored()) return
+      if (isStored()) {
+        for (const line of namedMonitorWarnings(model, [lookup])) this.#access.warn(line)
+        return
+      }
     }
     this.#host.setTimeout(() => this.#report(model, name, Math.min(2 * retryMs, RETRY_MAX_MS)), retryMs).unref()
   }

@@ -33,10 +33,16 @@ function probedNodes(side: ManagerSide): readonly number[] {
   return [1, 2].filter(node => hasProbe(catalog, catalog.components.get(side.component('c', node))!))
 }
 
-function reporterOf(side: ManagerSide, clock: ReturnType<typeof manualClock>, addresses: () => readonly string[]) {
+function reporterOf(
+  side: ManagerSide,
+  clock: ReturnType<typeof manualClock>,
+  addresses: () => readonly string[],
+  warn: (line: string) => void = () => {},
+) {
   return new NameReporter({ ...clock, lookUp: async () => addresses() }, 'n1', {
     manager: side.manager,
     submit: async command => side.submit(1, command),
+    warn,
   })
 }
 
@@ -138,6 +144,15 @@ describe('the lookups of monitor names', () => {
     const lookups = lookUpMonitorNames({ ...clock, lookUp: () => new Promise(() => {}) }, readModel(file()))
     await clock.advance(LOOKUP_WAIT_MS)
     assert.deepEqual(await lookups, [])
+  })
+
+  it('are logged once by an agent if they end the probes', async () => {
+    const [side, clock] = [started(), manualClock()]
+    const lines: string[] = []
+    const warn = (line: string): void => void lines.push(line)
+    reporterOf(side, clock, () => [IP], warn).review()
+    await clock.advance(60_000)
+    assert.match(lines.join('\n'), /^the monitor of component c uses db\.test, .* the default is probe = no.*$/)
   })
 
   it('cover a stored model after an upgrade, outlast an outage, and are repeated after a load', async () => {
