@@ -9,7 +9,7 @@ import { dependentParts, hasDependencies } from './dependencies.js'
 import { doubtfulUnit, lostRival } from './fencing.js'
 import { awaitsFitness, fitnessProblemOf, hasActiveRole } from './fitness.js'
 import type { CatalogGroup, CatalogInstance, CatalogUnit } from './model/catalog.js'
-import { isRetried, withRetriedWork } from './retries.js'
+import { isRetried, planWithRetries } from './retries.js'
 import { mayStart } from './start-gate.js'
 import type { HaState, PartState } from './state.js'
 
@@ -82,7 +82,9 @@ export class Handover {
     const unlocked = instances.filter(instance => this.#context.adminOf(instance.dn) === 'unlocked')
     const names = new Set(inService.map(({ unit }) => unit.name))
     const before = this.#context.state.plans.get(dn)
-    const plan = this.#planFor(group, unlocked, names, withRetriedWork(this.#context, known, before))
+    const plan = planWithRetries(this.#context, known, unlocked, (all, current) =>
+      this.#planFor(group, all, names, current),
+    )
     const isNew = !isDeepStrictEqual(plan, before)
     this.#context.state.plans.set(dn, plan)
     // Other groups may depend on this group's instances.

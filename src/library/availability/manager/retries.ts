@@ -2,7 +2,7 @@
 // it, and a start there cannot make it active twice. It stays `termination_failed` until a start or a cleanup succeeds.
 // In: the context. Out: the work that stays on such a unit, and whether `repair` can be trusted meanwhile.
 
-import type { InstanceAssignment } from './assignment.js'
+import type { InstanceAssignment, PlannedAssignment } from './assignment.js'
 import type { ManagerContext } from './context.js'
 import { peersOf } from './copies/probe-rounds.js'
 import { isResetDue } from './fencing.js'
@@ -31,13 +31,15 @@ function retriedWork(context: ManagerContext, unit: CatalogUnit): readonly Catal
   const hasGivenUp = unit.components.some(each => context.component(each).presence === 'instantiation_failed')
   if (!failed.every(isStartable) || hasGivenUp || isStopOrdered(context, unit) || isResetDue(context, unit.nodeDn))
     return []
-  const { instances } = context.groupOf(unit.dn)
-  const own = instances.filter(({ dn }) => hasWork(context, unit.dn, dn))
+  const { group, instances } = context.groupOf(unit.dn)
+  const own = instances.filter(({ dn }) => failed.some(each => hasWork(context, { component: each.dn, instance: dn })))
   // A node that has returned with a failed cleanup has no work, and gets it only once its doubt blocks the service.
   const isAlone = failed.every(each =>
     peersOf(context.catalog, each.dn).every(peer => peer === each || context.isIdle(peer)),
   )
-  const work = own.length > 0 || !isAlone ? own : instances.filter(({ dn }) => !context.isActive(dn))
+  // Its workload may be that of any instance, and a start for one would let another start elsewhere.
+  const takesAll = group.redundancy === '2n' || instances.length === 1
+  const work = own.length === 0 && isAlone && takesAll ? instances.filter(({ dn }) => !context.isActive(dn)) : own
   return work.filter(({ dn }) => context.adminOf(dn) === 'unlocked')
 }
 
@@ -57,8 +59,8 @@ export function isForeground({ component, isPreinstantiable }: CatalogComponent)
   return component.commands.terminate === undefined && component.address === undefined && !isPreinstantiable
 }
 
-function hasWork(context: ManagerContext, unit: string, instance: string): boolean {
-  return context.partsOf({ unit, instance }).some(({ mayBeActive }) => mayBeActive)
+function hasWork(context: ManagerContext, filter: Parameters<ManagerContext['partsOf']>[0]): boolean {
+  return context.partsOf(filter).some(({ mayBeActive }) => mayBeActive)
 }
 
 function isStopOrdered(context: ManagerContext, unit: CatalogUnit): boolean {
@@ -69,30 +71,62 @@ function isStopOrdered(context: ManagerContext, unit: CatalogUnit): boolean {
   return isLocked || failedCleanupsOf(context, unit).some(each => context.isStoppedByNextModel(each))
 }
 
-/** The plan with a retried unit as the active one. The unit that has waited to take over becomes its standby. */
-export function withRetriedWork(
+/** Plans a group. `instances` are in the order of priority, and `current` has the assignments to keep. */
+type Planner = (
+  instances: readonly CatalogInstance[],
+  current: readonly InstanceAssignment[],
+) => readonly PlannedAssignment[]
+
+/** The plan in which a retried unit has its work. Two such units may block each other, so only the first counts. */
+export function planWithRetries(
   context: ManagerContext,
-  { dn: groupDn, group, units, instances }: CatalogGroup,
-  plan: readonly InstanceAssignment[] = [],
+  known: CatalogGroup,
+  unlocked: readonly CatalogInstance[],
+  planFor: Planner,
+): readonly PlannedAssignment[] {
+  const before = context.state.plans.get(known.dn) ?? []
+  const unit = known.units.find(each => isRetried(context, each))
+  if (unit === undefined) return planFor(unlocked, before)
+  const work = retriedWork(context, unit)
+  // No other unit can take this work, so it has the first claim to the unit's capacity.
+  const ordered = [...new Set([...work, ...unlocked])]
+  const moved = known.group.redundancy === '2n' ? known.instances : work
+  const plan = planFor(
+    ordered,
+    moved.reduce<readonly InstanceAssignment[]>(
+      (current, each) => withActiveUnit(context, current, each, unit),
+      before,
+    ),
+  )
+  // An attempt that fails would move the work between the other units in every round of decisions.
+  return work.every(each => activeUnitsIn(plan, each).some(({ unit: name }) => name === unit.unit.name))
+    ? plan
+    : planFor(ordered, before)
+}
+
+function activeUnitsIn(
+  plan: readonly InstanceAssignment[],
+  { instance }: CatalogInstance,
 ): readonly InstanceAssignment[] {
-  let result = plan
-  for (const unit of units) {
-    const work = retriedWork(context, unit)
-    for (const { dn, instance } of group.redundancy === '2n' && work.length > 0 ? instances : work) {
-      const { name } = instance
-      const active = result.filter(each => each.instance === name && each.role === 'active')
-      if (active.some(each => each.unit === unit.unit.name)) continue
-      const displaced = active.map((each): InstanceAssignment => {
-        const stays = group.redundancy === 'nwayactive' && hasWork(context, `safSu=${each.unit},${groupDn}`, dn)
-        return stays ? each : { ...each, role: 'standby', standbyRank: 1 }
-      })
-      const own: InstanceAssignment = { instance: name, unit: unit.unit.name, role: 'active', standbyRank: 0 }
-      result = [...result.filter(each => each.instance !== name), own, ...displaced]
-    }
-    // Two such units block each other.
-    if (work.length > 0) break
-  }
-  return result
+  return plan.filter(each => each.instance === instance.name && each.role === 'active')
+}
+
+/** The unit that has waited to take over becomes the standby. */
+function withActiveUnit(
+  context: ManagerContext,
+  plan: readonly InstanceAssignment[],
+  work: CatalogInstance,
+  { dn, groupDn, unit }: CatalogUnit,
+): readonly InstanceAssignment[] {
+  const active = activeUnitsIn(plan, work)
+  if (active.some(each => each.unit === unit.name)) return plan
+  const isShared = context.groupOf(dn).group.redundancy === 'nwayactive'
+  const displaced = active.map((each): InstanceAssignment => {
+    const stays = isShared && hasWork(context, { unit: `safSu=${each.unit},${groupDn}`, instance: work.dn })
+    return stays ? each : { ...each, role: 'standby', standbyRank: 1 }
+  })
+  const own: InstanceAssignment = { instance: work.instance.name, unit: unit.name, role: 'active', standbyRank: 0 }
+  return [...plan.filter(each => each.instance !== own.instance), own, ...displaced]
 }
 
 /** An administrator who has stopped the workload by hand cannot know that a retry has started it again. */

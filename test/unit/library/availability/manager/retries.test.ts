@@ -124,6 +124,65 @@ describe('after a failed cleanup', () => {
   })
 })
 
+describe('a failed cleanup in a group with two instances', () => {
+  const component = (name: string) =>
+    `safComp = ${name} {\nsaAmfCompCategory = local\nsaAmfCompCapability = x_active_or_y_standby\n` +
+    `saAmfCompInstantiateCmd = /${name}\nsaAmfCompTerminateCmd = /s\nsaAmfCompCsTypes {\n${name}\n}\n}\n`
+  const unit = (node: string) =>
+    `safSu = u-${node} {\nsaAmfSUHostedByNode = ${node}\n${component('a')}${component('b')}}\n`
+  const instance = (name: string, i: number) =>
+    `safSi = ${name} {\nsaAmfSIRank = ${i + 1}\nsafCsi = a {\nsaAmfCSTypeName = a\n}\nsafCsi = b {\nsaAmfCSTypeName = b\n}\n}\n`
+  const nodes = ['n1', 'n2', 'n3', 'n4']
+  const text =
+    `safAmfCluster = c {\n${nodes.map(node => `safAmfNode = ${node} {\n}\n`).join('')}safApp = s {\nsafSg = g {\n` +
+    `saAmfSGRedundancyModel = nplusm\nsaAmfSGNumPrefActiveSUs = 2\n${nodes.map(unit).join('')}}\n` +
+    `${['w1', 'w2'].map(instance).join('')}}\n}\n`
+  const administer = (side: ManagerSide, operation: 'lock' | 'unlock', name: string) =>
+    side.submit(1, { do: 'administer', operation, name: `safSi=${name},safApp=s` })
+  const activeOn = (side: ManagerSide, node: number) =>
+    side.context
+      .partsOf({ component: side.component('b', node) })
+      .flatMap(part => (part.mayBeActive ? part.instance : []))
+
+  /** On n1, component a has stopped for w2, and starts for w1. The stop of b has yet to finish. */
+  function changingWork() {
+    const side = new ManagerSide(text, {}, FEATURE_LEVEL)
+    administer(side, 'lock', 'w1')
+    side.start()
+    administer(side, 'lock', 'w2')
+    administer(side, 'unlock', 'w1')
+    const [first, second] = side.manager.ordersOf({ nodeId: 1, pid: 1 })
+    assert.deepEqual([first!.kind, second!.kind], ['terminate', 'terminate'])
+    side.submit(1, { do: 'answer', number: first!.number, isDone: true })
+    administer(side, 'unlock', 'w2')
+    return side
+  }
+
+  it('leaves a stable plan if the unit has no capacity for the work of all its doubts', () => {
+    const side = changingWork()
+    Object.assign(side, { doubt: 'inconclusive', fails: (order: string) => order.startsWith('n1') })
+    side.obey()
+    assert.deepEqual(activeOn(side, 1), ['safSi=w2,safApp=s'])
+  })
+
+  it('is retried for its own work, although the unit has begun other work meanwhile', () => {
+    const side = changingWork()
+    Object.assign(side, { doubt: 'inconclusive', fails: (order: string) => /^n1 (terminate|cleanup) b$/.test(order) })
+    side.obey()
+    retry(side)
+    assert.deepEqual(activeOn(side, 1), ['safSi=w2,safApp=s'])
+    assert.ok(['w1', 'w2'].every(name => side.context.isActive(`safSi=${name},safApp=s`)))
+  })
+
+  it('gets no work if it is unknown which instance may be running', () => {
+    const side = new ManagerSide(text, {}, FEATURE_LEVEL)
+    Object.assign(side, { doubt: 'inconclusive', fails: (order: string) => order === 'n1 cleanup b' })
+    side.join(1, { failed: [{ component: side.component('b', 1), reason: '', doubt: 'inconclusive' }] })
+    for (const node of [2, 3, 4]) side.join(node)
+    assert.deepEqual([...side.obey(), ...retry(side)], ['n1 cleanup b'])
+  })
+})
+
 describe('a workload that n1 has tracked', () => {
   function tracked(level: number = FEATURE_LEVEL) {
     const side = new ManagerSide(SERVICE, {}, level).start()
