@@ -28,16 +28,16 @@ function apply(turn: Turn, event: ComponentEvent): Step {
   const { host } = turn
   if (event.on === 'probed' || event.on === 'monitored') noteSight(turn, event)
   checkStep(turn, step)
-  // A workload that was restarted by hand has outlasted its stop, so assumption 3 no longer covers that stop.
+  // Row 1 needs the monitor's failure within stop_timeout. After a restart by hand, a later one says nothing.
   if (
     event.on === 'monitored' &&
     event.isLate &&
-    event.outcome === 0 &&
+    classOf(turn, event.outcome) !== 'ordinary' &&
     host.task === 'monitor' &&
     host.byHand === 'restart' &&
     isTracked(turn.service)
   )
-    turn.set({ hasIgnoredStop: false })
+    turn.set({ hasIgnoredStop: false, hadHealthyStop: false })
   if (step.next.state.is === 'doubt' && step.effect === 'fail') checkFailedCleanup(turn)
   if (step.next.state.is === 'stopped' && step.from.is !== 'stopped') {
     checkStopped(turn, step)
