@@ -6,7 +6,7 @@ import { REPORTED_COPY } from '../../manager/copies/run-state.js'
 import type { ComponentState, Run } from '../state/component-state.js'
 import { lacksHealthyStop } from '../state/evidence.js'
 import { hasStopped } from '../state/views.js'
-import { afterEvent, type Cleanup } from './guard-messages.js'
+import { afterEvent, type Cleanup, type MonitorCommand } from './guard-messages.js'
 
 interface Flags {
   /** `unknown`: the manager has not started the component, or its stop command has succeeded. */
@@ -30,7 +30,8 @@ export function encodeCleanup(cleanup: Cleanup): StoredCleanup {
 }
 
 export function decodeCleanup(stored: StoredCleanup): Cleanup {
-  const { state, hasStopSucceeded, isTracked, hasNotRun, isPossibleCopy, hadProcesses, ...settings } = stored.cleanup
+  const { state, hasStopSucceeded, isTracked, hasNotRun, isPossibleCopy, hadProcesses, ...rest } = stored.cleanup
+  const settings = rest.monitor === undefined ? rest : { ...rest, monitor: withKind(rest.monitor) }
   if (stored.state !== undefined) return { ...settings, state: stored.state }
   const workload = state === 'unknown' && !hasStopSucceeded ? 'absent' : isTracked ? 'tracked' : 'untracked'
   const last = hasStopSucceeded ? 'stop' : state === 'starting' ? 'start' : 'unverified'
@@ -40,6 +41,11 @@ export function decodeCleanup(stored: StoredCleanup): Cleanup {
     : { workload, last, origin: hasNotRun ? 'first start' : 'service' }
   if (settings.held === undefined) return { ...settings, state: { is: 'failed', run } }
   return { ...settings, state: { is: 'held', run, processes: hadProcesses ? 'running' : 'none' } }
+}
+
+/** Version 0.2.0 stores no kind. There, only built-in monitors have stopped codes. */
+function withKind(monitor: MonitorCommand): MonitorCommand {
+  return { ...monitor, kind: monitor.kind ?? (monitor.stoppedCodes === undefined ? 'plain' : 'agent') }
 }
 
 function flagsOf(state: ComponentState): Flags {

@@ -46,7 +46,7 @@ export type Run = {
   readonly workload: Workload
   readonly last: LastResult
 } /** `first start`: no start has succeeded since it was stopped. The cause may be a typo that all nodes have. */ & (
-  | { readonly origin: 'first start' | 'service' }
+  | { readonly origin: 'first start' | 'service'; readonly copy?: undefined }
   /** `plain copy`: only a plain monitor has found it, which is no reason for a fence. */
   | { readonly origin: 'copy' | 'plain copy'; readonly copy: Copy }
 )

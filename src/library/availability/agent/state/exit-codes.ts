@@ -9,17 +9,17 @@ type Monitor = NonNullable<Policy['monitor']>
 const NOT_EXECUTABLE = 126
 const NOT_FOUND = 127
 
-/** Run records of earlier releases have no kind. */
-export function isPlainMonitor({ kind, stoppedCodes }: Monitor): boolean {
-  return kind === undefined ? stoppedCodes === undefined : kind === 'plain' || kind === 'unprobed'
+export function isPlainMonitor({ kind }: Monitor): boolean {
+  return kind === 'plain' || kind === 'unprobed'
 }
 
 export function isSuccess({ degradedCodes = [] }: Monitor, outcome: MonitorOutcome): boolean {
   return outcome === 0 || degradedCodes.some(code => code === outcome)
 }
 
+/** A timeout, a signal or an error text converts to NaN, which is no exit code. */
 export function isOrdinaryFailure(outcome: MonitorOutcome): boolean {
-  return typeof outcome === 'number' && isOrdinaryExitCode(outcome)
+  return isOrdinaryExitCode(Number(outcome))
 }
 
 export function isMissing(outcome: MonitorOutcome): boolean {

@@ -17,18 +17,17 @@ import type {
 } from './component-state.js'
 import { dependsOnTracking, judge, judgeWithoutMonitor, lacksHealthyStop } from './evidence.js'
 import { isOrdinaryFailure, isPlainMonitor, isSuccess } from './exit-codes.js'
-import { hasStopped } from './views.js'
+import { doubtOf, hasStopped } from './views.js'
 
 export function beginStop(state: ComponentState, mode: StopMode, policy: Policy): Transition | undefined {
   if (state.is === 'copy' && mode === 'repair')
     return { state: { is: 'copy', copy: { ...state.copy, certainty: 'suspected' } } }
   if (!('run' in state)) return undefined
   const run: Run = state.is === 'prepared' ? { ...state.run, workload: 'absent' } : state.run
-  const cause = 'cause' in state ? state.cause : undefined
   // A check beside a start or a stop in progress would not show what the stop command meets.
   const isBusy = run.last === 'start' || (state.is === 'stopping' && state.phase !== 'check')
   const phase = lacksHealthyStop(run) && dependsOnTracking(policy) && !isBusy ? 'check' : 'stop'
-  return { state: { is: 'stopping', run, mode, phase, cause }, effect: { do: phase } }
+  return { state: { is: 'stopping', run, mode, phase, cause: doubtOf(state) }, effect: { do: phase } }
 }
 
 export function examineLeftover(run: Run, outcome: MonitorOutcome, policy: Policy): Transition {

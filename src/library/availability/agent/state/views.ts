@@ -1,12 +1,12 @@
 // What follows from the state of a component. In: the state. Out: its report to the manager, and what the guard needs
 // for the order of a cleanup and for the watchdog.
 
-import type { Observation, Tracking } from '../../manager/state.js'
+import type { DoubtCause, Observation, Tracking } from '../../manager/state.js'
 import type { ComponentState, Copy, Run } from './component-state.js'
 
 export function copyOf(state: ComponentState): Copy | undefined {
   if (state.is === 'copy') return state.copy
-  return 'run' in state && 'copy' in state.run ? state.run.copy : undefined
+  return 'run' in state ? state.run.copy : undefined
 }
 
 /** Undefined before the first probe, and for a component that the manager has started. */
@@ -14,9 +14,10 @@ export function observationOf(state: ComponentState): Observation | undefined {
   if (state.is === 'stopped') return { state: 'stopped', evidence: state.evidence }
   const copy = copyOf(state)
   if (copy === undefined) return undefined
-  const stop = hasFailedCleanup(state) ? 'stuck' : copy.stop === 'failed' ? 'failed' : undefined
+  const finding = { state: copy.state, evidence: copy.evidence }
   const certainty = copy.certainty !== 'confirmed' && ({ certainty: 'suspected' } as const)
-  return { state: copy.state, evidence: copy.evidence, ...(stop && { stop }), ...certainty }
+  if (hasFailedCleanup(state)) return { ...finding, stop: 'stuck', ...certainty }
+  return copy.stop === 'failed' ? { ...finding, stop: 'failed', ...certainty } : { ...finding, ...certainty }
 }
 
 /** Undefined unless a success of the monitor has shown it. */
@@ -37,14 +38,24 @@ export function hasStopped({ last }: Run): boolean {
   return last === 'stop' || last === 'healthy stop'
 }
 
-/** True from a failed cleanup until a retry has succeeded, or a start begins. */
+/** Why its cleanup has failed. Defined until a retry has succeeded, or a start begins. */
+export function doubtOf(state: ComponentState): DoubtCause | undefined {
+  switch (state.is) {
+    case 'doubt':
+    case 'stopping':
+      return state.cause
+    default:
+      return undefined
+  }
+}
+
 export function hasFailedCleanup(state: ComponentState): boolean {
-  return 'cause' in state && state.cause !== undefined
+  return doubtOf(state) !== undefined
 }
 
 /** True if a watchdog must reset the host, even under a valid lease. */
 export function needsReset(state: ComponentState): boolean {
-  return 'cause' in state && state.cause !== undefined && state.cause !== 'never_up'
+  return hasFailedCleanup(state) && doubtOf(state) !== 'never_up'
 }
 
 /** True if its start command has not succeeded, and so must be ended before the stop command runs. */

@@ -124,7 +124,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
       run(
         stopWith('echo busy; exit 1', {
           state: STATES[state],
-          monitor: { ...shell(`exit ${code}`), stoppedCodes: [7] },
+          monitor: { ...shell(`exit ${code}`), stoppedCodes: [7], kind: 'agent' },
         }),
       )
     assert.deepEqual([await checked('running', 7), await checked('neverStarted', 1)], [undefined, undefined])

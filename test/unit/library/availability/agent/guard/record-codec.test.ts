@@ -25,6 +25,19 @@ describe('a run record', () => {
     }
   })
 
+  it('of 0.2.0 gets the kind of its monitor, and a later one keeps it', () => {
+    const command = { path: '/monitor', arguments: [], environment: {}, timeoutMs: 1 }
+    for (const [fields, kind] of [
+      [{}, 'plain'],
+      [{ stoppedCodes: [7] }, 'agent'],
+      [{ stoppedCodes: [3], kind: 'plain' }, 'plain'],
+    ] as const) {
+      const monitor = { ...command, ...fields }
+      const decoded = decodeCleanup({ cleanup: { ...SETTINGS, monitor, state: 'running' } })
+      assert.deepEqual(decoded.monitor, { ...monitor, kind })
+    }
+  })
+
   it('of an escaped workload gives 0.3.0 no evidence of a stop', () => {
     const cleanup = {
       ...SETTINGS,

@@ -52,8 +52,6 @@ const ROWS: readonly (readonly [string, Partial<StopFacts>, typeof FAILURES])[] 
   ['the failed stop of a resource agent', { monitor: AGENT, workload: 'tracked' }, [7]],
   ['the probe of a resource agent', { monitor: AGENT, workload: 'absent', stop: 'none' }, [7]],
   ['a resource agent that was never started', { monitor: AGENT, workload: 'absent' }, [...ORDINARY, ...MISSING]],
-  ['an older record of a plain monitor', { monitor: {}, stop: 'succeeded' }, ORDINARY],
-  ['an older record of a resource agent', { monitor: { ...COMMAND, stoppedCodes: [7] }, stop: 'succeeded' }, FAILURES],
 ]
 
 describe('the evidence of a stop', () => {
