@@ -96,9 +96,8 @@ function fail({ run, mode }: Stopping, cause: DoubtCause, { monitor }: Policy, e
     const stop = evidence === undefined || monitor?.stoppedCodes !== undefined ? 'failed' : 'unconfirmed'
     return { state: { is: 'copy', copy: { ...run.copy, stop } }, effect }
   }
-  // An escaped workload may have outlasted a stop that the monitor has not confirmed, so it needs another one.
-  const needsStop = run.workload === 'escaped' && (cause === 'running' || hasStopped(run))
-  const next: Run = needsStop ? { ...run, last: 'unverified' } : unverified(run)
+  // An escaped workload may have outlasted an unconfirmed stop, so it needs another check and another stop.
+  const next: Run = run.workload === 'escaped' ? { ...run, last: 'unverified' } : unverified(run)
   return { state: mode === 'planned' ? { is: 'failed', run: next } : { is: 'doubt', run: next, cause }, effect }
 }
 
