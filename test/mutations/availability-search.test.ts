@@ -7,7 +7,6 @@ import { firstViolation, MutantSearch } from '../support/availability/search/mut
 import { loadWithChange, stateMutants } from '../support/availability/search/mutations.js'
 import { MUTANT_SCENARIOS, PARTS, scenariosOf } from '../support/availability/search/plan.js'
 import { SEARCH_RULES } from '../support/availability/search/rules.js'
-import { reasonToSurvive } from '../support/availability/search/survivors.js'
 
 /** The campaign searches all of them. */
 const MUTANT_STRIDE = 8
@@ -26,9 +25,7 @@ describe('the search alone finds a mutant in which', () => {
 
   it('a condition of step is forced, or a transition is removed', async () => {
     const search = new MutantSearch(MUTANT_SCENARIOS.flatMap(scenariosOf))
-    const sample = (await stateMutants()).filter(
-      ({ name }, index) => index % MUTANT_STRIDE === 0 && !reasonToSurvive(name),
-    )
+    const sample = (await stateMutants()).filter((_, index) => index % MUTANT_STRIDE === 0)
     assert.ok(sample.length > 0)
     assert.deepEqual(
       sample.filter(each => 'survival' in search.fateOf(each)).map(({ name }) => name),

@@ -20,14 +20,25 @@ import { killProcesses, runMonitor, runStart, runStop } from './commands.js'
 import type { Step } from './component-states.js'
 import { checkStep, classOf, noteSight } from './promises.js'
 import { answer, join, leave, reportEarly, reportFindings, reportMaintenance } from './reports.js'
-import { hasCommand, isProbed, isTracked } from './services.js'
+import { hasCodes, hasCommand, isProbed, isTracked } from './services.js'
 import { type Job, NO_HISTORY, NO_JOB, NO_PROBE, type Turn } from './world.js'
 
-function apply(turn: Turn, event: ComponentEvent): Step {
-  const step = turn.step(event)
+/** If the guard has already dropped the component, the agent learns only that. */
+function loseResult(turn: Turn, step: Step): Step {
+  const { staleState } = turn.host
+  if (staleState === undefined || step.next.hasRecord) return step
+  turn.set({ server: staleState, staleState: undefined })
+  const cleared = turn.step({ on: 'stop ended', result: 'cleared' })
+  turn.check(!cleared.next.hasRecord, 'needless wait: the agent awaits a cleanup that has ended')
+  return cleared
+}
+
+export function apply(turn: Turn, event: ComponentEvent): Step {
+  const result = turn.step(event)
   const { host } = turn
   if (event.on === 'probed' || event.on === 'monitored') noteSight(turn, event)
-  checkStep(turn, step)
+  checkStep(turn, result)
+  const step = loseResult(turn, result)
   // Row 1 needs the monitor's failure within stop_timeout. After a restart by hand, a later one says nothing.
   if (
     event.on === 'monitored' &&
@@ -58,7 +69,7 @@ export function follow(turn: Turn, event: ComponentEvent): void {
   const { effect } = apply(turn, event)
   if (effect !== 'probe') turn.set(NO_PROBE)
   if (effect !== 'monitor') turn.set({ hasStopFailed: false })
-  if (effect === 'stop copy') turn.set({ wasSuspected: true })
+  if (effect === 'stop copy') turn.set({ wasSuspected: true, wasSuspectedAlone: level5Of(turn) === 'fence' })
   if (effect === 'stop copy') cleanUp(turn)
   else if (effect === undefined || effect === 'fail' || effect === 'replace') finish(turn)
   else turn.set({ task: effect })
@@ -112,8 +123,7 @@ function finish(turn: Turn): void {
 export function beginJoin(turn: Turn): void {
   const { hasProcesses } = turn
   if (turn.host.server.state.is === 'held' && !turn.view.isHeld) {
-    if (!hasProcesses) turn.set({ hasOutlived: true })
-    turn.step({ on: 'resume', hasProcesses })
+    turn.step({ on: 'resume', hasProcesses, cannotRestart: true })
     turn.step({ on: 'inherited', hasProcesses })
   }
   turn.set({ job: 'leftovers' })
@@ -148,6 +158,7 @@ export function beginOrder(turn: Turn): void {
       hasStopSucceeded: false,
       hadHealthyStop: false,
       launch: 'unfinished',
+      hasFailedUntracked: false,
       progress: host.progress === 'up' ? 'up' : 'tried',
     })
   }
@@ -172,6 +183,7 @@ function startExits(turn: Turn): void {
   const result = exit === 0 ? 'succeeded' : hasRefused && OCF_REFUSALS.includes(exit as number) ? 'refused' : 'failed'
   apply(turn, { on: 'start exited', result, hasProcesses: turn.hasProcesses })
   if (result === 'refused' && turn.host.server.state.is === 'starting') turn.set({ progress: 'refused' })
+  if (exit !== 0 && !turn.hasProcesses && turn.host.pastRuns === 'none') turn.set({ hasFailedUntracked: true })
   if (exit === 0) turn.set({ task: 'await', launch: 'succeeded', lateOutcome: undefined })
   else endStart(turn, false)
 }
@@ -210,7 +222,10 @@ function stop(turn: Turn): void {
   const { service, host } = turn
   const isPlanned = !isInCleanup(turn)
   if (!hasCommand(service) || (isPlanned && service.type === 'run')) {
-    follow(turn, { on: 'stop ended', result: killProcesses(turn) ? 'signalled' : 'survived' })
+    const haveExited = killProcesses(turn)
+    // With stopped codes, the workload may be outside the tracked processes, so signals do not count as its stop.
+    if (haveExited && !hasCodes(service)) turn.set({ launch: undefined })
+    follow(turn, { on: 'stop ended', result: haveExited ? 'signalled' : 'survived' })
     return
   }
   const signalsFirst = !isPlanned && (service.hasCleanup || host.server.isStartUnfinished)
@@ -245,6 +260,11 @@ export function othersOf(turn: Turn): Probed['othersBefore'] {
   return turn.isActiveElsewhere ? 'active' : turn.view.copy === undefined ? 'idle' : 'blocked'
 }
 
+function level5Of({ setup, host, isActiveElsewhere }: Turn): Probed['level5'] {
+  if (!setup.isLevel5) return undefined
+  return host.job === 'periodic' || isActiveElsewhere || setup.service.hasAddress ? 'retry' : 'fence'
+}
+
 /** `mayStop` is false during the backoff after an attempt to stop the copy. */
 export function probe(turn: Turn, mayStop = true): void {
   const { host, view, service, manager } = turn
@@ -264,6 +284,7 @@ export function probe(turn: Turn, mayStop = true): void {
     othersAfter: turn.isActiveElsewhere ? 'active' : 'idle',
     reported: host.isKnownBoot ? view.copy : undefined,
     mayStop: mayStop && host.agent === 'joined' && manager.maintenance === undefined,
+    level5: level5Of(turn),
   })
   if (turn.host.job === 'join') reportEarly(turn)
 }
@@ -276,8 +297,11 @@ export function hold(turn: Turn): void {
 
 export function adopt(turn: Turn): void {
   const isHeld = turn.host.server.state.is === 'held'
-  if (isHeld && !turn.hasProcesses) turn.set({ hasOutlived: true })
-  const isReplaced = isHeld && apply(turn, { on: 'resume', hasProcesses: turn.hasProcesses }).effect === 'replace'
+  const { hasProcesses, setup } = turn
+  // Where no restart in place could end a doubt, the exit of its processes in the mode does not weaken row 1.
+  if (isHeld && !hasProcesses && !setup.isLevel5) turn.set({ hasOutlived: true })
+  const isReplaced =
+    isHeld && apply(turn, { on: 'resume', hasProcesses, cannotRestart: setup.isLevel5 }).effect === 'replace'
   if (isHeld && turn.view.presence === 'instantiated') {
     const isHealthy = poll(turn)
     if (isHealthy) checkAdoption(turn, isReplaced)

@@ -7,7 +7,6 @@ import { firstViolation, MutantSearch } from './mutants.js'
 import { loadWithChange, stateMutants } from './mutations.js'
 import { MUTANT_SCENARIOS, nameOf, PARTS, scenariosOf } from './plan.js'
 import { SEARCH_RULES } from './rules.js'
-import { reasonToSurvive } from './survivors.js'
 
 const DEFAULT_PARTS = ['singles', 'sequences', 'pairs']
 const USAGE = `usage: npm run campaign amf-search -- [PART | SCENARIO]...
@@ -15,8 +14,9 @@ const USAGE = `usage: npm run campaign amf-search -- [PART | SCENARIO]...
 
   PART       ${Object.keys(PARTS).join(', ')}; by default ${DEFAULT_PARTS.join(', ')}
   SCENARIO   SERVICE/FENCING/FAULT,FAULT..., such as 'redis|nginx/none/restart by hand@n1,any'.
+             FENCING@5 or @6 selects an older feature level.
              With /safety at its end, it also has the faults that need an operator
-  --mutants  search the mutants whose names contain a TEXT, by default all; fail if an unlisted one survives`
+  --mutants  search the mutants whose names contain a TEXT, by default all; fail if one survives`
 
 function orUsage<Value>(read: () => Value): Value {
   try {
@@ -45,13 +45,10 @@ function searchPart(name: string, scenarios: readonly Scenario[]): void {
 
 async function searchMutants(texts: readonly string[]): Promise<void> {
   const isChosen = (name: string): boolean => texts.length === 0 || texts.some(text => name.includes(text))
-  const counts = { found: 0, listed: 0, unlisted: 0 }
+  const counts = { found: 0, survivors: 0 }
   const report = (name: string, violation: string | undefined, survival = 'no violation'): void => {
-    const reason = reasonToSurvive(name)
-    counts[violation ? 'found' : reason ? 'listed' : 'unlisted']++
-    console.log(
-      violation ? `found ${name}\n  ${violation}` : `SURVIVES ${name}\n  ${survival}: ${reason ?? 'NOT LISTED'}`,
-    )
+    counts[violation ? 'found' : 'survivors']++
+    console.log(violation ? `found ${name}\n  ${violation}` : `SURVIVES ${name}\n  ${survival}`)
   }
   for (const { change, scenario } of SEARCH_RULES.filter(each => isChosen(each.change[0]!.rule)))
     report(change[0]!.rule, firstViolation(await loadWithChange(change), scenariosOf(scenario)[0]!))
@@ -61,8 +58,8 @@ async function searchMutants(texts: readonly string[]): Promise<void> {
     if ('violation' in fate) report(mutant.name, fate.violation)
     else report(mutant.name, undefined, fate.survival)
   }
-  console.log(`mutants: ${counts.found} found, ${counts.listed} listed survivors, ${counts.unlisted} other survivors`)
-  if (counts.unlisted > 0 || counts.found + counts.listed === 0) process.exitCode = 1
+  console.log(`mutants: ${counts.found} found, ${counts.survivors} survivors`)
+  if (counts.survivors > 0 || counts.found === 0) process.exitCode = 1
 }
 
 const flag = { type: 'boolean' } as const

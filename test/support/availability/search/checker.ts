@@ -52,7 +52,9 @@ export function checkAdoption(turn: Turn, isReplaced: boolean): void {
   const { host, service } = turn
   const isUntouched = turn.hasProcesses || !(isTracked(service) || service.hasHelper)
   turn.check(!(isReplaced && isUntouched), 'maintenance: a workload that has lived through it is restarted')
-  if (host.wasTrackedAtHold && !turn.hasProcesses)
+  // In row 5, tracked processes are no evidence, so a restart would gain nothing.
+  if (service.monitor === 'none') turn.check(!isReplaced, 'maintenance: a workload without a monitor is restarted')
+  else if (host.wasTrackedAtHold && !turn.hasProcesses)
     turn.check(isReplaced, 'maintenance: a workload that was restarted by hand stays untracked')
 }
 

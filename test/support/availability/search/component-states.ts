@@ -62,7 +62,7 @@ export class ComponentStates {
   constructor(code: Code, policy: Policy) {
     this.#code = code
     this.#policy = policy
-    this.unprobed = this.#intern(UNPROBED)
+    this.unprobed = this.intern(UNPROBED)
   }
 
   step({ state: from, steps }: Knowledge, event: ComponentEvent): Step {
@@ -72,10 +72,10 @@ export class ComponentStates {
     const policy = this.#policy
     const { state, effect } = this.#code.step(from, event, policy)
     const evidence = effect?.do === 'fail' ? effect.evidence : this.#code.observationOf(state)?.evidence
-    return steps.set(key, { from, event, policy, next: this.#intern(state), effect: effect?.do, evidence }).get(key)!
+    return steps.set(key, { from, event, policy, next: this.intern(state), effect: effect?.do, evidence }).get(key)!
   }
 
-  #intern(original: ComponentState): Knowledge {
+  intern(original: ComponentState): Knowledge {
     const text = withoutEvidence(canonicalText(original))
     const known = this.#states.get(text)
     if (known !== undefined) return known

@@ -11,12 +11,10 @@ import type { Code } from './manager-states.js'
 import { MOVES, type Move } from './moves.js'
 import { reportFindings } from './reports.js'
 import { isException, mayFaultsLast } from './restrictions.js'
-import { type Fencing, NODES, type ServiceName } from './services.js'
-import { Setup, Turn, type World } from './world.js'
+import { NODES } from './services.js'
+import { type Cluster, Setup, Turn, type World } from './world.js'
 
-export interface Scenario {
-  readonly service: ServiceName
-  readonly fencing: Fencing
+export interface Scenario extends Cluster {
   /** The choices for the first fault, the second, and so on. Each is `crash`, or `crash@n1` for one node. */
   readonly faults: readonly (readonly string[])[]
   /** Also generates the manual's exceptions, and so gives no verdict on availability. */
@@ -221,13 +219,9 @@ class Search {
   }
 }
 
-export function explore(
-  code: Code,
-  { service, fencing, faults, isSafetyOnly = false }: Scenario,
-  options: Options = {},
-): Result {
-  const search = new Search(new Setup(code, service, fencing), isSafetyOnly, options)
-  search.run(faults)
+export function explore(code: Code, scenario: Scenario, options: Options = {}): Result {
+  const search = new Search(new Setup(code, scenario), scenario.isSafetyOnly ?? false, options)
+  search.run(scenario.faults)
   return { states: search.states.length, resets: search.resets, findings: search.findings }
 }
 
@@ -241,8 +235,8 @@ export function faultsOf(visit: Visit): readonly string[] {
 }
 
 /** Replays a history, with the transitions of `step` and the manager's view after each move. */
-export function historyText(code: Code, { service, fencing }: Scenario, visit: Visit): string {
-  const setup = new Setup(code, service, fencing)
+export function historyText(code: Code, scenario: Scenario, visit: Visit): string {
+  const setup = new Setup(code, scenario)
   let world = initialWorld(setup)
   return pathTo(visit)
     .flatMap(({ move, node }) => {

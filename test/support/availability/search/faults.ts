@@ -1,8 +1,10 @@
 // The faults and administrative commands of one node. Each costs one unit of the budget, and may come between any two
 // moves. restrictions.ts has the assumptions that limit them; the conditions here only say when one is possible.
 
+import { decodeCleanup } from '../../../../src/library/availability/agent/guard/record-codec.js'
+import { hasFailedCleanup } from '../../../../src/library/availability/agent/state/views.js'
 import type { AmfOperation } from '../../../../src/library/availability/manager/administration.js'
-import { cleanUp, endStart, follow, isInCleanup, othersOf, probe } from './agent.js'
+import { apply, cleanUp, endStart, follow, isInCleanup, othersOf, probe } from './agent.js'
 import { peekMonitor, RARE_RESULTS } from './commands.js'
 import {
   isPolled,
@@ -16,7 +18,7 @@ import {
   setMaintenance,
 } from './moves.js'
 import { classOf } from './promises.js'
-import { removeAddress, reportFitness, unitOf } from './reports.js'
+import { addAddress, probeAddress, removeAddress, reportFitness, unitOf } from './reports.js'
 import { mayCopyByHand, mayVouch } from './restrictions.js'
 import { hasCodes, hasCommand, isTracked } from './services.js'
 import { type Defect, NO_JOB, NO_WORKLOAD, type Turn } from './world.js'
@@ -164,7 +166,32 @@ function deliverLateEvent(turn: Turn): void {
   turn.check(next === server && effect === undefined, 'late event: it changes a state to which it does not apply')
 }
 
-export const FAULTS: readonly Move[] = [
+function beginSlowProbe(turn: Turn): void {
+  const lateOutcome = peekMonitor(turn) === 0 ? 0 : undefined
+  turn.set({ job: 'periodic', task: 'probe', othersBefore: othersOf(turn), lateOutcome })
+}
+
+function killAgent(turn: Turn): void {
+  interruptStart(turn)
+  turn.set({ agent: 'none' })
+  abandon(turn)
+}
+
+/** The guard has no process to report, so its state stays `prepared`. */
+function failSpawn(turn: Turn): void {
+  apply(turn, { on: 'start exited', result: 'failed', hasProcesses: false })
+  turn.set({ progress: 'refused' })
+  endStart(turn, false)
+}
+
+/** Version 0.2.0 does not record whether the workload is tracked. */
+function writeOldRecord(turn: Turn): void {
+  const { state } = decodeCleanup({ cleanup: { component: '', unit: '', isStopCommand: false, state: 'running' } })
+  turn.set({ server: turn.setup.servers.intern(state) })
+}
+
+/** The faults of `any`. */
+export const COMMON_FAULTS: readonly Move[] = [
   fault('crash', runs, crash),
   sicken('busy'),
   sicken('hung'),
@@ -172,8 +199,6 @@ export const FAULTS: readonly Move[] = [
   ...(['start', 'stop', 'monitor'] as const).flatMap(action =>
     (['fails', 'hangs', 'is missing'] as const).map(how => defect(`${action} ${how}`)),
   ),
-  ...Array.from(RARE_RESULTS.keys(), name => defect(name!)),
-  defect('not installed'),
   defect('start fails after the launch'),
   defect('stop returns early'),
   defect('processes survive SIGKILL'),
@@ -204,23 +229,8 @@ export const FAULTS: readonly Move[] = [
       reportFitness(turn)
     },
   ),
-  fault('slow probe', mayProbe, turn =>
-    turn.set({
-      job: 'periodic',
-      task: 'probe',
-      othersBefore: othersOf(turn),
-      lateOutcome: peekMonitor(turn) === 0 ? 0 : undefined,
-    }),
-  ),
-  fault(
-    'agent dies',
-    turn => turn.host.agent !== 'none',
-    turn => {
-      interruptStart(turn)
-      turn.set({ agent: 'none' })
-      abandon(turn)
-    },
-  ),
+  fault('slow probe', mayProbe, beginSlowProbe),
+  fault('agent dies', turn => turn.host.agent !== 'none', killAgent),
   fault('guard dies', ({ host }) => host.agent !== 'none' && host.server.hasRecord, killGuard),
   fault(
     'agent and guard die',
@@ -290,3 +300,74 @@ export const FAULTS: readonly Move[] = [
     turn => administer(turn, 'repaired'),
   ),
 ]
+
+/** A scenario has these only if it names them. */
+const RARE_FAULTS: readonly Move[] = [
+  ...Array.from(RARE_RESULTS.keys(), name => defect(name!)),
+  defect('not installed'),
+  fault('spawn fails', ({ host }) => host.task === 'spawn' && host.server.state.is === 'prepared', failSpawn),
+  // The monitor still succeeds just after the signals of a planned stop have ended the program.
+  fault(
+    'monitor lags',
+    turn => turn.host.task === 'monitor' && !hasCommand(turn.service) && !isInCleanup(turn) && !runs(turn),
+    turn => {
+      turn.set({ hasOutlived: true })
+      follow(turn, { on: 'monitored', outcome: 0, isLate: false })
+    },
+  ),
+  // A foreground program exits, and leaves its workload outside the tracked processes.
+  fault(
+    'program escapes',
+    turn => turn.service.type === 'run' && runs(turn) && isPolled(turn),
+    turn => {
+      impair(turn)
+      restartByHand(turn)
+    },
+  ),
+  // The guard skips the monitor before a stop, because another node may soon take over. A retry has no such deadline.
+  fault(
+    'no time to check',
+    turn => turn.host.task === 'check' && isInCleanup(turn) && !hasFailedCleanup(turn.host.server.state),
+    turn => turn.set({ task: 'stop' }),
+  ),
+  fault(
+    'result is lost',
+    turn => turn.host.task === 'stop' && isInCleanup(turn) && turn.host.agent !== 'none',
+    turn => turn.set({ staleState: turn.host.server }),
+  ),
+  // The next probe begins before the result of this one is committed.
+  fault(
+    'late report',
+    turn => turn.view.copy && mayProbe(turn),
+    turn => {
+      probePeriodically(turn)
+      if (mayProbe(turn)) beginSlowProbe(turn)
+    },
+  ),
+  fault(
+    'record of 0.2.0',
+    ({ host }) => host.agent === 'none' && !host.hasGuard && host.server.state.is === 'running',
+    writeOldRecord,
+  ),
+  fault(
+    'agent dies adding the address',
+    ({ host, view }) => host.agent === 'joined' && view.addressOrder?.kind === 'instantiate',
+    turn => {
+      addAddress(turn)
+      killAgent(turn)
+    },
+  ),
+  fault(
+    'address removal fails',
+    ({ service }) => service.hasAddress,
+    turn => turn.set({ isAddressStuck: true }),
+  ),
+  fault(
+    'address is unreadable',
+    turn => turn.service.hasAddress && !turn.host.addressState.hasRecord && isReady(turn),
+    turn =>
+      turn.check(probeAddress(turn, 1).next.observation === undefined, 'report: an unreadable address is a finding'),
+  ),
+]
+
+export const FAULTS: readonly Move[] = [...COMMON_FAULTS, ...RARE_FAULTS]

@@ -16,7 +16,6 @@ import type {
   PartState,
   Presence,
 } from '../../../../src/library/availability/manager/state.js'
-import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type * as shipped from './code.js'
 
 export type Code = typeof shipped
@@ -109,12 +108,12 @@ export class ManagerStates {
   #loaded: ManagerState | undefined
   #violation: string | undefined
 
-  constructor(code: Code, model: AmfModel) {
+  constructor(code: Code, model: AmfModel, level: number) {
     this.#code = code
     this.#manager = new code.AmfManager(undefined, violation => {
       this.#violation = violation
     })
-    this.#manager.featureLevelChanged(FEATURE_LEVEL)
+    this.#manager.featureLevelChanged(level)
     this.#manager.apply(amfCommand({ do: 'load', model }), ownerOf(0))
     this.#context = code.AmfManager.contextOf(this.#manager)!
     this.units = [...this.#context.catalog.units.values()]
@@ -224,5 +223,5 @@ function normalize(state: AmfState): void {
   const timers = sorted(state.timers).filter(([name]) => !WINDOW_TIMERS.test(name))
   state.timers.clear()
   for (const [index, [name]] of timers.entries()) state.timers.set(name, { number: FIRST_TIMER_NUMBER + index, ms: 0 })
-  state.observations = new Map(sorted(state.observations!).map(([dn, each]) => [dn, { ...each, evidence: '' }]))
+  state.observations &&= new Map(sorted(state.observations).map(([dn, each]) => [dn, { ...each, evidence: '' }]))
 }

@@ -35,9 +35,9 @@ const WITNESSES_MAX = 30
 /** Most mutants fail at their first wrong transition, so the histories that lead there are played before any search. */
 function replayAll(code: Code, histories: readonly History[]): string | undefined {
   const setups = new Map<string, Setup>()
-  for (const [{ service, fencing }, visit] of histories) {
-    const key = `${service} ${fencing}`
-    const setup = setups.get(key) ?? setups.set(key, new Setup(code, service, fencing)).get(key)!
+  for (const [scenario, visit] of histories) {
+    const key = `${scenario.service} ${scenario.fencing} ${scenario.level}`
+    const setup = setups.get(key) ?? setups.set(key, new Setup(code, scenario)).get(key)!
     let world = initialWorld(setup)
     for (const { move, node } of pathTo(visit)) {
       const turn = move!.when(new Turn(setup, world, node)) ? play(setup, world, move!, node) : undefined

@@ -1,17 +1,17 @@
 // The bounds of the search, as lists of scenarios. A scenario is written as `SERVICE/FENCING/FAULT,FAULT...`. A fault is a
-// name from faults.ts, with `@n1` for one node; `A|B` is a choice, and `any` is every fault of n1 and n2.
+// name from faults.ts, with `@n1` for one node; `A|B` is a choice, and `any` is every common fault of n1 and n2.
+// `FENCING@5` selects an older feature level.
 
+import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type { Scenario } from './explore.js'
-import { FAULTS } from './faults.js'
+import { COMMON_FAULTS, FAULTS } from './faults.js'
 import { type Fencing, NODES, SERVICES, type ServiceName } from './services.js'
 
 const FENCINGS: readonly Fencing[] = ['none', 'fence', 'watchdog']
+const OLDER_LEVELS = ['5', '6']
 const SERVICE_NAMES = Object.keys(SERVICES) as ServiceName[]
 /** n1 is active first, and n2 is its standby. */
-const ANY = FAULTS.filter(({ name }) => !/^(monitor ends|not installed)/.test(name)).flatMap(({ name }) => [
-  `${name}@n1`,
-  `${name}@n2`,
-])
+const ANY = COMMON_FAULTS.flatMap(({ name }) => [`${name}@n1`, `${name}@n2`])
 const FAULT_NAMES = FAULTS.flatMap(({ name }) => [name, ...NODES.map(node => `${name}@${node}`)])
 
 function choose<Name extends string>(text: string, known: readonly Name[], any = known): readonly Name[] {
@@ -25,16 +25,21 @@ function choose<Name extends string>(text: string, known: readonly Name[], any =
 
 /** With `/safety` at its end, the text also generates the manual's exceptions. Throws a RangeError if it is invalid. */
 export function scenariosOf(text: string): readonly Scenario[] {
-  const [services = '', fencings = '', list = '', verdict] = text.split('/')
+  const [services = '', cluster = '', list = '', verdict] = text.split('/')
+  const [fencings = '', older] = cluster.split('@')
+  const levels = older === undefined ? [FEATURE_LEVEL] : choose(older, OLDER_LEVELS).map(Number)
   const faults = list.split(',').map(each => choose(each, FAULT_NAMES, ANY))
   const isSafetyOnly = verdict !== undefined && choose(verdict, ['safety']).length > 0
   return choose(services, SERVICE_NAMES).flatMap(service =>
-    choose(fencings, FENCINGS).map(fencing => ({ service, fencing, faults, isSafetyOnly })),
+    choose(fencings, FENCINGS).flatMap(fencing =>
+      levels.map(level => ({ service, fencing, level, faults, isSafetyOnly })),
+    ),
   )
 }
 
-export function nameOf({ service, fencing, faults, isSafetyOnly }: Scenario): string {
-  return `${service}/${fencing}/${faults.map(names => (names === ANY ? 'any' : names.join('|')))}${isSafetyOnly ? '/safety' : ''}`
+export function nameOf({ service, fencing, level, faults, isSafetyOnly }: Scenario): string {
+  const cluster = level === FEATURE_LEVEL ? fencing : `${fencing}@${level}`
+  return `${service}/${cluster}/${faults.map(names => (names === ANY ? 'any' : names.join('|')))}${isSafetyOnly ? '/safety' : ''}`
 }
 
 /** Each fault of these sequences comes at every step, or not at all. */
@@ -115,6 +120,26 @@ const SEQUENCES = [
   'redis-e/none/copy by hand@n2,swap,busy@n2,busy@n2/safety',
   'remote/none/slow probe@n2,swap',
   'remote/fence/agent dies@n2,swap',
+  'redis-grep/none/restart by hand@n1,swap,busy@n1,monitor hangs@n1',
+  'redis-grep/none/restart by hand@n1,agent and guard die@n1,busy@n1,no time to check@n1',
+  'postgres/none/restart by hand@n1,misconfigured@n1',
+  'daemon-no-monitor/none/maintenance,restart by hand@n1',
+  'docker/none/spawn fails@n1',
+  'run-monitor/none/swap,monitor lags@n1',
+  'run-monitor/none/program escapes@n1,busy@n1/safety',
+  'container/none/copy by hand@n2,swap,result is lost@n2,stop fails@n2',
+  'remote/none/agent dies@n2,monitor fails@n2/safety',
+  'remote/none/swap,monitor hangs@n3/safety',
+  'remote/none/swap,late report@n3',
+  'address/none/address removal fails@n1,agent dies adding the address@n1',
+  'address/none/address is unreadable@n2',
+  'run-monitor/none/agent and guard die@n1,record of 0.2.0@n1',
+  'remote/none@6/agent dies@n2/safety',
+  'docker/none@5/lock@n3,lock@n1,lock@n2,monitor hangs@n2/safety',
+  'docker/none@5/agent dies@n2,monitor hangs@n2/safety',
+  'remote/none@5/agent dies@n2,monitor is missing@n2/safety',
+  'remote/none@5/agent dies@n2,monitor hangs@n2,agent and guard die@n2/safety',
+  'daemon/none@5/maintenance,crash@n1',
 ]
 
 export const PARTS = {

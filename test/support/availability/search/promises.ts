@@ -16,6 +16,8 @@ import type { Turn } from './world.js'
 
 /** The number of ordinary failures that end an unconfirmed copy. */
 const PROBE_RUNS = 3
+/** What a success of the monitor can show. The manager stores the value that it is sent. */
+const TRACKINGS: readonly string[] = ['tracked', 'untracked', 'escaped']
 
 type ResultClass = 'success' | 'stopped' | 'ordinary' | 'missing' | 'timeout' | 'broken'
 
@@ -38,7 +40,7 @@ export function checkStep(turn: Turn, step: Step): void {
     const mayNeedCheck = host.hasOutlived && !hasCodes(service) && service.monitor !== 'none'
     const isSettled =
       (host.task ?? 'check') === 'check' &&
-      (host.launch === 'succeeded' || (from.is === 'doubt' && from.cause === 'running')) &&
+      (host.launch === 'succeeded' || from.is === 'doubt') &&
       host.progress === 'up' &&
       host.workload === 'outside'
     if (effect === 'check') turn.check(mayNeedCheck, 'needless wait: the monitor runs before an ordinary stop')
@@ -58,7 +60,7 @@ export function checkStep(turn: Turn, step: Step): void {
     turn.check(host.mayLackEvidence, 'report: a cleanup in progress counts as failed')
   if (next.tracking !== undefined)
     turn.check(
-      host.progress === 'up' || host.hasOutlived || event.on === 'started',
+      TRACKINGS.includes(next.tracking) && (host.progress === 'up' || host.hasOutlived || event.on === 'started'),
       'report: tracking that no monitor has shown',
     )
   const mayRun = host.workload !== 'none' && (host.launch !== undefined || next.state.is === 'doubt')
@@ -96,7 +98,7 @@ function rowOf(turn: Turn, result: ResultClass): number | undefined {
   if (isFailure && isUnstarted) return 3
   if (result !== 'ordinary' || hasCodes(service) || host.progress === 'none') return undefined
   const mayHaveEscaped = host.hasOutlived && (isTracked(service) || service.hasHelper === true)
-  if (!hasCommand(service) && host.task === 'monitor') return 4
+  if (!hasCommand(service) && host.task === 'monitor') return host.byHand === undefined ? 4 : undefined
   if (host.hadHealthyStop || (host.hasStopSucceeded && !mayHaveEscaped)) return 1
   return host.pastRuns === 'tracked' && host.progress === 'up' && !mayHaveEscaped ? 4 : undefined
 }
@@ -109,8 +111,12 @@ function checkEvidence(turn: Turn, { next, evidence, effect }: Step, { outcome }
   const isLocal = service.monitor === 'plain' || !host.hasStopSucceeded
   if (result === 'success' && isLocal && isTracked(service) && host.byHand === 'restart')
     turn.check(next.tracking === 'escaped', 'report: a restart by hand goes unnoticed')
-  if (next.tracking === 'escaped')
+  if (next.tracking === 'escaped') {
     turn.check(host.hasOutlived || host.byHand !== undefined, 'report: a tracked workload counts as restarted by hand')
+    turn.check(host.progress !== 'none', 'report: a workload that was never started counts as restarted by hand')
+  }
+  if (isStopped && !hasCommand(service) && host.task === 'monitor')
+    turn.check(!evidence!.includes('stop has succeeded'), 'report: the evidence names a command that does not exist')
   turn.check(next.state.is !== 'leftover', 'needless wait: a leftover is examined twice')
   if (row !== undefined) turn.check(isStopped, `needless doubt: row ${row} holds`)
   if (evidence && (isStopped || effect === 'fail')) checkText(turn, evidence, outcome)
@@ -129,6 +135,12 @@ function checkEvidence(turn: Turn, { next, evidence, effect }: Step, { outcome }
     !hasRun || (result === 'ordinary' && !hasCodes(service)),
     'safe: a workload that has run stops without evidence',
   )
+  if (host.isVouched || host.hasStopSucceeded || service.monitor !== 'plain' || service.type === 'run') return
+  turn.check(!host.hasFailedUntracked, 'safe: a failed start counts as tracked although its command never was')
+  turn.check(
+    !(host.sight === 'beside' && host.hasStopFailed && turn.isActiveElsewhere),
+    'safe: a copy whose stop has failed ends beside the active node',
+  )
 }
 
 function checkConfirmation(turn: Turn, { next, evidence, effect }: Step, { outcome, isLate }: Monitored): void {
@@ -142,6 +154,11 @@ function checkConfirmation(turn: Turn, { next, evidence, effect }: Step, { outco
   turn.check(isFinal || host.hasStopFailed, 'needless doubt: a stop fails before its stop_timeout')
   if (hasFailed || !host.hasStopFailed)
     turn.check((evidence === undefined) === hasFailed, 'report: a failure names the wrong command')
+  if (host.progress === 'none' && service.monitor === 'plain')
+    turn.check(
+      (next.state.is === 'doubt') === host.wasSuspectedAlone,
+      'reset: the failed stop of a plain copy is a failed cleanup only at level 5, while no node is active',
+    )
   if (next.state.is === 'copy') {
     const refusesMoves = next.observation?.stop === 'failed'
     if (hasFailed || !host.hasStopFailed)
@@ -186,12 +203,26 @@ function checkProbe(turn: Turn, step: Step, event: Probed): void {
   if (event.occasion === 'moved' && result === 'ordinary')
     turn.check(isFound, 'safe: a move in maintenance mode needs no stopped code')
   if (
+    service.monitor === 'agent' &&
+    !isRoutine &&
+    result === 'ordinary' &&
+    !OCF_REFUSALS.includes(event.outcome as number)
+  )
+    turn.check(isFound, 'safe: an error of a resource agent ends a required probe')
+  // A monitor that has only reached the active node does not disappear.
+  if (result === 'missing' && from.is === 'unprobed' && event.reported?.state === 'running')
+    turn.check(
+      isFound && effect !== 'probe',
+      'safe: a missing monitor ends a copy that an earlier agent has seen running',
+    )
+  // At level 5, no `repair` could end a confirmed copy, so every copy counts as unconfirmed.
+  if (
     service.monitor === 'plain' &&
-    host.sight === 'none' &&
+    (host.sight === 'none' || turn.setup.isLevel5) &&
     (result === 'ordinary' || (result === 'missing' && !host.isVouched))
   )
     turn.check(!isFound || effect === 'probe', 'needless doubt: row 3 holds')
-  if (isFound && host.sight === 'beside' && from.is === 'stopped')
+  if (isFound && host.sight === 'beside' && (from.is === 'stopped' || event.othersBefore === 'active'))
     turn.check(next.observation!.certainty === 'suspected', 'probe: a success beside an active node confirms a copy')
   if (from.is === 'copy') checkKnownCopy(turn, step, event)
   else if (effect === 'probe')
@@ -212,9 +243,10 @@ function checkKnownCopy(turn: Turn, { next, effect }: Step, { outcome, attempt, 
   const isOver = next.state.is === 'stopped'
   if (effect === 'probe') turn.check(!hasCodes(service), 'needless wait: a clear probe is repeated')
   if (host.isVouched || result === 'stopped' || service.monitor === 'agent') return
-  if (host.sight === 'alone') turn.check(!isOver, 'safe: a failing monitor alone ends a confirmed copy')
+  if (host.sight === 'alone' && !turn.setup.isLevel5)
+    turn.check(!isOver, 'safe: a failing monitor alone ends a confirmed copy')
   if (result !== 'ordinary' || hasCodes(service)) return
-  if (host.sight === 'none' || othersBefore === 'active')
+  if (host.sight !== 'beside' || othersBefore === 'active')
     turn.check(!isOver || attempt === PROBE_RUNS, 'safe: one failure of its monitor ends a copy')
   if (host.sight !== 'beside') return
   if (turn.isActiveElsewhere)

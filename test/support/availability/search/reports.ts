@@ -1,5 +1,5 @@
-// The commands that the model of an agent submits, and its floating address, whose commands never fail. In: the views of
-// the agent's states. Out: the next state of the manager.
+// The commands that the model of an agent submits, and its floating address, which is added or removed within one move.
+// In: the views of the agent's states. Out: the next state of the manager.
 
 import { OCF_NOT_RUNNING } from '../../../../src/engine/config/amf/component-types.js'
 import {
@@ -7,8 +7,9 @@ import {
   type ReportedDoubt,
 } from '../../../../src/library/availability/manager/copies/evidence-codec.js'
 import type { CopyReport } from '../../../../src/library/availability/manager/copies/records.js'
-import { FAILED_CLEANUP } from '../../../../src/library/availability/manager/copies/run-state.js'
+import { FAILED_CLEANUP, isCopy } from '../../../../src/library/availability/manager/copies/run-state.js'
 import { checkAddressStart } from './checker.js'
+import type { Step } from './component-states.js'
 import { MAINTENANCE_NUMBER } from './manager-states.js'
 import { NODES } from './services.js'
 import type { Turn } from './world.js'
@@ -27,7 +28,7 @@ function findingsOf(turn: Turn): CopyReport {
   return {
     observed: observation ? { [dn]: encodeObservation(observation) } : {},
     tracking: tracking && turn.service.type !== 'run' ? { [dn]: tracking } : {},
-    copies: [],
+    copies: isCopy(observation) && observation!.stop !== 'stuck' ? [dn] : [],
   }
 }
 
@@ -46,11 +47,10 @@ export function answer(turn: Turn, isDone: boolean, details: ReportedDoubt & { r
 export function reportFindings(turn: Turn, hasProbed = false): void {
   const { reportKey } = turn.host.server
   const probed = hasProbed ? turn.setup.managers.probeId : undefined
-  turn.submitLazily(hasProbed ? `probed ${reportKey}` : reportKey, () => ({
-    do: 'copies',
-    ...findingsOf(turn),
-    probed,
-  }))
+  turn.submitLazily(hasProbed ? `probed ${reportKey}` : reportKey, () => {
+    const findings = findingsOf(turn)
+    return { do: 'copies', ...findings, probed, lingering: turn.setup.isLevel5 ? findings.copies : [] }
+  })
 }
 
 export function reportEarly(turn: Turn): void {
@@ -106,21 +106,38 @@ export function reportFitness(turn: Turn): void {
   const isTaken = turn.host.address === 'foreign'
   turn.submit({ do: 'fitness', unit: unitOf(turn), isTaken, link: isTaken ? 'taken' : undefined })
   if (turn.host.addressState.hasRecord) return
-  const facts = { attempt: 1, occasion: 'required', othersBefore: 'idle', othersAfter: 'idle', mayStop: true } as const
   turn.set({ addressState: turn.setup.addresses.unprobed })
-  const { effect, next, evidence } = turn.step(
-    { on: 'probed', outcome: isTaken ? 0 : OCF_NOT_RUNNING, ...facts },
-    'addressState',
-  )
-  turn.check(effect === undefined, 'address: the agent removes one that it has not added')
+  const { next, evidence } = probeAddress(turn, isTaken ? 0 : OCF_NOT_RUNNING)
   turn.check(
     next.observation?.state === (isTaken ? 'running' : 'stopped') && evidence!.endsWith('the address'),
     'report: the probe of an address is wrong',
   )
 }
 
+export function probeAddress(turn: Turn, outcome: number): Step {
+  const facts = { attempt: 1, occasion: 'required', othersBefore: 'idle', othersAfter: 'idle', mayStop: true } as const
+  const step = turn.step({ on: 'probed', outcome, ...facts }, 'addressState')
+  turn.check(step.effect === undefined, 'address: the agent removes one that it has not added')
+  return step
+}
+
+export function addAddress(turn: Turn): void {
+  checkAddressStart(turn)
+  turn.set({ address: 'managed' })
+  turn.step({ on: 'start', leavesProcesses: false }, 'addressState')
+}
+
+function failToRemoveAddress(turn: Turn): void {
+  turn.set({ isAddressStuck: false })
+  turn.step({ on: 'stop', mode: 'cleanup' }, 'addressState')
+  if (turn.step({ on: 'stop ended', result: 'failed' }, 'addressState').effect === 'monitor')
+    turn.step({ on: 'monitored', outcome: 0, isLate: false }, 'addressState')
+  turn.check(turn.host.addressState.hasRecord, 'safe: the address counts as removed while the host has it')
+}
+
 export function removeAddress(turn: Turn): void {
   if (turn.host.address !== 'managed') return
+  if (turn.host.isAddressStuck) failToRemoveAddress(turn)
   turn.set({ address: 'none' })
   turn.step({ on: 'stop', mode: 'cleanup' }, 'addressState')
   const { next } = turn.step({ on: 'stop ended', result: 'succeeded' }, 'addressState')
@@ -130,9 +147,7 @@ export function removeAddress(turn: Turn): void {
 export function performAddressOrder(turn: Turn): void {
   const { kind, number } = turn.view.addressOrder!
   if (kind === 'instantiate') {
-    checkAddressStart(turn)
-    turn.set({ address: 'managed' })
-    turn.step({ on: 'start', leavesProcesses: false }, 'addressState')
+    addAddress(turn)
     const { next } = turn.step({ on: 'started', hasProcesses: false }, 'addressState')
     turn.check(next.state.is === 'running', 'address: the guard would refuse to hold it in maintenance mode')
   } else removeAddress(turn)

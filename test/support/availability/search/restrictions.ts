@@ -12,9 +12,13 @@ export function mayOutlastLease({ host, view }: Turn): boolean {
   return host.workload === 'none' || host.progress === 'none' || view.isHeld || view.presence === 'termination_failed'
 }
 
-/** Assumption 2: a probe reports a copy before the next start begins. The fault includes that probe where none is due. */
+/**
+ * Assumption 2: a probe reports a copy before the next start begins. The fault includes that probe where none is due.
+ * Level 5 has no periodic probe that would find it.
+ */
 export function mayCopyByHand(turn: Turn): boolean {
-  const { host, view, service, hosts, manager } = turn
+  const { host, view, service, hosts, manager, setup } = turn
+  if (setup.isLevel5) return false
   const isStarting = hosts.some(({ task }) => task === 'spawn' || task === 'start')
   const willProbe = host.agent === 'joined' && host.job === undefined && (manager.maintenance ?? 'on') === 'on'
   return (

@@ -59,6 +59,7 @@ const REDIS_GREP = scripts({
   outcomes: { ...REDIS, busy: { ...REDIS.busy, monitor: TOOLS['redis-cli -e'].outcomes.busy.monitor } },
 })
 const RUN: Service = { type: 'run', outcomes: idempotent(1, 1, true), monitor: 'none' }
+const DAEMON = scripts({ outcomes: idempotent(3, 1, true) })
 const CONTAINER = scripts({ outcomes: idempotent(3, 1, false) })
 
 export const SERVICES = {
@@ -77,6 +78,8 @@ export const SERVICES = {
   remote: { ...REDIS_GREP, isRemote: true },
   'no-probe': { ...REDIS_GREP, isRemote: true, monitor: 'unprobed' },
   'no-monitor': { ...CONTAINER, monitor: 'none' },
+  daemon: DAEMON,
+  'daemon-no-monitor': { ...DAEMON, monitor: 'none' },
   address: { ...scripts(TOOLS.docker), hasAddress: true },
   run: RUN,
   'run-monitor': { ...RUN, monitor: 'plain' },

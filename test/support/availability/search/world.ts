@@ -7,6 +7,7 @@ import type {
   MonitorOutcome,
   Probed,
 } from '../../../../src/library/availability/agent/state/component-state.js'
+import { hasRule } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type { Action } from '../tool-exit-codes.js'
 import { ComponentStates, type Knowledge, type Step } from './component-states.js'
 import {
@@ -49,6 +50,8 @@ interface Truth {
   readonly defect: Defect | undefined
   readonly isFenceBroken: boolean
   readonly address: 'none' | 'managed' | 'foreign'
+  /** The next removal of the address fails. */
+  readonly isAddressStuck: boolean
 }
 
 /** What has happened on a host since its last accepted stop. The shipped code never sees it. */
@@ -57,6 +60,8 @@ interface History {
   readonly progress: 'none' | 'tried' | 'refused' | 'up'
   /** The result of the last start command, until a stop command succeeds. */
   readonly launch: 'unfinished' | 'succeeded' | undefined
+  /** The last start command has failed without leaving a process, before the workload had come up on any node. */
+  readonly hasFailedUntracked: boolean
   readonly byHand: 'copy' | 'restart' | undefined
   /** No monitor has shown yet that the workload runs on this host, and outside the tracked processes. */
   readonly isHidden: boolean
@@ -72,6 +77,8 @@ interface History {
   readonly hadHealthyStop: boolean
   /** The agent has tried to stop a copy. */
   readonly wasSuspected: boolean
+  /** At level 5, it has last done so after a required probe, while no other node was active. */
+  readonly wasSuspectedAlone: boolean
   /** Whether a probe has succeeded `beside` an active node, or has confirmed a copy `alone`. */
   readonly sight: 'none' | 'beside' | 'alone' | 'unclear'
   /** The monitor has succeeded, or maintenance mode has ended, without tracked processes. */
@@ -113,6 +120,8 @@ interface Agent {
   readonly othersBefore: Probed['othersBefore'] | undefined
   /** The result of a start or a slow probe that the agent has yet to see. */
   readonly lateOutcome: MonitorOutcome
+  /** Set if the agent will not get the guard's state after this cleanup: the state that it has kept. */
+  readonly staleState: Knowledge | undefined
   /** A resource agent has refused its last probe. */
   readonly hasRefused: boolean
 }
@@ -140,12 +149,14 @@ export const NO_WORKLOAD = {
 export const NO_HISTORY = {
   progress: 'none',
   launch: undefined,
+  hasFailedUntracked: false,
   byHand: undefined,
   wasHealthy: false,
   hasStopFailed: false,
   hasStopSucceeded: false,
   hadHealthyStop: false,
   wasSuspected: false,
+  wasSuspectedAlone: false,
   sight: 'none',
   hasOutlived: false,
   isVouched: false,
@@ -154,16 +165,25 @@ export const NO_HISTORY = {
   mayLackEvidence: false,
 } as const
 export const NO_PROBE = { attempt: 0, othersBefore: undefined, lateOutcome: undefined } as const
-export const NO_JOB = { job: undefined, task: undefined, ...NO_PROBE } as const
+export const NO_JOB = { job: undefined, task: undefined, staleState: undefined, ...NO_PROBE } as const
 
 const models = new Map<string, AmfModel>()
-/** By manager class and model. Services with the same keys share a table, and so do the mutants of `step`. */
+/** By manager class, model and level. Services with the same keys share a table, and so do the mutants of `step`. */
 const managerTables = new WeakMap<object, Map<string, ManagerStates>>()
 
-/** The tables for one service and one kind of fencing. */
+export interface Cluster {
+  readonly service: ServiceName
+  readonly fencing: Fencing
+  /** The feature level of the manager. */
+  readonly level: number
+}
+
+/** The tables for one cluster. */
 export class Setup {
   readonly service: Service
   readonly fencing: Fencing
+  /** Below level 6, the manager keeps no evidence, and does not restart a component in place after a doubt. */
+  readonly isLevel5: boolean
   readonly managers: ManagerStates
   readonly servers: ComponentStates
   readonly addresses: ComponentStates
@@ -171,14 +191,16 @@ export class Setup {
   readonly #hosts = new Map<string, Host>()
   readonly #fields: readonly (keyof HostFields)[]
 
-  constructor(code: Code, service: ServiceName, fencing: Fencing) {
+  constructor(code: Code, { service, fencing, level }: Cluster) {
     this.service = SERVICES[service]
     this.fencing = fencing
+    this.isLevel5 = !hasRule(level, 'runStates')
     const model = models.get(service + fencing) ?? modelOf(this.service, fencing)
     models.set(service + fencing, model)
     const tables = managerTables.get(code.AmfManager) ?? new Map<string, ManagerStates>()
-    this.managers = tables.get(JSON.stringify(model)) ?? new ManagerStates(code, model)
-    managerTables.set(code.AmfManager, tables.set(JSON.stringify(model), this.managers))
+    const key = JSON.stringify([model, level])
+    this.managers = tables.get(key) ?? new ManagerStates(code, model, level)
+    managerTables.set(code.AmfManager, tables.set(key, this.managers))
     this.servers = new ComponentStates(code, policyOf(this.service, model))
     this.addresses = new ComponentStates(code, ADDRESS_POLICY)
     const fields: HostFields = {
@@ -193,6 +215,7 @@ export class Setup {
       defect: undefined,
       isFenceBroken: false,
       address: 'none',
+      isAddressStuck: false,
       agent: 'joining',
       isKnownBoot: false,
       server: this.servers.unprobed,
