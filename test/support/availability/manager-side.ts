@@ -24,6 +24,7 @@ export class ManagerSide {
   readonly manager = new AmfManager()
   /** Orders for which this is true fail. */
   fails: (words: string) => boolean = () => false
+  reasonOf: (words: string) => string = () => 'it hangs'
   /** The cause that a failed cleanup reports. */
   doubt: DoubtCause | undefined
   readonly #facts: Omit<JoinRequest, 'node'>
@@ -90,7 +91,7 @@ export class ManagerSide {
       for (const [i, { node, order }] of orders.entries()) {
         const isDone = !this.fails(words[i]!)
         const doubt = encodeDoubt(isDone || order.kind !== 'cleanup' ? undefined : this.doubt)
-        this.submit(node, { do: 'answer', number: order.number, isDone, reason: 'it hangs', ...doubt })
+        this.submit(node, { do: 'answer', number: order.number, isDone, reason: this.reasonOf(words[i]!), ...doubt })
       }
     }
   }

@@ -60,7 +60,7 @@ export class Lifecycle {
       const restarts = isRetried(this.#context, unit)
       const pauseMs = backoffMs(state.attempts)
       this.#context.startTimer(`cleanup ${component.dn}`, restarts ? Math.min(pauseMs, RETRY_PAUSE_MAX_MS) : pauseMs)
-      if (restarts && state.isStartDue) this.#retryStart(component)
+      if (restarts && state.isStartDue && state.doubt !== 'running') this.#retryStart(component)
     }
     const isWanted =
       isUnitWanted && (component.isPreinstantiable ? !this.#context.isOutdated(component.dn) : this.#hasWork(component))

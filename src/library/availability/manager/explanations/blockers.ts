@@ -19,7 +19,7 @@ import type { CatalogComponent, CatalogUnit } from '../model/catalog.js'
 import { hasStopped, stoppingComponents } from '../model/model-change.js'
 import type { AmfNames } from '../model/names.js'
 import { isRetried } from '../retries.js'
-import type { AdminState } from '../state.js'
+import type { AdminState, AmfEvent } from '../state.js'
 import { readinessOf, unitsWith } from './overview.js'
 import { counted, seconds } from './words.js'
 
@@ -223,7 +223,7 @@ export class Blockers {
       const retried = restarts ? 'The cleanup and the start are retried there' : 'The cleanup is retried'
       const lock = restarts ? `end the retries (${this.command('lock', unit.dn)}) and ` : ''
       return {
-        cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run${twice}${fencing}`,
+        cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run${twice}${this.#earlierErrorOf(stuck)}${fencing}`,
         step: `${retried}, and no unit takes over until the cleanup succeeds.${load} Or ${lock}stop it on ${this.words(unit.nodeDn)}, then: ${repair}`,
       }
     }
@@ -249,11 +249,20 @@ export class Blockers {
 
   /** The last reported error of any of the components, in parentheses. */
   #errorOf(...components: readonly CatalogComponent[]): string {
-    const event = this.#context.state.events.findLast(({ name, reason, what }) => {
-      const isOne = components.some(({ dn }) => dn === name)
-      return isOne && reason !== undefined && (what === 'failed' || what === 'refused')
-    })
+    const event = this.#eventsOf(components).findLast(isError)
     return event === undefined ? '' : ` (${event.reason})`
+  }
+
+  /** The failed start or monitor that has led to a failed cleanup, as a sentence to append. */
+  #earlierErrorOf(component: CatalogComponent): string {
+    const events = this.#eventsOf([component])
+    const errors = events.slice(events.findLastIndex(({ what }) => what === 'instantiated') + 1).filter(isError)
+    const earlier = errors.findLast(({ reason }) => reason !== errors.at(-1)!.reason)
+    return earlier === undefined ? '' : `. The error before that: ${earlier.reason}`
+  }
+
+  #eventsOf(components: readonly CatalogComponent[]): readonly AmfEvent[] {
+    return this.#context.state.events.filter(({ name }) => components.some(({ dn }) => dn === name))
   }
 
   #ofFitness(unit: CatalogUnit): UnitBlocker | undefined {
@@ -299,4 +308,8 @@ export class Blockers {
     if (order !== undefined) return { cause: `${words} is stopping${this.since(component.dn)}` }
     return presence === 'uninstantiated' ? { cause: `${words} starts after components of lower levels` } : undefined
   }
+}
+
+function isError({ what, reason }: AmfEvent): boolean {
+  return reason !== undefined && (what === 'failed' || what === 'refused')
 }

@@ -15,6 +15,7 @@ import {
 } from '../model/catalog.js'
 import { pendingReason } from '../model/model-preview.js'
 import { AmfNames } from '../model/names.js'
+import { isRetried } from '../retries.js'
 import { awaitsCopy } from '../start-gate.js'
 import type { AmfState, PartState } from '../state.js'
 import { Blockers, type UnitBlocker } from './blockers.js'
@@ -266,7 +267,9 @@ class Explainer {
     if (planned !== undefined) {
       const next = `safSu=${planned.unit},${groupDn}`
       const active = this.#context.partsOf({ instance: dn }).filter(part => part.mayBeActive)
-      const busy = this.#busyComponent(this.#context.catalog.units.get(next)!)
+      const unit = this.#context.catalog.units.get(next)!
+      if (isRetried(this.#context, unit)) return this.#blockerLines(unit)
+      const busy = this.#busyComponent(unit)
       const doubtful =
         active.length > 0 && busy ? undefined : doubtfulUnit(this.#context, this.#context.catalog.groups.get(groupDn)!)
       const lost = lostRival(this.#context, this.#context.catalog.groups.get(groupDn)!)

@@ -67,6 +67,27 @@ describe('after a failed cleanup', () => {
     assert.deepEqual(side.obey(), ['n1 cleanup disk', 'n1 instantiate disk'])
   })
 
+  it('a component that is known to run is not started while a program before it is down', () => {
+    const side = inDoubt(SERVICE.replace('{\nnodes = n1 n2 n3\n', '$&component = engine {\nrun = /engine\n}\n'))
+    side.doubt = 'running'
+    retry(side)
+    side.crash('engine', 1)
+    for (let i = 0; i < 3; i++) assert.ok(!retry(side).join().includes('instantiate a'))
+  })
+
+  it('the explanation of the service names the failed cleanup, the error before it, and the remedy', () => {
+    const side = new ManagerSide(SERVICE, {}, FEATURE_LEVEL)
+    side.doubt = 'never_up'
+    side.fails = order => /^n1 \w+ disk$/.test(order)
+    side.reasonOf = order => `${order} has failed`
+    const text = side.start().explain(INSTANCE)
+    assert.match(
+      text,
+      /could not be cleaned up \(n1 cleanup disk .* before that: n1 instantiate disk .*\n.*repair s-n1/,
+    )
+    assert.doesNotMatch(text, /becoming active/)
+  })
+
   it('an attempt that outlasts its backoff is followed by a short pause', () => {
     const side = inDoubt()
     for (let i = 0; i < 3; i++) retry(side)
