@@ -247,6 +247,10 @@ export const NAMED_CASES = {
     'a stop that does nothing is no evidence after a restart by hand',
     'daemon/none/hand-restart-n1,after,deaf-n1',
   ),
+  escapedAgent: named(
+    'a resource agent must report the stop of a daemon that was restarted by hand',
+    'ocf/none/hand-restart-n1,after,deaf-n1',
+  ),
   escapedAtLevel6: named(
     'an agent observes a restart by hand at level 6 too',
     'daemon/none@6/hand-restart-n1,after,deaf-n1',

@@ -54,7 +54,8 @@ export function runStop(turn: Turn): Outcome['exit'] {
   if (effect === 'at once' && defect !== 'stop returns early') turn.set(NO_WORKLOAD)
   else if (effect !== 'none') turn.set({ isExiting: true })
   // After a restart by hand, assumption 3 covers only a stop that follows a success of the monitor.
-  const isCovered = byHand !== 'restart' || isHidden || wasHealthy || !isTracked(turn.service)
+  const isUnnoticed = isHidden || (turn.service.monitor === 'agent' && !turn.host.hasOutlived)
+  const isCovered = byHand !== 'restart' || isUnnoticed || wasHealthy || !isTracked(turn.service)
   if (exit === 0 && turn.host.workload !== 'none' && isCovered) turn.set({ hasIgnoredStop: true })
   if (exit === 0 && turn.host.workload === 'none' && byHand === 'restart' && wasHealthy)
     turn.set({ hadHealthyStop: true })

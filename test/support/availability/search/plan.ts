@@ -123,6 +123,8 @@ const SEQUENCES = [
   'redis-grep/none/restart by hand@n1,swap,busy@n1,monitor hangs@n1',
   'redis-grep/none/restart by hand@n1,agent and guard die@n1,busy@n1,no time to check@n1',
   'postgres/none/restart by hand@n1,misconfigured@n1',
+  'ocf/none/restart by hand@n1,busy@n1,stop returns early@n1',
+  'run-no-probe/none/agent and guard die@n1,crash@n1',
   'daemon-no-monitor/none/maintenance,restart by hand@n1',
   'docker/none/spawn fails@n1',
   'run-monitor/none/swap,monitor lags@n1',

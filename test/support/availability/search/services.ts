@@ -83,6 +83,7 @@ export const SERVICES = {
   address: { ...scripts(TOOLS.docker), hasAddress: true },
   run: RUN,
   'run-monitor': { ...RUN, monitor: 'plain' },
+  'run-no-probe': { ...RUN, isRemote: true, monitor: 'unprobed' },
   'run-cleanup': { ...RUN, hasCleanup: true },
   // As `run = docker run`.
   client: { ...CONTAINER, type: 'run', hasHelper: true, hasCleanup: true, stoppedCode: 3 },

@@ -4,7 +4,7 @@
 // If there is a stop command, the start command is a script that launches something and exits with 0. Otherwise the
 // start command is the program itself, which runs until it receives SIGTERM.
 
-import { builtInMonitor, OCF_INTERVAL, withTargetUnits } from '../../../../engine/config/amf/component-types.js'
+import { builtInMonitor, withTargetUnits } from '../../../../engine/config/amf/component-types.js'
 import type { CommandName, Component, ComponentCommand } from '../../../../engine/config/amf/model.js'
 import {
   COMPONENT_VARIABLE,
@@ -23,7 +23,7 @@ import { AGENT_VARIABLE } from '../registration/component-frames.js'
 import { isMissing } from '../state/exit-codes.js'
 import type { HeldProcesses } from './component-program.js'
 import { survivorError, withKillNotice } from './kill-notice.js'
-import { askMonitor, type CommandEnd, type MonitorResult } from './monitor-results.js'
+import { askMonitor, asProbe, type CommandEnd, type MonitorResult } from './monitor-results.js'
 
 export type CommandVariables = Readonly<Record<string, string>>
 
@@ -127,9 +127,7 @@ export function runToEnd(host: Host, command: TimedCommand): Promise<CommandEnd>
 
 /** Runs the monitor. Without `key`, the run is a probe: the component is not expected to be running. */
 export function runMonitor(host: Host, monitor: MonitorCommand, key?: string): Promise<MonitorResult> {
-  const probe = key === undefined && OCF_INTERVAL in monitor.environment && { [OCF_INTERVAL]: '0' }
-  const command = { ...monitor, environment: { ...monitor.environment, ...probe } }
-  return askMonitor(host, command, async each => {
+  return askMonitor(host, key === undefined ? asProbe(monitor) : monitor, async each => {
     const run = (): Promise<CommandEnd> => awaitEnd(host, new ProcessGroup(host, each, true, key), each)
     const guard = guardOf(host).pid()
     const end = await run()

@@ -1,9 +1,11 @@
 // Interprets monitors. In: a monitor, and a way to run it. Out: whether the component runs.
 
+import { OCF_INTERVAL } from '../../../../engine/config/amf/component-types.js'
 import type { MonitorCommand } from '../guard/guard-messages.js'
 import type { Host } from '../host/host.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
 import type { Monitored, Transition } from '../state/component-state.js'
+import { mayHaveEscaped } from '../state/evidence.js'
 import { isPlainMonitor } from '../state/exit-codes.js'
 
 export type MonitorVerdict = 'running' | 'stopped' | 'unclear'
@@ -23,6 +25,12 @@ const FIRST_REPEAT_MS = 20
 /** A resource agent answers for its successful stop, so its monitor gets only this long to contradict it. */
 const CONTRADICTION_MS = 2000
 const REPEAT_MS = 250
+
+/** In a probe, a resource agent reports "not running" even if the resource's interface or disk is missing. */
+export function asProbe(monitor: MonitorCommand): MonitorCommand {
+  if (!(OCF_INTERVAL in monitor.environment)) return monitor
+  return { ...monitor, environment: { ...monitor.environment, [OCF_INTERVAL]: '0' } }
+}
 
 /** Runs the monitor, and repeats it within its timeout while it reports a transient state. */
 export async function askMonitor(
@@ -57,9 +65,11 @@ export async function confirmStop(
 ): Promise<Transition> {
   let next = first
   for (let pauseMs = FIRST_REPEAT_MS; next.effect?.do === 'monitor'; pauseMs = Math.min(2 * pauseMs, REPEAT_MS)) {
-    const isAnswered = next.state.is === 'stopping' && next.state.phase === 'succeeded' && !isPlainMonitor(monitor!)
-    const timeoutMs = isAnswered ? Math.min(monitor!.timeoutMs, CONTRADICTION_MS) : monitor!.timeoutMs
-    const { outcome } = await askMonitor(host, { ...monitor!, timeoutMs }, run)
+    const { state } = next
+    const isAnswered = state.is === 'stopping' && state.phase === 'succeeded' && !isPlainMonitor(monitor!)
+    const limitMs = isAnswered && !mayHaveEscaped(state.run) ? CONTRADICTION_MS : Number.POSITIVE_INFINITY
+    const command = { ...monitor!, timeoutMs: Math.min(monitor!.timeoutMs, limitMs) }
+    const { outcome } = await askMonitor(host, isAnswered ? asProbe(command) : command, run)
     next = apply({ on: 'monitored', outcome, isLate: host.uptimeMs() + pauseMs >= deadline })
     if (next.effect?.do === 'monitor') await host.pause(pauseMs)
   }

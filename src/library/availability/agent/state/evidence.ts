@@ -28,9 +28,10 @@ export function lacksHealthyStop(facts: Facts): boolean {
 export function judgeWithoutMonitor(facts: Facts, stop: StopResult, { monitor }: Policy): string | undefined {
   const isAnswer = monitor?.kind === 'address' && stop === 'succeeded'
   if (monitor !== undefined && monitor.kind !== 'unprobed' && !isAnswer) return undefined
+  // Without a command, nothing could stop whatever else the monitor reaches.
+  if (stop === 'signalled') return 'its processes have exited'
   if (monitor?.kind === 'unprobed' && lacksHealthyStop(facts)) return undefined
   if (stop === 'succeeded') return 'its stop has succeeded'
-  if (stop === 'signalled') return 'its processes have exited'
   // Stop commands fail if there is nothing to stop: `ip addr del` exits with 2.
   // rule: stop-may-find-nothing
   if (facts.workload === 'absent') return 'it was not started'
@@ -77,8 +78,9 @@ function plainEvidence(
 }
 
 /** A resource agent or systemd answers for its own stop. A typo or a missing package must not get every node fenced. */
-function agentEvidence({ workload }: Facts, stop: StopResult, outcome: MonitorOutcome): string | undefined {
-  if (stop === 'succeeded') return 'its stop has succeeded'
+function agentEvidence(facts: Facts, stop: StopResult, outcome: MonitorOutcome): string | undefined {
+  // No signal backs up the stop of an escaped workload, so the agent must report that it is not running.
+  if (stop === 'succeeded' && !mayHaveEscaped(facts)) return 'its stop has succeeded'
   const hasRefused = stop === 'failed' && (isOrdinaryFailure(outcome) || isMissing(outcome))
-  return workload === 'absent' && hasRefused ? 'it was not started' : undefined
+  return facts.workload === 'absent' && hasRefused ? 'it was not started' : undefined
 }

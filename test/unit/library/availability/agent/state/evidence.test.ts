@@ -49,6 +49,7 @@ const ROWS: readonly (readonly [string, Partial<StopFacts>, typeof FAILURES])[] 
   ['a signalled program (row 4)', { stop: 'signalled', workload: 'tracked' }, ORDINARY],
   ['a failed stop with probe = no', { monitor: UNPROBED }, []],
   ['the successful stop of a resource agent', { monitor: AGENT, stop: 'succeeded' }, FAILURES],
+  ['the same for an escaped workload', { monitor: AGENT, stop: 'succeeded', workload: 'escaped' }, [7]],
   ['the failed stop of a resource agent', { monitor: AGENT, workload: 'tracked' }, [7]],
   ['the probe of a resource agent', { monitor: AGENT, workload: 'absent', stop: 'none' }, [7]],
   ['a resource agent that was never started', { monitor: AGENT, workload: 'absent' }, [...ORDINARY, ...MISSING]],
@@ -71,6 +72,7 @@ describe('the evidence of a stop', () => {
         assert.ok(judgeWithoutMonitor({ ...FAILED_STOP, monitor, ...change }))
     }
     assert.equal(judgeWithoutMonitor({ ...FAILED_STOP, monitor: undefined, workload: 'tracked' }), undefined)
+    assert.ok(judgeWithoutMonitor({ ...FAILED_STOP, monitor: UNPROBED, stop: 'signalled', workload: 'escaped' }))
   })
 
   it('is never a degraded result', () => {
