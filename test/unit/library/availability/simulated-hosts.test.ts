@@ -49,6 +49,30 @@ describe('on simulated hosts', () => {
     assert.match(lines.join('\n'), /refused: .*corosync-amf lock web-n2/)
   })
 
+  it('a daemon that restarts without evidence of its stop is tracked again before its next periodic monitor', async () => {
+    const { type, site, outcomes } = parseCase('daemon/none/maintenance')
+    const world = new World(type, site, new Outcomes(outcomes, new Set()), undefined)
+    await world.run(FEATURE_LEVEL, async () => {
+      const model = world.nextModel()
+      for (const { components } of model.applications[0]!.groups[0]!.units)
+        Object.assign(components[0]!.monitor!, { intervalMs: 60_000 })
+      world.administer((_, service) => service.replace(model))
+      await world.settle()
+      await EVENTS.maintenance.act(world)
+      world.active!.workload.copy!.process.kill()
+      EVENTS.resume.act(world)
+      await world.scheduler.sleep(5000)
+      assert.equal(world.state.components.get('safComp=server,safSu=web-n1,safSg=web,safApp=web')!.tracking, 'tracked')
+    })
+  })
+
+  it('a standby warns if its monitor has no stopped code, unless an earlier component explains that', async () => {
+    const rejoin = (type: string) => linesBetween(`${type}/none/kill-agent-n2,after,rejoin/n2:ok,ok,fail`, '== rejoin')
+    const warning = /n2 log: .*exits with 1, which is not in monitor_stopped_codes/
+    assert.match((await rejoin('container-codes')).join('\n'), warning)
+    assert.doesNotMatch((await rejoin('engine-codes')).join('\n'), warning)
+  })
+
   it('an agent stops its components in maintenance mode if the other nodes may have forgotten the mode', async () => {
     const { type, site, outcomes } = parseCase('daemon/none/maintenance')
     const world = new World(type, site, new Outcomes(outcomes, new Set()), undefined)

@@ -11,7 +11,7 @@ import { AmfManager } from '../../manager/manager.js'
 import type { CatalogComponent, CatalogUnit } from '../../manager/model/catalog.js'
 import type { Host } from '../host/host.js'
 import { startLongTimer } from '../processes/long-timer.js'
-import type { Probed, Transition } from '../state/component-state.js'
+import type { MonitorOutcome, Probed, Transition } from '../state/component-state.js'
 import { isPlainMonitor } from '../state/exit-codes.js'
 import { copyOf } from '../state/views.js'
 import { createOcfFolder, evidenceMonitorOf } from './cleanup-settings.js'
@@ -221,6 +221,7 @@ export class ComponentProbes {
         await this.#host.pause(COPY_INTERVAL_MS)
         continue
       }
+      if (next.state.is === 'stopped' && !isRoutine) this.#checkStoppedCode(each, outcome)
       const isBesideActive = event.othersBefore === 'active' || event.othersAfter === 'active'
       state.awaitsActive =
         isBesideActive && copyOf(next.state) !== undefined && (verdict === 'running' || state.awaitsActive)
@@ -234,6 +235,18 @@ export class ComponentProbes {
       cleanups.found(dn, component)
       return true
     }
+  }
+
+  /** Without a stopped code, a failed start on this node would block all others. */
+  #checkStoppedCode(each: CatalogComponent, outcome: MonitorOutcome): void {
+    const codes = each.component.monitorStoppedCodes
+    if (codes === undefined || codes.some(code => code === outcome)) return
+    // A later component may need an earlier one, such as its disk or its engine, to report a stop.
+    const unit = this.#context?.catalog.units.get(each.unitDn)
+    if (unit?.components.find(({ component }) => component.address === undefined)?.dn !== each.dn) return
+    this.#node.cleanups.warn(
+      `the monitor of ${each.dn} exits with ${outcome}, which is not in monitor_stopped_codes. If a start fails on this node, no other node can take over`,
+    )
   }
 
   #factsBefore(each: CatalogComponent): Pick<Probed, 'othersBefore' | 'reported'> {

@@ -42,8 +42,11 @@ export class ComponentStarts {
     this.#cleanups.apply(dn, { on: 'start exited', result, hasProcesses: guardOf(this.#host).hasProcesses(pid) })
   }
 
-  succeeded(dn: string, component: Component, pid: number | undefined): void {
-    this.#cleanups.apply(dn, { on: 'started', hasProcesses: this.#observe(dn, component, pid) })
+  /** Returns true if the start has left processes that count as the workload only after another run of the monitor. */
+  succeeded(dn: string, component: Component, pid: number | undefined): boolean {
+    const hasProcesses = this.#observe(dn, component, pid)
+    const { state } = this.#cleanups.apply(dn, { on: 'started', hasProcesses })
+    return hasProcesses && state.is === 'running' && state.run.workload !== 'tracked'
   }
 
   /** The periodic monitor has succeeded. The processes are read afterwards, so that no replacement is missed. */

@@ -59,6 +59,8 @@ export interface ReplicaAccess extends ManagerAccess {
 const AGAIN_MS = 1000
 const SYNC_AGAIN_MS = 200
 const ANSWER_POLL_MS = 20
+/** After a start beside an untracked workload: the time in which a second server gives up on a port that is in use. */
+const TRACKING_CHECK_MS = 2000
 /** The environment variables that let components find their agent's daemon if it is not the default one. */
 const DAEMON_VARIABLES = ['COROSYNC_IPC_PREFIX', 'COROSYNC_IPC_DIR', 'COROSYNC_SERVICES_SOCKET']
 const REMOVABLE_SETTINGS = { stopTimeoutMs: undefined, monitorStoppedCodes: undefined, monitorFailures: undefined }
@@ -302,7 +304,8 @@ export class NodeComponents {
     })
     this.#failures.started(dn, this.#host.uptimeMs())
     if (isCancelled()) return
-    this.#starts.succeeded(dn, this.#runnable.get(dn)!, program.launched?.pid)
+    if (this.#starts.succeeded(dn, this.#runnable.get(dn)!, program.launched?.pid))
+      this.#polled.get(dn)?.reschedule(TRACKING_CHECK_MS)
     this.#running.add(dn)
   }
 

@@ -74,15 +74,15 @@ export class PolledProgram implements ComponentProgram {
     this.#poll(run)
   }
 
-  /** Restarts the pause before the next run of the monitor, whose interval may have changed. */
-  reschedule(): void {
+  /** Restarts the pause before the next run of the monitor, whose interval may have changed or is too long. */
+  reschedule(withinMs?: number): void {
     if (this.#run?.timer === undefined) return
     this.#run.timer.cancel()
-    this.#poll(this.#run)
+    this.#poll(this.#run, withinMs)
   }
 
-  #poll(run: Run): void {
-    run.timer = startLongTimer(this.#host, this.#component.monitor!.intervalMs, async () => {
+  #poll(run: Run, withinMs = Number.POSITIVE_INFINITY): void {
+    run.timer = startLongTimer(this.#host, Math.min(this.#component.monitor!.intervalMs, withinMs), async () => {
       delete run.timer
       const failure = await this.#check(run)
       if (this.#run !== run) return
