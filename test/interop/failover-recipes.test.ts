@@ -180,6 +180,13 @@ describe('the failover recipes', { skip: interopSkip() }, () => {
     })
   }
 
+  it('returns a mount to its node if the standby lacks the mount point', async () => {
+    const active = await activeNode(RECIPES.files!)
+    await site.sh(3 - active, 'rmdir /srv/files')
+    await assert.rejects(amf('swap files'))
+    assert.equal(await waitFor('the mount', () => serving(RECIPES.files!)), active)
+  })
+
   it('distinguishes a stopped or missing container from an unreachable engine', async () => {
     const statusAfter = (command: string) => exitOf(CLIENT, `${command}; container-status app`)
     assert.equal(await statusAfter(':'), 3)
