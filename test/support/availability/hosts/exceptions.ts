@@ -16,6 +16,7 @@ type Doubt =
   | 'ordered stop without evidence'
   | 'two doubts'
   | 'misled monitor'
+  | 'finding at level 6'
 
 export type Exception = `exception: ${Absence | Doubt | 'foreign address' | 'no monitor' | 'doubt at level 6'}`
 
@@ -85,6 +86,7 @@ function lastingDoubt(host: Host): Doubt | undefined {
     return 'copy without evidence'
   if (world.mayHaveMoved && world.type.stoppedCode !== undefined) return 'possible move'
   if (workload.wasMisled) return 'misled monitor'
+  if (workload.earlyFinder?.isAlive === false) return 'finding at level 6'
   if (isInDoubt(host) && world.state.next !== undefined) return 'ordered stop without evidence'
   // A copy is not stopped while another node may be active, and it blocks the retries there.
   const isRival = (each: Host): boolean => isInDoubt(each) || (isInDoubt(host) && each.workload.copy?.origin === 'hand')

@@ -143,9 +143,10 @@ export class Host implements Machine {
   powerOff(cause: string): void {
     this.world.progress(`${this.name} is powered off by ${cause}`)
     if (cause === 'its watchdog') {
-      const isGuardFrozen = this.guards.some(guard => guard.isBlocked)
-      if (!isGuardFrozen && !this.workload.wasStarted) this.world.checker.resetting(this)
-      this.world.checker.fencing(this, !isGuardFrozen)
+      // No decision causes the reset of a host on which no process can feed the watchdog.
+      const isUnfed = this.guards.some(guard => guard.isBlocked) || (this.guards.length === 0 && !this.daemon)
+      if (!isUnfed && !this.workload.wasStarted) this.world.checker.resetting(this)
+      this.world.checker.fencing(this, !isUnfed)
     }
     this.isOn = false
     this.offCause = cause

@@ -1,6 +1,7 @@
 // The service's programs on one host, and the truth about what runs there. In: commands that the guard has spawned,
 // their outcomes, and an administrator's actions. Out: exit codes, and each start for the checker.
 
+import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type { Task } from '../../simulation/scheduler.js'
 import { REPORT_MS } from './assumptions.js'
 import { GATE_LEVEL } from './checker.js'
@@ -70,6 +71,8 @@ export class Workload {
   hadCertainCopy = false
   /** Its remote monitor has reached a stray copy, or has gone missing. Either looks like a copy on this host. */
   wasMisled = false
+  /** The first agent whose remote monitor has succeeded below level 7. Its successors take that for a confirmed copy. */
+  earlyFinder: HostProcess | undefined
   /** The latest copy of the main resource, even if it has ended. */
   lastCopy: Copy | undefined
   readonly #host: Host
@@ -326,6 +329,7 @@ export class Workload {
     const reached = world.hosts.filter(each => isRemote && !each.isPartitioned && each.workload.isServing)
     this.wasMisled ||= reached.some(each => world.isIdleOn(each))
     if (reached.length === 0) return stoppedCode
+    if (world.log.level < FEATURE_LEVEL) this.earlyFinder ??= this.#host.daemon
     this.hadCertainCopy ||= world.hosts.every(each => world.isIdleOn(each))
     return 0
   }
