@@ -16,6 +16,8 @@ import type { AmfOwner, DoubtCause } from '../../../src/library/availability/man
 import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from './amf-models.js'
 
+const ORDERS_MAX = 1000
+
 function ownerOf(node: number): AmfOwner {
   return { nodeId: node, pid: node }
 }
@@ -87,7 +89,7 @@ export class ManagerSide {
       const orders = nodes.flatMap(node => this.manager.ordersOf(ownerOf(node)).map(order => ({ node, order })))
       if (orders.length === 0) return lines
       const words = orders.map(({ node, order }) => `n${node} ${wordsOf(order)}`)
-      lines.push(words.join(', '))
+      assert.ok(lines.push(words.join(', ')) < ORDERS_MAX, `the orders never end: ${lines.slice(-4)}`)
       for (const [i, { node, order }] of orders.entries()) {
         const isDone = !this.fails(words[i]!)
         const doubt = encodeDoubt(isDone || order.kind !== 'cleanup' ? undefined : this.doubt)

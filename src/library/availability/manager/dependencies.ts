@@ -32,7 +32,7 @@ export function dependentParts(context: ManagerContext, { unit, instance, part }
 export function waitsForDependents(context: ManagerContext, dn: string): boolean {
   if (!context.has('stopOrder')) return false
   // Levels and dependencies may contradict each other. Components in such a cycle do not wait for each other.
-  const waitsFor = (other: string): boolean => isBusy(context, other, dn) && !allDependents(context, other).has(dn)
+  const waitsFor = (other: string): boolean => !allDependents(context, other).has(dn) && isBusy(context, other, dn)
   return [...allDependents(context, dn)].some(waitsFor)
 }
 
@@ -45,7 +45,10 @@ function isBusy(context: ManagerContext, dn: string, dependency: string): boolea
   // A restart in place needs its dependencies, so one that has failed must restart first.
   const isForeground = context.catalog.components.get(dependency)!.component.commands.terminate === undefined
   const mayHaveExited = isForeground && context.state.components.get(dependency)!.order?.kind === 'cleanup'
-  if (order === undefined && (isAmbiguous(doubt) || mayHaveExited) && isRetried(context, unit)) return false
+  if ((isAmbiguous(doubt) || mayHaveExited) && isRetried(context, unit)) {
+    // A stop between the two may itself be waiting for the failed cleanup.
+    if (order === undefined || (presence !== 'termination_failed' && waitsForDependents(context, dn))) return false
+  }
   // Do not stop the dependencies of a component in the same unit whose stop failed. For example, a file system stays
   // mounted under a server that may still be running.
   // rule: failed-stop-halts-the-stops

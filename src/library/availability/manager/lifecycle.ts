@@ -7,7 +7,7 @@ import { hasDependencies } from './dependencies.js'
 import { backoffMs } from './fencing.js'
 import { fitnessProblemOf } from './fitness.js'
 import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
-import { failedCleanupsOf, isRetried, RETRY_PAUSE_MAX_MS } from './retries.js'
+import { failedCleanupsOf, isRetried, mayRestart, RETRY_PAUSE_MAX_MS } from './retries.js'
 import { mayStart } from './start-gate.js'
 import type { DoubtCause } from './state.js'
 
@@ -60,7 +60,7 @@ export class Lifecycle {
       const restarts = isRetried(this.#context, unit)
       const pauseMs = backoffMs(state.attempts)
       this.#context.startTimer(`cleanup ${component.dn}`, restarts ? Math.min(pauseMs, RETRY_PAUSE_MAX_MS) : pauseMs)
-      if (restarts && state.isStartDue && state.doubt !== 'running') this.#retryStart(component)
+      if (restarts && state.isStartDue && mayRestart(this.#context, component)) this.#retryStart(component)
     }
     const isWanted =
       isUnitWanted && (component.isPreinstantiable ? !this.#context.isOutdated(component.dn) : this.#hasWork(component))

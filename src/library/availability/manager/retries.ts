@@ -26,8 +26,7 @@ function retriedWork(context: ManagerContext, unit: CatalogUnit): readonly Catal
   // rule: doubt-is-retried-in-place
   if (failed.length === 0 || !context.has('doubtRetries')) return []
   const isStartable = (each: CatalogComponent): boolean =>
-    !each.isPreinstantiable &&
-    ((context.component(each).doubt ?? 'running') !== 'running' || lacksProgram(context, unit, each))
+    !each.isPreinstantiable && (mayRestart(context, each) || needsProgram(context, unit, each))
   const hasGivenUp = unit.components.some(each => context.component(each).presence === 'instantiation_failed')
   if (!failed.every(isStartable) || hasGivenUp || isStopOrdered(context, unit) || isResetDue(context, unit.nodeDn))
     return []
@@ -43,16 +42,16 @@ function retriedWork(context: ManagerContext, unit: CatalogUnit): readonly Catal
   return work.filter(({ dn }) => context.adminOf(dn) === 'unlocked')
 }
 
-/**
- * True if a foreground program before the component is down, as after the loss of an agent. The stop of a running
- * container fails until its engine is back, so the unit is retried that far.
- */
-function lacksProgram(context: ManagerContext, { components }: CatalogUnit, failed: CatalogComponent): boolean {
-  if (context.component(failed).doubt !== 'running') return false
-  return components.slice(0, components.indexOf(failed)).some(each => {
-    const { presence, order } = context.component(each)
-    return isForeground(each) && presence !== 'instantiated' && order?.kind !== 'terminate'
-  })
+/** False while the workload is known to run. Agents of earlier releases report no cause. */
+export function mayRestart(context: ManagerContext, failed: CatalogComponent): boolean {
+  return (context.component(failed).doubt ?? 'running') !== 'running'
+}
+
+/** The stop of a running container fails without its engine, so the unit keeps its work for the sake of that program. */
+function needsProgram(context: ManagerContext, { components }: CatalogUnit, failed: CatalogComponent): boolean {
+  return (
+    context.component(failed).doubt === 'running' && components.slice(0, components.indexOf(failed)).some(isForeground)
+  )
 }
 
 export function isForeground({ component, isPreinstantiable }: CatalogComponent): boolean {

@@ -18,7 +18,7 @@ import { Lifecycle } from '../lifecycle.js'
 import type { CatalogComponent, CatalogUnit } from '../model/catalog.js'
 import { hasStopped, stoppingComponents } from '../model/model-change.js'
 import type { AmfNames } from '../model/names.js'
-import { isRetried } from '../retries.js'
+import { isRetried, mayRestart } from '../retries.js'
 import type { AdminState, AmfEvent } from '../state.js'
 import { readinessOf, unitsWith } from './overview.js'
 import { counted, seconds } from './words.js'
@@ -219,7 +219,7 @@ export class Blockers {
           ? ' If amf.conf is wrong, load the right file with --force before a repair.'
           : ''
       const fencing = needsFence(this.#context, unit.nodeDn) ? this.#fencingOf(unit.nodeDn) : ''
-      const restarts = isRetried(this.#context, unit)
+      const restarts = isRetried(this.#context, unit) && mayRestart(this.#context, stuck)
       const retried = restarts ? 'The cleanup and the start are retried there' : 'The cleanup is retried'
       const lock = restarts ? `end the retries (${this.command('lock', unit.dn)}) and ` : ''
       return {

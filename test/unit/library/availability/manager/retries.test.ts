@@ -67,12 +67,15 @@ describe('after a failed cleanup', () => {
     assert.deepEqual(side.obey(), ['n1 cleanup disk', 'n1 instantiate disk'])
   })
 
-  it('a component that is known to run is not started while a program before it is down', () => {
-    const side = inDoubt(SERVICE.replace('{\nnodes = n1 n2 n3\n', '$&component = engine {\nrun = /engine\n}\n'))
+  it('the engine of a running container returns after its exit and after a new join, and only the cleanup is retried', () => {
+    const side = inDoubt(SERVICE.replace('n3\n', '$&component = engine {\nrun = /engine\n}\n'))
     side.doubt = 'running'
     retry(side)
     side.crash('engine', 1)
-    for (let i = 0; i < 3; i++) assert.ok(!retry(side).join().includes('instantiate a'))
+    assert.deepEqual([...side.obey(), ...retry(side)], ['n1 cleanup engine', 'n1 instantiate engine', ...CLEANUP])
+    side.lose(1)
+    side.join(1, { failed: [{ component: side.component('a', 1), reason: '', doubt: 'running' }] })
+    assert.deepEqual([...side.obey(), ...retry(side)], ['n1 instantiate engine', 'n1 instantiate disk', ...CLEANUP])
   })
 
   it('the explanation of the service names the failed cleanup, the error before it, and the remedy', () => {
