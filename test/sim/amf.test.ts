@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { AmfHistory } from '../support/availability/amf-history.js'
+import { AmfHistory, RetryHistory } from '../support/availability/amf-history.js'
 import { MaintenanceHistory } from '../support/availability/maintenance-history.js'
 
 /** These reach the same source lines and kinds of event as seeds 1 to 30. */
@@ -16,6 +16,10 @@ describe('applications under faults', () => {
     for (const history of histories) history.run()
     const happened = histories.flatMap(({ counts }) => Object.keys(counts))
     for (const name of ['holds', 'adoptions', 'fences', 'confirm-down']) assert.ok(happened.includes(name), name)
+  })
+
+  it('are active once while starts continue after failed cleanups', () => {
+    for (let seed = 1; seed <= 6; seed++) new RetryHistory(seed).run()
   })
 
   it('are active once, and come to rest', () => {

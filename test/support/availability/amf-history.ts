@@ -16,6 +16,7 @@ import { type RandomModel, randomAmfModel } from './amf-random-model.js'
 import { AmfWorld, type Outcome } from './amf-world.js'
 
 const FAULTS = 60
+const DOUBTS = ['running', 'no_evidence', 'inconclusive', 'never_up'] as const
 /** The cluster must be stable after this time. */
 const REST_MS = 60_000
 
@@ -34,10 +35,12 @@ export class AmfHistory {
   constructor(seed: number, tell: (line: string) => void = () => {}) {
     const prng = new Prng(seed, 'amf')
     this.#prng = prng
-    this.#site = seed % 6 === 0 ? withStandbyChecks(randomAmfModel(prng)) : randomAmfModel(prng)
+    const site = randomAmfModel(prng, this.hasRetries)
+    this.#site = seed % 6 === 0 ? withStandbyChecks(site) : site
     const { model, redundancy, units, work } = this.#site
     this.#catalog = new Catalog(model)
-    this.#level = seed % 3 !== 0 ? V0_1_LEVEL : seed % 4 < 2 ? FEATURE_LEVEL : V0_2_LEVEL
+    const level = seed % 3 !== 0 ? V0_1_LEVEL : seed % 4 < 2 ? FEATURE_LEVEL : V0_2_LEVEL
+    this.#level = this.hasRetries ? FEATURE_LEVEL : level
     this.world = new AmfWorld(model, this.#level)
     this.world.isWatched = prng.chance(0.5)
     this.world.tell = line => tell(`${(this.world.now / 1000).toFixed(3).padStart(8)} s  ${line}`)
@@ -47,6 +50,10 @@ export class AmfHistory {
     const kind = prng.pick(['instantiate', 'assign'] as const)
     this.#curse = prng.chance(0.2) ? { component: prng.pick(components), kind } : undefined
     if (this.#curse !== undefined) tell(`${this.#curse.component} never does what it should: ${kind}`)
+  }
+
+  protected get hasRetries(): boolean {
+    return false
   }
 
   /** `look`: called after each fault. */
@@ -84,9 +91,11 @@ export class AmfHistory {
     const isSticky = prng.chance(0.2)
     this.world.outcomeOf = order => {
       if (this.#isCursed(order)) return 'fails'
+      if (this.hasRetries) return prng.chance(order.kind === 'cleanup' ? 0.6 : 3 * badness) ? 'fails' : undefined
       if (order.kind === 'cleanup' && !isSticky) return undefined
       return prng.chance(badness) ? prng.pick<Outcome>(['fails', 'hangs']) : undefined
     }
+    if (this.hasRetries) this.world.doubtOf = () => prng.pick(DOUBTS)
     this.world.durationOf = () => prng.int(slowness)
     this.world.delayOf = () => prng.int(delayMs)
     this.world.slowness = prng.float
@@ -237,5 +246,12 @@ export class AmfHistory {
     const { units, nodes, components } = this.#catalog
     const { nodeDn } = units.get(components.get(curse.component)!.unitDn)!
     return nodes.get(nodeDn)!.isRepaired ? 1 : [...units.values()].filter(unit => unit.nodeDn === nodeDn).length
+  }
+}
+
+/** Most cleanups fail, so that starts continue on their nodes, in every redundancy model. */
+export class RetryHistory extends AmfHistory {
+  protected override get hasRetries(): boolean {
+    return true
   }
 }

@@ -34,13 +34,14 @@ const RECOVERIES = [
   'application_restart',
 ]
 
-export function randomAmfModel(prng: Prng): RandomModel {
+/** `prefersLocal`: local components wherever the redundancy model allows them. */
+export function randomAmfModel(prng: Prng, prefersLocal = false): RandomModel {
   const redundancy = prng.pick(Object.keys(CAPABILITIES) as RedundancyModel[])
   const nodes = Array.from({ length: 2 + prng.int(3) }, (_, i) => `n${i + 1}`)
   const hosts = nodes.flatMap(node => (prng.chance(0.3) ? [node, node] : [node]))
   const work = Array.from({ length: 1 + prng.int(4) }, (_, i) => `w${i + 1}`)
   // Components that run only while active take one assignment each.
-  const isLocal = work.length === 1 && prng.chance(0.4)
+  const isLocal = prefersLocal ? work.length === 1 || redundancy !== '2n' : work.length === 1 && prng.chance(0.4)
   const isDouble = prng.chance(0.4)
   const types = isDouble ? ['t1', 't2'] : ['t1']
   const actives = 1 + prng.int(2)
@@ -96,13 +97,15 @@ ${work.map(instance).join('\n')}
 }`)
   assert.ok('model' in reading, 'problems' in reading ? reading.problems[0]?.message : '')
   const singles = (units: number) => Math.min(units, work.length)
+  // The group's limits may leave further instances of local components without a unit.
+  const assured = isLocal ? 1 : work.length
   const hasStandby = !isLocal && redundancy !== 'noredundancy' && redundancy !== 'nwayactive'
   return {
     model: reading.model,
     redundancy,
     units: hosts.map((_, i) => `u${i + 1}`),
     work,
-    activeWith: units => (redundancy === 'noredundancy' ? singles(units) : units > 0 ? work.length : 0),
+    activeWith: units => (redundancy === 'noredundancy' ? singles(units) : units > 0 ? assured : 0),
     standbyWith: units => (hasStandby && units > 1 ? work.length : 0),
   }
 }

@@ -12,7 +12,7 @@ import {
   type AmfOrder,
   amfCommand,
 } from '../../../src/library/availability/manager/manager.js'
-import type { AmfOwner } from '../../../src/library/availability/manager/state.js'
+import type { AmfOwner, DoubtCause } from '../../../src/library/availability/manager/state.js'
 import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { AmfWork } from './amf-work.js'
 
@@ -65,6 +65,8 @@ export class AmfWorld {
   now = 0
   /** Decides the outcome of each order. */
   outcomeOf: (order: AmfOrder) => Outcome = () => undefined
+  /** Decides why a cleanup has failed. */
+  doubtOf: () => DoubtCause | undefined = () => undefined
   /** How long an order takes, in ms. */
   durationOf: (order: AmfOrder) => number = () => 20
   /** How long it takes until a command is ordered, in ms. */
@@ -322,7 +324,8 @@ export class AmfWorld {
     const { component: name } = order
     if (order.kind === 'instantiate') {
       const work = order.work.map(({ instance, part }) => [`${instance} ${part}`, 'active'] as const)
-      node.running.set(name, { name, work: new Map(work) })
+      // A start after a failed cleanup does not end the earlier workload.
+      node.running.set(name, { name, work: new Map([...(node.running.get(name)?.work ?? []), ...work]) })
     }
     const component = node.running.get(name)
     if (order.kind === 'assign' && component !== undefined) {
@@ -338,7 +341,8 @@ export class AmfWorld {
       if (isDone) this.#finish(node, order, component)
       if (node.session !== session) return
       this.#note(`${wordsOf(order)}${isDone ? '' : ` ${outcome ?? 'fails'}`}`)
-      this.#say(node, { do: 'answer', number: order.number, isDone })
+      const doubt = order.kind === 'cleanup' && !isDone ? this.doubtOf() : undefined
+      this.#say(node, { do: 'answer', number: order.number, isDone, doubt })
     })
   }
 
