@@ -220,11 +220,13 @@ export class Blockers {
           : ''
       const fencing = needsFence(this.#context, unit.nodeDn) ? this.#fencingOf(unit.nodeDn) : ''
       const restarts = isRetried(this.#context, unit) && mayRestart(this.#context, stuck)
-      const retried = restarts ? 'The cleanup and the start are retried there' : 'The cleanup is retried'
+      const retried = restarts
+        ? 'The cleanup and the start are retried there, and no unit takes over until the cleanup succeeds'
+        : 'The cleanup is retried, and no unit takes over until it succeeds'
       const lock = restarts ? `end the retries (${this.command('lock', unit.dn)}) and ` : ''
       return {
         cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run${twice}${this.#earlierErrorOf(stuck)}${fencing}`,
-        step: `${retried}, and no unit takes over until the cleanup succeeds.${load} Or ${lock}stop it on ${this.words(unit.nodeDn)}, then: ${repair}`,
+        step: `${retried}.${load} Or ${lock}stop it on ${this.words(unit.nodeDn)}, then: ${repair}`,
       }
     }
     const { retryAfterMs } = this.#context.catalog.groups.get(unit.groupDn)!.group
