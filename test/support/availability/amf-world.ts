@@ -12,7 +12,7 @@ import {
   type AmfOrder,
   amfCommand,
 } from '../../../src/library/availability/manager/manager.js'
-import type { AmfOwner, DoubtCause } from '../../../src/library/availability/manager/state.js'
+import type { AmfOwner, CleanupDoubt } from '../../../src/library/availability/manager/state.js'
 import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { AmfWork } from './amf-work.js'
 
@@ -66,7 +66,7 @@ export class AmfWorld {
   /** Decides the outcome of each order. */
   outcomeOf: (order: AmfOrder) => Outcome = () => undefined
   /** Decides why a cleanup has failed. */
-  doubtOf: () => DoubtCause | undefined = () => undefined
+  doubtOf: () => CleanupDoubt | undefined = () => undefined
   /** How long an order takes, in ms. */
   durationOf: (order: AmfOrder) => number = () => 20
   /** How long it takes until a command is ordered, in ms. */

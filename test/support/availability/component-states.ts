@@ -1,7 +1,7 @@
 // States of a component for the tests of the guard and of run records. Its start has left no process.
 
 import type { ComponentCleanups } from '../../../src/library/availability/agent/components/component-cleanups.js'
-import type { ComponentState, Run } from '../../../src/library/availability/agent/state/component-state.js'
+import type { LocalState, Run } from '../../../src/library/availability/agent/state/component-state.js'
 
 const RUN: Run = { workload: 'untracked', last: 'unverified', origin: 'service' }
 
@@ -12,7 +12,7 @@ export const STATES = {
   held: { is: 'held', run: RUN, processes: 'none' },
   heldDaemon: { is: 'held', run: { ...RUN, workload: 'tracked' }, processes: 'running' },
   neverStarted: { is: 'failed', run: { ...RUN, workload: 'absent' } },
-} as const satisfies Record<string, ComponentState>
+} as const satisfies Record<string, LocalState>
 
 /** Ends a component's cleanup without running it. */
 export function discard(cleanups: ComponentCleanups, dn: string): void {

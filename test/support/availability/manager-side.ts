@@ -12,7 +12,7 @@ import {
   amfCommand,
 } from '../../../src/library/availability/manager/manager.js'
 import type { JoinRequest } from '../../../src/library/availability/manager/node-agents.js'
-import type { AmfOwner, DoubtCause } from '../../../src/library/availability/manager/state.js'
+import type { AmfOwner, CleanupDoubt } from '../../../src/library/availability/manager/state.js'
 import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from './amf-models.js'
 
@@ -28,7 +28,7 @@ export class ManagerSide {
   fails: (words: string) => boolean = () => false
   reasonOf: (words: string) => string = () => 'it hangs'
   /** The cause that a failed cleanup reports. */
-  doubt: DoubtCause | undefined
+  doubt: CleanupDoubt | undefined
   readonly #facts: Omit<JoinRequest, 'node'>
 
   /** `facts`: what every agent reports. */

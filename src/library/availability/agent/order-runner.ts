@@ -3,7 +3,7 @@
 
 import { encodeDoubt } from '../manager/copies/evidence-codec.js'
 import type { AmfOrder } from '../manager/manager.js'
-import type { DoubtCause } from '../manager/state.js'
+import type { CleanupDoubt } from '../manager/state.js'
 import type { KillNotice } from './components/kill-notice.js'
 import type { ManagerAccess, NodeComponents } from './components/node-components.js'
 import type { Host } from './host/host.js'
@@ -11,7 +11,7 @@ import type { Host } from './host/host.js'
 const AGAIN_MS = 1000
 
 interface OrderError extends Error, Partial<KillNotice> {
-  readonly doubt?: DoubtCause
+  readonly doubt?: CleanupDoubt
   readonly isLaunched?: boolean
 }
 

@@ -9,7 +9,7 @@ import { fitnessProblemOf } from './fitness.js'
 import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
 import { failedCleanupsOf, isRetried, mayRestart, RETRY_PAUSE_MAX_MS } from './retries.js'
 import { mayStart } from './start-gate.js'
-import type { DoubtCause } from './state.js'
+import type { CleanupDoubt } from './state.js'
 
 /** The longest pause after an attempt to start that has outlasted its backoff. */
 const SHORT_PAUSE_MS = 2000
@@ -167,7 +167,7 @@ export class Lifecycle {
 
   // Applies the result of the component's pending order.
 
-  answered(component: CatalogComponent, isDone: boolean, doubt?: DoubtCause): void {
+  answered(component: CatalogComponent, isDone: boolean, doubt?: CleanupDoubt): void {
     const state = this.#context.component(component)
     const kind = state.order?.kind
     state.order = undefined

@@ -9,7 +9,7 @@ import { nodeDnOf } from './model/catalog.js'
 import {
   type AmfNodeState,
   type AmfOwner,
-  type DoubtCause,
+  type CleanupDoubt,
   type HostIdentity,
   isSameOwner,
   type QuorumRule,
@@ -57,7 +57,7 @@ export interface JoinRequest extends AgentFacts, CopyReport {
   readonly failed?: readonly {
     readonly component: string
     readonly reason: string
-    readonly doubt?: DoubtCause | undefined
+    readonly doubt?: CleanupDoubt | undefined
   }[]
 }
 

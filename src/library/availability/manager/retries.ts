@@ -47,7 +47,7 @@ export function mayRestart(context: ManagerContext, failed: CatalogComponent): b
   return (context.component(failed).doubt ?? 'running') !== 'running'
 }
 
-/** The stop of a running container fails without its engine, so the unit keeps its work for the sake of that program. */
+/** The stop of a running container fails without its engine, so the unit keeps its work for that program. */
 function needsProgram(context: ManagerContext, { components }: CatalogUnit, failed: CatalogComponent): boolean {
   return (
     context.component(failed).doubt === 'running' && components.slice(0, components.indexOf(failed)).some(isForeground)

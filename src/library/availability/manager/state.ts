@@ -52,7 +52,7 @@ export interface TakeoverParts {
 export type RunState = 'stopped' | 'running' | 'unknown'
 
 /** Why a cleanup has failed. */
-export type DoubtCause =
+export type CleanupDoubt =
   /** Its monitor succeeds, or a tracked process may still run. */
   | 'running'
   /** A command has timed out, the monitor itself has failed, or there is no plain monitor. */
@@ -63,7 +63,7 @@ export type DoubtCause =
   | 'never_up'
 
 /** `escaped`: the monitor has succeeded after the tracked processes had exited. */
-export type Tracking = 'tracked' | 'untracked' | 'escaped'
+export type WorkloadTracking = 'tracked' | 'untracked' | 'escaped'
 
 /** The known state of a component on its node. */
 export interface Observation {
@@ -196,7 +196,7 @@ export interface ComponentState {
    * Why its last cleanup has failed. Below feature level 7, only `never_up` is kept.
    * @internal
    */
-  doubt?: DoubtCause
+  doubt?: CleanupDoubt
   /**
    * Set from a retry of the failed cleanup until the start that follows it (retries.ts).
    * @internal
@@ -208,7 +208,7 @@ export interface ComponentState {
    */
   isRelaunched?: true
   /** @internal */
-  tracking?: Tracking
+  tracking?: WorkloadTracking
   /**
    * Set if the node has joined with a failed cleanup, and it is unknown which work the component may still be doing.
    */

@@ -1,6 +1,6 @@
 // The names of cases, such as `daemon/fence/copy-n2,during,swap-n3/n2:ok,fail,hang/fence:hang`: the type, the site, the
-// events, the outcomes of start, stop and monitor on a node, and those of the fence agent and of commits. A site such as
-// `fence@6` begins at that feature level.
+// events, the outcomes of start, stop and monitor on a node, and those of the fence agent and of commits. A site such
+// as `fence@6` begins at that feature level.
 
 import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type { Prng } from '../../../../src/sim/prng.js'

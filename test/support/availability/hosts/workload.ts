@@ -71,7 +71,9 @@ export class Workload {
   hadCertainCopy = false
   /** Its remote monitor has reached a stray copy, or has gone missing. Either looks like a copy on this host. */
   wasMisled = false
-  /** The first agent whose remote monitor has succeeded below level 7. Its successors take that for a confirmed copy. */
+  /**
+   * The first agent whose remote monitor has succeeded below level 7. Its successors take that for a confirmed copy.
+   */
   earlyFinder: HostProcess | undefined
   /** The latest copy of the main resource, even if it has ended. */
   lastCopy: Copy | undefined

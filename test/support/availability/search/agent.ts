@@ -1,5 +1,6 @@
-// A model of the drivers in agent/components and agent/guard: which event `step` gets when, and what the manager is sent.
-// One task runs one command, so faults and other nodes can come between any two. A result is committed with its task.
+// A model of the drivers in agent/components and agent/guard: which event `step` gets when, and what the manager is
+// sent. One task runs one command, so faults and other nodes can come between any two. A result is committed with its
+// task.
 
 import { OCF_REFUSALS } from '../../../../src/engine/config/amf/component-types.js'
 import type {

@@ -1,4 +1,5 @@
-// `npm run campaign amf-search`: searches the states of the manager and three agents, or measures the reach of that search.
+// `npm run campaign amf-search`: searches the states of the manager and three agents, or measures the reach of that
+// search.
 
 import { parseArgs } from 'node:util'
 import * as shipped from './code.js'

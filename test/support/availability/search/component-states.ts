@@ -1,19 +1,19 @@
-// The real `step` as a table of canonical states and memoised transitions. In: a state and an event. Out: the next state
-// with its views, and the effect. A canonical state lacks the text of its evidence, on which no decision depends.
+// The real `step` as a table of canonical states and memoised transitions. In: a state and an event. Out: the next
+// state with its views, and the effect. A canonical state lacks the text of its evidence, on which no decision depends.
 
 import {
   type ComponentEvent,
-  type ComponentState,
   type Effect,
+  type LocalState,
   type Policy,
   UNPROBED,
 } from '../../../../src/library/availability/agent/state/component-state.js'
-import type { Observation, Tracking } from '../../../../src/library/availability/manager/state.js'
+import type { Observation, WorkloadTracking } from '../../../../src/library/availability/manager/state.js'
 import { type Code, canonicalText } from './manager-states.js'
 
 interface Views {
   readonly observation: Observation | undefined
-  readonly tracking: Tracking | undefined
+  readonly tracking: WorkloadTracking | undefined
   readonly isUnstopped: boolean
   readonly needsReset: boolean
   readonly isStartUnfinished: boolean
@@ -22,7 +22,7 @@ interface Views {
 /** What an agent knows of a component. */
 export interface Knowledge extends Views {
   readonly id: number
-  readonly state: ComponentState
+  readonly state: LocalState
   readonly hasRecord: boolean
   /** The same for all states with the same report to the manager. */
   readonly reportKey: string
@@ -30,7 +30,7 @@ export interface Knowledge extends Views {
 }
 
 export interface Step {
-  readonly from: ComponentState
+  readonly from: LocalState
   readonly event: ComponentEvent
   readonly policy: Policy
   readonly next: Knowledge
@@ -39,7 +39,7 @@ export interface Step {
   readonly evidence: string | undefined
 }
 
-export function viewsOf(code: Code, state: ComponentState): Views {
+export function viewsOf(code: Code, state: LocalState): Views {
   return {
     observation: code.observationOf(state),
     tracking: code.trackingOf(state),
@@ -75,11 +75,11 @@ export class ComponentStates {
     return steps.set(key, { from, event, policy, next: this.intern(state), effect: effect?.do, evidence }).get(key)!
   }
 
-  intern(original: ComponentState): Knowledge {
+  intern(original: LocalState): Knowledge {
     const text = withoutEvidence(canonicalText(original))
     const known = this.#states.get(text)
     if (known !== undefined) return known
-    const state = JSON.parse(text) as ComponentState
+    const state = JSON.parse(text) as LocalState
     const views = JSON.parse(withoutEvidence(JSON.stringify(viewsOf(this.#code, original)))) as Views
     const reportKey = canonicalText([views.observation, views.tracking])
     const id = this.#states.size

@@ -1,5 +1,5 @@
-// Measures the reach of the search. A run on the shipped code notes which faults lead to each input of `step`. A mutant is
-// then searched only under the faults that reach an input on which it differs, those that have found others first.
+// Measures the reach of the search. A run on the shipped code notes which faults lead to each input of `step`. A mutant
+// is then searched only under the faults that reach an input on which it differs, those that have found others first.
 
 import * as shipped from './code.js'
 import { type Step, viewsOf, withoutEvidence } from './component-states.js'

@@ -1,5 +1,5 @@
-// The bounds of the search, as lists of scenarios. A scenario is written as `SERVICE/FENCING/FAULT,FAULT...`. A fault is a
-// name from faults.ts, with `@n1` for one node; `A|B` is a choice, and `any` is every common fault of n1 and n2.
+// The bounds of the search, as lists of scenarios. A scenario is written as `SERVICE/FENCING/FAULT,FAULT...`. A fault
+// is a name from faults.ts, with `@n1` for one node; `A|B` is a choice, and `any` is every common fault of n1 and n2.
 // `FENCING@5` selects an older feature level.
 
 import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'

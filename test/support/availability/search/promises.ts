@@ -1,6 +1,6 @@
-// The manual's rules for stops and probes, as properties of each transition. They catch what neither verdict can, because
-// a retry hides it: a needless doubt or wait, or a wrong report. In: a transition, and the history of its host. Out: a
-// violation. The expectations come from the commands' results, and not from what `step` remembers of them.
+// The manual's rules for stops and probes, as properties of each transition. They catch what neither verdict can,
+// because a retry hides it: a needless doubt or wait, or a wrong report. In: a transition, and the history of its host.
+// Out: a violation. The expectations come from the commands' results, and not from what `step` remembers of them.
 
 import { OCF_NOT_RUNNING, OCF_REFUSALS } from '../../../../src/engine/config/amf/component-types.js'
 import type {

@@ -27,7 +27,8 @@ export function mayCopyByHand(turn: Turn): boolean {
 }
 
 /**
- * Assumptions 2 and 4: the monitor of a workload that is neither confirmed nor tracked succeeds until it has shown that.
+ * Assumptions 2 and 4: the monitor of a workload that is neither confirmed nor tracked succeeds until it has shown
+ * that.
  * Assumption 3: without stopped codes, a running workload never has both a successful stop and a failing monitor.
  */
 export function isMonitorResultGenerated({ host, service }: Turn, outcome: MonitorOutcome): boolean {
@@ -42,7 +43,9 @@ export function isStopResultGenerated({ host, service: { monitor } }: Turn): boo
   return !(host.hasIgnoredStop && host.workload === 'outside' && (monitor === 'none' || monitor === 'unprobed'))
 }
 
-/** Assumption 5: an administrator vouches only for a workload that has stopped, but cannot see a retry start it again. */
+/**
+ * Assumption 5: an administrator vouches only for a workload that has stopped, but cannot see a retry start it again.
+ */
 export function mayVouch({ host, view }: Turn): boolean {
   return host.workload === 'none' || (host.wasStoppedByHand && !view.isLocked)
 }
@@ -96,7 +99,9 @@ function staysWithoutEvidence({ fencing }: Setup, host: Host): boolean {
   return host.isFenceBroken || (host.mayLackEvidence && !isReset)
 }
 
-/** True if the present faults may last forever. All others end: nodes return, defects are removed, locks are released. */
+/**
+ * True if the present faults may last forever. All others end: nodes return, defects are removed, locks are released.
+ */
 export function mayFaultsLast(setup: Setup, { hosts, manager: { nodes, maintenance } }: World): boolean {
   const isUsable = ({ hasLink, agent, defect, health, mayLackEvidence }: Host, node: number): boolean =>
     hasLink &&

@@ -1,5 +1,5 @@
-// A state of the search: the manager, and three hosts with their true condition, their history and their agent. Hosts are
-// interned, so a state has a short key. A Turn is the draft of the next state, on which one move of one node works.
+// A state of the search: the manager, and three hosts with their true condition, their history and their agent. Hosts
+// are interned, so a state has a short key. A Turn is the draft of the next state, on which one move of one node works.
 
 import type { AmfModel } from '../../../../src/engine/config/amf/model.js'
 import type {

@@ -8,7 +8,7 @@ import type { Host } from '../host/host.js'
 import { resultWithin } from '../processes/long-timer.js'
 import { KILL_MS } from './component-commands.js'
 
-export interface CleanupResult extends CleanupReport {
+export interface CleanupAnswer extends CleanupReport {
   readonly outcome: number | string
 }
 
@@ -18,9 +18,9 @@ export async function awaitCleanup(
   key: string,
   cleanup: Cleanup,
   unit: readonly CleanupSettings[],
-  running: Promise<CleanupResult>,
+  running: Promise<CleanupAnswer>,
   kill: () => Promise<void> | undefined,
-): Promise<CleanupResult> {
+): Promise<CleanupAnswer> {
   const guard = guardOf(host)
   const sumOf = (msOf: (each: CleanupSettings) => number | undefined): number =>
     unit.reduce((sum, each) => sum + (msOf(each) ?? 0), 0)

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Component } from '../../../../engine/config/amf/model.js'
 import { COPY_REMEDY } from '../../manager/explanations/run-state-lines.js'
 import { unitDnOf } from '../../manager/model/catalog.js'
-import type { DoubtCause } from '../../manager/state.js'
+import type { CleanupDoubt } from '../../manager/state.js'
 import {
   afterEvent,
   type Cleanup,
@@ -35,7 +35,7 @@ interface KnownCleanup {
 export interface CleanupFailure {
   readonly component: string
   readonly reason: string
-  readonly doubt?: DoubtCause | undefined
+  readonly doubt?: CleanupDoubt | undefined
   /** The log message for this failure. */
   readonly line: string
 }

@@ -13,7 +13,7 @@ import type { Host } from '../host/host.js'
 import { startLongTimer } from '../processes/long-timer.js'
 import type { MonitorOutcome, Probed, Transition } from '../state/component-state.js'
 import { isPlainMonitor } from '../state/exit-codes.js'
-import { copyOf } from '../state/views.js'
+import { strayCopyOf } from '../state/views.js'
 import { createOcfFolder, evidenceMonitorOf } from './cleanup-settings.js'
 import type { ComponentCleanups } from './component-cleanups.js'
 import { runMonitor } from './component-commands.js'
@@ -224,7 +224,7 @@ export class ComponentProbes {
       if (next.state.is === 'stopped' && !isRoutine) this.#checkStoppedCode(each, outcome)
       const isBesideActive = event.othersBefore === 'active' || event.othersAfter === 'active'
       state.awaitsActive =
-        isBesideActive && copyOf(next.state) !== undefined && (verdict === 'running' || state.awaitsActive)
+        isBesideActive && strayCopyOf(next.state) !== undefined && (verdict === 'running' || state.awaitsActive)
       const isCertain = verdict === 'running' && !(isPlainMonitor(monitor) && hasGap)
       const subject = `${dn}, which ${isCertain ? 'is running' : `may be running (monitor ${text})`}, although the manager has not started it here`
       if (next.state.is === 'copy' && !wasCopy && isPlainMonitor(monitor))

@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import {
   type ComponentEvent,
-  type ComponentState,
+  type LocalState,
   type Policy,
   type Transition,
   UNPROBED,
@@ -13,14 +13,14 @@ import { step } from '../state/step.js'
 
 export class ComponentStates {
   /** By component, or by the record file of a leftover. */
-  readonly #states = new Map<string, ComponentState>()
-  onChange: ((state: ComponentState) => void) | undefined
+  readonly #states = new Map<string, LocalState>()
+  onChange: ((state: LocalState) => void) | undefined
 
-  get all(): ReadonlyMap<string, ComponentState> {
+  get all(): ReadonlyMap<string, LocalState> {
     return this.#states
   }
 
-  of(name: string): ComponentState {
+  of(name: string): LocalState {
     return this.#states.get(name) ?? UNPROBED
   }
 
@@ -31,7 +31,7 @@ export class ComponentStates {
   }
 
   /** Takes over a state from the guard or from a run record. */
-  set(name: string, state: ComponentState): void {
+  set(name: string, state: LocalState): void {
     if (isDeepStrictEqual(state, this.of(name))) return
     if (state.is === 'unprobed') this.#states.delete(name)
     else this.#states.set(name, state)

@@ -8,7 +8,7 @@ import { isCopy, reliesOnTracking } from '../../manager/copies/run-state.js'
 import { AmfManager } from '../../manager/manager.js'
 import type { Observation } from '../../manager/state.js'
 import type { Host } from '../host/host.js'
-import { copyOf, observationOf, trackingOf } from '../state/views.js'
+import { observationOf, strayCopyOf, trackingOf } from '../state/views.js'
 import type { ComponentStates } from './component-states.js'
 import type { ManagerAccess } from './node-components.js'
 
@@ -32,7 +32,7 @@ export class Findings {
     this.#states = states
     // Other changes can wait for the next command, such as the answer to a stop, for which a takeover waits.
     states.onChange = state => {
-      if (copyOf(state) !== undefined || trackingOf(state) !== undefined) this.report()
+      if (strayCopyOf(state) !== undefined || trackingOf(state) !== undefined) this.report()
     }
   }
 

@@ -59,7 +59,7 @@ export function isCleared(host: Host, { cleanup, isRecorded }: KeptCleanup): boo
 }
 
 /** Writes the run record. A failure prevents a start, but does not stop a component that runs. */
-export function record(host: Host, kept: KeptCleanup): void {
+export function recordCleanup(host: Host, kept: KeptCleanup): void {
   const { cleanup, groups } = kept
   if (cleanup.file === undefined || kept.isDropped || isCleared(host, kept)) return
   try {
@@ -83,7 +83,7 @@ export function terminateAll(host: Host, kept: KeptCleanup, deadline: () => numb
   const families = [...kept.groups]
   // After the deadline, another node may be active, so a frozen process must not resume.
   for (const family of families) family.terminate(host.uptimeMs() < deadline())
-  if (families.length > 0 && host.uptimeMs() < deadline()) record(host, kept)
+  if (families.length > 0 && host.uptimeMs() < deadline()) recordCleanup(host, kept)
   return pollUntil(host, () => !families.some(family => family.isAlive), deadline)
 }
 
@@ -199,7 +199,7 @@ async function runWithin(
   if (family !== undefined) kept.groups.add(family)
   family?.gone.then(() => kept.groups.delete(family))
   // A stop command that outlives this guard must not hit a later start.
-  if (!command.isQuiet) record(host, kept)
+  if (!command.isQuiet) recordCleanup(host, kept)
   if (family !== undefined) guardProcessesOf(host).keepOutputOpen(family)
   const outcome = await resultWithin(host, command.timeoutMs, ended)
   if (outcome === undefined) await killFamilies([family!])

@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Host } from '../host/host.js'
 import type { FamilyIdentity, ProcessFamily } from '../processes/process-family.js'
-import type { ComponentEvent, ComponentState, StopMode, Transition } from '../state/component-state.js'
+import type { ComponentEvent, LocalState, StopMode, Transition } from '../state/component-state.js'
 import { step } from '../state/step.js'
 import { isStartUnfinished, needsReset } from '../state/views.js'
 import {
@@ -12,7 +12,7 @@ import {
   confirm,
   type KeptCleanup,
   type LaterCleanups,
-  record,
+  recordCleanup,
   stopComponent,
   terminateAll,
 } from './cleanup-run.js'
@@ -28,7 +28,7 @@ import { awaitUntil } from './stop-deadlines.js'
 const SWEEP_MS = 1000
 
 type KillDeadline = (key: string, cleanups: ReadonlyMap<string, Cleanup>) => number
-type StateListener = (key: string, state: ComponentState) => void
+type StateListener = (key: string, state: LocalState) => void
 
 export class GuardCleanups {
   readonly relay: GuardRelay
@@ -64,7 +64,7 @@ export class GuardCleanups {
     kept.cleanup = { ...cleanup, state: kept.cleanup.state }
     if (cleanup.file !== undefined) this.relay.guarded(cleanup.file, awaitsSpawn(cleanup))
     for (const group of groups) this.#track(kept.groups, guardProcessesOf(this.#host).supervisor.adopt(group))
-    record(this.#host, kept)
+    recordCleanup(this.#host, kept)
     // A component that restarts in place is never without a record.
     if (old !== undefined && old !== kept && kept.isRecorded) this.#removeRecord(old)
   }
@@ -94,7 +94,7 @@ export class GuardCleanups {
     const { state } = transition
     if ('run' in state && !isDeepStrictEqual(state, kept.cleanup.state)) {
       kept.cleanup = { ...kept.cleanup, state }
-      record(this.#host, kept)
+      recordCleanup(this.#host, kept)
     }
     return transition
   }
@@ -170,13 +170,13 @@ export class GuardCleanups {
     this.#track(kept?.groups ?? this.#others, family)
     // rule: spawned-start-counts
     if (isStart) kept.cleanup = afterEvent(kept.cleanup, { on: 'spawned' })
-    if (kept !== undefined) record(this.#host, kept)
+    if (kept !== undefined) recordCleanup(this.#host, kept)
     if (kept !== undefined) guardProcessesOf(this.#host).keepOutputOpen(family)
     // No later agent could find these processes.
     if (isStart && kept.recordFailure !== undefined) family.kill()
     // The record then names the daemons that the command has left.
     spawned.ended.then(() => {
-      if (kept?.groups.has(family) && this.#kept.get(key!) === kept) record(this.#host, kept)
+      if (kept?.groups.has(family) && this.#kept.get(key!) === kept) recordCleanup(this.#host, kept)
     })
     const stop = kept?.cleanup.isStopCommand ? kept.cleanup.command : undefined
     if (kept?.cleanup.state.is === 'stopping' && stop !== undefined && isSameCommand(stop, command)) {
@@ -194,7 +194,7 @@ export class GuardCleanups {
     families.add(family)
     family.gone.then(() => {
       this.#others.delete(family)
-      for (const kept of this.#kept.values()) if (kept.groups.delete(family)) record(this.#host, kept)
+      for (const kept of this.#kept.values()) if (kept.groups.delete(family)) recordCleanup(this.#host, kept)
     })
   }
 
@@ -215,7 +215,7 @@ export class GuardCleanups {
     // A cleanup has its own order and deadline.
     if (kept?.running !== undefined) return
     family.terminate()
-    if (kept !== undefined) record(this.#host, kept)
+    if (kept !== undefined) recordCleanup(this.#host, kept)
   }
 
   async runAll(): Promise<void> {

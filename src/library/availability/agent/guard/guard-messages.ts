@@ -3,7 +3,7 @@
 import type { MonitorCodes } from '../../../../engine/config/amf/component-types.js'
 import type { FamilyIdentity } from '../processes/process-family.js'
 import { exitInWords, type ProcessOutcome } from '../processes/process-table.js'
-import type { ComponentEvent, ComponentState, Policy, StopMode } from '../state/component-state.js'
+import type { ComponentEvent, LocalState, Policy, StopMode } from '../state/component-state.js'
 import { step } from '../state/step.js'
 import { isStartUnfinished } from '../state/views.js'
 
@@ -79,7 +79,7 @@ export interface CleanupSettings {
 }
 
 export interface Cleanup extends CleanupSettings {
-  readonly state: ComponentState
+  readonly state: LocalState
 }
 
 export function policyOf({ monitor, command, isStopCommand }: CleanupSettings): Policy {
@@ -156,7 +156,7 @@ export type GuardMessage =
 
 export interface CleanupReport {
   /** The state afterwards. Absent if the guard has already dropped the component. */
-  readonly state?: ComponentState
+  readonly state?: LocalState
   /** True if a process has not exited in its time after SIGTERM. */
   readonly wasKilled?: boolean
   /** Set by the agent if the guard has exited without an answer. */
@@ -173,7 +173,7 @@ export type GuardReport =
       readonly family?: FamilyIdentity | undefined
     } & CleanupReport)
   /** The guard has changed the state of the component with this key. Its successor would need that. */
-  | { readonly changed: string; readonly state: ComponentState }
+  | { readonly changed: string; readonly state: LocalState }
   | { readonly pong: true }
   /** The guard stops all components, because one of these leases has expired. */
   | { readonly expired: readonly string[] }

@@ -3,9 +3,9 @@
 // `state` of a record when they rewrite it. In: a cleanup, or the fields of a record. Out: the other one.
 
 import { REPORTED_COPY } from '../../manager/copies/run-state.js'
-import type { ComponentState, Run } from '../state/component-state.js'
+import type { LocalState, Run } from '../state/component-state.js'
 import { lacksHealthyStop } from '../state/evidence.js'
-import { hasStopped } from '../state/views.js'
+import { hasSuccessfulStop } from '../state/views.js'
 import { afterEvent, type Cleanup, type MonitorCommand } from './guard-messages.js'
 
 interface Flags {
@@ -20,7 +20,7 @@ interface Flags {
 
 export interface StoredCleanup {
   readonly cleanup: Omit<Cleanup, 'state'> & Flags
-  readonly state?: ComponentState
+  readonly state?: LocalState
 }
 
 export function encodeCleanup(cleanup: Cleanup): StoredCleanup {
@@ -48,10 +48,10 @@ function withKind(monitor: MonitorCommand): MonitorCommand {
   return { ...monitor, kind: monitor.kind ?? (monitor.stoppedCodes === undefined ? 'plain' : 'agent') }
 }
 
-function flagsOf(state: ComponentState): Flags {
+function flagsOf(state: LocalState): Flags {
   if (!('run' in state)) return { state: 'unknown' }
   const { workload, last, origin } = state.run
-  const hasStopSucceeded = hasStopped(state.run) && !lacksHealthyStop(state.run)
+  const hasStopSucceeded = hasSuccessfulStop(state.run) && !lacksHealthyStop(state.run)
   return {
     state: hasStopSucceeded || workload === 'absent' ? 'unknown' : last === 'start' ? 'starting' : 'running',
     hasStopSucceeded,

@@ -2,12 +2,12 @@
 // follow. Only step.ts computes a state. The agent owns it, and sends each event to the guard; during a cleanup the
 // guard owns it, and sends the result back. All of it is plain data, which run records store.
 
-import type { DoubtCause, Observation } from '../../manager/state.js'
+import type { CleanupDoubt, Observation } from '../../manager/state.js'
 import type { MonitorCommand } from '../guard/guard-messages.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
 
 /** How the workload relates to the tracked processes. It selects the evidence that a stop needs. */
-export type Workload =
+export type WorkloadKind =
   /** It is not known to have run. */
   | 'absent'
   | 'tracked'
@@ -31,7 +31,7 @@ export type LastResult =
   | 'healthy stop'
 
 /** A finding of a probe. */
-export interface Copy extends Pick<Observation, 'state' | 'evidence'> {
+export interface StrayCopy extends Pick<Observation, 'state' | 'evidence'> {
   /**
    * `remote`: the monitor has succeeded only beside an active node, which it may have reached. `presumed`: it has then
    * gone missing, so the copy needs the evidence of a confirmed one, but is reported as a suspicion.
@@ -43,12 +43,12 @@ export interface Copy extends Pick<Observation, 'state' | 'evidence'> {
 
 /** A component that has a run record. Its origin decides what follows a failed cleanup. */
 export type Run = {
-  readonly workload: Workload
+  readonly workload: WorkloadKind
   readonly last: LastResult
 } /** `first start`: no start has succeeded since it was stopped. The cause may be a typo that all nodes have. */ & (
   | { readonly origin: 'first start' | 'service'; readonly copy?: undefined }
   /** `plain copy`: only a plain monitor has found it, which is no reason for a fence. */
-  | { readonly origin: 'copy' | 'plain copy'; readonly copy: Copy }
+  | { readonly origin: 'copy' | 'plain copy'; readonly copy: StrayCopy }
 )
 
 /** After a failed `planned` stop comes a cleanup. With `repair`, an administrator has stopped the component. */
@@ -64,13 +64,13 @@ export interface Stopping {
   /** The effect that is awaited, or the result of the stop while the monitor confirms it. */
   readonly phase: 'check' | 'stop' | StopResult
   /** Set while a failed cleanup is retried. */
-  readonly cause?: DoubtCause | undefined
+  readonly cause?: CleanupDoubt | undefined
 }
 
-export type ComponentState =
+export type LocalState =
   | { readonly is: 'unprobed' }
   | { readonly is: 'stopped'; readonly evidence: string }
-  | { readonly is: 'copy'; readonly copy: Copy }
+  | { readonly is: 'copy'; readonly copy: StrayCopy }
   /** Its run record is written, and no process has been spawned. */
   | { readonly is: 'prepared'; readonly run: Run }
   /** `restarting`: it was not known to be stopped before this start. */
@@ -81,7 +81,7 @@ export type ComponentState =
   /** It awaits a cleanup. A `leftover` of an earlier agent has no processes, so its monitor runs first. */
   | { readonly is: 'failed' | 'leftover'; readonly run: Run }
   | Stopping
-  | { readonly is: 'doubt'; readonly run: Run; readonly cause: DoubtCause }
+  | { readonly is: 'doubt'; readonly run: Run; readonly cause: CleanupDoubt }
 
 /** Undefined after a timeout. */
 export type MonitorOutcome = ProcessOutcome | undefined
@@ -162,8 +162,8 @@ export interface Policy {
 }
 
 export interface Transition {
-  readonly state: ComponentState
+  readonly state: LocalState
   readonly effect?: Effect | undefined
 }
 
-export const UNPROBED: ComponentState = { is: 'unprobed' }
+export const UNPROBED: LocalState = { is: 'unprobed' }

@@ -3,10 +3,10 @@
 
 import { OCF_REFUSALS } from '../../../../engine/config/amf/component-types.js'
 import {
-  type ComponentState,
-  type Copy,
+  type LocalState,
   type Policy,
   type Probed,
+  type StrayCopy,
   type Transition,
   UNPROBED,
 } from './component-state.js'
@@ -16,7 +16,7 @@ import { isMissing, isPlainMonitor, isSuccess } from './exit-codes.js'
 /** A copy that is busy fails its monitor too, so only this many failures in a row end it. */
 const STOPPED_RESULTS = 3
 
-export function probed(state: ComponentState, event: Probed, policy: Policy): Transition | undefined {
+export function probed(state: LocalState, event: Probed, policy: Policy): Transition | undefined {
   const { outcome, occasion, othersBefore, othersAfter } = event
   const monitor = policy.monitor!
   const known = knownCopy(state, event, policy)
@@ -39,7 +39,7 @@ export function probed(state: ComponentState, event: Probed, policy: Policy): Tr
   return { state: { is: 'stopped', evidence: observation.evidence } }
 }
 
-function knownCopy(state: ComponentState, { reported, othersBefore }: Probed, { monitor }: Policy): Copy | undefined {
+function knownCopy(state: LocalState, { reported, othersBefore }: Probed, { monitor }: Policy): StrayCopy | undefined {
   if (state.is === 'copy') return state.copy
   if (state.is === 'stopped' || reported === undefined) return undefined
   const isLocal = othersBefore !== 'active' || monitor!.stoppedCodes !== undefined
@@ -49,7 +49,7 @@ function knownCopy(state: ComponentState, { reported, othersBefore }: Probed, { 
   return { state: reported.state, evidence: reported.evidence, certainty, stop: 'none' }
 }
 
-function certaintyOf(known: Copy | undefined, event: Probed, { monitor }: Policy): Copy['certainty'] {
+function certaintyOf(known: StrayCopy | undefined, event: Probed, { monitor }: Policy): StrayCopy['certainty'] {
   const { outcome, occasion, othersBefore, othersAfter } = event
   if (known?.certainty === 'confirmed' || known?.certainty === 'presumed') return known.certainty
   // A monitor that has only reached the active node does not disappear when that node stops.
@@ -62,7 +62,7 @@ function certaintyOf(known: Copy | undefined, event: Probed, { monitor }: Policy
   return isBesideActive && known?.certainty === 'remote' ? 'remote' : 'suspected'
 }
 
-function found(copy: Copy, hasRun: boolean, event: Probed, { monitor }: Policy): Transition {
+function found(copy: StrayCopy, hasRun: boolean, event: Probed, { monitor }: Policy): Transition {
   const { outcome, occasion, othersBefore, othersAfter } = event
   const isRunning = copy.state === 'running'
   // An address without a run record is not ours to remove.

@@ -2,16 +2,16 @@
 // and the configuration. Out: the next state, and what the driver must do. An event that does not apply changes
 // nothing. Must not know: processes, files, clocks, or whether the agent or the guard runs it.
 
-import type { ComponentEvent, ComponentState, Policy, Run, Transition, Workload } from './component-state.js'
+import type { ComponentEvent, LocalState, Policy, Run, Transition, WorkloadKind } from './component-state.js'
 import { mayHaveEscaped } from './evidence.js'
 import { probed } from './probe-steps.js'
 import { beginStop, examineLeftover, stepStop } from './stop-steps.js'
 
-export function step(state: ComponentState, event: ComponentEvent, policy: Policy): Transition {
+export function step(state: LocalState, event: ComponentEvent, policy: Policy): Transition {
   return transition(state, event, policy) ?? { state }
 }
 
-function transition(state: ComponentState, event: ComponentEvent, policy: Policy): Transition | undefined {
+function transition(state: LocalState, event: ComponentEvent, policy: Policy): Transition | undefined {
   if (event.on === 'start') return { state: start(state, event.leavesProcesses) }
   if (event.on === 'stop') return beginStop(state, event.mode, policy)
   if (!('run' in state)) return event.on === 'probed' ? probed(state, event, policy) : undefined
@@ -52,8 +52,8 @@ function transition(state: ComponentState, event: ComponentEvent, policy: Policy
   }
 }
 
-function start(state: ComponentState, leavesProcesses: boolean): ComponentState {
-  const workload: Workload = leavesProcesses ? 'tracked' : 'untracked'
+function start(state: LocalState, leavesProcesses: boolean): LocalState {
+  const workload: WorkloadKind = leavesProcesses ? 'tracked' : 'untracked'
   if (state.is === 'copy') return { is: 'restarting', run: { workload: 'untracked', last: 'start', origin: 'service' } }
   if (!('run' in state)) return { is: 'prepared', run: { workload, last: 'start', origin: 'first start' } }
   const origin = state.run.origin === 'first start' ? 'first start' : 'service'

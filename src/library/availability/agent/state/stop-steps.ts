@@ -1,10 +1,10 @@
 // The transitions of step.ts for planned stops and cleanups. In: the results of the stop and of the monitor. Out: the
 // state `stopped` if evidence.ts finds evidence, and otherwise the next command or the failure.
 
-import type { DoubtCause } from '../../manager/state.js'
+import type { CleanupDoubt } from '../../manager/state.js'
 import type {
   ComponentEvent,
-  ComponentState,
+  LocalState,
   Monitored,
   MonitorOutcome,
   Policy,
@@ -17,9 +17,9 @@ import type {
 } from './component-state.js'
 import { dependsOnTracking, judge, judgeWithoutMonitor, lacksHealthyStop } from './evidence.js'
 import { isOrdinaryFailure, isPlainMonitor, isSuccess } from './exit-codes.js'
-import { doubtOf, hasStopped } from './views.js'
+import { doubtOf, hasSuccessfulStop } from './views.js'
 
-export function beginStop(state: ComponentState, mode: StopMode, policy: Policy): Transition | undefined {
+export function beginStop(state: LocalState, mode: StopMode, policy: Policy): Transition | undefined {
   if (state.is === 'copy' && mode === 'repair')
     return { state: { is: 'copy', copy: { ...state.copy, certainty: 'suspected' } } }
   if (!('run' in state)) return undefined
@@ -34,7 +34,7 @@ export function examineLeftover(run: Run, outcome: MonitorOutcome, policy: Polic
   const { state, evidence } = judge(run, countedStop(run, 'none', policy), outcome, policy)
   if (state === 'stopped') return stopped(evidence)
   // With `probe = no`, the monitor may reach the node that has taken over, so it cannot contradict a successful stop.
-  if (policy.monitor!.kind === 'unprobed' && hasStopped(run)) return { state: { is: 'failed', run } }
+  if (policy.monitor!.kind === 'unprobed' && hasSuccessfulStop(run)) return { state: { is: 'failed', run } }
   return { state: { is: 'failed', run: state === 'running' ? { ...outlived(run), last: 'healthy' } : unverified(run) } }
 }
 
@@ -89,7 +89,7 @@ function monitored(before: Stopping, stop: StopResult, { outcome, isLate }: Moni
 }
 
 /** `evidence`: the monitor's result, if the stop itself has not failed. */
-function fail({ run, mode }: Stopping, cause: DoubtCause, { monitor }: Policy, evidence?: string): Transition {
+function fail({ run, mode }: Stopping, cause: CleanupDoubt, { monitor }: Policy, evidence?: string): Transition {
   const effect = { do: 'fail', evidence } as const
   if (run.origin === 'plain copy') {
     // Without stopped codes, a monitor that contradicts the stop command may be reaching another node.
@@ -103,7 +103,7 @@ function fail({ run, mode }: Stopping, cause: DoubtCause, { monitor }: Policy, e
 
 /** A retry of a successful stop may find nothing to stop. With stopped codes, only the current stop counts. */
 function countedStop(run: Run, stop: StopResult, { monitor }: Policy): StopResult {
-  return hasStopped(run) && stop !== 'signalled' && monitor?.stoppedCodes === undefined ? 'succeeded' : stop
+  return hasSuccessfulStop(run) && stop !== 'signalled' && monitor?.stoppedCodes === undefined ? 'succeeded' : stop
 }
 
 /** A repair counts for its own cleanup only. */

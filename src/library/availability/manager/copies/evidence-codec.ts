@@ -4,7 +4,7 @@
 
 import { evidenceCodeOf } from '../../../../base/wire/released-sentences.js'
 import { hasRule } from '../../../replication/consensus/feature-rules.js'
-import type { AmfState, DoubtCause, Observation } from '../state.js'
+import type { AmfState, CleanupDoubt, Observation } from '../state.js'
 
 /** An observation in the command of an agent. */
 export interface ReportedObservation extends Pick<Observation, 'state' | 'evidence' | 'certainty'> {
@@ -15,7 +15,7 @@ export interface ReportedObservation extends Pick<Observation, 'state' | 'eviden
 /** The cause of a failed cleanup in an `answer` command. */
 export interface ReportedDoubt {
   /** Read from feature level 7 on. */
-  readonly doubt?: DoubtCause | undefined
+  readonly doubt?: CleanupDoubt | undefined
   /** A stop and then the monitor have failed. */
   readonly isInconclusive?: boolean
   /** No start has succeeded since the component was last stopped. */
@@ -49,12 +49,12 @@ export function reportsFailedCleanup(reported: ReportedObservation | undefined):
   return reported?.isStuck === true
 }
 
-export function encodeDoubt(doubt: DoubtCause | undefined): ReportedDoubt {
+export function encodeDoubt(doubt: CleanupDoubt | undefined): ReportedDoubt {
   if (doubt === 'never_up') return { doubt, isInconclusive: true, hasNotRun: true }
   return doubt === 'inconclusive' ? { doubt, isInconclusive: true } : { doubt }
 }
 
-export function decodeDoubt({ doubt, isInconclusive, hasNotRun }: ReportedDoubt): DoubtCause | undefined {
+export function decodeDoubt({ doubt, isInconclusive, hasNotRun }: ReportedDoubt): CleanupDoubt | undefined {
   return doubt ?? (hasNotRun ? 'never_up' : isInconclusive ? 'inconclusive' : undefined)
 }
 

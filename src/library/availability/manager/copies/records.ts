@@ -4,7 +4,7 @@
 import type { ManagerContext } from '../context.js'
 import type { CatalogComponent, CatalogGroup, CatalogUnit } from '../model/catalog.js'
 import type { JoinRequest } from '../node-agents.js'
-import type { AmfOwner, Observation, PartState, Tracking } from '../state.js'
+import type { AmfOwner, Observation, PartState, WorkloadTracking } from '../state.js'
 import type { ReportedObservation } from './evidence-codec.js'
 
 /** The findings of an agent. */
@@ -12,7 +12,7 @@ export interface CopyReport {
   /** By component. Agents before version 0.3.0 send only `copies`. */
   readonly observed?: Readonly<Record<string, ReportedObservation>> | undefined
   /** By component that the manager has started with a script. */
-  readonly tracking?: Readonly<Record<string, Tracking>> | undefined
+  readonly tracking?: Readonly<Record<string, WorkloadTracking>> | undefined
   /** The components of which the node may have a copy. */
   readonly copies?: readonly string[] | undefined
   /** The result of `probeIdOf` before the node's probe, once that has finished. */

@@ -7,7 +7,7 @@ import type { Component } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../context.js'
 import { mayHaveDecided } from '../fencing.js'
 import type { CatalogComponent } from '../model/catalog.js'
-import type { DoubtCause, Observation } from '../state.js'
+import type { CleanupDoubt, Observation } from '../state.js'
 
 export const FOREIGN_ADDRESS: Observation = { state: 'running', evidence: 'the host has the address' }
 export const FAILED_CLEANUP: Observation = { state: 'unknown', evidence: 'its cleanup has failed', stop: 'stuck' }
@@ -32,7 +32,7 @@ export function isCopy(observation: Observation | undefined): boolean {
 }
 
 /** True if the commands of the component work, but cannot tell a stopped workload from an unhealthy one. */
-export function isAmbiguous(doubt: DoubtCause | undefined): boolean {
+export function isAmbiguous(doubt: CleanupDoubt | undefined): boolean {
   return doubt === 'inconclusive' || doubt === 'never_up'
 }
 

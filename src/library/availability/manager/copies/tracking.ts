@@ -6,10 +6,10 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ManagerContext } from '../context.js'
 import type { CatalogComponent } from '../model/catalog.js'
 import { asReplicated } from '../plain-text.js'
-import type { Tracking } from '../state.js'
+import type { WorkloadTracking } from '../state.js'
 import { peersOf } from './probe-rounds.js'
 
-export function noteTracking(context: ManagerContext, component: CatalogComponent, tracking: Tracking): void {
+export function noteTracking(context: ManagerContext, component: CatalogComponent, tracking: WorkloadTracking): void {
   const idle = twinsOf(context, component).filter(each => context.isIdle(each))
   for (const each of [component, ...idle]) context.component(each).tracking = tracking
 }

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { it } from 'node:test'
 import {
   type ComponentEvent,
-  type ComponentState,
+  type LocalState,
   type Policy,
   UNPROBED,
 } from '../../../../../../src/library/availability/agent/state/component-state.js'
@@ -50,7 +50,7 @@ const MONITORS: Policy['monitor'][] = [
 
 function transitionsOf(policy: Policy): string[] {
   const found = new Set<string>()
-  const states = new Map<string, ComponentState>([['', UNPROBED]])
+  const states = new Map<string, LocalState>([['', UNPROBED]])
   for (const state of states.values()) {
     for (const event of EVENTS) {
       const next = step(state, event, policy).state
