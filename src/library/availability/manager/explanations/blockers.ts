@@ -2,6 +2,7 @@
 // the context. Out: the cause as text, and the suggested action.
 
 import type { ManagerContext } from '../context.js'
+import { isAmbiguous } from '../copies/run-state.js'
 import {
   configuredDelayMs,
   isLost,
@@ -29,6 +30,9 @@ export interface UnitBlocker {
   /** The suggested action, as a sentence. Undefined if the condition clears by itself. */
   readonly step?: string | undefined
 }
+
+const EARLIER_ESCAPE =
+  'The absence of processes is no evidence, because it has last run outside its tracked processes, as after a restart by hand'
 
 export class Blockers {
   readonly #context: ManagerContext
@@ -225,7 +229,7 @@ export class Blockers {
         : 'The cleanup is retried, and no unit takes over until it succeeds'
       const lock = restarts ? `end the retries (${this.command('lock', unit.dn)}) and ` : ''
       return {
-        cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run${twice}${this.#earlierErrorOf(stuck)}${fencing}`,
+        cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run${twice}${this.#originsOf(stuck, unit)}${fencing}`,
         step: `${retried}.${load} Or ${lock}stop it on ${this.words(unit.nodeDn)}, then: ${repair}`,
       }
     }
@@ -255,12 +259,24 @@ export class Blockers {
     return event === undefined ? '' : ` (${event.reason})`
   }
 
-  /** The failed start or monitor that has led to a failed cleanup, as a sentence to append. */
-  #earlierErrorOf(component: CatalogComponent): string {
-    const events = this.#eventsOf([component])
-    const errors = events.slice(events.findLastIndex(({ what }) => what === 'instantiated') + 1).filter(isError)
+  /** What has led to a failed cleanup, and what keeps a restart from ending it, as sentences to append. */
+  #originsOf(stuck: CatalogComponent, { components }: CatalogUnit): string {
+    const errors = this.#errorsSinceStart(stuck)
     const earlier = errors.findLast(({ reason }) => reason !== errors.at(-1)!.reason)
-    return earlier === undefined ? '' : `. The error before that: ${earlier.reason}`
+    const needed = components.slice(0, components.indexOf(stuck)).find(each => this.#errorsSinceStart(each).length > 0)
+    const { tracking, doubt } = this.#context.component(stuck)
+    return [
+      earlier && `. The error before that: ${earlier.reason}`,
+      needed && `. It needs ${this.words(needed.dn)}, which has failed${this.#errorOf(needed)}`,
+      tracking === 'escaped' && isAmbiguous(doubt) && `. ${EARLIER_ESCAPE}`,
+    ]
+      .filter(Boolean)
+      .join('')
+  }
+
+  #errorsSinceStart(component: CatalogComponent): readonly AmfEvent[] {
+    const events = this.#eventsOf([component])
+    return events.slice(events.findLastIndex(({ what }) => what === 'instantiated') + 1).filter(isError)
   }
 
   #eventsOf(components: readonly CatalogComponent[]): readonly AmfEvent[] {

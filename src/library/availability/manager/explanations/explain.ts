@@ -15,7 +15,7 @@ import {
 } from '../model/catalog.js'
 import { pendingReason } from '../model/model-preview.js'
 import { AmfNames } from '../model/names.js'
-import { isRetried } from '../retries.js'
+import { failedCleanupsOf } from '../retries.js'
 import { awaitsCopy } from '../start-gate.js'
 import type { AmfState, PartState } from '../state.js'
 import { Blockers, type UnitBlocker } from './blockers.js'
@@ -268,16 +268,18 @@ class Explainer {
       const next = `safSu=${planned.unit},${groupDn}`
       const active = this.#context.partsOf({ instance: dn }).filter(part => part.mayBeActive)
       const unit = this.#context.catalog.units.get(next)!
-      if (isRetried(this.#context, unit)) return this.#blockerLines(unit)
+      const stuck = [unit, ...units].find(each => failedCleanupsOf(this.#context, each).length > 0)
+      if (stuck === unit) return this.#blockerLines(unit)
       const busy = this.#busyComponent(unit)
       const doubtful =
         active.length > 0 && busy ? undefined : doubtfulUnit(this.#context, this.#context.catalog.groups.get(groupDn)!)
       const lost = lostRival(this.#context, this.#context.catalog.groups.get(groupDn)!)
       if (lost !== undefined && doubtful === undefined && active.length === 0)
         return linesOf(this.#blockers.ofNode(lost)!)
-      const before = active.find(part => part.unit !== next)?.unit ?? doubtful?.dn
+      const before = active.find(part => part.unit !== next)?.unit ?? doubtful?.dn ?? (busy ? undefined : stuck?.dn)
       if (before === undefined) return [`${this.#words(next)} is becoming active${busy ? `: ${busy.cause}` : ''}.`]
-      return [`${this.#words(next)} takes over when ${this.#words(before)} is confirmed to have stopped.`]
+      const wait = `${this.#words(next)} takes over when ${this.#words(before)} is confirmed to have stopped.`
+      return [wait, ...(stuck?.dn === before ? this.#blockerLines(stuck) : [])]
     }
     const free = units.filter(unit => this.#blockers.ofUnit(unit) === undefined)
     if (free.length === 0) return ['No unit is in service:']

@@ -91,6 +91,18 @@ describe('after a failed cleanup', () => {
     assert.doesNotMatch(text, /becoming active/)
   })
 
+  it('the explanation names an earlier component that does not start', () => {
+    const side = inDoubt()
+    side.fails = order => /^n1 (cleanup a|instantiate disk)$/.test(order)
+    side.lose(1)
+    side.join(1, { failed: [{ component: side.component('a', 1), reason: '', doubt: 'inconclusive' }] })
+    side.obey()
+    assert.match(
+      side.explain(INSTANCE),
+      /takes over when unit s-n1 .*\n.*It needs component disk of s-n1, which has failed/,
+    )
+  })
+
   it('an attempt that outlasts its backoff is followed by a short pause', () => {
     const side = inDoubt()
     for (let i = 0; i < 3; i++) retry(side)
@@ -227,6 +239,16 @@ describe('a workload that n1 has tracked', () => {
       side.obey()
       assert.equal(onStandby(side), expected)
     }
+  })
+
+  it('is named as the reason for a doubt on n2, after a restart by hand on n1', () => {
+    const side = tracked()
+    side.submit(1, { do: 'copies', tracking: { [side.component('a', 1)]: 'escaped' } })
+    side.doubt = 'never_up'
+    side.fails = order => /^n2 \w+ a$/.test(order)
+    side.submit(1, { do: 'administer', operation: 'swap', name: INSTANCE })
+    side.obey()
+    assert.match(side.explain(INSTANCE), /s-n2 could not be cleaned up.*as after a restart by hand/)
   })
 
   it('is explained, and not restarted, when its monitor outlives its processes', () => {
