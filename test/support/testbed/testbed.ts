@@ -5,7 +5,16 @@
 // test takes its whole cluster with it.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pause, until } from '../processes/eventually.js'
@@ -152,8 +161,25 @@ class Holder {
   async end(): Promise<void> {
     if (this.child.exitCode !== null || this.child.signalCode !== null) return
     const gone = new Promise(resolve => this.child.once('exit', resolve))
+    const namespace = pidNamespaceOf(`${this.pid}`)
     this.child.kill('SIGKILL')
     await gone
+    // The kernel kills the other processes only afterwards, so they may still write files.
+    const isEmpty = () =>
+      namespace === undefined || readdirSync('/proc').every(pid => pidNamespaceOf(pid) !== namespace)
+    await until("the exit of a host's processes", END_MS, () => isEmpty() || undefined, undefined, 5).catch(() => {
+      // A process that waits for a hung disk cannot exit, but writes nothing either.
+    })
+  }
+}
+
+/** Undefined once the process has exited, even if it has not been reaped. */
+function pidNamespaceOf(pid: string): string | undefined {
+  try {
+    readlinkSync(`/proc/${pid}/ns/mnt`)
+    return readlinkSync(`/proc/${pid}/ns/pid`)
+  } catch {
+    return undefined
   }
 }
 
