@@ -193,7 +193,11 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
       await site.runExample(active, 'load')
       site.power.isBroken = true
       await site.power.off(active)
-      await logs(site, 3 - active, /Fencing of node n\d has failed: '\S+fence_ipmilan': exit code 1; last output: /)
+      // The first turns are too short for the fence agent, and only the first failure is logged.
+      await until('an attempt that ends by itself', WAIT_MS, async () => {
+        const { stdout } = await site.sh(3 - active, 'corosync-amf explain redis')
+        return /Fencing has failed .*fence_ipmilan': exit code 1; last output: /.exec(stdout) ?? undefined
+      })
       assert.deepEqual(site.holders, [])
       site.power.isBroken = false
       await site.serving(node => node !== active)
