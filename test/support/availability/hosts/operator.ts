@@ -25,7 +25,9 @@ export async function lockAndRepair(host: Host): Promise<void> {
 }
 
 export function confirmDown(host: Host): void {
-  host.powerOff('an administrator')
+  // Without another node to receive the command, the cluster sees only a power loss.
+  const isHeard = host.world.hosts.some(each => each !== host && each.isConnected)
+  host.powerOff(isHeard ? 'an administrator' : 'a power loss')
   host.world.administer(amf => amf.confirmDown(host.name))
 }
 
