@@ -1,4 +1,4 @@
-// Classifies how a monitor has exited. In: the monitor's configuration, and its exit code or the reason why it has none.
+// Classifies how a monitor has exited. In: its configuration, and its exit code or the reason why it has none.
 // Out: the class of that result, and its text. Must not know: what was done to the component.
 
 import { isOrdinaryExitCode } from '../../../../engine/config/amf/monitor-keys.js'
