@@ -42,11 +42,6 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'include any stall': [['no record means no pause', set('gap-is-pause', '0')]],
     'include a suspend': [['a suspend goes unnoticed', set('suspend-is-pause', '0')]],
   }),
-  ...caughtIn('sim/committed', {
-    'that witnesses have committed': [
-      ['a partial log wins over witnesses', force('no-partial-log-beside-witness', false)],
-    ],
-  }),
   ...caughtIn('sim/library/replication/majority/steps', {
     'closes its view and leaves the old state': [
       ['an aborted transfer keeps its view', skip('donor-closes-view')],
@@ -57,6 +52,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'gives no vote to a partial log': [
       ['a partial log votes for its node', skip('partial-log-beside-sibling-abstains')],
+    ],
+    'keeps the whole backlog if the ring ends': [
+      ['a partial log wins over witnesses', force('no-partial-log-beside-witness', false)],
     ],
     'one chunk for each': [['a donor outruns the decoder', skip('donor-waits-for-decoder')]],
     'never makes writers wait': [['writers wait for a slow receiver', skip('slow-receiver-spares-writers')]],
