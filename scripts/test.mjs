@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { SourceMap } from 'node:module'
-import { tmpdir } from 'node:os'
+import { getPriority, tmpdir } from 'node:os'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -23,7 +23,8 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const LISTED = 20
 const PROGRESS_MS = 10_000
 /** A batch that prints nothing for this long is interrupted. The runner then names the files that still run. */
-const SILENCE_MS = 15 * 60_000
+// At a low priority, tests get only the CPU time that others leave, so they may be silent for longer.
+const SILENCE_MS = (getPriority() > 0 ? 60 : 15) * 60_000
 /**
  * Each names the installed tree of a peer that no package has. Without it, tests are skipped with 'VARIABLE is not
  * set'.

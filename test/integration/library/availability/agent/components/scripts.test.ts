@@ -172,7 +172,7 @@ describe('a component with scripts', { timeout: 240_000 }, () => {
   it('has started when its monitor succeeds, and is restarted when that fails', async t => {
     const monitor = 'echo >> polls; test -e address || { echo no address > /dev/stderr; exit 3; }'
     const { folder, until, is, lines, log } = fixture(t, { ...ADDRESS, instantiate: 'echo >> starts', monitor })
-    await until(() => lines('polls') >= 4)
+    await until(() => lines('polls') >= 7)
     assert.deepEqual([lines('starts'), log.filter(line => /is active|failed/.test(line))], [1, []])
     writeFileSync(join(folder, 'address'), '')
     await is('instantiated')
