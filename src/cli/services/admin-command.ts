@@ -17,13 +17,23 @@ export interface AdminOutput {
 }
 
 /** Each also takes `--json` and `--help`. */
-export interface AdminCommand extends Partial<ShellSyntax> {
+interface CommandSyntax extends Partial<ShellSyntax> {
   /** Its effect, the role that it needs, and its options. */
   readonly help: string
+}
+
+export interface AdminCommand extends CommandSyntax {
+  readonly isLocal?: false
   run(request: AdminRequest): Promise<AdminOutput>
 }
 
-export type AdminCommands = Readonly<Record<string, AdminCommand>>
+/** It connects to no server, so it works even if the user's own credential file is unusable. */
+interface LocalCommand extends CommandSyntax {
+  readonly isLocal: true
+  run(request: ShellArguments): Promise<AdminOutput>
+}
+
+export type AdminCommands = Readonly<Record<string, AdminCommand | LocalCommand>>
 
 export function adminOutput(schema: string, fields: object, lines: readonly string[]): AdminOutput {
   return { lines, json: printableJson({ schema: `corosync-services-${schema}/1`, ...fields }, 2) }

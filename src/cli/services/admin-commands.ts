@@ -4,7 +4,7 @@
 import { escapeControls } from '../../base/printable.js'
 import { ClusterError, conditionOf } from '../../library/core/errors.js'
 import { Failure, type Terminal } from '../tool.js'
-import type { AdminCommands } from './admin-command.js'
+import type { AdminCommand, AdminCommands, AdminOutput } from './admin-command.js'
 import { targetSettings } from './admin-connection.js'
 import { CREDENTIAL_COMMANDS } from './credential-commands.js'
 import { JOB_COMMANDS } from './job-commands.js'
@@ -12,7 +12,7 @@ import { KEY_COMMANDS } from './key-commands.js'
 import { NODE_COMMANDS } from './node-commands.js'
 import { servicesFailure } from './options.js'
 import { SESSION_COMMANDS } from './session-commands.js'
-import { parseShellArguments, usageLine } from './shell-arguments.js'
+import { parseShellArguments, type ShellArguments, usageLine } from './shell-arguments.js'
 import { daemonServerPath, withServerAdvice } from './shell-connection.js'
 import { chooseTarget, TARGET_USAGE, type Target } from './target.js'
 
@@ -40,11 +40,28 @@ export async function runAdminCommand(
   }
   const syntax = { operands: [], ...command, flags: ['json', ...(command.flags ?? [])] }
   const parsed = parseShellArguments(name, syntax, args)
-  if (parsed === undefined)
-    return terminal.out([usageLine(name, syntax), command.help, COMMON_OPTIONS, TARGET_USAGE].join('\n\n'))
-  const target = chooseTarget(given)
+  if (parsed === undefined) {
+    const target = command.isLocal ? [] : [TARGET_USAGE]
+    return terminal.out([usageLine(name, syntax), command.help, COMMON_OPTIONS, ...target].join('\n\n'))
+  }
+  if (command.isLocal && given !== undefined)
+    throw servicesFailure(`${name} connects to no server, and takes neither --server nor --credential-file`)
+  const { lines, json } = await (command.isLocal
+    ? command.run({ ...parsed, target: undefined })
+    : runOnServer(name, command, { ...parsed, target: chooseTarget(given) }, terminal))
+  if (parsed.format === 'json') terminal.out(json)
+  else if (lines.length > 0) terminal.out(lines.map(escapeControls).join('\n'))
+}
+
+async function runOnServer(
+  name: string,
+  command: AdminCommand,
+  parsed: ShellArguments,
+  terminal: Terminal,
+): Promise<AdminOutput> {
+  const { target } = parsed
   const settings = await targetSettings(target ?? { servers: [daemonServerPath()] })
-  const { lines, json } = await command.run({ ...parsed, target, settings, terminal }).catch(cause => {
+  return command.run({ ...parsed, settings, terminal }).catch(cause => {
     if (conditionOf(cause) === 'unknown_call')
       throw servicesFailure(`the server runs an older release, which lacks '${name}'; see --versions`)
     const error = target === undefined ? withServerAdvice(cause) : cause
@@ -52,6 +69,4 @@ export async function runAdminCommand(
     if (error instanceof Failure || error instanceof ClusterError) error.message = escapeControls(error.message)
     throw error
   })
-  if (parsed.format === 'json') terminal.out(json)
-  else if (lines.length > 0) terminal.out(lines.map(escapeControls).join('\n'))
 }

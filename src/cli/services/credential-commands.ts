@@ -1,5 +1,5 @@
 // The commands `credential ...` of corosync-services. In: parsed arguments. Out: calls on one server, their results,
-// and the file of a new credential.
+// and a new or changed credential file.
 
 import { open, readFile, rm } from 'node:fs/promises'
 import { textFileText } from '../../base/wire/text-file.js'
@@ -10,10 +10,12 @@ import type { MemberStatus } from '../../library/cluster/cluster-membership.js'
 import { parseCertificates } from '../../library/core/validation/pem.js'
 import { parseServerAddress } from '../../library/network-client/addresses.js'
 import { type ClientOptions, readCredentialFile } from '../../library/network-client/settings.js'
+import { replaceFile } from '../replace-file.js'
 import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput, tableLines } from './admin-command.js'
 import { changeOn, withServer } from './admin-connection.js'
 import { nodesOf } from './node-commands.js'
-import { CREDENTIAL_OPTIONS, SERVICES_PROGRAM, servicesFailure } from './options.js'
+import { CREDENTIAL_OPTIONS, type OptionValues, SERVICES_PROGRAM, servicesFailure, UPDATE_OPTIONS } from './options.js'
+import type { ShellArguments } from './shell-arguments.js'
 
 const ROLE = 'It needs the role admin, and is limited to the prefix of your own credential.'
 
@@ -29,6 +31,13 @@ export const CREDENTIAL_COMMANDS: AdminCommands = {
     operands: ['NAME'],
     help: `Revokes a credential on all nodes. Those that it has added stay valid.\n${ROLE}`,
     run: revokeCredential,
+  },
+  'credential update': {
+    operands: ['FILE'],
+    withArgument: ['hosts', 'ca-file'],
+    isLocal: true,
+    help: `Changes the servers or the CA in a credential file, and keeps its token. It needs no server.\n\n${UPDATE_OPTIONS}`,
+    run: updateCredentialFile,
   },
 }
 
@@ -109,17 +118,39 @@ function omittedNodes(nodes: readonly MemberStatus[], servers: string | readonly
 async function contactOf({ options, settings, target }: AdminRequest): Promise<Pick<ClientOptions, 'servers' | 'ca'>> {
   const ownFile = target?.credentialFile ?? process.env.COROSYNC_CREDENTIAL_FILE
   const own = ownFile ? await readCredentialFile(ownFile) : {}
-  const hosts = options
+  const used = settings.servers.filter(({ kind }) => kind !== 'socket').map(({ text }) => text)
+  const servers = [hostsOption(options), own.servers, used].find(list => list?.length)
+  return { servers, ca: (await caOption(options)) ?? settings.ca }
+}
+
+/** The file is replaced in one step, because running clients read it again. */
+async function updateCredentialFile({ operands: [path], options }: ShellArguments): Promise<AdminOutput> {
+  const [servers, ca] = [hostsOption(options), await caOption(options)]
+  if (servers === undefined && ca === undefined) throw servicesFailure('credential update needs --hosts or --ca-file')
+  const file = await readCredentialFile(path!)
+  const changes = { ...(servers && { servers }), ...(ca && { ca }) }
+  try {
+    replaceFile(path!, `${JSON.stringify({ ...file, ...changes }, undefined, 2)}\n`)
+  } catch (error) {
+    throw servicesFailure(`cannot write ${path}: ${errorText(error)}`)
+  }
+  const fields = Object.keys(changes)
+  return adminOutput('credential-update', { file: path, fields }, [`updated ${fields.join(' and ')} in ${path}`])
+}
+
+function hostsOption(options: OptionValues): readonly string[] | undefined {
+  return options
     .get('hosts')
     ?.split(',')
     .map(host => parseServerAddress(host.trim()).text)
-  const used = settings.servers.filter(({ kind }) => kind !== 'socket').map(({ text }) => text)
-  const servers = [hosts, own.servers, used].find(list => list?.length)
+}
+
+async function caOption(options: OptionValues): Promise<string | undefined> {
   const caFile = options.get('ca-file')
-  if (caFile === undefined) return { servers, ca: settings.ca }
+  if (caFile === undefined) return undefined
   try {
     // The file may also have a private key.
-    return { servers, ca: parseCertificates(textFileText(await readFile(caFile))).join('') }
+    return parseCertificates(textFileText(await readFile(caFile))).join('')
   } catch (error) {
     throw servicesFailure(`cannot use --ca-file ${caFile}: ${(error as Error).message}`)
   }

@@ -15,6 +15,9 @@ export const CREDENTIAL_OPTIONS = `  --role ROLE           read, write or admin 
   --hosts HOST,..., --ca-file FILE
                         the servers and certificates for the new file (those of your own credential file)`
 
+export const UPDATE_OPTIONS = `  --hosts HOST,...      the servers, instead of those in the file
+  --ca-file FILE        the certificates to trust, instead of those in the file`
+
 /** Option values by name. An option without an argument has an empty value. */
 export type OptionValues = ReadonlyMap<string, string>
 
