@@ -13,6 +13,7 @@ import { parsePrivateKey } from '../../library/core/validation/pem.js'
 import { getopt } from '../getopt.js'
 import { Failure, type Terminal } from '../tool.js'
 import { certifiedHosts, certifyServer, createAuthority, createCertificateKey } from './certificates.js'
+import { addServers } from './credential-files.js'
 import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 
 const RING_KEY_BYTES = 256
@@ -57,6 +58,11 @@ export function initCommand(args: readonly string[], usage: string, terminal: Te
     const task = isRenewal ? 'renew the certificate' : 'create the secrets'
     throw servicesFailure(escapeControls(`cannot ${task} in ${folder}: ${(error as Error).message}`))
   }
+  const failures = isRenewal ? addServers(folder, servers, terminal) : []
+  if (failures.length > 0)
+    throw servicesFailure(
+      escapeControls(`the certificate is renewed, but the new servers are not in ${failures.join('; ')}`),
+    )
 }
 
 function wildcardOf(text: string): string {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
@@ -55,6 +55,30 @@ describe('corosync-services init', () => {
     assert(certificate.verify(new X509Certificate(ca).publicKey))
     for (const host of ['a.example', 'b.example']) assert(certificate.checkHost(host), host)
     for (const address of ['10.0.0.2', 'fd00::3', '::1']) assert(certificate.checkIP(address), address)
+  })
+
+  it('adds new hosts to the credential files that list servers on the network', () => {
+    const own = join(folder, 'hosts')
+    init(own, '--host', 'a.example:6000,fd00::3')
+    const before = JSON.parse(read('hosts/app.json'))
+    const kept = {
+      balanced: { token: 't', servers: ['lb'], learnServers: false },
+      local: { token: 't', servers: ['/run/node.sock'] },
+      plain: { token: 't', servers: ['tcp://127.0.0.1'] },
+      unlisted: { token: 't' },
+      other: { servers: [] },
+    }
+    for (const [name, file] of Object.entries(kept)) writeFileSync(join(own, `${name}.json`), JSON.stringify(file))
+    writeFileSync(join(own, 'a-broken.json'), '{"token": cst_secret')
+    const renew = () => init(own, '--renew', '--host', 'A.example,fd00:0::3,b.example:7000,b.example:7000,*.c.example')
+    assert.throws(renew, /certificate is renewed, but .*a-broken\.json: it is not JSON$/)
+    rmSync(join(own, 'a-broken.json'))
+    renew()
+    const servers = ['a.example:6000', '[fd00::3]:5410', 'b.example:7000']
+    assert.deepEqual(JSON.parse(read('hosts/app.json')), { ...before, servers })
+    assert.deepEqual(JSON.parse(read('hosts/admin.json')).servers, servers)
+    assert.equal(statSync(join(own, 'app.json')).mode & 0o77, 0)
+    for (const [name, file] of Object.entries(kept)) assert.deepEqual(JSON.parse(read(`hosts/${name}.json`)), file)
   })
 
   it('certifies wildcards and each form of an address, and keeps them at a renewal', () => {
