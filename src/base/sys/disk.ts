@@ -30,6 +30,17 @@ function statsOf({ dev, ino, size, mode }: Stats): DiskStats {
   return { dev, ino, size, mode, isFile: type === constants.S_IFREG, isDirectory: type === constants.S_IFDIR }
 }
 
+type BlockCounts = Readonly<Pick<StatsFs, 'bavail' | 'blocks' | 'bsize'>> & { readonly frsize?: number }
+
+/** Blocks are counted in `frsize`, which older versions of Node.js lack. On virtiofs, `bsize` is far larger. */
+export function spaceOfVolume({ bavail, blocks, bsize, frsize }: BlockCounts): {
+  freeBytes: number
+  totalBytes: number
+} {
+  const unit = frsize || bsize
+  return { freeBytes: bavail * unit, totalBytes: blocks * unit }
+}
+
 export class Disk {
   readonly #lane: DiskLane
 

@@ -1,7 +1,7 @@
 // Keeps garbage and freed memory from exceeding a small node's budget. In: the node's memory. Out: settings of the
 // allocator and of V8. They apply to the whole process, so only programs call this, once their bundles are loaded.
 
-import { availableMemory } from './available-memory.js'
+import { memoryKnownToV8 } from './available-memory.js'
 import { setV8Flags } from './jit.js'
 import { bindFunctions } from './native.js'
 
@@ -13,8 +13,7 @@ const M_MMAP_THRESHOLD = -3
 
 export function tuneForMemory(bytes: number, hasNativeCode: boolean): void {
   if (bytes >= AMPLE_BYTES) return
-  // V8 has sized its heap for the container or the host.
-  if (bytes < availableMemory()) setV8Flags(['--heap-growing-percent=30', '--semi-space-growth-factor=1'])
+  if (bytes < memoryKnownToV8()) setV8Flags(['--heap-growing-percent=30', '--semi-space-growth-factor=1'])
   if (hasNativeCode) returnLargeBlocks()
 }
 

@@ -13,6 +13,7 @@ import { type ReplicaExpectations, type ServiceStatus, whyNotReady } from '../co
 import { askServer, askServerStatus } from '../coordination/server-connection/server-requests.js'
 import { STATE_BYTES_MAX } from '../coordination/state/size-limit.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { memoryOf } from '../core/node-memory.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { FEATURE_LEVEL } from '../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../replication/driver.js'
@@ -53,6 +54,7 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
   const space = services.get(service)
   if (space?.stored === undefined) return undefined
   const { stored, refusals, dataLimit, overheadBytes } = space
+  const memoryBytes = memoryOf(cluster).bytes
   const volumeBytes = Number.isFinite(volume.capacityBytes) ? volume.dataBytesMax : undefined
   return {
     bytes: stored.bytes + overheadBytes,
@@ -61,6 +63,7 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
     quotaBytes: dataLimit?.bytes,
     volumeBytes,
     reserveBytes: volume.reserve?.bytes,
+    memoryBytes: Number.isFinite(memoryBytes) ? memoryBytes : undefined,
   }
 }
 

@@ -49,6 +49,8 @@ interface SizeReading {
   readonly quotaBytes: number | undefined
   readonly volumeBytes: number | undefined
   readonly reserveBytes: number | undefined
+  /** The memory from which the replica's process derives its budgets. */
+  readonly memoryBytes?: number | undefined
 }
 
 /** An IntervalHistogram as plain data. */
@@ -94,6 +96,7 @@ export interface DepartureCounts {
 export interface ProcessFacts {
   /** The resident memory of the process, in bytes. */
   readonly residentBytes: number
+  readonly memoryLimitBytes: number
   /** The 99th percentile of the main thread's timer delay, in seconds. */
   readonly loopDelayP99: number
   readonly stalls: number
@@ -257,6 +260,7 @@ function storageMetrics(out: Writer, replicas: readonly ReplicaReading[]): void 
     ['replica_state_limit_bytes', 'Fixed limit on the data of the service.', each(({ size }) => size?.limitBytes)],
     ['state_quota_bytes', 'Quota in effect for all services together.', lowest(each(({ size }) => size?.quotaBytes))],
     ['state_volume_limit_bytes', "Data that fits this node's volume.", lowest(each(({ size }) => size?.volumeBytes))],
+    ['state_memory_bytes', "Memory that sets this node's budgets.", lowest(each(({ size }) => size?.memoryBytes))],
     ['state_reserve_bytes', 'Disk space left in the reserve file.', lowest(each(({ size }) => size?.reserveBytes))],
   ]
   for (const [name, help, samples] of gauges) out.family(`corosync_${name}`, 'gauge', help, samples)
@@ -296,6 +300,11 @@ function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
   )
   out.gauge('corosync_executive_heap_bytes', 'Heap size of the thread that runs the ring.', node.heapBytes)
   out.gauge('corosync_process_resident_bytes', 'Resident memory of the process.', main.residentBytes)
+  out.gauge(
+    'corosync_process_memory_limit_bytes',
+    'Lowest hard limit of the cgroups of the process, or the memory of the host.',
+    main.memoryLimitBytes,
+  )
   out.gauge(
     'corosync_main_loop_delay_seconds',
     'Timer delay of the main thread: 99th percentile of the last one to two minutes.',

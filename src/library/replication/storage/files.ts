@@ -4,7 +4,7 @@
 import { constants, type FSWatcher, watch } from 'node:fs'
 import { constants as system } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { Disk, type DiskFile, FREE_STEP_BYTES } from '../../../base/sys/disk.js'
+import { Disk, type DiskFile, FREE_STEP_BYTES, spaceOfVolume } from '../../../base/sys/disk.js'
 import { hasSyncedWrites, isSyncDue, renameFile, syncDirectory } from '../../../base/sys/durable-files.js'
 import { DirectoryLock, isLockName, LOCK_FILE } from './lock.js'
 
@@ -182,8 +182,8 @@ export class DirectoryFiles implements StorageFiles {
   }
 
   async space(): Promise<StorageSpace> {
-    const { bavail, blocks, bsize, files, ffree } = await this.#disk.statfs(this.path)
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize, freeInodes: files > 0 ? ffree : undefined }
+    const stats = await this.#disk.statfs(this.path)
+    return { ...spaceOfVolume(stats), freeInodes: stats.files > 0 ? stats.ffree : undefined }
   }
 
   abandon(): void {

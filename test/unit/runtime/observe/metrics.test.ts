@@ -5,7 +5,15 @@ import { metricsText } from '../../../../src/runtime/observe/metrics.js'
 import type { NodeSnapshot } from '../../../../src/runtime/observe/snapshot.js'
 import { SNAPSHOT } from '../../../support/tools/snapshot.js'
 
-const FACTS = { residentBytes: 0, loopDelayP99: 0, stalls: 0, changes: new Map(), departures: new Map(), startedAt: 0 }
+const FACTS = {
+  residentBytes: 0,
+  memoryLimitBytes: 0,
+  loopDelayP99: 0,
+  stalls: 0,
+  changes: new Map(),
+  departures: new Map(),
+  startedAt: 0,
+}
 
 describe('rings, as the exporter for clusters counts them', () => {
   const rings = (node: NodeSnapshot) =>

@@ -73,6 +73,7 @@ describe('a report of sick nodes', () => {
     const node = { ...SNAPSHOT, sickness: sick.report(now) }
     const main = {
       residentBytes: 0,
+      memoryLimitBytes: 0,
       loopDelayP99: 0,
       stalls: 0,
       changes: new Map(),
