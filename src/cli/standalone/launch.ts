@@ -9,6 +9,8 @@ import { disk } from '../../base/sys/disk.js'
 import { syncDirectory } from '../../base/sys/durable-files.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { nodeDirectoryPath } from '../../library/coordination/replica/disk/service-directories.js'
+import { normalAddress } from '../../library/membership/member-checks.js'
+import type { ClusterMember } from '../../library/membership/node-list.js'
 import { PRIVATE_CLUSTER_NAME } from '../../library/membership/settings.js'
 import { DirectoryLock } from '../../library/replication/storage/lock.js'
 import { joinCluster } from '../../library/startup/join.js'
@@ -85,9 +87,22 @@ export async function launchStandalone(
   return joinCluster({ ...node, ...joining, log, signal })
 }
 
-/** Resolves with a line for the user. */
+/** Resolves with the text for the user. */
 export async function restoreStandalone(file: string, options: StandaloneOptions): Promise<string> {
-  const { takenAt, directory } = await restoreBackup(file, await startOptionsOf(options))
-  const others = options.ring.kind === 'private' ? '' : ', and the others with empty state directories'
-  return `restored the backup of ${takenAt.toISOString()} into ${directory}; now start this node without --restore${others}`
+  const { ring } = options
+  const { takenAt, directory, nodes } = await restoreBackup(file, await startOptionsOf(options))
+  const done = `restored the backup of ${takenAt.toISOString()} into ${directory}; now start this node without --restore`
+  if (ring.kind !== 'listed') return done
+  const next = `${done}, and the others with empty state directories`
+  const [given, saved] = [ring.nodes, nodes ?? ring.nodes].map(nodesOption)
+  if (given === saved) return next
+  return (
+    `${next}\nwarning: the cluster starts only when all of --nodes ${given} run, but the backup is from other nodes. ` +
+    `If those still exist, start every node with --nodes ${saved} instead`
+  )
+}
+
+function nodesOption(nodes: readonly ClusterMember[]): string {
+  const sorted = nodes.toSorted((a, b) => a.nodeId - b.nodeId)
+  return sorted.map(({ nodeId, address }) => `${nodeId}=${normalAddress(address)}`).join()
 }

@@ -138,8 +138,11 @@ function commandLineOptions(args: readonly string[]): OptionValues | 'help' {
 }
 
 function checkedOptions(options: OptionValues): StandaloneOptions {
-  for (const name of ['nodes', 'restore'])
-    if (options.has(name) && options.has('join')) throw new Failure(`--${name} contradicts --join`)
+  if (options.has('nodes') && options.has('join')) throw new Failure('--nodes contradicts --join')
+  if (options.has('restore') && options.has('join')) {
+    const advice = 'a restore starts a new cluster, so list all its hosts with --nodes ID=HOST,... and --node-id'
+    throw new Failure(`--restore contradicts --join: ${advice}. Afterwards, this node may start with either`)
+  }
   for (const [name, others] of Object.entries(NEEDS)) {
     if (options.has(name) && !others.some(other => options.has(other)))
       throw new Failure(`--${name} needs --${others.join(' or --')}`)

@@ -47,7 +47,11 @@ const MACHINES = new Map<string, () => OwnedMachine<unknown>>([
 export const RESTORED_SERVICES: readonly string[] = [...MACHINES.keys()]
 
 export function emptyMachine(service: string): ConnectedMachine<unknown> {
-  return new ConnectedMachine(MACHINES.get(service)!(), { applied: ignore, left: ignore, violated: ignore }, ignore)
+  return connected(MACHINES.get(service)!())
+}
+
+function connected(machine: OwnedMachine<unknown>): ConnectedMachine<unknown> {
+  return new ConnectedMachine(machine, { applied: ignore, left: ignore, violated: ignore }, ignore)
 }
 
 /**
@@ -59,10 +63,13 @@ export async function restoredState(
   saved: SavedSnapshot | undefined,
   restoredAt: number,
   takenAt: number,
+  readMaps: (maps: MapTable, restoredAt: number) => void,
 ): Promise<SnapshotView> {
-  const machine = emptyMachine(service)
+  const table = MACHINES.get(service)!()
+  const machine = connected(table)
   machine.featureLevelChanged(V0_1_LEVEL)
   if (saved !== undefined) await load(machine, saved)
+  if (service === 'maps' && table instanceof MapTable) readMaps(table, saved?.restoredAt ?? 0)
   machine.prepareRestore(
     counterFloor(service, machine, restoredAt, { takenAt, featureLevel: saved?.featureLevel ?? 0 }),
   )

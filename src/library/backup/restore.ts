@@ -9,6 +9,7 @@ import { commitRename, syncDirectory } from '../../base/sys/durable-files.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { SnapshotView } from '../codecs/snapshot-view.js'
 import { clock, dateOf } from '../coordination/common/clock.js'
+import type { MapTable } from '../coordination/maps/state.js'
 import { serviceFolderName } from '../coordination/replica/disk/service-directories.js'
 import { HOLD_KEY, HOLD_VARIABLE } from '../coordination/replica/level-hold.js'
 import { FEATURE_LEVEL, supportsLevel, V0_1_LEVEL } from '../replication/consensus/feature-rules.js'
@@ -24,24 +25,30 @@ export interface RestoreInfo {
   readonly takenAt: Date
   /** The folder that now holds the state of this node. */
   readonly directory: string
+  /** The node list of the cluster that was backed up, if it was ever changed. The restored cluster does not use it. */
+  readonly nodes?: readonly { readonly nodeId: number; readonly address: string }[]
 }
 
-/** Restores the backup at `path` into `directory`. On failure it rejects with BackupError and has restored nothing. */
-export function restoreNode(
-  path: string,
-  directory: string,
-  nodeId: number,
-  allowedLevel = FEATURE_LEVEL,
-): Promise<RestoreInfo> {
-  return readBackupFile(path, content => restoreContent(path, content, directory, nodeId, allowedLevel))
+/** The node that gets the state. */
+export interface RestoreTarget {
+  readonly directory: string
+  readonly nodeId: number
+  readonly allowedLevel: number
+  /** Gets the maps of the backup, and when their cluster was restored (0: never). */
+  readonly readMaps: (maps: MapTable, restoredAt: number) => void
+  /** Adds files to the folder that will become `directory`. */
+  readonly addFiles: (folder: string, restoredAt: number) => Promise<void>
+}
+
+/** Restores the backup at `path`. On failure it rejects with BackupError and has restored nothing. */
+export function restoreNode(path: string, target: RestoreTarget): Promise<RestoreInfo> {
+  return readBackupFile(path, content => restoreContent(path, content, target))
 }
 
 async function restoreContent(
   path: string,
   content: BackupContent,
-  directory: string,
-  nodeId: number,
-  allowedLevel: number,
+  { directory, nodeId, allowedLevel, readMaps, addFiles }: RestoreTarget,
 ): Promise<RestoreInfo> {
   // This timestamp is the new cluster id and the base of counter-floors.ts. The local clock may be behind that of the
   // node that took the backup.
@@ -54,7 +61,7 @@ async function restoreContent(
     const level = restoredLevel(path, content, allowedLevel)
     await replaceEmptyFolder(directory, async folder => {
       for (const service of RESTORED_SERVICES) {
-        const state = await stateOf(service, path, content, restoredAt)
+        const state = await stateOf(service, path, content, restoredAt, readMaps)
         const identity = { name: `${SHARED_GROUP_PREFIX}${service}`, nodeId }
         await writeRestoredDirectory(
           join(folder, serviceFolderName(service)),
@@ -62,6 +69,7 @@ async function restoreContent(
           restoredImage(state, restoredAt, level),
         ).finally(() => state.close())
       }
+      await addFiles(folder, restoredAt)
     })
     for (const service of RESTORED_SERVICES)
       await commitRename(join(directory, serviceFolderName(service), IDENTITY_FILE))
@@ -82,9 +90,10 @@ function stateOf(
   path: string,
   { snapshots, takenAt }: BackupContent,
   restoredAt: number,
+  readMaps: RestoreTarget['readMaps'],
 ): Promise<SnapshotView> {
   const saved = snapshots.find(each => each.service === service)
-  return restoredState(service, saved, restoredAt, takenAt).catch((error: Error) => {
+  return restoredState(service, saved, restoredAt, takenAt, readMaps).catch((error: Error) => {
     if (error instanceof BackupError) throw error
     const message = `${path} has a state of '${service}' that this release cannot read: ${error.message}`
     throw new BackupError(CsError.MESSAGE_ERROR, message, { cause: error })

@@ -19,6 +19,7 @@ import { ListWriter } from './list-writer.js'
 import { membershipSlotOf } from './lookup.js'
 import type { MembershipMessage } from './messages.js'
 import { findNode, leavingVoters, type NodeList } from './node-list.js'
+import { Seeds } from './seeds.js'
 import type { ClusterSettings } from './settings.js'
 
 /**
@@ -37,6 +38,8 @@ export interface MembershipSetup {
   /** If true, the addresses of the peers come from the cluster, not from the application. */
   readonly hasJoined: boolean
   readonly stored: KnownList | undefined
+  /** The addresses and host names of peers in the application's options. */
+  readonly seeds: readonly string[]
   readonly settings: ClusterSettings
   readonly clusterName: string
   readonly port: number
@@ -164,9 +167,12 @@ export class MembershipDriver {
 
   get #output(): GossipOutput {
     const { peers, port, stop } = this.#setup
+    const seeds = new Seeds(this.#setup.seeds)
+    this.#cluster.once('end', () => seeds.close())
     return {
       send: (address, message) => this.#send(address, port, message),
       addressOf: nodeId => peers.addressOf(nodeId),
+      seeds: () => seeds.addresses().filter(address => this.editor.isNumeric(address)),
       hint: (nodeId, address) => this.#isUsable(nodeId, address) && peers.hint(nodeId, address),
       lookUp: nodeId => peers.lookUpNow(nodeId),
       block: nodeIds => peers.block(nodeIds),

@@ -11,6 +11,7 @@ import {
   compareLists,
   findNode,
   hasVote,
+  isProvisional,
   type ListId,
   listedVoters,
   memberOf,
@@ -42,6 +43,8 @@ export interface GossipOutput {
   send(address: string, message: GossipMessage): void
   /** The numeric address that the engine uses for a node. */
   addressOf(nodeId: number): string | undefined
+  /** Numeric addresses at which a peer may run, whatever the list says. */
+  seeds?(): readonly string[]
   /** A node that is not in the ring runs at this numeric address. */
   hint(nodeId: number, address: string): void
   /** A message suggests that the name of this node has a new address. */
@@ -220,6 +223,8 @@ export class ListGossip {
     const isBehind = (nodeId: number): boolean => mustAsk || (this.#list.id.version > 0 && !this.#hasList(nodeId))
     const needsAddress = (nodeId: number): boolean => this.#hasNewAddress && this.#peers.has(nodeId)
     this.#greet(now, nodeId => !this.#present.includes(nodeId) || isBehind(nodeId) || needsAddress(nodeId))
+    // All nodes may have moved while the cluster was down.
+    if (!this.#hasMajority) this.#greetSeeds(now)
     this.#hasNewAddress = false
     this.#greetedAt = now
   }
@@ -236,6 +241,7 @@ export class ListGossip {
     const isListed = findNode(this.#list, nodeId) !== undefined
     const isAtAddress = isListed && output.addressOf(nodeId) === source
     if (isListed && !isAtAddress) output.lookUp(nodeId)
+    if (isAtAddress && message.clusterName === clusterName) this.#followRestore(id)
     // rule: ignore-other-cluster
     if (areForeign(id, this.#list.id) || message.clusterName !== clusterName) {
       if (isAtAddress) this.#reportForeign(nodeId, source)
@@ -257,6 +263,19 @@ export class ListGossip {
     }
     if (findNode(this.#list, nodeId) === undefined) this.#answerUnlisted(now, source, message, isTrusted)
     else if (isTrusted) this.#answerPeer(now, source, message, isAtAddress || isAuthenticated)
+  }
+
+  /**
+   * The nodes of a restored cluster share the id of the last restore, so that they take no list from a retired host of
+   * the old cluster. A changed list of a peer wins, because releases up to 0.3.0 choose another id at the first change.
+   */
+  #followRestore(id: ListId): void {
+    const own = this.#list.id
+    if (own.version > 0 || id.clusterId === own.clusterId) return
+    const isLater = isProvisional(id) && (own.clusterId === '' || (isProvisional(own) && id.clusterId > own.clusterId))
+    if (!isLater && !(isProvisional(own) && id.version > 0)) return
+    this.#list = { ...this.#list, id: { ...own, clusterId: id.clusterId } }
+    this.#options.output.store({ list: this.#list, removedAt: this.#removedAt })
   }
 
   #answerPeer(now: number, source: string, hello: MessageOfKind<'hello'>, hasAddresses: boolean): void {
@@ -411,6 +430,15 @@ export class ListGossip {
     for (const { nodeId } of [...this.#list.nodes, ...this.#parting.map(({ node }) => node)]) {
       if (isWanted(nodeId)) this.#send(nodeId, { ...hello, list: this.#listFor(this.#peers.get(nodeId)) })
     }
+  }
+
+  /** Without a key, a node could not trust the address in a reply. */
+  #greetSeeds(now: number): void {
+    const { output, isAuthenticated } = this.#options
+    if (this.#hasStopped || !isAuthenticated) return
+    const listed = this.#list.nodes.map(({ nodeId }) => output.addressOf(nodeId))
+    const hello = this.#hello(now, false)
+    for (const address of output.seeds?.() ?? []) if (!listed.includes(address)) output.send(address, hello)
   }
 
   #send(nodeId: number, message: GossipMessage): void {

@@ -5,6 +5,7 @@ import { encodeWith, recordOf, tryDecodeWith, U53, versioned } from '../codecs/c
 import { NODE_LIST_MAP } from '../coordination/maps/commands.js'
 import type { VersionedValue } from '../coordination/maps/history.js'
 import { mapsOf } from '../coordination/maps/replica.js'
+import type { MapTable } from '../coordination/maps/state.js'
 import { CommandOutdatedError, ResultUnknownError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { LIST_RECORD, type NodeList } from './node-list.js'
@@ -12,6 +13,16 @@ import { LIST_RECORD, type NodeList } from './node-list.js'
 const KEY = 'list'
 /** `restoredAt` ties the entry to its cluster: a backup has the entry too, but may be restored on other nodes. */
 const ENTRY = versioned(1, 'the node list', recordOf({ restoredAt: U53, list: LIST_RECORD }))
+
+/** The list in the maps of a cluster that was restored at that time, or never (0). Undefined before its first change. */
+export function listIn(maps: Pick<MapTable, 'find'>, restoredAt: number): NodeList | undefined {
+  return listOf(maps.find(NODE_LIST_MAP, KEY), restoredAt)
+}
+
+function listOf(entry: VersionedValue | undefined, restoredAt: number): NodeList | undefined {
+  const value = entry && tryDecodeWith(ENTRY, entry.value)
+  return value?.restoredAt === restoredAt ? value.list : undefined
+}
 
 export class ListStore {
   readonly #cluster: ClusterHandle
@@ -23,7 +34,7 @@ export class ListStore {
   /** The list in this node's replica, which may be stale. */
   get local(): NodeList | undefined {
     const { replica } = mapsOf(this.#cluster)
-    return replica.isActive ? this.#listOf(replica.machine.find(NODE_LIST_MAP, KEY)) : undefined
+    return replica.isActive ? listIn(replica.machine, this.#restoredAt) : undefined
   }
 
   get isActive(): boolean {
@@ -43,7 +54,7 @@ export class ListStore {
   async change(next: (committed: NodeList | undefined) => NodeList | undefined): Promise<NodeList | undefined> {
     let result: NodeList | undefined
     const decide = (entry: VersionedValue | undefined): { value: Uint8Array } | undefined => {
-      const committed = this.#listOf(entry)
+      const committed = listOf(entry, this.#restoredAt)
       const list = next(committed)
       result = list ?? committed
       return list && { value: encodeWith(ENTRY, { restoredAt: this.#restoredAt, list }).slice() }
@@ -64,10 +75,5 @@ export class ListStore {
 
   get #restoredAt(): number {
     return mapsOf(this.#cluster).replica.driver?.status.restoredAt ?? 0
-  }
-
-  #listOf(entry: VersionedValue | undefined): NodeList | undefined {
-    const value = entry && tryDecodeWith(ENTRY, entry.value)
-    return value?.restoredAt === this.#restoredAt ? value.list : undefined
   }
 }

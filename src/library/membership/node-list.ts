@@ -26,7 +26,7 @@ const NODE = recordOf({
 export type NodeEntry = Decoded<typeof NODE>
 
 export const LIST_ID = recordOf({
-  /** Random, and chosen at the first change. Empty until then. */
+  /** Random, and chosen at the first change. Empty until then, unless the cluster was restored. */
   clusterId: TEXT,
   /** `totem.config_version`. */
   configVersion: U53,
@@ -38,6 +38,8 @@ export type ListId = Decoded<typeof LIST_ID>
 
 export const LIST_RECORD = recordOf({ id: LIST_ID, nodes: listOf(NODE), removed: listOf(U32) })
 export type NodeList = Decoded<typeof LIST_RECORD>
+
+const RESTORED = 'restored-'
 
 export function entryOf({ nodeId, address, name, sharedState }: ClusterMember, movedAt: number): NodeEntry {
   return { nodeId, address, name, sharedState: sharedState !== false, isLeaving: false, movedAt }
@@ -56,7 +58,18 @@ export function compareLists(a: ListId, b: ListId): number {
   return a.configVersion - b.configVersion || /* rule: recovered-list-wins */ a.era - b.era || a.version - b.version
 }
 
+/** The cluster id that a restore gives to the list of its node. Later restores have higher ids. */
+export function restoredClusterId(restoredAt: number): string {
+  return `${RESTORED}${`${restoredAt}`.padStart(20, '0')}`
+}
+
+/** True for the id of a restored cluster before its first change. A listed peer may replace that id. */
+export function isProvisional({ clusterId, version }: ListId): boolean {
+  return version === 0 && clusterId.startsWith(RESTORED)
+}
+
 export function areForeign(a: ListId, b: ListId): boolean {
+  if (isProvisional(a) && isProvisional(b)) return false
   return a.clusterId !== '' && b.clusterId !== '' && a.clusterId !== b.clusterId
 }
 

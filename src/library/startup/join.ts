@@ -4,6 +4,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { parseIp } from '../../engine/config/ip.js'
+import { addressesOfName } from '../../runtime/executive/name-service.js'
 import type { Cluster } from '../cluster/cluster.js'
 import { awaitFolderAtStart } from '../coordination/replica/disk/storage-wait.js'
 import { ClusterError, EngineError, WaitTimeoutError } from '../core/errors.js'
@@ -83,13 +84,15 @@ export async function joinCluster(options: JoinClusterOptions): Promise<Cluster>
     nodeId: welcome.nodeId,
     nodes: nodes.filter(n => n === own || n.address !== own?.address),
   }
-  return launchNode({ ...start, config }, { list, removedAt: stored?.removedAt }).catch(error => {
-    if (stored === undefined && error instanceof Error && !(error instanceof NotAMemberError)) {
-      const id = welcome.nodeId
-      error.message += ` (the cluster lists this node as node ${id}: join again, or call removeNode(${id}) on a member)`
-    }
-    throw error
-  })
+  return launchNode({ ...start, config }, { list, removedAt: stored?.removedAt, members: [member].flat() }).catch(
+    error => {
+      if (stored === undefined && error instanceof Error && !(error instanceof NotAMemberError)) {
+        const id = welcome.nodeId
+        error.message += ` (the cluster lists this node as node ${id}: join again, or call removeNode(${id}) on a member)`
+      }
+      throw error
+    },
+  )
 }
 
 async function admission(options: JoinClusterOptions, stored: StoredNode | undefined): Promise<Welcome> {
@@ -121,16 +124,23 @@ async function admission(options: JoinClusterOptions, stored: StoredNode | undef
   } catch (error) {
     if (!(error instanceof WaitTimeoutError) || stored === undefined || mustWait) throw error
     if (!mayStartAlone) throw rejoin ? error : new NotAMemberError(stored.nodeId, true)
-    return { ...stored, address: address ?? (await storedAddress(stored, port)) }
+    return { ...stored, address: address ?? (await storedAddress(stored, [options.member].flat(), port)) }
   }
 }
 
 /** The stored address of this node, unless the host reaches its peers from another one now. */
-async function storedAddress({ list, nodeId }: StoredNode, port: number): Promise<string> {
+async function storedAddress({ list, nodeId }: StoredNode, members: readonly string[], port: number): Promise<string> {
   const own = findNode(list, nodeId)?.address ?? ''
-  const peer = list.nodes.find(node => node.nodeId !== nodeId && parseIp(node.address) !== undefined)
   if (parseIp(own) === undefined || (await localAddressTowards(own, port)) === own) return own
-  return (await localAddressTowards(peer?.address ?? own, port)) ?? own
+  // The peers may have moved as well, so the given members come first.
+  const peers = [...members, ...list.nodes.filter(node => node.nodeId !== nodeId).map(node => node.address), own]
+  for (const peer of peers) {
+    const hosts = parseIp(peer) ? [peer] : (await addressesOfName(peer, { timeoutMs: RESTART_WAIT_MS })).found
+    const host = hosts.find(each => parseIp(each)?.family === parseIp(own)?.family)
+    const local = host && (await localAddressTowards(host, port))
+    if (local) return local
+  }
+  return own
 }
 
 async function findStored({

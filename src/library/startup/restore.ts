@@ -1,5 +1,5 @@
 // `restoreBackup()`: prepares a node to start a new cluster from a backup. In: the file, and the options with which the
-// node will start. Out: its state directory (../backup/restore.ts), and the marker of its host.
+// node will start. Out: its state directory (../backup/restore.ts) with its node list, and the marker of its host.
 
 import { CsError } from '../../base/cs-errors.js'
 import { disk } from '../../base/sys/disk.js'
@@ -9,7 +9,12 @@ import type { RestoreInfo } from '../backup/restore.js'
 import { mountPointOf } from '../coordination/replica/disk/folder-check.js'
 import { isAbsence, readMarker, writeMarker } from '../coordination/replica/disk/host-marker.js'
 import { configuredFolderIn } from '../coordination/replica/disk/service-directories.js'
+import { writeListFile } from '../membership/list-file.js'
+import { listIn } from '../membership/list-store.js'
+import { givenList, restoredClusterId } from '../membership/node-list.js'
+import { settingsOf } from '../membership/settings.js'
 import { checkStart, configuredLevel, type StartOptions, servicesFolder, startConfiguration } from './start.js'
+import { describedNodes } from './start-membership.js'
 
 /** Documented in lazy-start.ts. */
 export function restoreBackup(path: string, options: StartOptions): Promise<RestoreInfo> {
@@ -29,7 +34,23 @@ export async function restoreOnHost(path: string, options: StartOptions, mayHave
   if (!isVoter(configuration)) throw refused(`node ${nodeId} is not a voter (shared_state: no); restore on a voter`)
   // Imported lazily: it loads the state machines of all services, which few applications need.
   const { restoreNode } = await import('../backup/restore.js')
-  const restored = await restoreNode(path, folder, nodeId, configuredLevel(configuration))
+  const { config } = options
+  let nodes: RestoreInfo['nodes']
+  const restored = await restoreNode(path, {
+    directory: folder,
+    nodeId,
+    allowedLevel: configuredLevel(configuration),
+    readMaps: (maps, restoredAt) => {
+      const staying = listIn(maps, restoredAt)?.nodes.filter(({ isLeaving }) => !isLeaving)
+      nodes = staying?.map(({ nodeId, address }) => ({ nodeId, address }))
+    },
+    addFiles: async (unfinished, restoredAt) => {
+      if (mayHaveDaemon || typeof config === 'string') return
+      const version = Math.min(Number(configuration.configVersion), Number.MAX_SAFE_INTEGER)
+      const list = givenList(describedNodes(config), version, restoredClusterId(restoredAt))
+      await writeListFile(unfinished, { nodeId, settings: settingsOf(config), list, removedAt: undefined })
+    },
+  })
   if (mayHaveDaemon && !(await disk.access(configuration.stateDir).catch(isAbsence))) {
     const defaultFolder = configuredFolderIn(configuration.stateDir, configuration)
     // Other folders stay in the marker: this may be a trial beside the live state.
@@ -41,7 +62,7 @@ export async function restoreOnHost(path: string, options: StartOptions, mayHave
     })
     if (warning !== undefined) process.emitWarning(warning)
   }
-  return restored
+  return { ...restored, ...(nodes && { nodes }) }
 }
 
 function isVoter({ map }: Configuration): boolean {

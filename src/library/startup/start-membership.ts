@@ -11,16 +11,30 @@ import { MembershipDriver } from '../membership/driver.js'
 import type { KnownList } from '../membership/gossip.js'
 import { readListFile } from '../membership/list-file.js'
 import { KNET_NODE_ID_MAX, normalAddress } from '../membership/member-checks.js'
-import { givenList } from '../membership/node-list.js'
+import { type ClusterMember, givenList, isProvisional } from '../membership/node-list.js'
 import { settingsOf } from '../membership/settings.js'
+
+/** What `joinCluster` has found out before the start. */
+export interface JoinedList extends KnownList {
+  /** Its option `member`. */
+  readonly members: readonly string[]
+}
 
 export interface MembershipStart {
   readonly description: NodeDescription
   readonly configuration: Configuration
   /** The node's folder, if it has one. */
   readonly folder: string | undefined
-  /** The list from `joinCluster`. */
-  readonly joined: KnownList | undefined
+  readonly joined: JoinedList | undefined
+}
+
+export function describedNodes({ nodes }: NodeDescription): readonly ClusterMember[] {
+  return nodes.map(({ nodeId, address, name, sharedState }) => ({
+    nodeId,
+    address: normalAddress(address),
+    ...(typeof name === 'string' && { name }),
+    sharedState: sharedState !== false,
+  }))
 }
 
 /**
@@ -38,16 +52,13 @@ export async function withMembership(
   if (peers === undefined || legacyWire !== undefined || (transport !== 'udpu' && transport !== 'knet')) {
     return startServices()
   }
-  const nodes = description.nodes.map(({ nodeId, address, name, sharedState }) => ({
-    nodeId,
-    address: normalAddress(address),
-    ...(typeof name === 'string' && { name }),
-    sharedState: sharedState !== false,
-  }))
+  const nodes = describedNodes(description)
   const version = Math.min(Number(configVersion), Number.MAX_SAFE_INTEGER)
   const given = givenList(nodes, joined?.list.id.configVersion ?? version)
   const file =
     joined === undefined && folder !== undefined ? await awaitFolderAtStart(folder, readListFile(folder)) : undefined
+  const clusterId = file !== undefined && isProvisional(file.list.id) ? file.list.id.clusterId : ''
+  const unchanged = { list: givenList(nodes, version, clusterId), removedAt: file?.removedAt }
   let hasStarted = false
   let refusal: Error | undefined
   const stop = (error: Error): void => {
@@ -65,7 +76,12 @@ export async function withMembership(
     given,
     hasJoined: joined !== undefined,
     // Until the first change, the given list applies.
-    stored: joined ?? (file?.list.id.version === 0 ? { list: given, removedAt: file.removedAt } : file),
+    stored: joined
+      ? { list: joined.list, removedAt: joined.removedAt }
+      : file?.list.id.version === 0
+        ? unchanged
+        : file,
+    seeds: (joined?.members ?? nodes.map(({ address }) => address)).map(normalAddress),
     settings: settingsOf(description),
     clusterName,
     port: Number(description.port ?? configuration.mcastPort),

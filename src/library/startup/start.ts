@@ -74,9 +74,8 @@ import { reportUnknownFields } from '../embedded/unknown-fields.js'
 import { WorkerConnection } from '../embedded/worker-connection.js'
 import { healthSourceOf } from '../health/cluster-source.js'
 import { checkStatusOptions, type StatusOptions, statusSection } from '../health/status-options.js'
-import type { KnownList } from '../membership/gossip.js'
 import { holdServicesOnVoter, preloadServices } from '../operations/services.js'
-import { withMembership } from './start-membership.js'
+import { type JoinedList, withMembership } from './start-membership.js'
 
 export interface StartOptions {
   /** The path of a corosync.conf, or a description of the cluster. */
@@ -143,7 +142,7 @@ export function startNode(options: StartOptions): Promise<Cluster> {
 }
 
 /** `joined` is the node list from which `joinCluster` has built the description. */
-export async function launchNode(options: StartOptions, joined: KnownList | undefined): Promise<Cluster> {
+export async function launchNode(options: StartOptions, joined: JoinedList | undefined): Promise<Cluster> {
   checkStart(options)
   const listen = await prepareListener(options)
   const rank = levelRank(options.logLevel ?? 'info')

@@ -46,6 +46,8 @@ interface BlockingAdvice {
   readonly isConfigurable?: boolean
   /** The state follows the cluster's quorum, and an absent voter may have continued alone. */
   readonly isOutOfSync?: boolean
+  /** This replica holds a backup that has yet to start. */
+  readonly isRestored?: boolean
   readonly hasPrimary?: boolean
   readonly withOtherFolder?: readonly number[] | undefined
 }
@@ -106,6 +108,9 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
       return absent.length > 0 ? `${fact}: check the disks, or ${remedy}` : fact
     }
     case 'nodes':
+      if (advice.isRestored) {
+        return `a restored backup starts only when all listed nodes run, and ${list} ${nodes.length === 1 ? 'does' : 'do'} not: ${remedy}, or restart the others with a node list without ${them}`
+      }
       return `no replica here has a state (normal at a first start), and ${list} may have one: ${remedy}${isConfigurable ? `, or take ${them} out of the nodelist` : ''}`
     case 'unread':
       return (

@@ -290,6 +290,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       replicas: this.#replicas.map(({ nodeId }) => nodeId),
       excluded: this.#excluded,
       isConfigurable: this.isBlank && configuration?.() !== undefined && this.primary === undefined,
+      isRestored: memory.log.features.restoredAt > 0 && memory.log.voters.length === 0,
       hasPrimary: this.primary !== undefined,
       withOtherFolder: this.primary?.withOtherFolder,
       isOutOfSync: followsQuorum && !memory.isInSync,
