@@ -13,13 +13,8 @@ import { settledWithin } from '../library/core/validation/wait-options.js'
 import { NotAMemberError } from '../library/membership/errors.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { launchStandalone, lockStateDirectory, restoreStandalone } from './standalone/launch.js'
-import {
-  NODE_PROGRAM,
-  NODE_USAGE,
-  parseStandaloneOptions,
-  type StandaloneOptions,
-  withOptionNames,
-} from './standalone/options.js'
+import { withOptionNames } from './standalone/option-names.js'
+import { NODE_PROGRAM, NODE_USAGE, parseStandaloneOptions, type StandaloneOptions } from './standalone/options.js'
 import { reportToSystemd } from './standalone/systemd.js'
 import type { Terminal } from './tool.js'
 
@@ -47,7 +42,7 @@ export async function standaloneNode(args: readonly string[], terminal: Terminal
     await withDiskPool(() => runLocked(options, terminal))
     return 0
   } catch (error) {
-    terminal.err(`${NODE_PROGRAM}: ${failureText(error as Error)}`)
+    terminal.err(`${NODE_PROGRAM}: ${withOptionNames(failureText(error as Error))}`)
     return 1
   }
 }

@@ -5,6 +5,7 @@ import type { MemberStatus } from '../../library/cluster/cluster-membership.js'
 import { nodesInWords } from '../../library/core/members.js'
 import { U32_MAX } from '../../library/core/validation/arguments.js'
 import { wholeNumber } from '../getopt.js'
+import { withOptionNames } from '../standalone/option-names.js'
 import {
   type AdminCommand,
   type AdminCommands,
@@ -52,7 +53,10 @@ async function listNodes({ settings }: AdminRequest): Promise<AdminOutput> {
 function nodeChange(call: string, result: string): AdminCommand['run'] {
   return async ({ operands: [id, address], settings }) => {
     const nodeId = nodeIdOf(id!)
-    await withServer(settings, server => changeOn(server, call, { nodeId, address }))
+    await withServer(settings, server => changeOn(server, call, { nodeId, address })).catch((error: Error) => {
+      error.message = withOptionNames(error.message)
+      throw error
+    })
     return adminOutput('node', { nodeId, address }, [`node ${nodeId} ${result}`])
   }
 }

@@ -229,8 +229,3 @@ function statusOptionsOf(options: OptionValues): StatusOptions | undefined {
     ...(certFile && keyFile && { certFile, keyFile }),
   }
 }
-
-/** The engine's messages name keys of corosync.conf, which a standalone node does not have. */
-export function withOptionNames(message: string): string {
-  return message.replace(/\b(?:system\.)?status_(token|cert|key)_file\b/g, '--status-$1-file')
-}

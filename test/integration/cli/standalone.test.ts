@@ -1,9 +1,10 @@
 // corosync-node as a cluster of one. test/interop/standalone.test.ts has clusters of three, and the tools.
 
 import assert from 'node:assert/strict'
-import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { chooseTarget, splitTargetOptions } from '../../../src/cli/services/target.js'
+import { OPTION_PHRASES, withOptionNames } from '../../../src/cli/standalone/option-names.js'
 import { parseStandaloneOptions } from '../../../src/cli/standalone/options.js'
 import { connectClient } from '../../../src/library/network-client/client.js'
 import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
@@ -33,6 +34,28 @@ describe('corosync-node', () => {
       [`--join a --restore f ${SECRETS}`, /--restore contradicts --join/],
     ] as const)
       assert.throws(() => parseStandaloneOptions(line.split(' ')), message, line)
+  })
+
+  it('replaces phrases that the library still has', () => {
+    const root = new URL('../../../../src/', import.meta.url)
+    const files = readdirSync(root, { recursive: true, encoding: 'utf8' })
+    const text = files
+      .filter(file => file.endsWith('.ts') && !file.startsWith('cli'))
+      .map(file => readFileSync(new URL(file, root), 'utf8'))
+      .join()
+    for (const [phrase] of OPTION_PHRASES) assert(text.includes(phrase), phrase)
+    assert.equal(withOptionNames('or call removeNode(4) on a member'), "or run 'corosync-services node remove 4'")
+  })
+
+  it('names its own options in errors of the library', async t => {
+    const site = new StandaloneSite()
+    t.after(() => site.end())
+    await site.run('services init s --host 127.0.0.1')
+    const node = 'node --secrets-dir s/node --listen 127.0.0.1:0 --node-id 1 --nodes'
+    assert.match(await site.run(`${node} 127.0.0.1 --next-key-file missing`, 1), /cannot read --next-key-file: /)
+    const mixed = await site.run(`${node} 127.0.0.1,::1`, 1)
+    assert.match(mixed, /different IP families/)
+    assert.doesNotMatch(mixed, /totem|description|ring0_addr/)
   })
 
   it('takes each option from the environment, and reports variables without an effect', () => {

@@ -1,0 +1,43 @@
+// Adapts messages of the library and the engine for users of corosync-node, who have neither calls nor a corosync.conf.
+// In: a message. Out: the same, with the names of options and shell commands.
+
+const SERVICES = 'corosync-services'
+
+/** Each phrase of the library, and its replacement. A test checks that the sources still have the phrases. */
+export const OPTION_PHRASES: readonly (readonly [phrase: string, replacement: string])[] = [
+  ['a release with joinCluster', 'a release with --join'],
+  [' A higher totem.config_version would override it.', ` '${SERVICES} node' shows and changes it.`],
+  ['setNodeAddress changes', `'${SERVICES} node set-address' changes`],
+  ['a member must call addNode first', `run '${SERVICES} node add' first`],
+  ['Check its address, its clusterName and its state directory', 'Check its address and its --state-dir'],
+  ['pass nodeId, or give each node its own directory', 'pass --node-id, or give each node its own --state-dir'],
+  ['pass another stateDir', 'pass another --state-dir'],
+  ["stateDir '", "--state-dir '"],
+  ['encryption.nextKey or nextKeyFile', '--next-key-file'],
+  ['use listen.address', 'use --listen'],
+  [', or cluster.forceRecovery()', ''],
+  [', or cluster.finalizeUpgrade()', ''],
+  ['compare the key files and totem.crypto_* on', 'compare ring.key in --secrets-dir on'],
+  [' (totem.remove_dead_daemons)', ''],
+  ['; totem.ip_version decides how names are resolved', ''],
+  ['out of the nodelist', 'out of --nodes'],
+  ['a node list without', '--nodes without'],
+  ['compare ringX_addr on', `compare --nodes and '${SERVICES} node list' on`],
+  ['compare the nodelist on', `compare --nodes and '${SERVICES} node list' on`],
+]
+
+/** Phrases that the library composes. */
+const OPTION_PATTERNS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
+  [/\b(?:system\.)?status_(token|cert|key)_file\b/g, '--status-$1-file'],
+  [/\bcall removeNode\((\d+)\) on a member/g, `run '${SERVICES} node remove $1'`],
+  [/\bencryption\.nextKeyFile\b/g, '--next-key-file'],
+  [/\bencryption\.keyFile\b/g, 'the ring key of --secrets-dir'],
+  [/, or give (?:it|them) shared_state: no/g, ''],
+  [/\n +\(description\):.*/g, ''],
+  [/\bnodelist\b(?![./])/g, 'node list'],
+]
+
+export function withOptionNames(message: string): string {
+  const replacements = [...OPTION_PHRASES, ...OPTION_PATTERNS]
+  return replacements.reduce((text, [found, replacement]) => text.replaceAll(found, replacement), message)
+}
