@@ -18,7 +18,7 @@ import { parseServeOptions } from './services/serve-options.js'
 import { isShellCommand, runShellCommand, SHELL_COMMAND_NAMES } from './services/shell-commands.js'
 import { chooseTarget, splitTargetOptions, type Target } from './services/target.js'
 import { finalizeCommand, pendingUpgradeLines, showVersions } from './services/upgrade.js'
-import { READY_S, usageOf } from './services/usage.js'
+import { commandUsage, READY_S } from './services/usage.js'
 import { backupCommand } from './services-backup.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
@@ -42,12 +42,12 @@ async function run(args: readonly string[], given: Target | undefined, terminal:
   if (given !== undefined && (isInit || args[0] === SERVE || args[0] === 'restore'))
     throw misuse(`${args[0]} connects to no server, and takes neither --server nor --credential-file`, args[0])
   if (args[0] === 'backup' || args[0] === 'restore') {
-    await backupCommand(args[0], args.slice(1), usageOf(args[0]), terminal, given)
+    await backupCommand(args[0], args.slice(1), commandUsage(args[0]), terminal, given)
     return 0
   }
   if (isInit) {
     const { initCommand } = await import('./services/init.js')
-    initCommand(args.slice(1), usageOf('init'), terminal)
+    initCommand(args.slice(1), commandUsage('init'), terminal)
     return 0
   }
   if (args[0] === SERVE) {
@@ -70,7 +70,7 @@ async function run(args: readonly string[], given: Target | undefined, terminal:
   const [first, second] = commandLine.operands
   // A single word is a name to list, even if it is also a command.
   if (second !== undefined && isShellCommand(first))
-    return runShellCommand(first, args, given, usageOf(first), terminal)
+    return runShellCommand(first, args, given, commandUsage(first), terminal)
   if (second !== undefined && ADMIN_NOUNS.includes(first!)) {
     const { runAdminCommand } = await import('./services/admin-commands.js')
     await runAdminCommand(commandLine.operands, args, given, terminal)
@@ -80,7 +80,7 @@ async function run(args: readonly string[], given: Target | undefined, terminal:
   const isListing = second === undefined && commandLine.options.every(({ name }) => name !== '?')
   if (meant !== undefined && !isListing) throw misuse(`unknown command '${first}'; did you mean '${meant}'?`)
   const commandOption = commandLine.options.find(({ name }) => COMMAND_OPTIONS.includes(name))
-  const usage = usageOf(commandOption ? `--${commandOption.name}` : first)
+  const usage = commandUsage(commandOption ? `--${commandOption.name}` : first)
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
     if (name === '?') throw new Failure(`${value}\n${usage}`)
@@ -130,12 +130,12 @@ function meantCommand(word: string): string | undefined {
 }
 
 function misuse(message: string, command?: string): Failure {
-  return new Failure(`${PROGRAM}: ${escapeControls(message)}\n${usageOf(command)}`)
+  return new Failure(`${PROGRAM}: ${escapeControls(message)}\n${commandUsage(command)}`)
 }
 
 async function runServer(args: readonly string[], terminal: Terminal): Promise<void> {
-  const options = parseServeOptions(args, usageOf(SERVE))
-  if (options === 'help') return terminal.out(usageOf(SERVE))
+  const options = parseServeOptions(args, commandUsage(SERVE))
+  if (options === 'help') return terminal.out(commandUsage(SERVE))
   const { ServerLog } = await import('./services/server-log.js')
   const log = new ServerLog(line => terminal.err(line), process.env.COROSYNC_LOGGED_BY_DAEMON === undefined)
   await withDiskPool(async () => {

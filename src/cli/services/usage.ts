@@ -187,7 +187,7 @@ const COMMANDS: Readonly<Record<string, CommandHelp>> = {
 }
 
 /** `command` is the first word of a command, or an option such as `--ready`. For any other, it returns all help. */
-export function usageOf(command: string | undefined): string {
+export function commandUsage(command: string | undefined): string {
   if (command === undefined || !Object.hasOwn(COMMANDS, command)) return USAGE
   const { options = [], notes, isLocal } = COMMANDS[command]!
   const synopses = SYNOPSES.match(new RegExp(`^${INDENT}${PROGRAM} ${command}\\s.*(\\n${INDENT} .*)*`, 'gm')) ?? []
