@@ -95,14 +95,6 @@ export const TIMED_RULES: readonly BrokenRule[] = [
       { reusesPids: true },
     ],
     [
-      'the first grant does not wait for a frozen server',
-      set('pause-waits-for-silent-replicas', 'isInRing'),
-      OVERLAP,
-      ['stopMajority'],
-      { ...SERVER, isDurable: true },
-      73,
-    ],
-    [
       'an eviction takes any absence',
       set('evict-only-that-absence', '$0[0]'),
       /without a cause|before the signal/,

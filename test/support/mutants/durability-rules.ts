@@ -179,6 +179,11 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a ceiling counts before it is on disk', force('ceiling-on-disk-first', true)],
     ],
   }),
+  ...caughtIn('integration/library/coordination/replica/late-replies', {
+    'returns with a frozen server': [
+      ['the first grant does not wait for a frozen server', set('pause-waits-for-silent-replicas', 'isInRing')],
+    ],
+  }),
   ...caughtIn('unit/library/coordination/maps/state', {
     'changes an entry only if it is the one that was seen': [['a write ignores its version', skip('compare-version')]],
   }),

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { ServiceReplica } from '../../../../../src/library/coordination/lifecycle/service-replica.js'
+import { loadedReplicas, ServiceReplica } from '../../../../../src/library/coordination/lifecycle/service-replica.js'
 import { TimeKeeper } from '../../../../../src/library/coordination/replica/time-keeper.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'
@@ -234,6 +234,27 @@ describe('a timestamp that starts the service time late', () => {
       const blocks = hosts.map(host => fixture.block(host, host === sender ? 8000 : 1500))
       await fixture.sleep(7000)
       await Promise.all([...blocks, assertWholeLife(fixture, hosts.find(host => host !== sender)!)])
+    })
+  })
+})
+
+describe('the first grant after a restart of the majority', () => {
+  it('waits one lease if the third node returns with a frozen server', () => {
+    const fixture = new Fixture('locks', { kind: 'server', isDurable: true })
+    const [a, b, c] = fixture.hosts
+    const { stage } = fixture
+    const { deployment } = stage
+    return fixture.play(async () => {
+      await fixture.lock(c)
+      stage.scheduler.block(c.keeper!.process)
+      deployment.ring.setFrozen(c.daemon!, true)
+      for (const host of [a, b]) deployment.cutPower(host)
+      for (const host of [a, b]) await deployment.start(host)
+      while (!loadedReplicas(a.keeper!.cluster).get('locks')?.isActive) await fixture.sleep(10)
+      const recoveredAt = stage.now
+      deployment.ring.setFrozen(c.daemon!, false)
+      const { grantedAt } = await fixture.lock(a)
+      assert.ok(grantedAt - recoveredAt >= stage.setup.leaseMs, `granted after ${grantedAt - recoveredAt} ms`)
     })
   })
 })
