@@ -9,6 +9,8 @@ import { parseStandaloneOptions } from '../../../src/cli/standalone/options.js'
 import { connectClient } from '../../../src/library/network-client/client.js'
 import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
 import { eventually, WAIT_MS } from '../../support/processes/eventually.js'
+import { freePort } from '../../support/processes/free-port.js'
+import { unless } from '../../support/requirements.js'
 import { StandaloneSite } from '../../support/tools/standalone-site.js'
 
 const SECRETS = '--secrets-dir s --listen 127.0.0.1:0'
@@ -56,6 +58,22 @@ describe('corosync-node', () => {
     const mixed = await site.run(`${node} 127.0.0.1,::1`, 1)
     assert.match(mixed, /different IP families/)
     assert.doesNotMatch(mixed, /totem|description|ring0_addr/)
+  })
+
+  it('names the nodes of a backup that is restored with another list', {
+    skip: unless('loopback network'),
+  }, async t => {
+    const site = new StandaloneSite()
+    t.after(() => site.end())
+    await site.run('services init s --host 127.0.0.1')
+    const options = `--secrets-dir s/node --listen 127.0.0.1:${await freePort()} --ring-port ${await freePort()} --node-id 1`
+    await site.startNode(`${options} --nodes 127.0.0.1 --max-lease 1`)
+    await site.run(`services --server ${site.socket} node add 4 127.0.0.4`)
+    await site.run(`services --server ${site.socket} backup b`)
+    const current = '--nodes 1=127.0.0.1,4=127.0.0.4'
+    const outdated = await site.run(`node ${options} --nodes 127.0.0.1,127.0.0.2 --state-dir a --restore b`)
+    assert(outdated.includes(`start every node with ${current} instead`), outdated)
+    assert.doesNotMatch(await site.run(`node ${options} ${current} --state-dir c --restore b`), /warning/)
   })
 
   it('takes each option from the environment, and reports variables without an effect', () => {
