@@ -33,7 +33,7 @@ export function createCertificateKey(): string {
 export function createAuthority(): CertifiedKey {
   // A client that trusts two clusters finds the issuer by its name.
   const self = { name: nameOf(`corosync-ts CA ${randomBytes(4).toString('hex')}`), key: createCertificateKey() }
-  const certificate = issue(self, self, AUTHORITY_DAYS, [
+  const certificate = issue(self, self, Date.now() + AUTHORITY_DAYS * DAY_MS, [
     extension(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: true, pathLenConstraint: 0 }), true),
     extension(
       x509.id_ce_keyUsage,
@@ -56,12 +56,19 @@ export function certifyServer(
     host => new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }),
   )
   const issuer = { name: contentOf(authority.certificate).subject, key: authority.key }
-  return issue({ name: nameOf('corosync-ts server'), key }, issuer, days, [
+  // No client accepts it for longer than its authority, and the nodes warn only of the date that it carries.
+  const endsAt = Math.min(Date.now() + days * DAY_MS, expiryOf(authority.certificate))
+  return issue({ name: nameOf('corosync-ts server'), key }, issuer, endsAt, [
     extension(x509.id_ce_basicConstraints, new x509.BasicConstraints(), true),
     extension(x509.id_ce_keyUsage, new x509.KeyUsage(x509.KeyUsageFlags.digitalSignature), true),
     extension(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage([x509.id_kp_serverAuth])),
     extension(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(names)),
   ])
+}
+
+/** In milliseconds since 1970. */
+export function expiryOf(certificate: string): number {
+  return Date.parse(new X509Certificate(certificate).validTo)
 }
 
 export function certifiedHosts(certificate: string): readonly string[] {
@@ -70,8 +77,8 @@ export function certifiedHosts(certificate: string): readonly string[] {
   return names.flatMap(({ dNSName, iPAddress }) => dNSName ?? iPAddress ?? [])
 }
 
-function issue(subject: Party, issuer: Party, days: number, extensions: readonly x509.Extension[]): string {
-  const now = Math.floor(Date.now() / 1000) * 1000
+function issue(subject: Party, issuer: Party, endsAt: number, extensions: readonly x509.Extension[]): string {
+  const dateOf = (ms: number): Date => new Date(Math.floor(ms / 1000) * 1000)
   const keyIdentifier = new x509.KeyIdentifier(keyIdOf(issuer))
   const tbsCertificate = new x509.TBSCertificate({
     version: x509.Version.v3,
@@ -80,7 +87,7 @@ function issue(subject: Party, issuer: Party, days: number, extensions: readonly
     signature: ECDSA_WITH_SHA256,
     issuer: issuer.name,
     // It starts in the past, because the clock of a client may be behind.
-    validity: new x509.Validity({ notBefore: new Date(now - DAY_MS), notAfter: new Date(now + days * DAY_MS) }),
+    validity: new x509.Validity({ notBefore: dateOf(Date.now() - DAY_MS), notAfter: dateOf(endsAt) }),
     subject: subject.name,
     subjectPublicKeyInfo: AsnConvert.parse(publicKeyOf(subject), x509.SubjectPublicKeyInfo),
     extensions: new x509.Extensions([

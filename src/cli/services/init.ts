@@ -12,7 +12,7 @@ import { endpointText, parseEndpoint, SECRET_FILES, type TcpEndpoint } from '../
 import { parsePrivateKey } from '../../library/core/validation/pem.js'
 import { getopt } from '../getopt.js'
 import { Failure, type Terminal } from '../tool.js'
-import { certifiedHosts, certifyServer, createAuthority, createCertificateKey } from './certificates.js'
+import { certifiedHosts, certifyServer, createAuthority, createCertificateKey, expiryOf } from './certificates.js'
 import { addServers } from './credential-files.js'
 import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 
@@ -23,6 +23,7 @@ const LOOPBACK = ['localhost', '127.0.0.1', '::1']
 const WILDCARD = /^\*(\.[a-z\d]([a-z\d-]*[a-z\d])?){2,}$/
 const CERTIFICATE = join('node', SECRET_FILES.certFile)
 const KEY = join('node', SECRET_FILES.keyFile)
+const NEW_AUTHORITY = 'Create another CA with init in a new directory, and give it to the clients and nodes'
 const NEW_FILE = { mode: 0o600, flag: 'wx', flush: true }
 
 export function initCommand(args: readonly string[], usage: string, terminal: Terminal): void {
@@ -49,9 +50,11 @@ export function initCommand(args: readonly string[], usage: string, terminal: Te
     const certificate = isRenewal
       ? renewCertificate(folder, servers, wildcards)
       : createSecrets(folder, servers, wildcards)
-    const until = new Date(new X509Certificate(certificate).validTo).toISOString().slice(0, 10)
+    const until = dayOf(expiryOf(certificate))
     terminal.out(isRenewal ? `Copy ${join(folder, CERTIFICATE)} to every node; no restart is needed.` : summary(folder))
     terminal.out(`The certificate is valid until ${until} for ${certifiedHosts(certificate).join(', ')}.`)
+    if (expiryOf(certificate) >= expiryOf(textFileText(readFileSync(join(folder, 'ca.crt')))))
+      terminal.err(`${SERVICES_PROGRAM}: warning: the CA in ca.crt expires on ${until}. ${NEW_AUTHORITY} before then.`)
     if (!isRenewal && servers.length === 0)
       terminal.out('A wildcard names no server: add "servers" to both credential files, or set COROSYNC_SERVERS.')
   } catch (error) {
@@ -63,6 +66,10 @@ export function initCommand(args: readonly string[], usage: string, terminal: Te
     throw servicesFailure(
       escapeControls(`the certificate is renewed, but the new servers are not in ${failures.join('; ')}`),
     )
+}
+
+function dayOf(timeMs: number): string {
+  return new Date(timeMs).toISOString().slice(0, 10)
 }
 
 function wildcardOf(text: string): string {
@@ -136,6 +143,8 @@ function renewCertificate(folder: string, servers: readonly TcpEndpoint[], wildc
   const authority = { key: read('ca.key'), certificate: read('ca.crt') }
   const issuer = new X509Certificate(authority.certificate)
   if (!issuer.checkPrivateKey(parsePrivateKey(authority.key))) throw new Error('ca.key does not belong to ca.crt')
+  const expiresAt = expiryOf(authority.certificate)
+  if (expiresAt <= Date.now()) throw new Error(`the CA in ca.crt expired on ${dayOf(expiresAt)}. ${NEW_AUTHORITY}`)
   const previous = read(CERTIFICATE)
   const certificate = certifyServer(authority, read(KEY), hostsOf(servers, [...wildcards, ...certifiedHosts(previous)]))
   if (![previous, certificate].every(each => new X509Certificate(each).checkIssued(issuer))) {

@@ -81,6 +81,22 @@ describe('corosync-services init', () => {
     for (const [name, file] of Object.entries(kept)) assert.deepEqual(JSON.parse(read(`hosts/${name}.json`)), file)
   })
 
+  it('warns of a CA that expires before a new certificate would, and refuses one that has expired', t => {
+    const old = join(folder, 'old')
+    init(old, '--host', 'a.example')
+    const { validTo } = new X509Certificate(read('old/ca.crt'))
+    const now = t.mock.method(Date, 'now', () => Date.parse(validTo) - 1000)
+    const warnings: string[] = []
+    initCommand([old, '--renew'], 'usage', { out: () => {}, err: line => warnings.push(line) })
+    assert.match(warnings.join(), /warning: the CA in ca\.crt expires on \d{4}-/)
+    const renewed = read('old/node/server.crt')
+    assert.equal(new X509Certificate(renewed).validTo, validTo)
+
+    now.mock.mockImplementation(() => Date.parse(validTo))
+    assert.throws(() => init(old, '--renew'), /the CA in ca\.crt expired on \d{4}-/)
+    assert.equal(read('old/node/server.crt'), renewed)
+  })
+
   it('certifies wildcards and each form of an address, and keeps them at a renewal', () => {
     const addresses = [
       '64:ff9b::192.0.2.33',
