@@ -5,8 +5,8 @@ import { serverSocket } from '../library/daemon-ipc/connect.js'
 import type { HealthSource } from '../library/health/api.js'
 import { Health } from '../library/health/api.js'
 import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
-import { absentServerReadings, serverReadings, serverUsage } from '../library/health/replicas.js'
-import { standingOf } from '../library/health/standing.js'
+import { absentServerReadings, serverReadings, serverRestartProblems, serverUsage } from '../library/health/replicas.js'
+import { reasonLines, standingOf } from '../library/health/standing.js'
 import { StatusServer, type StatusServerOptions } from '../library/health/status-server.js'
 import type { AvailabilityReading } from '../runtime/observe/availability-reading.js'
 import { Fresh } from '../runtime/observe/fresh.js'
@@ -56,6 +56,7 @@ export function daemonHealth(
     endReason: undefined,
     ring: async () => standingOf(await monitor.snapshot()),
     replicas: () => replicas.get(),
+    restartProblems: async () => (await serverRestartProblems(socket)) ?? reasonLines(await replicas.get()),
     usage: () => usage.get(),
     showsNames,
     availability: async () => reading?.get(),

@@ -1,15 +1,17 @@
-// `corosync-services --ready`: waits until this node has the state of all services and another node may stop. In: a
+// `corosync-services --ready`: waits until this node has the state of all services and a node may be restarted. In: a
 // time limit. Out: a line, or a failure that names what is missing.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import type { CallClient } from '../../library/call-protocol/client.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { ClusterError, ConnectionLostError, WaitTimeoutError } from '../../library/core/errors.js'
 import { ConfiguredNodes } from '../../library/core/nodelist/configured-nodes.js'
+import type { HealthCheck } from '../../library/health/api.js'
 import type { ServerAddress } from '../../library/network-client/addresses.js'
 import type { ClientSettings } from '../../library/network-client/settings.js'
-import { completeStatus, statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
+import { statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
 import { SERVICE_NAMES } from '../../library/operations/services.js'
 import { resultUnlessLate } from '../time-limit.js'
 import { Failure, type Terminal } from '../tool.js'
@@ -84,9 +86,22 @@ async function findMissingOnName(listed: ServerAddress, settings: ClientSettings
 }
 
 async function findMissingOnServer(address: ServerAddress, settings: ClientSettings): Promise<string | undefined> {
-  const status = await withServer({ ...settings, servers: [address] }, nodeStatusOf, { connectMs: CONNECT_MS })
-  const missing = status.hasStarted ? whatIsMissing(status.services) : 'the node is starting'
+  const missing = await withServer({ ...settings, servers: [address] }, askServer, { connectMs: CONNECT_MS })
   return missing && `${address.text}: ${missing}`
+}
+
+async function askServer(server: CallClient): Promise<string | undefined> {
+  const { hasStarted, services } = await nodeStatusOf(server)
+  if (!hasStarted) return 'the node is starting'
+  return server.call<HealthCheck>('node.checkRestart').then(reasonOf, error => {
+    // The status is all that a server of an older release can report.
+    if (error instanceof ClusterError && error.number === CsError.NOT_SUPPORTED) return whatIsMissing(services)
+    throw error
+  })
+}
+
+function reasonOf({ isOk, reasons }: HealthCheck): string | undefined {
+  return isOk ? undefined : reasons.join('; ')
 }
 
 /** Throws the error unless waiting may help. */
@@ -98,13 +113,13 @@ function reasonToWait(error: unknown): string {
 
 async function findMissing(cluster: Cluster): Promise<string | undefined> {
   const status = await statusOnServer(cluster)
-  if (typeof status === 'object') return whatIsMissing(status)
+  if (typeof status === 'object') return whatIsMissing(status) ?? reasonOf(await cluster.health.checkRestart())
   if (status === undefined) {
     const { lists } = await ConfiguredNodes.of(cluster)
     if (lists?.voters.includes(cluster.nodeId) === false) return undefined
     if (!(await isHeldByOthers(cluster))) return 'no coordination server (corosync-services serve) runs on this node'
   }
-  return whatIsMissing(await completeStatus(cluster))
+  return reasonOf(await cluster.health.checkRestart())
 }
 
 /** True if other processes on this node, such as the availability agent, hold a replica of every running service. */

@@ -11,7 +11,7 @@ const MS_PER_S = 1000
 const INDENT = ' '.repeat('usage: '.length)
 
 const SYNOPSES = `${INDENT}${PROGRAM} [--json] [NAME]   list locks, maps, queues and other shared state: all, or only NAME
-       ${PROGRAM} --ready           wait until this node has the state and another node may stop
+       ${PROGRAM} --ready           wait until this node has the state and a node may be restarted
        ${PROGRAM} --force-recovery  continue without missing nodes; writes that only they have are lost
        ${PROGRAM} --versions        show the version of each node, and the feature level
        ${PROGRAM} --finalize-upgrade

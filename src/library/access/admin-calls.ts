@@ -76,6 +76,7 @@ export const ADMIN_CALLS: CallTable = {
       return { nodeId, hasStarted, hasMajority, services, upgrade: await cluster.upgradeStatus() }
     },
   }),
+  ...defineCall('node.checkRestart', { run: (_, { session }) => (session.cluster as Cluster).health.checkRestart() }),
   ...adminCall<ExplainOptions & { readonly topic?: ExplainTopic }>('node.explain', {
     optional: { topic: unchecked, count: unchecked, nodeId: unchecked, watchdogSeconds: unchecked },
     run: (cluster, { topic, ...options }) => cluster.health.explain(topic, options),

@@ -19,6 +19,7 @@ import { ClosedError, ClusterError } from '../core/errors.js'
 import { memoryOf } from '../core/node-memory.js'
 import { settledWithin } from '../core/validation/wait-options.js'
 import { serviceReadings } from '../health/replicas.js'
+import { setStartCheck } from '../health/start-checks.js'
 import { BACKUP_CALLS } from '../operations/backup-calls.js'
 import { IN_USE_CALLS } from '../operations/in-use.js'
 import { SERVER_CALLS } from '../operations/server-calls.js'
@@ -136,6 +137,7 @@ export class ClientListener {
       throw error
     }
     listenerSourceOf(cluster).read = () => listener.reading
+    setStartCheck(cluster, 'the certificate and the credentials', () => checkSecretFiles(options))
     departure.dismissClients = () => listener.close()
     cluster.once('end', () => listener.close(0))
     return listener
@@ -167,6 +169,7 @@ export class ClientListener {
         upgrade: await cluster.upgradeStatus(),
       }),
       usage: async () => usageOf(cluster),
+      restart: async () => (await cluster.health.checkRestart()).reasons,
       finalize: () => cluster.finalizeUpgrade(),
     })
   }

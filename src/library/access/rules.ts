@@ -39,7 +39,7 @@ export const ACCESS_RULES: AccessRules = {
   ...allow('read', 'queue', 'queue.info queue.counts queue.get queue.deadLetters'),
   ...allow('read', 'channel', 'service.retained'),
   ...allow('read', 'own', 'more next stop channel.subscribe lock.list election.list service.inUse session.list'),
-  ...allow('read', 'own', 'node.status', { worksWithoutMajority: true }),
+  ...allow('read', 'own', 'node.status node.checkRestart', { worksWithoutMajority: true }),
   ...allow('write', 'service', 'session.open session.resume session.renew session.keepAlive session.close'),
   ...allow('write', 'name', 'lock.request lock.campaign map.mark queue.mark'),
   ...allow('write', 'map', 'map.set map.swap map.delete map.clear map.increment map.transaction'),

@@ -11,6 +11,7 @@ import { healthSourceOf } from '../health/cluster-source.js'
 import type { StatusOptions } from '../health/status-options.js'
 import { servicesLoaded } from '../operations/services.js'
 import { usageOf } from '../operations/usage/reading.js'
+import { findRestartProblems } from './restart-check.js'
 
 const HEALTH = new FeatureKey<Health>()
 
@@ -19,6 +20,7 @@ export function healthOf(cluster: ClusterHandle): Health {
     const source = healthSourceOf(cluster)
     source.servicesLoaded = () => servicesLoaded(cluster)
     source.usage = async () => usageOf(cluster)
+    source.restartProblems = () => findRestartProblems(cluster)
     return new Health(source)
   })
 }

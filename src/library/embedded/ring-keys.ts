@@ -2,6 +2,7 @@
 // key. The transports load that key at the start, and knet switches to it when a peer does (security-slots.ts). Nothing
 // about a rotation is stored: a restarted node learns from its peers' packets which key is in use.
 
+import { readFile } from 'node:fs/promises'
 import { CsError } from '../../base/cs-errors.js'
 import { KEY_BYTES_MAX, KEY_BYTES_MIN, keyFileWarnings } from '../../engine/config/crypto.js'
 import type { Configuration } from '../../engine/config/types.js'
@@ -26,6 +27,25 @@ export function readRingKey(
   if (key.length >= KEY_BYTES_MIN) return key
   const problem = `encryption.${field}File '${path}' must have at least ${KEY_BYTES_MIN} bytes, not ${key.length}`
   throw new ClusterError(CsError.INVALID_PARAM, `${problem}. Create one with corosync-keygen`)
+}
+
+/** Rejects if a start with the key files as they are now would fail, or would not reach the running nodes. */
+export async function checkKeyFiles(
+  running: NonNullable<Configuration['crypto']>,
+  { keyFile, nextKeyFile }: EncryptionOptions,
+): Promise<void> {
+  const key = keyFile === undefined ? running.key : await readKeyFile(keyFile)
+  // The second step of a key change has replaced the file, and the next start needs no next key.
+  if (running.nextKey !== undefined && Buffer.compare(key, running.nextKey) === 0) return
+  // rule: restart-needs-running-key
+  if (Buffer.compare(key, running.key) !== 0) throw new Error(`${keyFile} has neither the ring's key nor its next key`)
+  if (nextKeyFile !== undefined) await readKeyFile(nextKeyFile)
+}
+
+async function readKeyFile(path: string): Promise<Uint8Array> {
+  const key = await readFile(path)
+  if (key.length >= KEY_BYTES_MIN) return key.subarray(0, KEY_BYTES_MAX)
+  throw new Error(`the key in ${path} must have at least ${KEY_BYTES_MIN} bytes, not ${key.length}`)
 }
 
 /** Adds the next key, if there is one. Throws if the ring cannot use it. */

@@ -55,6 +55,8 @@ export interface HealthSource {
   readonly listenerProblem?: string | undefined
   ring(): Promise<RingStanding>
   replicas(): Promise<readonly ReplicaReading[]>
+  /** What the files of this node and the voters of its services have against a restart. */
+  restartProblems?(): Promise<readonly string[]>
   /** Undefined if this node manages no services. Never rejects. */
   availability?(): Promise<AvailabilityReading | undefined>
   /** With names. Undefined if this node runs no coordination services. */
@@ -93,6 +95,22 @@ export class Health {
     // A shutdown may have begun meanwhile.
     const late = this.#localProblem()
     return late === undefined ? { isOk: reasons.length === 0, reasons } : checkOf(late)
+  }
+
+  /**
+   * Passes if a node may be restarted now: enough voters confirm a new entry in the log of each built-in service, no
+   * change of the voters is in progress, and this node could start again from its files. Unlike `readiness`, it depends
+   * on other nodes, so it is not for a load balancer. Never rejects.
+   */
+  async checkRestart(): Promise<HealthCheck> {
+    const source = this.#source
+    const early = this.#localProblem()
+    if (early !== undefined) return checkOf(early)
+    const found = await nodeReply(source.restartProblems?.() ?? Promise.resolve([])).catch(({ message }) => [message])
+    const reasons = [this.#localProblem(), source.listenerProblem, source.monitor?.ringIdProblem, ...found].filter(
+      reason => reason !== undefined,
+    )
+    return { isOk: reasons.length === 0, reasons }
   }
 
   /** The metrics for Prometheus. Rejects if the node has stopped or does not respond. */

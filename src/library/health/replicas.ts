@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
 import { type Durations, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import type { Usage } from '../../runtime/observe/usage.js'
-import { SERVER_VERSION, USAGE_QUERY } from '../coordination/common/server-frames.js'
+import { RESTART_QUERY, SERVER_VERSION, USAGE_QUERY } from '../coordination/common/server-frames.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import { storageOf } from '../coordination/replica/disk/service-storage.js'
@@ -18,9 +18,11 @@ import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { FEATURE_LEVEL } from '../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../replication/driver.js'
 import { applicationReplicas } from '../replication/replicate.js'
+import { VOTER_PROBE_MS } from './voter-probe.js'
 
 /** How long the coordination server may take to report its status. */
 const REPLY_MS = 2000
+const RESTART_REPLY_MS = VOTER_PROBE_MS + 1000
 
 /** The replicas of the built-in services that this process runs. */
 export async function serviceReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
@@ -105,6 +107,14 @@ export async function serverUsage(socket: string | undefined): Promise<Usage | u
   } catch (error) {
     return { problem: (error as Error).message }
   }
+}
+
+/** Undefined if no server listens at this socket, or if its release has no such check. Rejects if it does not reply. */
+export async function serverRestartProblems(socket: string | undefined): Promise<readonly string[] | undefined> {
+  if (socket === undefined) return undefined
+  const request = { kind: 'open', version: SERVER_VERSION, service: RESTART_QUERY } as const
+  const reply = await askServer(socket, request, AbortSignal.timeout(RESTART_REPLY_MS))
+  return reply?.kind === 'status' ? (JSON.parse(reply.json) as string[]) : undefined
 }
 
 /** For a host on which no server replies. A server that was stopped has removed its socket; one that died has not. */

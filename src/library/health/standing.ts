@@ -34,10 +34,15 @@ export function hasMajority(ring: RingStanding): boolean {
 /** Empty if the node is ready. */
 export function whyUnready(ring: RingStanding, replicas: readonly ReplicaReading[]): readonly string[] {
   const problem = ringProblem(ring)
+  return [...(problem === undefined ? [] : [problem]), ...reasonLines(replicas)]
+}
+
+/** One line for each reason, with the replicas that have it. */
+export function reasonLines(replicas: readonly Pick<ReplicaReading, 'name' | 'notReadyReason'>[]): readonly string[] {
   const waiting = replicas.flatMap(({ name, notReadyReason }) =>
     notReadyReason === undefined ? [] : [[name, notReadyReason] as const],
   )
-  return [...(problem === undefined ? [] : [problem]), ...linesByText(withServicesMerged(waiting))]
+  return linesByText(withServicesMerged(waiting))
 }
 
 type NamedReason = readonly [name: string, reason: string]

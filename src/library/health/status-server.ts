@@ -25,6 +25,7 @@ import {
 import { EVENTS_HEADERS, EventFollowers } from './event-followers.js'
 import { pageText } from './pages.js'
 import { admitRequest, nodeReply, singleFlight } from './request-limits.js'
+import { RestartSummary } from './restart-summary.js'
 import { checkReply, HEALTH_PATHS, type HttpReply, sendReply, splitTarget } from './routes.js'
 import { hasMajority, standingOf } from './standing.js'
 
@@ -60,6 +61,7 @@ export class StatusServer {
   /** Apart from the status, so that a frozen coordination server does not delay the facts about the ring. */
   readonly #freshUsage = new Fresh(() => this.#readUsage())
   readonly #usage = singleFlight(() => this.#freshUsage.get())
+  readonly #restart = new RestartSummary(() => this.#options.health.checkRestart())
   readonly #availability = singleFlight(() => this.#readAvailability())
   readonly #readiness = singleFlight(() => this.#options.health.readiness())
   readonly #followers = new EventFollowers(() => this.#status())
@@ -266,9 +268,11 @@ export class StatusServer {
 
   async #readUsage(): Promise<object> {
     const { health } = this.#options
-    const { queueSeries: _, ...usage } = (await health.usage()) ?? {}
+    const [reading, restartProblems] = await Promise.all([health.usage(), this.#restart.reasons()])
+    const { queueSeries: _, ...usage } = reading ?? {}
     const time = Date.now()
-    return { schema: USAGE_SCHEMA, time, showsNames: health.showsNames, ...withRepairCommands(usage, time) }
+    const { showsNames } = health
+    return { schema: USAGE_SCHEMA, time, showsNames, restartProblems, ...withRepairCommands(usage, time) }
   }
 
   /**

@@ -69,10 +69,11 @@ import {
 import { handOverAtSignal } from '../embedded/exit-signals.js'
 import { findMisplacedEncryption, type MisplacedEncryption } from '../embedded/misplaced-encryption.js'
 import { checkDescription, configurationText, type NodeDescription } from '../embedded/node-description.js'
-import { withNextKey } from '../embedded/ring-keys.js'
+import { checkKeyFiles, withNextKey } from '../embedded/ring-keys.js'
 import { reportUnknownFields } from '../embedded/unknown-fields.js'
 import { WorkerConnection } from '../embedded/worker-connection.js'
 import { healthSourceOf } from '../health/cluster-source.js'
+import { setStartCheck } from '../health/start-checks.js'
 import { checkStatusOptions, type StatusOptions, statusSection } from '../health/status-options.js'
 import { holdServicesOnVoter, preloadServices } from '../operations/services.js'
 import { type JoinedList, withMembership } from './start-membership.js'
@@ -175,6 +176,8 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
   )
   memoryOf(cluster).set(options.memoryBytes ?? availableMemory())
   spaceOf(cluster).quotaBytes = options.quotaBytes ?? undefined
+  const [{ crypto }, { encryption }] = [configuration, options]
+  if (crypto && encryption) setStartCheck(cluster, "the ring's key", () => checkKeyFiles(crypto, encryption))
   const storage = storageOf(cluster)
   const startServices = async (): Promise<void> => {
     if (listen !== undefined) await listen(cluster)

@@ -11,6 +11,7 @@ import { LINK_MUTATIONS } from './link-rules.js'
 import { PRIMARY_MUTATIONS } from './primary-rules.js'
 import { REMOVAL_MUTATIONS } from './removal-rules.js'
 import { REPEAT_MUTATIONS } from './repeat-rules.js'
+import { RESTART_MUTATIONS } from './restart-rules.js'
 import { SICK_NODE_MUTATIONS } from './sick-node-rules.js'
 
 export type CampaignMutation = TestedMutation | BrokenRule
@@ -23,6 +24,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...CLOCK_MUTATIONS,
   ...JOB_MUTATIONS,
   ...SICK_NODE_MUTATIONS,
+  ...RESTART_MUTATIONS,
   ...REMOVAL_MUTATIONS,
   ...PRIMARY_MUTATIONS,
 ]

@@ -36,6 +36,8 @@ export const SERVER_VERSION = 1
 export const STATUS_QUERY = '?status'
 /** Opened in the same way to ask for the data of the status page. The reply is `status` or `failed`. */
 export const USAGE_QUERY = '?usage'
+/** Opened in the same way to ask whether a node may be restarted. The reply is `status` or `failed`. */
+export const RESTART_QUERY = '?restart'
 /** Opened in the same way to finalize an upgrade. The reply is `finalized` or `failed`. */
 export const FINALIZE_QUERY = '?finalize'
 /**

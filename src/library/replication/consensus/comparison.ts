@@ -57,6 +57,11 @@ export class LogComparison {
     return this.#members.some(member => sameReplica(member.replica, replica))
   }
 
+  /** The committed length in the member's last checksum. */
+  committedBy(replica: ReplicaId): number {
+    return this.#members.find(member => sameReplica(member.replica, replica))?.committed?.length ?? 0
+  }
+
   /** Records that a member sends checksums. */
   heard(replica: ReplicaId): ComparingMember {
     for (const member of this.#members) if (sameReplica(member.replica, replica)) return member

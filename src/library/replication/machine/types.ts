@@ -191,6 +191,8 @@ export interface MajorityControl {
   /** True once no other member still waits for this replica's departure announcement. */
   readonly hasDeparted: boolean
   readonly logProgress: LogProgress
+  /** The nodes that have reported a log of at least this length: on disk, if the state is durable. */
+  nodesReaching(length: number): readonly number[]
   /**
    * Returns a function that polls whether a majority has stored every entry committed so far: true once it has,
    * undefined until then, and false if it never will.

@@ -46,7 +46,7 @@ import { haltError } from './halt-errors.js'
 import { PrimaryVoters, withPrimary } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
-import { replicaHealth } from './status.js'
+import { nodesReaching, replicaHealth } from './status.js'
 import { upgradeState, versionOfMember } from './upgrade-status.js'
 import { VoterChanges } from './voter-changes.js'
 
@@ -317,6 +317,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   get status(): ReplicaHealth {
     return replicaHealth(this.#core, this.#state === 'active')
+  }
+
+  nodesReaching(length: number): readonly number[] {
+    return nodesReaching(this.#core, length)
   }
 
   get position(): string {

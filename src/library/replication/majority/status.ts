@@ -4,6 +4,7 @@ import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
 import { hasDurableWrites } from '../consensus/election/status.js'
 import { RULE_LEVELS } from '../consensus/feature-rules.js'
+import type { ReplicaId } from '../consensus/replica-id.js'
 import { directoryIdsOf, nodesWithoutDirectory } from '../consensus/upgrade.js'
 import type { ReplicaHealth } from '../machine/types.js'
 
@@ -31,6 +32,15 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
     hasDurableWrites: hasDurableWrites(memory),
     era: log.point.term.era,
   }
+}
+
+export function nodesReaching({ group, memory, comparison }: ConsensusCore, length: number): readonly number[] {
+  const { isDurable, voters, directoryIds } = memory.log
+  if (isDurable) return voters.filter(voter => group.storedLength([voter], directoryIds) >= length)
+  // Releases before 0.4.0 report nothing about a log in memory, so being a holder is all the evidence that they give.
+  const reaches = (holder: ReplicaId): boolean =>
+    !comparison.isComparing(holder) || /* rule: probe-needs-checksum */ comparison.committedBy(holder) >= length
+  return group.holders.filter(reaches).map(({ nodeId }) => nodeId)
 }
 
 function memoryOnlyReason({ group, memory, options, follows }: ConsensusCore): string {

@@ -24,7 +24,7 @@ const PERMITTED = {
     map.page map.watch queue.info queue.deadLetters channel.open channel.subscribe service.attach service.sync
     service.heartbeat service.probe service.checkPosition
     service.holder service.entry service.retained service.list
-    service.inUse node.status session.list
+    service.inUse node.status node.checkRestart session.list
     queue.counts queue.get`),
   write: words(`session.open session.resume session.renew session.keepAlive session.close
     lock.request lock.campaign map.mark queue.mark lock.publish

@@ -1,0 +1,78 @@
+// Finds out whether one service would survive the stop of a node. In: its replica. Out: a reason, unless the voters
+// confirm a new log entry. A frozen process stays in its group, and an idle log does not show that it is frozen.
+
+import { nodesInWords } from '../core/members.js'
+import type { NodeLists } from '../core/nodelist/configured-nodes.js'
+import { syncReplica } from '../replication/commands.js'
+import { countVoters, majorityOf } from '../replication/consensus/voters.js'
+import type { ReplicaDriver } from '../replication/driver.js'
+import type { MajorityControl } from '../replication/machine/types.js'
+
+/** How long the voters may take. A replica without a disk reports only once a second. */
+export const VOTER_PROBE_MS = 3000
+const POLL_MS = 20
+
+/** The voters that the node list asks for, and those whose removal from that list is incomplete. */
+export interface ListedVoters {
+  readonly lists: NodeLists | undefined
+  readonly leaving: readonly number[]
+}
+
+/** Never rejects. `listed` is called again after the wait. */
+export async function probeVoters(
+  driver: ReplicaDriver<unknown>,
+  listed: () => ListedVoters,
+): Promise<string | undefined> {
+  const { timers, algorithm } = driver
+  const { control } = algorithm
+  // The algorithm of older releases has no voters.
+  if (control === undefined) return undefined
+  const change = pendingChange(control, listed())
+  if (change !== undefined) return change
+
+  let entry: { readonly length: number } | Error | undefined
+  syncReplica(driver).then(
+    () => {
+      entry = { length: control.logProgress.committed }
+    },
+    error => {
+      entry = error
+    },
+  )
+  const whyUnconfirmed = (): string | undefined => {
+    if (entry === undefined) return `a majority has not confirmed a write within ${VOTER_PROBE_MS} ms`
+    if (entry instanceof Error) return entry.message
+    const confirmed = control.nodesReaching(/* rule: probe-needs-new-entry */ entry.length)
+    const silent = neededVoters(algorithm.voters ?? [], confirmed)
+    if (silent.length === 0) return pendingChange(control, listed())
+    const cause = 'a process is frozen, or a disk hangs'
+    return `${nodesInWords(silent)} did not confirm a write within ${VOTER_PROBE_MS} ms: ${cause}`
+  }
+  const until = timers.now() + VOTER_PROBE_MS
+  while (whyUnconfirmed() !== undefined && !(entry instanceof Error) && timers.now() < until)
+    await timers.pause(POLL_MS)
+  return whyUnconfirmed()
+}
+
+/** The unconfirmed voters, unless the others are a majority without any one of them. */
+function neededVoters(voters: readonly number[], confirmed: readonly number[]): readonly number[] {
+  const isSpare = (nodeId: number): boolean =>
+    countVoters(voters, new Set(confirmed.filter(other => other !== nodeId))) >= majorityOf(voters)
+  const hasSpare = confirmed.length > 0 && /* rule: probe-needs-spare-voter */ confirmed.every(isSpare)
+  return hasSpare ? [] : [...new Set(voters)].filter(voter => !confirmed.includes(voter))
+}
+
+/** A change may complete at any moment, and the majority is then not the one that was checked. */
+function pendingChange({ status, primary }: MajorityControl, { lists, leaving }: ListedVoters): string | undefined {
+  const voters = status.settledVoters
+  if (voters === undefined) return 'a change of the voters is not committed yet'
+  // A primary component chooses its own voters, and a partial list contains guesses.
+  if (primary !== undefined || lists === undefined || lists.isPartial || lists.voters.length === 0) return undefined
+  const added = lists.voters.filter(nodeId => !voters.includes(nodeId))
+  // rule: restart-waits-for-added-voter
+  if (added.length > 0) return `the addition of ${nodesInWords(added)} is incomplete: start or remove the new node`
+  const removed = [...new Set([...voters.filter(nodeId => !lists.voters.includes(nodeId)), ...leaving])]
+  // rule: restart-waits-for-removal
+  if (removed.length > 0) return `the removal of ${nodesInWords(removed)} is incomplete`
+  return undefined
+}

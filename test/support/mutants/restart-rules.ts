@@ -1,0 +1,18 @@
+// The rules of the check before a restart, each broken, and the test that then fails.
+// `npm run campaign mutations` runs them.
+
+import { caughtIn, type TestedMutation } from './durability-rules.js'
+import { set, skip } from './edits.js'
+
+export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integration/library/health/restart-check', {
+  'names a frozen voter of three': [
+    ['an old report counts', set('probe-needs-new-entry', '0')],
+    ['a bare majority is enough', set('probe-needs-spare-voter', 'true')],
+    ['a silent holder counts', set('probe-needs-checksum', 'true')],
+  ],
+  'until a change of the nodes is complete': [
+    ['an addition is ignored', skip('restart-waits-for-added-voter')],
+    ['a removal is ignored', skip('restart-waits-for-removal')],
+  ],
+  'names each file': [['another key is accepted', skip('restart-needs-running-key')]],
+})
