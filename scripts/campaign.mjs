@@ -166,6 +166,12 @@ await runNamed(
       usage: '[ROUNDS [WORKERS]]',
     },
     {
+      name: 'operate',
+      what: 'the guide to corosync-node in random order, while retired hosts boot and three clients work; needs root',
+      file: 'dist/test/support/operate/campaign.js',
+      usage: '[COUNT|STEP,... [SEED]] [--among STEP,...] [--from VERSION] [--lease SECONDS]',
+    },
+    {
       name: 'reconnect',
       what: 'reconnecting clients of our daemon and of C corosync: all scenarios, knet, random kills; needs root',
       file: 'dist/test/support/reconnect/campaign.js',

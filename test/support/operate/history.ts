@@ -1,0 +1,112 @@
+// One history of the campaign `operate`: a cluster is deployed, and goes through the tasks of its guide while retired
+// hosts boot and three clients work. The seed decides the steps and their variants, but not the timing.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Prng } from '../../../src/sim/prng.js'
+import { Clients } from './clients.js'
+import { Ledger, monotonicMs, WRITES_MAP } from './ledger.js'
+import { NODES_MAX, Operator, OUTAGES, STEPS, type Step } from './operator.js'
+import { BUILDS, type Machine, OperatorSite } from './site.js'
+
+/** Beyond this, the oldest retired host is erased and used again. */
+const RETIRED_MAX = 4
+/** Each of them restarts its node every few seconds, which costs more CPU time than the whole cluster. */
+const BOOTED_MAX = 2
+const BOOT_DELAY_MAX_MS = 4000
+
+export interface HistoryOptions {
+  readonly seed: number
+  /** The steps, or how many to draw. */
+  readonly steps: number | readonly Step[]
+  /** The steps that may be drawn. */
+  readonly among?: readonly Step[]
+  readonly leaseMs: number
+  /** The cluster is deployed with this build, and upgraded in the first step. */
+  readonly previousBuild?: string | undefined
+  log(line: string): void
+}
+
+/** A failure names a folder with all logs. */
+export async function playHistory(options: HistoryOptions): Promise<void> {
+  const { seed, leaseMs, previousBuild } = options
+  const site = await OperatorSite.create({ hosts: NODES_MAX + RETIRED_MAX, leaseMs, previousBuild })
+  const ledger = new Ledger()
+  const operator = new Operator(site, ledger, new Prng(seed, 'variants'))
+  const boots = new Prng(seed, 'boots')
+  const done: Step[] = []
+  let clients: Clients | undefined
+  try {
+    await operator.deploy(previousBuild === undefined ? BUILDS.current : BUILDS.previous)
+    clients = new Clients(site.clientMachine, ledger, leaseMs)
+    await clients.progress()
+    for (const step of stepsOf(options, operator)) {
+      const isOutage = OUTAGES.includes(step)
+      // A lock that the previous step has cost must not pass for a loss in this one.
+      if (isOutage) await clients.progress()
+      const startedAt = monotonicMs()
+      if (isOutage) ledger.beginOutage(startedAt)
+      done.push(step)
+      site.transcript += `\n=== step ${done.length}: ${step} on ${operator.description}\n`
+      const variant = await withRetiredHosts(operator, boots, () => operator.perform(step))
+      await clients.progress(isOutage ? monotonicMs() : startedAt)
+      ledger.endOutage(monotonicMs())
+      await operator.checkMembers()
+      await checkLedger(site, ledger)
+      const seconds = Math.round((monotonicMs() - startedAt) / 1000)
+      const booted = operator.retired.filter(({ hasPower }) => hasPower).length
+      options.log(`${done.length}. ${`${step} ${variant}`.trim()} (${seconds} s, ${booted} retired hosts up)`)
+    }
+    await clients.progress()
+    await checkLedger(site, ledger)
+    options.log(`seed ${seed}: ${done.length} steps passed; ${ledger.summary}`)
+  } catch (cause) {
+    const where = `seed ${seed}, after ${done.join() || 'the deployment'}; the logs are in ${saveLogs(site, clients)}`
+    throw new Error(`${where}\n${(cause as Error).message}`, { cause })
+  } finally {
+    await site.down()
+  }
+}
+
+function* stepsOf({ seed, steps, among = STEPS, previousBuild }: HistoryOptions, operator: Operator): Iterable<Step> {
+  if (previousBuild !== undefined) yield 'upgrade'
+  const prng = new Prng(seed, 'steps')
+  const count = typeof steps === 'number' ? steps : steps.length
+  for (let index = 0; index < count; index++) {
+    const possible = (typeof steps === 'number' ? among : [steps[index]!]).filter(step => operator.isPossible(step))
+    assert.ok(possible.length > 0, `step ${index + 1} is not possible`)
+    yield prng.pick(possible)
+  }
+}
+
+/** Some retired hosts are switched off, and others boot, before `work` or during it. The newest always boots. */
+async function withRetiredHosts(operator: Operator, prng: Prng, work: () => Promise<string>): Promise<string> {
+  const { retired } = operator
+  const chosen = [...retired.slice(-1), ...prng.shuffled(retired.slice(0, -1))].slice(0, BOOTED_MAX)
+  for (const machine of retired) if (!chosen.includes(machine)) await machine.powerOff()
+  const bootLater = async (machine: Machine): Promise<void> => {
+    await new Promise(resolve => setTimeout(resolve, prng.chance(0.5) ? 0 : prng.int(BOOT_DELAY_MAX_MS)))
+    // The step may have taken it as a new host.
+    if (retired.includes(machine)) await machine.boot()
+  }
+  const [variant] = await Promise.all([work(), ...chosen.map(bootLater)])
+  return variant
+}
+
+async function checkLedger(site: OperatorSite, ledger: Ledger): Promise<void> {
+  const readAt = monotonicMs()
+  const keys = await site.run(`corosync-services key list ${WRITES_MAP}`, { isQuiet: true })
+  const violations = ledger.check(new Set(keys.split('\n')), readAt)
+  assert.ok(violations.length === 0, violations.join('\n'))
+}
+
+function saveLogs(site: OperatorSite, clients: Clients | undefined): string {
+  const folder = mkdtempSync(join(tmpdir(), 'corosync-operate-'))
+  writeFileSync(join(folder, 'scripts.log'), site.transcript)
+  for (const { host, address, journal } of site.machines)
+    if (journal !== '') writeFileSync(join(folder, `host${host.index}-${address}.log`), journal)
+  for (const [name, { stderr }] of clients?.processes ?? []) writeFileSync(join(folder, `${name}.log`), stderr)
+  return folder
+}
