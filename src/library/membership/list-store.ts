@@ -14,7 +14,7 @@ const KEY = 'list'
 /** `restoredAt` ties the entry to its cluster: a backup has the entry too, but may be restored on other nodes. */
 const ENTRY = versioned(1, 'the node list', recordOf({ restoredAt: U53, list: LIST_RECORD }))
 
-/** The list in the maps of a cluster that was restored at that time, or never (0). Undefined before its first change. */
+/** The list in these maps; undefined before its first change. `restoredAt` is 0 if the cluster was never restored. */
 export function listIn(maps: Pick<MapTable, 'find'>, restoredAt: number): NodeList | undefined {
   return listOf(maps.find(NODE_LIST_MAP, KEY), restoredAt)
 }

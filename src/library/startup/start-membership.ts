@@ -14,7 +14,7 @@ import { KNET_NODE_ID_MAX, normalAddress } from '../membership/member-checks.js'
 import { type ClusterMember, givenList, isProvisional } from '../membership/node-list.js'
 import { settingsOf } from '../membership/settings.js'
 
-/** What `joinCluster` has found out before the start. */
+/** The node list from `joinCluster`. */
 export interface JoinedList extends KnownList {
   /** Its option `member`. */
   readonly members: readonly string[]
