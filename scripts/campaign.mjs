@@ -120,7 +120,7 @@ await runNamed(
     },
     {
       name: 'transfers',
-      what: 'transactions without conditions under a lock, with the faults of `sessions` and paused holders',
+      what: 'transactions without conditions under one lock or several, with the faults of `sessions` and paused holders',
       file: 'dist/test/support/sessions/transfer-campaign.js',
       usage: HISTORIES_USAGE,
     },

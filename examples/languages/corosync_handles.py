@@ -25,6 +25,10 @@ DRIFT = 0.001  # by how much a server's clock may run faster
 JOB_ERROR_LENGTH_MAX, JOB_DETAILS_LENGTH_MAX = 1000, 4000
 DELAY_MAX_MS = 3650 * 86_400_000
 POSTPONE_LEVEL = 6  # the feature level of job.postpone, and of the details of a failure
+LOCK_SET_LEVEL = 7  # the feature level of a write with several marks
+LOCK_SET_MAX = 64
+EXPIRED_ATTEMPTS_MAX = 10  # a `ttlMs` that is shorter than a round trip would otherwise start again for ever
+RELEASE_WAIT = 0.5  # seconds for which a failed request waits for the release of its locks
 
 SERVICES = {"lock": "locks", "election": "locks", "map": "maps", "queue": "queues", "channel": "events"}
 MARK_CALLS = {"maps": "map.mark", "queues": "queue.mark"}
@@ -151,7 +155,7 @@ class Claim:
         async with self._marking:
             while self.valid_ms() and self._marks.get(service, refused) == refused:
                 try:
-                    mark = (await service.write(MARK_CALLS[service.service], self.holder))["mark"]
+                    mark = await self._place_mark(service)
                     await self.session.write("session.renew", {"service": self.session.service})
                     self._marks[service], refused = mark, None
                 except CallError as error:
@@ -160,6 +164,9 @@ class Claim:
             if not self.valid_ms():
                 raise ownership_lost(self.reason)
             return {"mark": self._marks[service]}
+
+    async def _place_mark(self, service: Session) -> str:
+        return str((await service.write(MARK_CALLS[service.service], self.holder))["mark"])
 
     def _end(self, reason: str, *write) -> Awaitable[dict]:
         """The release continues after a timeout. Otherwise the session would keep the claim for ever."""
@@ -216,6 +223,103 @@ class Lock(Claim):
 
     def _release(self) -> tuple[str, dict]:
         return "lock.release", {"numbers": [self.number]}
+
+
+class LockSet(Claim):
+    """Several locks as one. All clients take them in the order of their UTF-8 bytes, which is that of `sorted`."""
+
+    def __init__(self, session: Session, call: str):
+        super().__init__(session, call)
+        self.locks: list[Lock] = []
+
+    async def open(self, name: list, shared: bool = False, waitMs: float = math.inf, ttlMs: int | None = None) -> dict:
+        if not all(isinstance(each, str) for each in name) or not 0 < len(set(name)) <= LOCK_SET_MAX:
+            raise failure("INVALID_PARAM", f"name must be text, or list 1 to {LOCK_SET_MAX} locks")
+        deadline, losses = monotonic() + waitMs / 1000, 0
+
+        def request(lock: Lock, name: str) -> Awaitable[dict]:
+            return lock.open(name, shared, waitMs and max(1, 1000 * (deadline - monotonic())), ttlMs)
+
+        try:
+            while not await self._take(sorted(set(name)), request):
+                if (losses := losses + 1) >= EXPIRED_ATTEMPTS_MAX and ttlMs:
+                    raise ownership_lost(self.reason)
+                self.locks, self.reason = [], None
+        except BaseException as error:
+            release = spawn(self.cancel())
+            if isinstance(error, CallError):
+                await asyncio.wait([release], timeout=RELEASE_WAIT)
+            raise
+        spawn(self.lost())
+        return {"fence": self.locks[-1].grant, "validMs": self.valid_ms()}
+
+    async def _take(self, names: list[str], request: Callable[[Lock, str], Awaitable[dict]]) -> bool:
+        """False if a lock was lost during the wait for a later one. It has then released the others."""
+        first = Lock(self.session, "")
+        await request(first, names[0])
+        self.locks.append(first)
+        renewals = spawn(self._keep_renewing(first.ttl))
+        try:
+            for name in names[1:]:
+                lock = Lock(self.session, "")
+                try:
+                    if not await self._unless_lost(request(lock, name)):
+                        break
+                    self.locks.append(lock)
+                finally:
+                    if lock.grant and lock not in self.locks:
+                        lock.cancel()
+        finally:
+            renewals.cancel()
+        # The time to live counts from the last grant.
+        if first.expires_at < monotonic() + first.ttl - min(SLOW_REPLY, first.ttl / 10):
+            await self._unless_lost(self._restart_ttl())
+        return self.valid_ms() > 0
+
+    async def _unless_lost(self, work: Awaitable) -> bool:
+        task = spawn(work)
+        task.add_done_callback(lambda _: self.session.notify())
+        try:
+            await self._while_held(task.done)
+        finally:
+            task.cancel()
+        if is_held := not self.reason:
+            task.result()
+        return is_held
+
+    async def _keep_renewing(self, ttl: float) -> None:
+        while ttl < math.inf:
+            await asyncio.sleep(ttl / 3)
+            with suppress(CallError):  # the lock then expires
+                await asyncio.shield(spawn(self._restart_ttl()))
+
+    async def _restart_ttl(self) -> None:
+        for lock in self.locks.copy():
+            if self.valid_ms():
+                await lock._restart_ttl()
+
+    def valid_ms(self) -> int:
+        left_ms = min(lock.valid_ms() for lock in self.locks) if self.locks else 0
+        if not self.reason and left_ms == 0:
+            self._end(str(next((lock.reason for lock in self.locks if lock.reason), None)))
+        return 0 if self.reason else left_ms
+
+    def loss(self) -> str | None:
+        return next(filter(None, [lock.loss() for lock in self.locks]), None)
+
+    def _end(self, reason: str, *write) -> Awaitable[dict]:
+        self.reason = reason
+        self.session.notify()
+        return spawn(asyncio.gather(*(lock._end(reason) for lock in self.locks if not lock.reason)))
+
+    async def _place_mark(self, service: Session) -> str:
+        marks = [await lock._place_mark(service) for lock in self.locks]
+        if len(marks) > 1 and service.level < LOCK_SET_LEVEL:  # the level of the last heartbeat may be out of date
+            renewal = await service.write("session.renew", {"service": service.service})
+            if renewal.get("level", 0) < LOCK_SET_LEVEL:
+                advice = f"needs feature level {LOCK_SET_LEVEL}: upgrade all nodes"
+                raise failure("NOT_SUPPORTED", f"a call under several locks {advice}")
+        return ",".join(marks)
 
 
 class Leadership(Lock):
@@ -523,11 +627,13 @@ class SessionClient:
         if "handle" in args:
             return await self._call_handle(call, args.pop("handle"), args)
         session = self._session(SERVICES.get(call.split(".")[0], "maps"))
+        if call == "lock.acquire" and isinstance(args.get("name"), (list, tuple)):
+            return await self._open(call, LockSet(session, call), args)
         if call in HANDLES:
             return await self._open(call, HANDLES[call](session, call), args)
         if call in WRITES:
             held = [each for each in self.handles.values() if isinstance(each, Claim) and not each.reason]
-            return await session.write(call, args, lambda: next(filter(None, map(Claim.loss, held)), None))
+            return await session.write(call, args, lambda: next(filter(None, (each.loss() for each in held)), None))
         if call in READS:
             return await session.repeat(lambda connection: connection.call(call, args))
         return await self._call_once(await session.connected(), call, args)

@@ -108,14 +108,19 @@ export class Cluster extends ClusterHandle {
   }
 
   /** Holds the lock until the callback ends, and resolves with its result. Rejects if the lock was lost meanwhile. */
-  lock<Result>(name: string, callback: WhileHeld<Lock, Result>): Promise<Result>
-  lock<Result>(name: string, options: LockOptions | undefined, callback: WhileHeld<Lock, Result>): Promise<Result>
+  lock<Result>(name: string | readonly string[], callback: WhileHeld<Lock, Result>): Promise<Result>
+  lock<Result>(
+    name: string | readonly string[],
+    options: LockOptions | undefined,
+    callback: WhileHeld<Lock, Result>,
+  ): Promise<Result>
   /**
    * Acquires the distributed lock with this name. Rejects with WaitTimeoutError if other clients hold it for longer
-   * than `waitMs`. Without a majority, it rejects with the same errors as `Replica.submit`.
+   * than `waitMs`. Without a majority, it rejects with the same errors as `Replica.submit`. With a list of names, it
+   * acquires all of them as one lock, which is lost when any is lost.
    */
-  lock(name: string, options?: LockOptions): Promise<Lock>
-  lock(name: string, ...rest: unknown[]): Promise<unknown> {
+  lock(name: string | readonly string[], options?: LockOptions): Promise<Lock>
+  lock(name: string | readonly string[], ...rest: unknown[]): Promise<unknown> {
     return acquireLock(locksOf(this).service, name, ...rest)
   }
 

@@ -70,11 +70,18 @@ export class ClusterClient extends EventEmitter<ClientEvents> {
   }
 
   /** Runs the callback under the lock, releases it when the callback ends, and resolves with its result. */
-  lock<Result>(name: string, callback: WhileHeld<Lock, Result>): Promise<Result>
-  lock<Result>(name: string, options: LockOptions | undefined, callback: WhileHeld<Lock, Result>): Promise<Result>
-  /** Acquires the lock with this name. Rejects with WaitTimeoutError if others hold it for longer than `waitMs`. */
-  lock(name: string, options?: LockOptions): Promise<Lock>
-  lock(name: string, ...rest: unknown[]): Promise<unknown> {
+  lock<Result>(name: string | readonly string[], callback: WhileHeld<Lock, Result>): Promise<Result>
+  lock<Result>(
+    name: string | readonly string[],
+    options: LockOptions | undefined,
+    callback: WhileHeld<Lock, Result>,
+  ): Promise<Result>
+  /**
+   * Acquires the lock with this name. Rejects with WaitTimeoutError if others hold it for longer than `waitMs`. With a
+   * list of names, it acquires all of them as one lock, which is lost when any is lost.
+   */
+  lock(name: string | readonly string[], options?: LockOptions): Promise<Lock>
+  lock(name: string | readonly string[], ...rest: unknown[]): Promise<unknown> {
     return acquireLock(this.lockService, name, ...rest)
   }
 

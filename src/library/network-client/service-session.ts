@@ -97,7 +97,7 @@ export class ServiceSession {
   readonly lease: SessionLease
   /** The requests for locks or jobs, as the last server that confirmed the session has reported them. */
   tickets = new ShortLivedMap<number, ClientTicket>()
-  /** The feature level at the last heartbeat. */
+  /** The feature level at the last heartbeat or renewal. */
   level: number | undefined
   readonly #options: ServiceSessionOptions
   readonly #listener: ServiceSessionListener
@@ -182,7 +182,7 @@ export class ServiceSession {
     if (this.#session === undefined) {
       await this.read(client => client.call('service.probe', { service }))
       this.lease.confirm(sentAt)
-    } else await this.write('session.renew', { service })
+    } else this.level = ((await this.write('session.renew', { service })) as HeartbeatReply).level
   }
 
   /** Refuses further calls, and resolves when the pending ones have their results. */

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import type { ClusterClient } from '../../../src/client.js'
 import { SessionHistory } from '../../support/sessions/history.js'
 import { Site } from '../../support/sessions/site.js'
-import { TRANSFERS } from '../../support/sessions/transfers.js'
+import { SET_TRANSFERS, TRANSFERS } from '../../support/sessions/transfers.js'
 
 const LOST = { name: 'OwnershipLostError', applied: 'no' }
 
@@ -119,5 +119,10 @@ describe('transfers under a lock', () => {
     }, /transfer \d+ is lost/)
     for (let seed = 1; seed <= 8; seed++)
       await assert.doesNotReject(new SessionHistory(seed, undefined, TRANSFERS).run(), `seed ${seed}`)
+  })
+
+  it('are not lost with a lock for each account', async () => {
+    for (let seed = 1; seed <= 6; seed++)
+      await assert.doesNotReject(new SessionHistory(seed, undefined, SET_TRANSFERS).run(), `seed ${seed}`)
   })
 })

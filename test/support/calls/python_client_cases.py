@@ -70,6 +70,7 @@ class Cases(unittest.TestCase):
                 self.check_streams(client.call, name)
                 self.check_jobs(client.call, name)
                 self.check_holders(client.call, f"held {name}")
+                self.check_lock_sets(client.call, self.connect().call, f"set {name}")
                 self.check_locks(client.call, name)
             self.assertRaises(OSError, client.call, "ping")
             self.connect().call("lock.acquire", name=name, waitMs=WAIT * 1000)
@@ -229,6 +230,35 @@ class Cases(unittest.TestCase):
         call("lost", handle=lead)
         self.fails("OwnershipLostError", call, "map.delete", holder=lead, map=name, key="k")
         self.assertRaises(ValueError, call, "map.get", holder=lock, map=name, key="k", local=True)
+
+    def check_lock_sets(self, call, other, name: str) -> None:
+        a, b, c = name + "\uffff", name + "\U00010000", name + "\U00010001"  # UTF-16 has another order
+        for bad in ([], [a, 1], [str(n) for n in range(65)]):
+            self.fails("CS_ERR_INVALID_PARAM", call, "lock.acquire", name=bad)
+        busy = other("lock.acquire", name=b)
+        for wait_ms in (0, 100):
+            self.fails("WaitTimeoutError", call, "lock.acquire", name=[b, a], waitMs=wait_ms)
+            other("close", handle=other("lock.acquire", name=a, waitMs=0)["handle"])
+        other("close", handle=busy["handle"])
+        lock = call("lock.acquire", name=[b, a, b], ttlMs=60_000)
+        self.assertGreater(lock["fence"], busy["fence"])
+        fences = {each["name"]: each["holders"][0]["fence"] for each in call("lock.list")["locks"]}
+        self.assertLess(fences[a], fences[b])
+        self.assertEqual(lock["fence"], fences[b])
+        self.assertGreater(call("renew", handle=lock["handle"])["validMs"], 0)
+        call("queue.put", holder=lock["handle"], queue=name, value="1")
+        for count, each in enumerate((a, b), 1):
+            mark = call("mark", handle=lock["handle"], service="maps")["mark"]
+            other("map.mark", kind="lock", name=each)
+            self.fails("OwnershipLostError", call, "map.clear", map=name, mark=mark)
+            self.assertEqual(call("map.increment", holder=lock["handle"], map=name, key="n")["count"], count)
+        call("close", handle=lock["handle"])
+        # The wait for the second lock outlasts the time to live of the first.
+        other("lock.acquire", name=c, ttlMs=900)
+        lock = call("lock.acquire", name=[a, b, c], ttlMs=600)
+        call("lost", handle=lock["handle"])
+        self.fails("OwnershipLostError", call, "map.clear", holder=lock["handle"], map=name)
+        other("lock.acquire", name=[a, b, c])
 
     def test_end_of_lease_drops_pending_writes(self):
         client, connected = self.connect(), Session.connected

@@ -337,6 +337,16 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('integration/library/coordination/stop-of-all', {
     'the first grant waits for a missing node': [['the first grant does not wait', skip('first-grant-waits')]],
   }),
+  ...caughtIn('integration/library/coordination/stores', {
+    'take each name once, in the order': [
+      ['locks are taken in the order of UTF-16', set('locks-have-one-order', '$0.sort()')],
+    ],
+    'hold nothing after a failed try': [
+      ['a failed call keeps its locks', set('failed-set-holds-nothing', 'Promise.resolve()')],
+    ],
+    'have one deadline': [['each lock has its own deadline', set('set-has-one-deadline', '0')]],
+    'are lost with any of them': [['a lost set keeps its other locks', force('lost-set-holds-nothing', false)]],
+  }),
   ...caughtIn('unit/library/coordination/state/connections', {
     'fill up to the size limit exactly': [['there is no size limit', skip('size-limit')]],
     'have no limit at feature level 1': [

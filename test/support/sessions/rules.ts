@@ -2,7 +2,7 @@
 
 import type { BrokenRule } from '../mutants/broken-rules.js'
 import { force, rewrite, set, skip } from '../mutants/edits.js'
-import { TRANSFERS } from './transfers.js'
+import { SET_TRANSFERS, TRANSFERS } from './transfers.js'
 
 export const SESSION_RULES: readonly BrokenRule[] = [
   {
@@ -10,6 +10,20 @@ export const SESSION_RULES: readonly BrokenRule[] = [
     change: force('marked-write-needs-its-mark', true),
     fault: /transfer \d+ is lost/,
     focus: TRANSFERS,
+  },
+  {
+    words: 'a write under several locks needs only the last mark',
+    change: set('write-needs-every-mark', '($it).slice(-1)'),
+    fault: /transfer \d+ is lost/,
+    firstSeed: 32,
+    focus: SET_TRANSFERS,
+  },
+  {
+    words: 'a holder of several locks places only the first mark',
+    change: set('set-places-every-mark', '[await place(holders[0])]'),
+    fault: /transfer \d+ is lost/,
+    firstSeed: 18,
+    focus: SET_TRANSFERS,
   },
   {
     words: 'a repeated write is applied again',

@@ -9,7 +9,7 @@ import type { HeldLease, LeaseHolder } from './lease.js'
 import type { CommandSource } from './service-backend.js'
 
 /** The rules that code above a store may ask for. */
-export type StoreRule = Extract<FeatureRule, 'serviceTime' | 'mapRevisions' | 'jobOptions' | 'jobHistory'>
+export type StoreRule = Extract<FeatureRule, 'serviceTime' | 'mapRevisions' | 'jobOptions' | 'jobHistory' | 'lockSets'>
 
 export interface StateListener {
   /** A later state has replaced the current one, without a notification of each change. */

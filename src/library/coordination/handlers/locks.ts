@@ -10,6 +10,7 @@ import type { LockOptions } from '../locks/api.js'
 import type { LockKindCode } from '../locks/kind.js'
 import { LockKind } from '../locks/kind.js'
 import { checkedLeaderValue } from '../locks/leader-value.js'
+import { claimLocks, lockNamesOf } from '../locks/lock-set.js'
 import { locksOf } from '../locks/replica.js'
 import type { LockClaim } from '../locks/service.js'
 import type { OwnLockTicket } from '../locks/store.js'
@@ -30,7 +31,8 @@ interface Named {
   readonly name: string
 }
 
-type Acquiring = Named & LockOptions & { readonly value?: CallValue }
+type Locking = LockOptions & { readonly name: string | readonly string[] }
+type Acquiring = Locking & { readonly value?: CallValue }
 
 const NAME = { name: checkName }
 const TIMES = { waitMs: checkAmount, ttlMs: checkTime }
@@ -41,13 +43,11 @@ async function acquire(kind: LockKindCode, args: Acquiring, { session, signal }:
   const { name, ttlMs = 0, shared = false } = args
   const value = args.value === undefined ? undefined : checkedLeaderValue(CALL_VALUES.encode(args.value))
   const locks = locksOf(session.cluster)
-  const claim = await locks.service.claim(
-    { kind, name, ttlMs, isShared: shared, value, clientPid: session.peer.pid },
-    { ...args, signal },
-  )
-  const served = kind === LockKind.LOCK ? new ServedClaim(locks, claim) : new ServedLead(locks, claim)
+  const request = { kind, ttlMs, isShared: shared, value, clientPid: session.peer.pid }
+  const held = await claimLocks(locks.service, lockNamesOf('name', name), request, { ...args, signal })
+  const served = kind === LockKind.LOCK ? new ServedClaim(locks, held) : new ServedLead(locks, held)
   const validMs = served.promiseMs()
-  return { handle: session.add(served), [kind === LockKind.LOCK ? 'fence' : 'term']: claim.ticket!.fence, validMs }
+  return { handle: session.add(served), [kind === LockKind.LOCK ? 'fence' : 'term']: held.last.ticket!.fence, validMs }
 }
 
 async function list(kind: LockKindCode, { session }: RunningCall): Promise<CallMessage> {
@@ -57,8 +57,8 @@ async function list(kind: LockKindCode, { session }: RunningCall): Promise<CallM
 }
 
 export const LOCK_CALLS: CallTable = {
-  ...defineCall<Named & LockOptions>('lock.acquire', {
-    required: NAME,
+  ...defineCall<Locking>('lock.acquire', {
+    required: { name: lockNamesOf },
     optional: { ...TIMES, shared: checkBoolean },
     kind: 'claim',
     run: (args, call) => acquire(LockKind.LOCK, args, call),

@@ -3,6 +3,7 @@
 import type { CallTable } from '../../call-protocol/session.js'
 import { ArgumentError, checkBoolean, checkWord, wrongArgument } from '../../core/validation/arguments.js'
 import { checkName } from '../../core/validation/values.js'
+import { markIdsOf, WRITE_MARKS_MAX } from '../lifecycle/mark-sets.js'
 import { HOLDER_KINDS, type HolderName, placeMark } from '../lifecycle/mark-writes.js'
 import { checkJobId } from '../queues/options.js'
 import { MARK_LENGTH } from '../state/holder-marks.js'
@@ -17,7 +18,9 @@ export interface Marked {
 export const MARK_CHECKS = {
   mark(name: string, value: unknown): void {
     checkName(name, value)
-    if (value.length > MARK_LENGTH) throw wrongArgument(name, 'the result of map.mark or queue.mark', value)
+    const ids = markIdsOf(value)
+    if (ids.length > WRITE_MARKS_MAX || ids.some(id => id.length > MARK_LENGTH))
+      throw wrongArgument(name, `the result of map.mark or queue.mark, or up to ${WRITE_MARKS_MAX} of them`, value)
   },
 }
 

@@ -7,15 +7,19 @@ import type { Timer } from '../../core/timers.js'
 import { checkText, checkWord } from '../../core/validation/arguments.js'
 import { unlessAborted } from '../../core/validation/wait-options.js'
 import type { Claim, ClaimRequest } from '../lifecycle/claim.js'
+import { type ClaimSet, whenAborted } from '../lifecycle/claim-set.js'
 import type { ExpiringClaims, ExpiringTicket } from '../lifecycle/expiring-claims.js'
 import { confirmedMark } from '../lifecycle/holder-access.js'
+import { placeMarks } from '../lifecycle/mark-sets.js'
 import { placeMark } from '../lifecycle/mark-writes.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
 import { calledReplica } from './services.js'
 
 export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTicket> {
+  /** Of several locks, the last. */
   readonly claim: Claim<Request, Held>
+  readonly #held: ClaimSet<Request, Held>
   readonly #service: ExpiringClaims<Request, Held>
   readonly #replica: AnyServiceReplica
   /** The calls that wait for the claim to be lost or released. */
@@ -27,19 +31,19 @@ export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTick
 
   constructor(
     { service, replica }: { readonly service: ExpiringClaims<Request, Held>; readonly replica: AnyServiceReplica },
-    claim: Claim<Request, Held>,
+    held: ClaimSet<Request, Held>,
   ) {
-    this.claim = claim
+    this.claim = held.last
+    this.#held = held
     this.#service = service
     this.#replica = replica
-    if (claim.signal.aborted) this.#lose()
-    else claim.signal.addEventListener('abort', () => this.#lose())
+    whenAborted(held.signal, () => this.#lose())
   }
 
   /** Promises the client the rest of the lease or of the time to live, and returns it. Throws after a loss. */
   promiseMs(): number {
-    this.#service.checkHeld(this.claim)
-    this.#promisedUntil = Math.min(this.#service.lease.end, this.claim.expiresAtMs)
+    this.#held.checkHeld()
+    this.#promisedUntil = Math.min(this.#service.lease.end, this.#held.expiresAtMs)
     return this.#promisedMs
   }
 
@@ -48,12 +52,12 @@ export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTick
   }
 
   async renew(): Promise<void> {
-    await this.#service.renew(this.claim)
+    await this.#held.renew()
   }
 
   /** The mark for writes to that service. Concurrent calls share one, because each would replace the other's. */
   async markIn(service: AnyServiceReplica, refused: string | undefined): Promise<string> {
-    const held = this.#service.heldClaim(this.claim)
+    const held = this.#held.heldClaim()
     const known = this.#marks.get(service)
     const mark = await known?.catch(() => undefined)
     try {
@@ -62,8 +66,10 @@ export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTick
       throw withFate(error as Error, 'no')
     }
     if ((mark ?? refused) === refused && known === this.#marks.get(service)) {
-      const place = (): ReturnType<typeof placeMark> =>
-        placeMark({ service, submit: command => service.submit(command) }, held.holder)
+      const place = (): ReturnType<typeof placeMarks> =>
+        placeMarks(service, held.holders, holder =>
+          placeMark({ service, submit: command => service.submit(command) }, holder),
+        )
       this.#marks.set(service, confirmedMark(held, place, refused !== undefined))
     }
     return this.#marks.get(service)!
@@ -71,43 +77,43 @@ export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTick
 
   /** Resolves when the claim is lost or released. */
   async ended(signal: AbortSignal): Promise<{ readonly reason: string; readonly validMs: number }> {
-    const { claim } = this
+    const held = this.#held
     let wake = (): void => {}
     const woken = new Promise<void>(resolve => {
       wake = resolve
     })
     this.#waiters.add(wake)
     try {
-      if (claim.state === 'held') await unlessAborted(signal, woken)
+      if (!held.isOver) await unlessAborted(signal, woken)
     } finally {
       this.#waiters.delete(wake)
     }
-    if (!claim.signal.aborted) return { reason: 'the handle was closed', validMs: 0 }
+    if (!held.signal.aborted) return { reason: 'the handle was closed', validMs: 0 }
     const { driver, machine, self } = this.#replica
     const isReserved =
       driver?.isClosed === false &&
       this.#replica.supports('absentOwners') &&
-      machine.find(self, claim.number) !== undefined
-    return { reason: claim.signal.reason.message, validMs: isReserved ? this.#promisedMs : 0 }
+      held.claims.every(({ number }) => machine.find(self, number) !== undefined)
+    return { reason: held.signal.reason.message, validMs: isReserved ? this.#promisedMs : 0 }
   }
 
   close(): Promise<void> {
-    return this.finish(() => this.#service.release(this.claim))
+    return this.finish(() => this.#held.release())
   }
 
   /** Ends the claim with `end`, which is also called after a loss. */
   async finish(end: () => Promise<void>): Promise<void> {
     this.#releaseTimer?.cancel()
     try {
-      if (this.claim.signal.aborted) this.#service.releaseLost(this.claim)
+      if (this.#held.signal.aborted) this.#held.releaseLost()
       await end()
     } finally {
-      if (this.claim.state !== 'held') this.#wakeAll()
+      if (this.#held.isOver) this.#wakeAll()
     }
   }
 
   #lose(): void {
-    const release = (): unknown => this.#service.releaseLost(this.claim)
+    const release = (): unknown => this.#held.releaseLost()
     this.#releaseTimer = this.#replica.timers.after(this.#promisedMs + 1, release).unref()
     this.#wakeAll()
   }

@@ -7,6 +7,7 @@ import { unchecked } from '../../core/validation/options.js'
 import { checkName } from '../../core/validation/values.js'
 import { checkTime } from '../../core/validation/wait-options.js'
 import type { CommandSink } from '../common/store-access.js'
+import { ClaimSet } from '../lifecycle/claim-set.js'
 import { withMark } from '../lifecycle/mark-writes.js'
 import { ERROR_DETAILS_LENGTH_MAX, truncatedText } from '../queues/error-details.js'
 import {
@@ -60,7 +61,7 @@ class ServedJob extends ServedClaim<JobClaim['request'], OwnJobTicket> {
   readonly #jobs: Jobs
 
   constructor(queues: QueueReplica, claim: JobClaim) {
-    super(queues, claim)
+    super(queues, new ClaimSet(queues.service, [claim]))
     this.#jobs = queues.service
   }
 

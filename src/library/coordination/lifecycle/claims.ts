@@ -24,7 +24,7 @@ import { Claim, type ClaimRequest } from './claim.js'
 /** The delay before a failed release is retried, for example after a membership change. */
 const RETRY_MS = 100
 /** A grant that arrives more than this long after its time to live started is renewed first. */
-const LATE_GRANT_MS = 250
+export const LATE_GRANT_MS = 250
 /** The longest timer of Node.js, 24 days. A longer timeout is treated as infinite. */
 const WAIT_MAX_MS = 2 ** 31 - 1
 
@@ -84,11 +84,11 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
 
   // Methods called by the application.
 
-  /** Resolves when the claim is granted. */
-  claim(request: Request, options: WaitOptions): Promise<Claim<Request, Held>> {
+  /** Resolves when the claim is granted. `spentMs` is the part of `waitMs` that the call has already used. */
+  claim(request: Request, options: WaitOptions, spentMs = 0): Promise<Claim<Request, Held>> {
     const { restarter } = this.access
-    if (restarter === undefined || options.waitMs === 0) return this.#claimOnce(request, options)
-    return this.#claimAcrossOutages(request, options, restarter)
+    if (restarter === undefined || options.waitMs === 0) return this.#claimOnce(request, options, spentMs)
+    return this.#claimAcrossOutages(request, options, restarter, spentMs)
   }
 
   /**
@@ -99,12 +99,13 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     request: Request,
     options: WaitOptions,
     restarter: Restarter,
+    earlierMs: number,
   ): Promise<Claim<Request, Held>> {
     const { timers } = this.access
     const start = timers.now()
     for (let spentMs = 0; ; spentMs = timers.now() - start) {
       try {
-        return await this.#claimOnce(request, options, spentMs)
+        return await this.#claimOnce(request, options, earlierMs + spentMs)
       } catch (error) {
         // A client that was already waiting also keeps waiting while its restarted node has no majority.
         const lacksQuorum = error instanceof NoQuorumError || error instanceof ResultUnknownError
@@ -115,7 +116,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     }
   }
 
-  async #claimOnce(request: Request, options: WaitOptions, spentMs = 0): Promise<Claim<Request, Held>> {
+  async #claimOnce(request: Request, options: WaitOptions, spentMs: number): Promise<Claim<Request, Held>> {
     const waitMs = options.waitMs ?? undefined
     const signal = options.signal ?? undefined
     signal?.throwIfAborted()

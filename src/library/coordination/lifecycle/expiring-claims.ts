@@ -46,20 +46,29 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
       throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: its ttlMs or its lease has expired`)
   }
 
-  heldClaim(claim: Claim<Request, Held>): HeldClaim {
+  /** Throws unless this process holds the claim, and the state that it knows agrees. */
+  checkGranted(claim: Claim<Request, Held>): void {
+    this.checkNotLost(claim)
+    this.checkHeld(claim)
+    const ticket = this.ticketOf(claim.number)
+    if (ticket === undefined || !this.isGranted(ticket))
+      throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: the other nodes have released it`)
+  }
+
+  /** `signal` aborts when any of the claims is lost. */
+  heldClaim(claims: readonly Claim<Request, Held>[], signal: AbortSignal): HeldClaim {
     const check = (): void => {
-      this.checkNotLost(claim)
-      this.checkHeld(claim)
+      signal.throwIfAborted()
+      for (const claim of claims) this.checkNotLost(claim)
+      for (const claim of claims) this.checkHeld(claim)
     }
     // The lease proves nothing after a pause that has stopped this process's clock.
     const confirm = async (): Promise<void> => {
-      await abortable(claim.signal, () => this.access.sync())
+      await abortable(signal, () => this.access.sync())
       check()
-      const ticket = this.ticketOf(claim.number)
-      if (ticket === undefined || !this.isGranted(ticket))
-        throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: the other nodes have released it`)
+      for (const claim of claims) this.checkGranted(claim)
     }
-    return { holder: this.holderOf(claim), signal: claim.signal, check, confirm }
+    return { holders: claims.map(claim => this.holderOf(claim)), signal, check, confirm }
   }
 
   checkHeld(claim: Claim<Request, Held>): void {

@@ -19,7 +19,8 @@ import type { DataAccess, WriteArguments, WriteTable, WriteTerms } from '../comm
 import type { HolderName } from './mark-writes.js'
 
 export interface HeldClaim {
-  readonly holder: HolderName
+  /** Several only for the locks of `lock([a, b])`. */
+  readonly holders: readonly HolderName[]
   /** Aborts when the claim is lost. */
   readonly signal: AbortSignal
   /** Throws if this process knows that the claim is lost or released. */

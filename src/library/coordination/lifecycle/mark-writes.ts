@@ -5,6 +5,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { CommandSink } from '../common/store-access.js'
 import { MARK_LENGTH, markedCommand, placeMarkCommand } from '../state/holder-marks.js'
+import { markIdsOf, SET_OPERATION } from './mark-sets.js'
 import { submitUpgraded } from './upgraded-command.js'
 
 const OPERATION = 'a call under a lock, leadership or job'
@@ -33,12 +34,14 @@ export function placeMark(
 export function withMark<Result>(sink: CommandSink<Result>, mark: string | undefined): CommandSink<Result> {
   if (mark === undefined) return sink
   const { service } = sink
+  const ids = markIdsOf(mark)
   return {
     service,
     submit: source =>
       sink.submit(level => {
         if (!hasRule(level, 'holderMarks')) throw service.unsupported(OPERATION)
-        return markedCommand(mark, typeof source === 'function' ? source(level) : source)
+        if (ids.length > 1 && !hasRule(level, 'lockSets')) throw service.unsupported(SET_OPERATION)
+        return markedCommand(ids, typeof source === 'function' ? source(level) : source)
       }),
   }
 }

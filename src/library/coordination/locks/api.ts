@@ -11,10 +11,12 @@ import { checkOptions, unchecked } from '../../core/validation/options.js'
 import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
 import { checkName } from '../../core/validation/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/validation/wait-options.js'
+import { ClaimSet, whenAborted } from '../lifecycle/claim-set.js'
 import { Holder } from '../queues/holder.js'
 import { LockKind } from './kind.js'
 import { encodeLeaderValue } from './leader-value.js'
-import type { LockClaim, LockService } from './service.js'
+import { claimLocks, type LockSet, lockNamesOf } from './lock-set.js'
+import type { LockService } from './service.js'
 
 const ELECTION_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime, value: unchecked }
 const LOCK_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime, shared: checkBoolean }
@@ -38,29 +40,30 @@ export type WhileHeld<Held, Result> = (held: Held) => Result | PromiseLike<Resul
 
 /** A granted lock or leadership, valid until it is released or lost. */
 class Ownership extends Holder {
+  /** Of several locks, the first name in their order. */
   readonly name: string
   readonly #service: LockService
-  readonly #claim: LockClaim
+  readonly #held: LockSet
 
-  constructor(service: LockService, claim: LockClaim) {
-    super(service.data, () => service.heldClaim(claim))
-    this.name = claim.request.name
+  constructor(service: LockService, held: LockSet) {
+    super(service.data, () => held.heldClaim())
+    this.name = held.claims[0]!.request.name
     this.#service = service
-    this.#claim = claim
+    this.#held = held
   }
 
   /** Aborts when the lock or leadership is lost; `signal.reason` gives the cause. */
   get signal(): AbortSignal {
-    return this.#claim.signal
+    return this.#held.signal
   }
 
   /** False after a release, and as soon as this process knows of a loss. Use it as the condition of a loop. */
   get isHeld(): boolean {
-    return this.#service.isHeld(this.#claim)
+    return this.#held.isHeld
   }
 
   protected get number(): number {
-    return this.#claim.ticket!.fence
+    return this.#held.last.ticket!.fence
   }
 
   /** Restarts the time to live (`ttlMs`). Rejects with OwnershipLostError if the lock or leadership is lost. */
@@ -69,20 +72,20 @@ class Ownership extends Holder {
   async renew(): Promise<void> {
     const advice = 'It restarts the ttlMs that was passed to lock or elect.'
     const signal = trailingSignal('renew', arguments, [], this.#service.access.cluster.context, advice)
-    await this.#service.renew(this.#claim, signal)
+    await this.#held.renew(signal)
   }
 
   protected setValue(value: unknown, options?: CallOptions): Promise<void> {
     const { context } = this.#service.data
     const bytes = encodeLeaderValue(this.name, value, context)
-    return this.#service.publish(this.#claim, bytes, signalIn(options, 'lead.publish', context))
+    return this.#service.publish(this.#held.last, bytes, signalIn(options, 'lead.publish', context))
   }
 
   protected async free(options?: CallOptions): Promise<void> {
     const signal = signalIn(options, 'release', this.#service.data.context)
     await abortableWait(
       signal,
-      this.afterCalls(signal, () => this.#service.release(this.#claim)),
+      this.afterCalls(signal, () => this.#held.release()),
     )
   }
 
@@ -92,10 +95,21 @@ class Ownership extends Holder {
 }
 
 export class Lock extends Ownership {
+  /** The names of all its locks, in the order in which they were acquired. */
+  readonly names: readonly string[]
+
+  constructor(service: LockService, held: LockSet) {
+    super(service, held)
+    this.names = held.claims.map(({ request }) => request.name)
+    // The holder need not release what it has lost. Its own listeners of the signal run first.
+    // rule: lost-set-holds-nothing
+    if (held.claims.length > 1) whenAborted(held.signal, () => queueMicrotask(() => held.release()))
+  }
+
   /**
    * The fencing token, which is higher than that of every earlier holder of any lock. Pass it to the protected
    * resource. A resource that rejects lower tokens than it has seen is safe from a holder that has lost the lock
-   * without noticing.
+   * without noticing. Several locks have one token, which is valid for each of them.
    */
   get fence(): number {
     return this.number
@@ -131,17 +145,18 @@ export class Lead extends Ownership {
 }
 
 /** Implements `lock(name, options?, callback?)`. `rest` has the arguments after the name. */
-export async function acquireLock(service: LockService, name: string, ...rest: unknown[]): Promise<unknown> {
+export async function acquireLock(service: LockService, name: unknown, ...rest: unknown[]): Promise<unknown> {
+  const names = lockNamesOf('name', name)
   const { options, callback } = argumentsOf<LockOptions, Lock>('lock', service, name, rest)
   checkOptions(options, LOCK_CHECKS, 'lock', service.access.cluster.context)
-  const request = { kind: LockKind.LOCK, name, ttlMs: options.ttlMs ?? 0, isShared: options.shared === true }
-  const claim = await service.claim(request, options)
-  const lock = new Lock(service, claim)
+  const request = { kind: LockKind.LOCK, ttlMs: options.ttlMs ?? 0, isShared: options.shared === true }
+  const held = await claimLocks(service, names, request, options)
+  const lock = new Lock(service, held)
   if (callback === undefined) return lock
   try {
-    service.checkNotLost(claim)
+    held.checkNotLost()
     const result = await callback(lock)
-    service.checkNotLost(claim)
+    held.checkNotLost()
     return result
   } catch (error) {
     throw failureOfCallback(error)
@@ -153,11 +168,12 @@ export async function acquireLock(service: LockService, name: string, ...rest: u
 /** Implements `elect` in the same way. A loss is the normal end of a leader's loop, and so is no error. */
 export async function acquireLead(service: LockService, name: string, ...rest: unknown[]): Promise<unknown> {
   const { context } = service.access.cluster
+  checkName('name', name)
   const { options, callback } = argumentsOf<ElectionOptions, Lead>('elect', service, name, rest)
   checkOptions(options, ELECTION_CHECKS, 'elect', context)
   const value = options.value === undefined ? undefined : encodeLeaderValue(name, options.value, context)
   const request = { kind: LockKind.ELECTION, name, ttlMs: options.ttlMs ?? 0, isShared: false, value }
-  const lead = new Lead(service, await service.claim(request, options))
+  const lead = new Lead(service, new ClaimSet(service, [await service.claim(request, options)]))
   if (callback === undefined) return lead
   try {
     return await callback(lead)
@@ -177,10 +193,9 @@ function failureOfCallback(error: unknown): unknown {
 function argumentsOf<Options, Held>(
   call: string,
   service: LockService,
-  name: string,
+  name: unknown,
   rest: readonly unknown[],
 ): { readonly options: Options; readonly callback: WhileHeld<Held, unknown> | undefined } {
-  checkName('name', name)
   const [options = {}, callback, surplus] = typeof rest[0] === 'function' ? [undefined, ...rest] : rest
   if (typeof callback === 'function') {
     if (surplus !== undefined) throw new ArgumentError(`the callback must be last: ${call}(name, options, callback)`)

@@ -55,8 +55,8 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
     this.access = access
   }
 
-  override claim(request: Request, options: WaitOptions): Promise<LockClaim> {
-    const claiming = super.claim(request, options)
+  override claim(request: Request, options: WaitOptions, spentMs = 0): Promise<LockClaim> {
+    const claiming = super.claim(request, options, spentMs)
     return options.waitMs === undefined ? claiming : claiming.catch(error => this.#nameHolder(request, error, options))
   }
 

@@ -5,6 +5,7 @@ import { abortable } from '../../core/abortable.js'
 import type { CallOptions } from '../../core/validation/call-options.js'
 import { type ByteOptions, type JsonOptions, type ValueOptions, valueFormatOf } from '../../core/validation/values.js'
 import { type HeldClaim, HolderAccess } from '../lifecycle/holder-access.js'
+import { placeMarks } from '../lifecycle/mark-sets.js'
 import { SharedMap } from '../maps/api.js'
 import type { MapStore } from '../maps/store.js'
 import type { MAP_WRITES } from '../maps/writes.js'
@@ -51,7 +52,7 @@ export abstract class Holder {
     const format = valueFormatOf(name, options, 'map', this.#services.context)
     const maps = this.#services.maps()
     this.#maps ??= new HolderAccess(maps.access, claim, () =>
-      maps.access.write('map.mark', claim.holder, { signal: claim.signal }),
+      placeMarks(maps.access, claim.holders, holder => maps.access.write('map.mark', holder, { signal: claim.signal })),
     )
     return new SharedMap(maps, name, format, this.#maps)
   }
@@ -66,7 +67,9 @@ export abstract class Holder {
     const calls =
       this.#queues ??
       new HolderAccess(jobs.access, claim, () =>
-        jobs.access.write('queue.mark', claim.holder, { signal: claim.signal }),
+        placeMarks(jobs.access, claim.holders, holder =>
+          jobs.access.write('queue.mark', holder, { signal: claim.signal }),
+        ),
       )
     this.#queues = calls
     return { name, put: (...given) => jobs.put(calls, name, format, given) }

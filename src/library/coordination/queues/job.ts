@@ -25,7 +25,7 @@ export class Job<Value> extends Holder {
 
   /** Use `queue.take()` to get a job. */
   constructor(jobs: Jobs, claim: JobClaim, value: Value) {
-    super(jobs.data, () => jobs.heldClaim(claim))
+    super(jobs.data, () => jobs.heldClaim([claim], claim.signal))
     const job = claim.ticket!.job!
     this.id = job.id
     this.value = value

@@ -274,8 +274,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   #applyCommand(command: Uint8Array, owner: Owner, number: number): Result {
     // A client that numbers its commands computes their results on a copy of its own, which has no marks.
-    if (number !== 0 || !concernsMark(command) || !hasRule(this.#level, 'holderMarks'))
-      return this.#applyOwn(command, owner, number)
+    if (number !== 0 || !concernsMark(command, this.#level)) return this.#applyOwn(command, owner, number)
     return this.#marks.apply(command, own => this.#applyOwn(own, owner, number)) as Result
   }
 

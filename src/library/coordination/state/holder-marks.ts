@@ -1,6 +1,6 @@
 // Refuses the writes of former holders (docs/internals/replication.md, "Writes under a lock"). Each name has one mark,
-// which its latest holder has placed, and a marked write applies only while its mark exists. So dropping a mark is
-// always safe. In: commands that place a mark, or carry one. Out: the service's own command, or a refusal.
+// which its latest holder has placed, and a marked write applies only while all its marks exist. So dropping a mark is
+// always safe. In: commands that place a mark, or carry marks. Out: the service's own command, or a refusal.
 // Must not know: the state of the locks, which have another log.
 
 import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
@@ -17,6 +17,7 @@ import {
   variantOf,
 } from '../../codecs/codecs.js'
 import { OwnershipLostError, withCondition, withFate } from '../../core/errors.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { StateSize } from './size-limit.js'
 
 /** Beyond this, the oldest quarter is dropped. All marks take less than 1 MiB in a snapshot. */
@@ -30,22 +31,35 @@ export const MARKS_STATE = listOf(MARK)
 export type HolderMark = Decoded<typeof MARK>
 
 /** No service has commands with these tags. */
-const COMMAND = variantOf({ place: [0x1_0001, MARK], marked: [0x1_0002, recordOf({ id: TEXT, command: REST })] })
-const isMarked = COMMAND.hasKind('marked')
+const COMMAND = variantOf({
+  place: [0x1_0001, MARK],
+  marked: [0x1_0002, recordOf({ id: TEXT, command: REST })],
+  markedBySet: [0x1_0003, recordOf({ ids: listOf(TEXT), command: REST })],
+})
+const isMarked = COMMAND.hasKind('marked', 'markedBySet')
 const isPlacement = COMMAND.hasKind('place')
-export const concernsMark = COMMAND.hasKind('place', 'marked')
+const concernsOneMark = COMMAND.hasKind('place', 'marked')
+const concernsAnyMark = COMMAND.hasKind('place', 'marked', 'markedBySet')
+
+/** False for a command that the level does not have. The service then refuses it as unknown. */
+export function concernsMark(command: Uint8Array, level: number): boolean {
+  return hasRule(level, 'lockSets')
+    ? concernsAnyMark(command)
+    : concernsOneMark(command) && hasRule(level, 'holderMarks')
+}
 
 export function placeMarkCommand(mark: HolderMark): Uint8Array {
   return encodeWith(COMMAND, { kind: 'place', ...mark })
 }
 
-export function markedCommand(id: string, command: Uint8Array): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'marked', id, command })
+export function markedCommand(ids: readonly string[], command: Uint8Array): Uint8Array {
+  if (ids.length === 1) return encodeWith(COMMAND, { kind: 'marked', id: ids[0]!, command })
+  return encodeWith(COMMAND, { kind: 'markedBySet', ids, command })
 }
 
 export function withoutMark(bytes: Uint8Array): Uint8Array {
   const command = isMarked(bytes) ? tryDecodeWith(COMMAND, bytes) : undefined
-  return command?.kind === 'marked' ? command.command : bytes
+  return command === undefined || command.kind === 'place' ? bytes : command.command
 }
 
 /** The bytes that a command adds to the data, with or without a mark. Marks themselves count toward no quota. */
@@ -71,8 +85,10 @@ export class HolderMarks {
   apply<Result>(bytes: Uint8Array, write: (command: Uint8Array) => Result): Result | { readonly mark: string } {
     const command = decodeWith(COMMAND, bytes)
     if (command.kind === 'place') return { mark: this.#place(command) }
+    // rule: write-needs-every-mark
+    const ids = command.kind === 'marked' ? [command.id] : command.ids
     // rule: marked-write-needs-its-mark
-    if (this.#ids.has(command.id)) return write(command.command)
+    if (ids.length > 0 && ids.every(id => this.#ids.has(id))) return write(command.command)
     throw withFate(withCondition(new OwnershipLostError(ERROR_SENTENCES.mark_lost), 'mark_lost'), 'no')
   }
 

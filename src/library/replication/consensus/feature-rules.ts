@@ -95,6 +95,8 @@ export const RULE_LEVELS = {
   departureGrantTimes: V0_3_LEVEL,
   /** Maps and queues refuse the writes of a former holder of a lock, leadership or job. */
   holderMarks: V0_3_LEVEL,
+  /** A write may carry the marks of several locks. */
+  lockSets: V0_4_LEVEL,
   /** A session stores the result of its latest write, whatever its size. */
   largeResults: V0_3_LEVEL,
   /** The quota counts each queue and map itself. Without a quota, the memory of the replicas limits the data. */

@@ -8,6 +8,7 @@ import { STORE_KINDS, StoreCluster } from '../../../support/coordination/store-c
 import { channelBehaviour } from './channels/behaviour.js'
 import { holderBehaviour, signalBehaviour } from './holder-behaviour.js'
 import { lockBehaviour } from './locks/behaviour.js'
+import { lockSetBehaviour } from './locks/set-behaviour.js'
 import { mapBehaviour } from './maps/behaviour.js'
 import { queueBehaviour } from './queues/behaviour.js'
 
@@ -23,7 +24,10 @@ for (const kind of STORE_KINDS) {
     describe('of channels', () => channelBehaviour(stores))
     describe('with a signal', () => signalBehaviour(stores))
     // Only a server below feature level 6 has the other kinds of client.
-    if (kind !== 'replicating' && kind !== 'submitting') describe('for holders', () => holderBehaviour(stores))
+    if (kind !== 'replicating' && kind !== 'submitting') {
+      describe('for holders', () => holderBehaviour(stores))
+      describe('of several locks', () => lockSetBehaviour(stores))
+    }
 
     if (kind === 'tls') return
     it('list what another node lists, and hold a copy only if they must', async () => {

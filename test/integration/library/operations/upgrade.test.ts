@@ -6,8 +6,10 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { PACKAGE_VERSION } from '../../../../src/base/version.js'
+import { connect } from '../../../../src/client.js'
 import { SHARED_GROUP_PREFIX } from '../../../../src/engine/services/cpg/shared-groups.js'
 import { type Cluster, restoreBackup, type StartOptions, startNode } from '../../../../src/index.js'
+import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
 import { allowedLevel, HOLD_VARIABLE } from '../../../../src/library/coordination/replica/level-hold.js'
 import { SERVICE_NAMES } from '../../../../src/library/operations/services.js'
 import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
@@ -82,6 +84,32 @@ describe('a directory of a later feature level', { timeout: 280_000 }, () => {
 })
 
 describe('a hold on the feature level', { timeout: 280_000, concurrency: true }, () => {
+  it('of 6 refuses calls under several locks until it ends, also for a connected client', async t => {
+    const { options, backup } = await site(t, [1])
+    const socket = `${backup}.sock`
+    const node = await startNode({ ...options(1, 6), listen: { socket } })
+    try {
+      await node.ready()
+      await using client = await connect({ servers: socket })
+      const locks = [await node.lock(['a', 'b']), await client.lock(['c', 'd'])]
+      const refused = { code: 'CS_ERR_NOT_SUPPORTED', applied: 'no', message: /under several locks .* upgraded/ }
+      for (const lock of locks) {
+        const calls = [lock.map('m').get('n'), lock.map('m').increment('n'), lock.queue('q').put(1)]
+        await Promise.all(calls.map(call => assert.rejects(call, refused)))
+      }
+      await assert.rejects(
+        mapsOf(node).replica.write('map.clear', Object.assign({ mark: 'x,y' }, { map: 'm' })),
+        refused,
+      )
+      assert.equal(await client.lock(['e', 'e'], lock => lock.map('m').increment('n')), 1)
+      await node.finalizeUpgrade()
+      for (const lock of locks) await lock.map('m').increment('n')
+      assert.equal(await node.map('m').get('n'), 3)
+    } finally {
+      await node.close()
+    }
+  })
+
   it('is reported, and ends with a finalize when all voters run', async t => {
     const { start, lines } = await site(t, [1, 2, 3])
     // Every node has the hold, because a new state does not wait for a node that starts late.

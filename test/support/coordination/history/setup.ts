@@ -38,8 +38,8 @@ export interface Setup {
 export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>> & {
   /** For ../../sessions/site.ts. */
   readonly isTolerable?: boolean
-  /** The clients only make transfers, with `lock.map()` or with `client.map()`. */
-  readonly transfers?: 'marked' | 'plain'
+  /** The clients only make transfers, with `lock.map()` or with `client.map()`. `sets` has a lock for each account. */
+  readonly transfers?: 'marked' | 'plain' | 'sets'
 }
 
 export function chooseSetup(prng: Prng, focus: Focus = {}): Setup {

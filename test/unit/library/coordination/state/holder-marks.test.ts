@@ -20,7 +20,11 @@ import {
 } from '../../../../../src/library/coordination/state/holder-marks.js'
 import type { OwnedMachine } from '../../../../../src/library/coordination/state/owned-machine.js'
 import { OwnershipLostError } from '../../../../../src/library/core/errors.js'
-import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
+import {
+  FEATURE_LEVEL,
+  V0_2_LEVEL,
+  V0_3_LEVEL,
+} from '../../../../../src/library/replication/consensus/feature-rules.js'
 
 const OWNER = { nodeId: 1, pid: 1 }
 const REFUSED = { name: 'OwnershipLostError', applied: 'no' }
@@ -35,7 +39,7 @@ function service(level = FEATURE_LEVEL, state: OwnedMachine<unknown> = new MapTa
     apply,
     place: (key: string, id: string, isShared = false) =>
       apply(placeMarkCommand({ key, id, isShared })) as { mark: string },
-    write: (id: string) => apply(markedCommand(id, clearCommand('m'))),
+    write: (...ids: string[]) => apply(markedCommand(ids, clearCommand('m'))),
   }
 }
 
@@ -63,6 +67,25 @@ describe('a holder mark', () => {
     assert.deepEqual(second.machine.snapshot(), first.machine.snapshot())
   })
 
+  it('of a set refuses the write if any is replaced', () => {
+    for (const key of 'abc') {
+      const { place, write } = service()
+      for (const each of 'abc') place(each, each)
+      write(...'abc')
+      place(key, 'next')
+      assert.throws(() => write(...'abc'), REFUSED)
+    }
+    assert.throws(() => service().write(), REFUSED)
+  })
+
+  it('of a set is an unknown command below level 7, and hides no change of credentials', () => {
+    const { place, write } = service(V0_3_LEVEL)
+    for (const each of 'ab') place(each, each)
+    write('a')
+    assert.throws(() => write('a', 'b'), RangeError)
+    assert.ok(changesCredentials(markedCommand(['a', 'b'], clearCommand(CREDENTIALS_MAP))))
+  })
+
   it('ends with a restore and with a forced recovery', () => {
     for (const method of ['prepareRestore', 'recovered'] as const) {
       const { machine, place, write } = service()
@@ -74,14 +97,14 @@ describe('a holder mark', () => {
 
   it('is an unknown command below level 6, and hides no change of credentials', () => {
     assert.throws(() => service(V0_2_LEVEL).place('a', 'x'), RangeError)
-    assert.ok(changesCredentials(markedCommand('x', clearCommand(CREDENTIALS_MAP))))
+    assert.ok(changesCredentials(markedCommand(['x'], clearCommand(CREDENTIALS_MAP))))
   })
 
   it('is not used if the lock was lost before the mark was committed', async () => {
     let isHeld = true
     const confirm = async () => assert.ok(isHeld, new OwnershipLostError('lost'))
     const claim = {
-      holder: { kind: 'lock', name: 'a' },
+      holders: [{ kind: 'lock', name: 'a' }],
       signal: new AbortController().signal,
       check: ignore,
       confirm,
