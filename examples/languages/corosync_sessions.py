@@ -4,21 +4,18 @@ on other servers until they have a result. Each service has its own connection. 
 from __future__ import annotations
 
 import asyncio
-import ipaddress
 import itertools
-import json
-import logging
 import math
 import os
 import random
-import re
 import socket
 import ssl
 from contextlib import suppress
 from time import monotonic
-from typing import AsyncIterator, Awaitable, Callable
+from typing import Awaitable, Callable
 
-from corosync_client import GREETING, CallError, default_socket, encode, take_message
+from corosync_client import GREETING, CallError, encode, take_message
+from corosync_servers import NEXT_SERVER, Servers, log
 
 # Times are in seconds, unless their name says otherwise.
 PROBE_INTERVAL = 0.5  # between heartbeats while a call is pending
@@ -26,12 +23,12 @@ SILENCE_MIN, SILENCE_MAX = 1.5, 10  # before a move; it doubles whenever all ser
 UPLOAD_BYTES_PER_SECOND = 1e6  # a heartbeat waits behind a large request
 TRANSFER_BYTES_MIN = 64 << 10  # behind fewer, a late heartbeat is due to the server
 REBALANCE_MIN, REBALANCE_MAX = 40, 300  # between the tests of the preferred server; it doubles each time
+BRIEF, BRIEF_CONNECTIONS = 15, 2  # after more such connections in a row, the first servers are no longer preferred
 SESSION_LEVEL = 5  # the feature level of a server that reports none
 INTERRUPTIONS = {f"CS_ERR_{code}" for code in ("TRY_AGAIN", "INTERRUPT", "LIBRARY", "BAD_HANDLE", "BAD_OPERATION")}
 REFUSALS = ("WriteSkippedError", "OwnershipLostError")  # no other server would decide otherwise
 EARLY_REFUSALS = ("CS_ERR_ACCESS", "CS_ERR_TOO_BIG")  # a server has not looked for a stored result
 
-log = logging.getLogger("corosync")
 numbers = itertools.count(1)
 tasks: set[asyncio.Future] = set()
 
@@ -73,15 +70,7 @@ async def within(seconds: float, work: Awaitable, reason: Callable[[], str] = la
         task.cancel()
 
 
-def tls_context(ca: str | bytes | None) -> ssl.SSLContext:
-    text = ca.decode(json.detect_encoding(ca), "ignore") if isinstance(ca, bytes) else str(ca or "")
-    if ca and " CERTIFICATE-----" not in text:
-        raise ValueError("ca must contain certificates in PEM format; read the file first")
-    # The ssl module refuses a byte order mark, and comments that are not ASCII.
-    return ssl.create_default_context(cadata=text.encode("ascii", "ignore").decode() or None)
-
-
-class Settings:
+class Settings(Servers):
     """The options of `Client`, completed from the environment and the credential file."""
 
     def __init__(
@@ -93,109 +82,22 @@ class Settings:
         lease_ms: int = 20_000,
         timeout: float = 30,
         label: str | None = None,
+        learn_servers: bool | None = None,
     ):
         check_number("lease_ms", lease_ms, 1000)
         check_number("timeout", timeout, 0)
         self.lease_ms, self.timeout = lease_ms, timeout
         self.label = label or f"{socket.gethostname()}:{os.getpid()}"
-        file = {}
-        if path := credential_file or os.environ.get("COROSYNC_CREDENTIAL_FILE"):
-            if str(path).lstrip().startswith("{"):
-                raise ValueError("the credential file must be a path, not its content")
-            if str(path).lstrip().startswith("cst_") and not os.path.exists(path):
-                raise ValueError("the credential file must be a path, not a token")
-            with open(path, "rb") as stream, suppress(ValueError):
-                file = json.load(stream)
-            if not (isinstance(file, dict) and isinstance(file.get("token"), str)):
-                raise ValueError(f"the credential file {path} must be JSON with a token")
-        self.token = (token or file.get("token") or os.environ.get("COROSYNC_TOKEN", "")).strip()
-        self._ca_file = os.path.abspath(path) if path and not ca else None
-        self.tls = tls_context(ca or file.get("ca"))
-        if servers is None:
-            servers = os.environ.get("COROSYNC_SERVERS") or file.get("servers")
-        if servers is None and not self.token:
-            servers = [default_socket()]
-        if not servers:
-            raise ValueError("there is no server: pass servers, or set COROSYNC_SERVERS")
-        names = [name.strip() for name in (servers.split(",") if isinstance(servers, str) else servers)]
-        self.addresses = {name: self._parse(name) for name in names}
-        self.last_server: str | None = None
-        self._salt = random.random()
-        self.ips: dict[str, list[str]] = {}  # of each host name, from its last successful lookup
-
-    def servers_of(self, name: str) -> dict[str, dict]:
-        """Each address of a host name counts as a server, and is verified against that name."""
-        address, ips = self.addresses[name], self.ips.get(name, [])
-        if len(ips) < 2:
-            return {name: address}
-        return {f"{name} ({ip})": {**address, "host": ip, "server_hostname": address["host"]} for ip in ips}
-
-    def preferred(self) -> tuple[str, dict]:
-        """The server to which this client returns, so that clients spread out after a rolling restart."""
-        servers = [each for name in self.addresses for each in self.servers_of(name).items()]
-        return min(servers, key=lambda each: random.Random(f"{self._salt} {each[0]}").random())
-
-    async def servers(self) -> AsyncIterator[tuple[str, dict]]:
-        """Yields the servers in turn, without end, and starts with the last one that worked."""
-        last, salt = self.last_server, random.random()
-        names = sorted(self.addresses, key=lambda name: (last not in self.servers_of(name), random.random()))
-        for name in itertools.cycle(names):
-            if "ssl" in self.addresses[name]:
-                await asyncio.wait([spawn(self._look_up(name))], timeout=0 if name in self.ips else SILENCE_MIN)
-            for server in sorted(self.servers_of(name), key=lambda server: (server != last, hash((salt, server)))):
-                if address := self.servers_of(name).get(server):
-                    yield server, address
-
-    async def _look_up(self, name: str) -> None:
-        with suppress(OSError, ValueError):  # The attempt to connect reports it.
-            found = await asyncio.get_running_loop().getaddrinfo(self.addresses[name]["host"], None)
-            self.ips[name] = list({info[4][0] for info in found})
-
-    def are_most(self, servers: set[str]) -> bool:
-        """A name counts with most addresses of one IP version, because its hosts may listen on only one."""
-
-        def counts(name: str, is_ipv6: bool) -> bool:
-            own = {each for each, to in self.servers_of(name).items() if (":" in to.get("host", "")) == is_ipv6}
-            return 2 * len(own & servers) > len(own)
-
-        return 2 * sum(counts(name, False) or counts(name, True) for name in self.addresses) > len(self.addresses)
-
-    def reload_ca(self) -> None:
-        """Follows a change of the CA. While the credential file is invalid, the previous one stays in use."""
-        if not self._ca_file:
-            return
-        try:
-            with open(self._ca_file, "rb") as stream:
-                self.tls = tls_context(json.load(stream).get("ca"))
-            self.addresses = {name: self._parse(name) for name in self.addresses}
-        except (OSError, ValueError, TypeError, AttributeError) as error:
-            log.warning("Cannot use the credential file %s: %s", self._ca_file, error)
-
-    def _parse(self, server: str) -> dict:
-        server = re.sub(r"(?<=[\w\]])/$", "", server)  # the path of a socket never ends with a slash
-        server = re.sub(r"^\w+://", lambda scheme: scheme[0].lower(), server)
-        if not re.search(r"://|^unix:/|^[^/]*:\d+/(?!.*\.sock$)", server) and re.search(r"/|\.sock$", server):
-            return {"path": server}
-        match = re.fullmatch(r"(tls://|tcp://)?([\w.-]+|\[.+\])(?::(\d+))?", server)
-        if not match or match[2].isdigit() or not 0 < (port := int(match[3] or 5410)) < 65536:
-            raise ValueError(f"a server must be HOST:PORT or the path of a socket, not {server.split('@')[-1]!r}")
-        if not self.token:
-            raise ValueError(f"{server} needs a credential: pass credential_file, or set COROSYNC_CREDENTIAL_FILE")
-        if match[1] != "tcp://":
-            return {"host": match[2].strip("[]"), "port": port, "ssl": self.tls}
-        host = "127.0.0.1" if match[2] == "localhost" else match[2].strip("[]")
-        with suppress(ValueError):
-            if ipaddress.ip_address(host).is_loopback:
-                return {"host": host, "port": port}
-        raise ValueError(f"{server} would send the credential unencrypted: tcp:// is only for loopback addresses")
+        super().__init__(servers, credential_file, token, ca, learn_servers)
 
 
 class Connection(asyncio.Protocol):
     """Concurrent calls on one server. They raise ConnectionError if another server may do better."""
 
-    def __init__(self, notify: Callable[[], None]):
-        self.notify = notify
+    def __init__(self, notify: Callable[[], None], learn: Callable[[object], None] = lambda _: None):
+        self.notify, self.learn = notify, learn
         self.transport: asyncio.Transport | None = None
+        self.address: dict = {}
         self.buffer = bytearray()
         self.pending: dict[int, asyncio.Future] = {}
         self.pending_bytes = 0
@@ -208,7 +110,7 @@ class Connection(asyncio.Protocol):
         self.end: Exception | None = None
 
     async def open(self, address: dict, token: str) -> None:
-        loop = asyncio.get_running_loop()
+        loop, self.address = asyncio.get_running_loop(), address
         connect = loop.create_unix_connection if "path" in address else loop.create_connection
         self.transport, _ = await connect(lambda: self, **address)
         await self.exchange(0, GREETING + (b"" if "path" in address else encode({"token": token})))
@@ -254,6 +156,8 @@ class Connection(asyncio.Protocol):
             self.max_request_bytes = message.get("maxRequestBytes", self.max_request_bytes)
             self.positions.update(message.get("positions", {}))
             self.busy_events += event in ("busy", "queued")
+            if event in ("hello", "servers"):
+                self.learn(message.get("servers"))
             if event in (None, "hello"):
                 if (reply := self.pending.get(message.get("id", 0))) and not reply.done():
                     reply.set_result(message)
@@ -300,7 +204,9 @@ class Session:
         self.failures: dict[str, Exception] = {}
         self.end: CallError | None = None
         self._epoch = 0
-        self._target: tuple[str, dict] | None = None
+        self._target: str | None = None
+        self._turns = settings.turns(first=settings.last_server)
+        self._failed_attempts = 0
         self._writing = asyncio.Lock()
         self._opening: asyncio.Future | None = None
         self._changed = asyncio.get_running_loop().create_future()
@@ -389,60 +295,104 @@ class Session:
             self.connection.tickets.clear()
             self.notify()
 
+    @property
+    def _servers(self) -> dict[str, dict]:
+        return self.settings.servers_of(*self.settings.addresses)
+
+    @property
+    def _backoff(self) -> int:
+        return 2 ** min(self._failed_attempts // len(self._servers), 6)
+
     async def _run(self) -> None:
-        settings, attempts, servers = self.settings, 0, self.settings.servers()
-        while True:
-            (server, address), self._target = self._target or await servers.__anext__(), None
-            count = sum(len(settings.servers_of(name)) for name in settings.addresses)
-            connection, backoff = Connection(self.notify), 2 ** min(attempts // count, 6)
+        settings, brief_connections = self.settings, 0
+        while found := await self._find():
+            (server, connection), backoff, since = found, self._backoff, monotonic()
+            settings.last_accepting = server
             try:
-                await within(self._silence(backoff), connection.open(address, settings.token))
                 await self._heartbeat(connection, backoff)
                 await within(self._silence(backoff), self._check_position(connection))
                 log.info("%s: connected to %s", self.service, server)
                 if self.connection.end and self.service != "events":  # a move could lose events
                     spawn(self._rebalance(connection, server))
-                self.connection, self.failures, settings.last_server, attempts = connection, {}, server, 0
+                self.connection, self.failures, settings.last_server, self._failed_attempts = connection, {}, server, 0
                 self.notify()
-                spawn(self._overtake_transfers(connection, address))
+                spawn(self._overtake_transfers(connection))
                 await self._keep(connection)
             except Exception as error:
-                if self.end:
-                    return
-                self.failures[server] = connection.end if isinstance(connection.end, CallError) else error
-                log.info("%s: cannot use %s: %s", self.service, server, error)
-                if isinstance(error, ssl.CertificateError):
-                    settings.reload_ca()
+                reason = connection.end if isinstance(connection.end, CallError) else error
             finally:
                 connection.close(ConnectionError(f"the connection to {server} has failed"))
-            # One server may be misconfigured. A running client waits for a certificate to be repaired.
-            errors = self.failures.items()
-            denied = {each for each, error in errors if getattr(error, "code", None) == "CS_ERR_ACCESS"}
-            unverified = {each for each, error in errors if isinstance(error, ssl.CertificateError)}
-            if settings.are_most(denied if settings.last_server else denied | unverified):
-                self.end = failure("ACCESS" if denied else "SECURITY", f"{server}: {self.failures[server]}")
-                return self.notify()
-            attempts += 1
-            await asyncio.sleep(min(0.05 * backoff, 1) * random.uniform(0.5, 1))
+            brief_connections = brief_connections + 1 if monotonic() - since < BRIEF else 0
+            if self._target or (connection is self.connection and brief_connections <= BRIEF_CONNECTIONS):
+                self._turns, self._target = settings.turns(first=self._target, last=server), None
+            if not self.end:
+                await self._failed(server, reason)
+
+    async def _find(self) -> tuple[str, Connection] | None:
+        """Tries the servers in turn, without waiting for one that is silent."""
+        attempts: dict[str, tuple[Connection, asyncio.Future]] = {}
+        try:
+            while not self.end:
+                server, head_start = await self._turns.__anext__()
+                if server not in attempts and (address := self._servers.get(server)):
+                    connection = Connection(self.notify, self.settings.learn)
+                    opening = within(self._silence(self._backoff), connection.open(address, self.settings.token))
+                    attempts[server] = connection, spawn(opening)
+                if pending := [task for _, task in attempts.values()]:
+                    await asyncio.wait(pending, timeout=head_start, return_when=asyncio.FIRST_COMPLETED)
+                for server in [server for server, (_, task) in attempts.items() if task.done()]:
+                    connection, task = attempts.pop(server)
+                    if not (error := task.exception()):
+                        return server, connection
+                    connection.close(error)
+                    await self._failed(server, connection.end if isinstance(connection.end, CallError) else error)
+                self.settings.reload()  # the file may name a successor before a silent server counts as failed
+            return None
+        finally:
+            for connection, task in attempts.values():
+                task.cancel()
+                connection.close(ConnectionError("another server has replied"))
+
+    async def _failed(self, server: str, reason: Exception) -> None:
+        settings, self.failures[server] = self.settings, reason
+        log.info("%s: cannot use %s: %s", self.service, server, reason)
+        await asyncio.wait([settings.reload()], timeout=NEXT_SERVER)
+        # A running client waits for a certificate to be repaired.
+        errors = self.failures.items()
+        denied = {each for each, error in errors if getattr(error, "code", None) == "CS_ERR_ACCESS"}
+        unverified = {each for each, error in errors if isinstance(error, ssl.CertificateError)}
+        refusing = denied if settings.last_server else denied | unverified
+        if not self.end and settings.is_refused(refusing, self.failures):
+            server = min(denied or refusing)
+            self.end = failure("ACCESS" if denied else "SECURITY", f"{server}: {self.failures[server]}")
+            return self.notify()
+        self._failed_attempts += 1
+        if self._failed_attempts == 1 or self._failed_attempts % len(self._servers) == 0:
+            await asyncio.sleep(min(0.05 * self._backoff, 1) * random.uniform(0.5, 1))
 
     async def _rebalance(self, connection: Connection, server: str) -> None:
         delay = REBALANCE_MIN
         while not await self.until(lambda: connection.end, delay * random.uniform(0.5, 1.5)):
-            delay, target = min(2 * delay, REBALANCE_MAX), self.settings.preferred()
-            if target[0] == server:
-                return
-            with suppress(OSError, CallError):
-                await within(SILENCE_MIN, self._call_separately(target[1], "service.probe", {}))
-                async with self._writing:
-                    if connection.is_usable and self.lease_left() > self.lease / 2:
-                        self._target = target
-                        connection.close(ConnectionError("the client moves to balance the load"))
+            delay = min(2 * delay, REBALANCE_MAX)
+            for target, address in dict([self.settings.preferred(), self.settings.preferred(is_learned=True)]).items():
+                if target == server or connection.end:
+                    break
+                with suppress(OSError, CallError):
+                    await within(SILENCE_MIN, self._call_separately(address, "service.probe", {}))
+                    async with self._writing:
+                        if connection.is_usable and self.lease_left() > self.lease / 2:
+                            self._target = target
+                            connection.close(ConnectionError("the client moves to balance the load"))
+                    break
 
     async def _call_separately(self, address: dict, call: str, args: dict) -> None:
-        second = Connection(lambda: None)
+        second, tls = Connection(lambda: None), {"ssl": self.settings.tls} if "ssl" in address else {}
         try:
-            await second.open(address, self.settings.token)
+            await second.open({**address, **tls}, self.settings.token)
             await second.call(call, {"service": self.service, **args})
+        except OSError:
+            self.settings.reload()  # the first connection may outlive the CA
+            raise
         finally:
             second.close(ConnectionError("the call is complete"))
 
@@ -464,13 +414,13 @@ class Session:
             await asyncio.wait(list(connection.pending.values()), timeout=min(PROBE_INTERVAL, self.lease / 8))
         raise connection.end or ConnectionError("the server is stopping")
 
-    async def _overtake_transfers(self, connection: Connection, address: dict) -> None:
+    async def _overtake_transfers(self, connection: Connection) -> None:
         """On a slow link, a large request or reply could keep the heartbeat waiting for longer than the lease."""
         while not await self.until(lambda: connection.end, self.lease / 8):
             is_transferring = connection.buffer or connection.pending_bytes >= TRANSFER_BYTES_MIN
             if self.id and is_transferring and 0 < self.lease_left() < self.lease / 2:
                 with suppress(OSError, CallError):
-                    await within(self.lease_left(), self._keep_alive(address))
+                    await within(self.lease_left(), self._keep_alive(connection.address))
 
     async def _keep_alive(self, address: dict) -> None:
         session, sent_at = self.id, monotonic()

@@ -115,12 +115,16 @@ function omittedNodes(nodes: readonly MemberStatus[], servers: string | readonly
 }
 
 /** By default, a new credential file has the servers and certificates of the administrator's own. */
-async function contactOf({ options, settings, target }: AdminRequest): Promise<Pick<ClientOptions, 'servers' | 'ca'>> {
+async function contactOf({
+  options,
+  settings,
+  target,
+}: AdminRequest): Promise<Pick<ClientOptions, 'servers' | 'ca' | 'learnServers'>> {
   const ownFile = target?.credentialFile ?? process.env.COROSYNC_CREDENTIAL_FILE
   const own = ownFile ? await readCredentialFile(ownFile) : {}
   const used = settings.servers.filter(({ kind }) => kind !== 'socket').map(({ text }) => text)
   const servers = [hostsOption(options), own.servers, used].find(list => list?.length)
-  return { servers, ca: (await caOption(options)) ?? settings.ca }
+  return { servers, ca: (await caOption(options)) ?? settings.ca, learnServers: own.learnServers }
 }
 
 /** The file is replaced in one step, because running clients read it again. */

@@ -30,6 +30,7 @@ const SIZE_OPTIONS = {
 export const LISTEN_FLAGS: Readonly<Record<keyof ListenOptions, string>> = {
   socket: 'socket',
   address: 'listen',
+  advertise: 'advertise',
   secretsDir: 'secrets-dir',
   certFile: 'cert-file',
   keyFile: 'key-file',

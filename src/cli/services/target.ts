@@ -11,6 +11,7 @@ import { localSocketPath } from '../../library/network-client/local-socket.js'
 export const TARGET_USAGE = `options that select a standalone or embedded node, instead of this host's daemon:
   --server ADDRESS,...     HOST[:PORT] or the path of a socket (COROSYNC_SERVERS, or those in the credential file)
   --credential-file FILE   such as admin.json of init (COROSYNC_CREDENTIAL_FILE)
+  --no-learn-servers       use only these servers, and none that the cluster reports (COROSYNC_LEARN_SERVERS=false)
   On a host without a daemon, the default is this user's corosync-node.`
 
 export const OTHER_NODE_ADVICE = 'name a node with --credential-file FILE or --server ADDRESS'
@@ -19,6 +20,7 @@ export const NO_SERVER = `no server found: neither corosync nor this user's coro
 export interface Target {
   readonly servers?: readonly string[]
   readonly credentialFile?: string
+  readonly learnServers?: false
   readonly leaseMs?: number
 }
 
@@ -29,6 +31,10 @@ export function splitTargetOptions(all: readonly string[]): { args: readonly str
   let given: Target | undefined
   while (rest.length > 0 && rest[0] !== '--') {
     const arg = rest.shift()!
+    if (arg === '--no-learn-servers') {
+      given = { ...given, learnServers: false }
+      continue
+    }
     const [, name, attached] = /^--(server|credential-file)(?:=(.*))?$/s.exec(arg) ?? []
     if (name === undefined) {
       args.push(arg)
@@ -46,7 +52,8 @@ export function chooseTarget(given: Target | undefined, hasDaemon = hostHasDaemo
   const { env } = process
   if (given?.servers?.includes('')) throw new ArgumentError('--server needs an address')
   if (given?.credentialFile === '') throw new ArgumentError('--credential-file needs the name of a file')
-  if (given !== undefined || env.COROSYNC_SERVERS || env.COROSYNC_CREDENTIAL_FILE) return given ?? {}
+  const isNamed = given?.servers !== undefined || given?.credentialFile !== undefined
+  if (isNamed || env.COROSYNC_SERVERS || env.COROSYNC_CREDENTIAL_FILE) return given ?? {}
   const socket = standaloneSocket()
   return socket === undefined || meansDaemon(hasDaemon) ? undefined : { servers: [socket] }
 }

@@ -80,6 +80,8 @@ const SERVE_OPTIONS = `  --socket PATH         the socket for clients (/run/coro
   --total-memory SIZE   the memory from which all limits for clients follow (that of the container or host)
   --hand-over SECONDS   time limit for handing over the state on SIGTERM (${HAND_OVER_MS / MS_PER_S})
   --listen HOST[:PORT]  also serve clients over TLS (port 5410)
+  --advertise HOST[:PORT]
+                        the address that clients learn, or 'none' (a host of this node in its certificate)
   --secrets-dir DIR     the folder 'node' of init, with the defaults of the next three
   --cert-file FILE, --key-file FILE
                         the server's certificate chain and its key

@@ -38,6 +38,7 @@ the cluster:
 
 clients:
   --listen HOST[:PORT]     serve clients over TLS (port 5410)
+  --advertise HOST[:PORT]  the address that clients learn, or 'none' (a host of this node in its certificate)
   --cert-file FILE, --key-file FILE, --credentials-file FILE
                            use these instead of the files in --secrets-dir
   --socket PATH            the socket for this user (~/.local/state/corosync-ts.sock;

@@ -1,19 +1,24 @@
 // Authenticates the clients on the network, and checks each of their calls. In: tokens, the call table. Out:
-// connections for the coordination server, with a table that applies rules.ts; their end after a revocation.
+// connections for the coordination server, with a table that applies rules.ts; their end after a revocation; and the
+// list of servers for each.
 
 import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
+import { encodeCallMessage } from '../call-protocol/messages.js'
+import type { ServerDirectory } from '../call-protocol/server-directory.js'
 import type { CallHandler, CallTable, Credential, SessionTerms } from '../call-protocol/session.js'
 import { LeaseLength } from '../coordination/common/lease.js'
 import type { CoordinationServer } from '../coordination/server/server.js'
 import { ClosedError, ClusterError, withFate } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { isLoopbackHost } from './advertised-address.js'
 import { CredentialStore } from './credential-store.js'
 import { type HashedCredential, hashOfToken, withoutHash } from './credentials.js'
 import type { TokenRequest } from './handshakes.js'
 import { type ConnectionRefusal, type RefusalLog, refusalFrame } from './refusals.js'
 import { type AccessRule, type AccessRules, reasonToDeny } from './rules.js'
+import type { Directories, ServerExchange } from './server-exchange.js'
 
 /** How long an authentication waits for a majority. */
 const CONFIRM_MS = 3000
@@ -35,6 +40,7 @@ export interface AccessGuardOptions {
   readonly sessions: SessionTerms | undefined
   readonly refusals: RefusalLog
   readonly connectionsMax: number
+  readonly exchange: ServerExchange
 }
 
 interface Client {
@@ -43,6 +49,10 @@ interface Client {
   readonly credential: HashedCredential
   /** The calls that wait for a recent view of the revocations, in their order. */
   readonly delayed: (() => void)[]
+  readonly place: keyof Directories
+  /** The last list of servers that it was sent. */
+  directory: ServerDirectory | undefined
+  hasUnreadDirectory?: boolean
 }
 
 export class AccessGuard {
@@ -88,12 +98,37 @@ export class AccessGuard {
       return { kind: 'limit', reason }
     }
     const credential = withoutHash(found)
-    const client: Client = { socket, address, credential: found, delayed: [] }
+    const place = isLoopbackHost(socket.remoteAddress ?? '') ? 'local' : 'remote'
+    const directory = this.#directories?.[place]
+    const client: Client = { socket, address, credential: found, delayed: [], place, directory }
     const whenValid = (start: () => void): void => this.#whenValid(client, start)
     this.#clients.set(credential, client)
     socket.on('close', () => this.#clients.delete(credential))
-    server.adopt(socket, { credential, whenValid, sessions, table: this.#table }, rest)
+    server.adopt(socket, { credential, whenValid, sessions, table: this.#table, directory }, rest)
     return undefined
+  }
+
+  /** Sends the list of servers to the clients that lack it. One that does not read gets only the latest, later. */
+  announceServers(): void {
+    const directories = this.#directories
+    if (directories === undefined) return
+    for (const client of this.#clients.values()) {
+      const { socket, place } = client
+      if (client.directory === directories[place] || !socket.writable) continue
+      if (socket.writableNeedDrain && client.hasUnreadDirectory) continue
+      client.directory = directories[place]
+      client.hasUnreadDirectory = true
+      socket.write(encodeCallMessage({ event: 'servers', ...client.directory }), () => {
+        client.hasUnreadDirectory = false
+      })
+    }
+  }
+
+  /** Without a majority, this may be a retired host, whose list would make clients forget the cluster. */
+  get #directories(): Directories | undefined {
+    // rule: server-list-needs-majority
+    const isConfirmed = this.#store.isFresh
+    return isConfirmed ? this.#options.exchange.directories : undefined
   }
 
   /** The first session of locks needs the copy of the credentials before the next periodic read would make it. */

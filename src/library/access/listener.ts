@@ -17,6 +17,7 @@ import { type ListenerReading, listenerSourceOf } from '../coordination/server/l
 import { CoordinationServer, type CoordinationServerOptions } from '../coordination/server/server.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
 import { memoryOf } from '../core/node-memory.js'
+import type { Timer } from '../core/timers.js'
 import { settledWithin } from '../core/validation/wait-options.js'
 import { serviceReadings } from '../health/replicas.js'
 import { setStartCheck } from '../health/start-checks.js'
@@ -26,6 +27,7 @@ import { SERVER_CALLS } from '../operations/server-calls.js'
 import { keepReplica } from '../operations/services.js'
 import { usageOf } from '../operations/usage/reading.js'
 import { ADMIN_CALLS } from './admin-calls.js'
+import { Advertiser } from './advertiser.js'
 import { CREDENTIAL_CALLS } from './credential-calls.js'
 import { CredentialStore } from './credential-store.js'
 import { AccessGuard } from './guard.js'
@@ -34,6 +36,7 @@ import { endpointText, LEASE_CAP_MS, type ListenOptions, type NetworkSettings, n
 import { RefusalLog } from './refusals.js'
 import { ACCESS_RULES, type AccessRules } from './rules.js'
 import { SecretFiles } from './secret-files.js'
+import { ServerExchange } from './server-exchange.js'
 import { SESSION_ADMIN_CALLS } from './session-calls.js'
 
 export const LISTENER_CALLS: CallTable = {
@@ -55,11 +58,21 @@ const NETWORK_CONNECTIONS_MAX = 32_768
 const UNAUTHENTICATED_MAX = 4096
 /** A connection has this long to start TLS, and as long again to authenticate. */
 const HANDSHAKE_MS = 5000
+/** A new address reaches the clients at once. This often, they also get the changes that no message announces. */
+const DIRECTORY_MS = 1000
 
 interface NetworkLimits {
   readonly connectionsMax: number
   readonly unauthenticatedMax: number
   readonly handshakeMs: number
+}
+
+interface Network {
+  readonly tcp: Server
+  readonly files: SecretFiles
+  readonly guard: AccessGuard
+  readonly handshakes: TcpHandshakes
+  readonly exchange: ServerExchange
 }
 
 export interface ListenerSetup {
@@ -114,7 +127,8 @@ export class ClientListener {
   readonly #path: string | undefined
   readonly #server: CoordinationServer
   readonly #refusals: RefusalLog
-  #network: { tcp: Server; files: SecretFiles; guard: AccessGuard; handshakes: TcpHandshakes } | undefined
+  #network: Network | undefined
+  #directoryTimer: Timer | undefined
   #address: string | undefined
   #closing: Promise<void> | undefined
 
@@ -196,14 +210,16 @@ export class ClientListener {
     const { table = LISTENER_CALLS, rules = ACCESS_RULES } = setup
     const shared = { ...networkLimits(cluster), ...setup.limits, refusals: this.#refusals }
     const files = await SecretFiles.read(settings)
-    const guard = new AccessGuard({ ...shared, cluster, server: this.#server, table, rules, sessions })
+    const exchange = new ServerExchange(cluster)
+    const guard = new AccessGuard({ ...shared, cluster, server: this.#server, table, rules, sessions, exchange })
+    exchange.onChange = () => guard.announceServers()
     const handshakes = new TcpHandshakes({
       ...shared,
       secureContext: () => files.certificate?.context,
       authenticate: request => guard.authenticate(request),
     })
     const tcp = createServer(socket => handshakes.add(socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS)))
-    this.#network = { tcp, files, guard, handshakes }
+    this.#network = { tcp, files, guard, handshakes, exchange }
     files.follow(cluster.context, credentials => CredentialStore.of(cluster).useFile(credentials))
     await new Promise<void>((resolve, reject) => {
       tcp.once('error', cause => reject(cannotListen(endpointText(settings), cause)))
@@ -211,14 +227,28 @@ export class ClientListener {
       tcp.listen({ host: settings.host, port: settings.port, backlog: BACKLOG, exclusive: true }, resolve)
     })
     tcp.on('error', ({ message }) => this.#refusals.add('an unknown address', { kind: 'limit', reason: message }))
-    this.#address = endpointText({ host: settings.host, port: (tcp.address() as AddressInfo).port })
+    const bound = tcp.address() as AddressInfo
+    this.#address = endpointText({ host: settings.host, port: bound.port })
     const terms = `tls=${settings.tls ? 'on' : 'off'} max_connections=${shared.connectionsMax}`
     cluster.context.log('notice', `Listening for clients at ${this.#address}. ${terms}`)
+    this.#keepDirectory(this.#network, new Advertiser(cluster, settings, bound, address => exchange.advertise(address)))
+  }
+
+  #keepDirectory(network: Network, advertiser: Advertiser): void {
+    const { timers, departure } = this.#cluster.context
+    if (this.#closing !== undefined || departure.isClosed) return
+    network.exchange.join()
+    advertiser.review(network.files.certificate?.content)
+    network.guard.announceServers()
+    this.#directoryTimer = timers.after(DIRECTORY_MS, () => this.#keepDirectory(network, advertiser)).unref()
   }
 
   /** Stops accepting, asks the clients to move, and disconnects those that remain after `leaveMs`. */
   close(leaveMs = Math.min(CLIENT_LEAVE_MS, this.#cluster.context.departure.handOverMs)): Promise<void> {
     if (this.#closing === undefined) {
+      this.#directoryTimer?.cancel()
+      this.#network?.guard.announceServers()
+      this.#network?.exchange.close()
       this.#network?.tcp.close()
       this.#network?.handshakes.close()
       this.#network?.files.close()

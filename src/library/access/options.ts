@@ -13,6 +13,11 @@ export interface ListenOptions {
   readonly socket?: string | undefined
   /** `host` or `host:port` (default port: 5410). Needs credentials and, unless it is loopback, a certificate. */
   readonly address?: string | undefined
+  /**
+   * `host` or `host:port` under which clients learn of this server, or `none`. Defaults to the host of `address` or
+   * of the ring, whichever the certificate covers, and to the port of `address`.
+   */
+  readonly advertise?: string | undefined
   /** The folder `node` of `corosync-services init`. It has the defaults of the next three options. */
   readonly secretsDir?: string | undefined
   /** The server's certificate chain, as PEM. Like the other two files, it is read again when it changes. */
@@ -31,13 +36,17 @@ export interface TcpEndpoint {
 
 export interface NetworkSettings extends TcpEndpoint {
   readonly credentialsFile: string
+  /** Undefined if the listener chooses. Without a host, it advertises nothing. */
+  readonly advertised: Partial<TcpEndpoint> | undefined
   readonly tls: { readonly certFile: string; readonly keyFile: string } | undefined
 }
 
 export const LEASE_CAP_MS = { least: 1000, usual: 30_000, most: 600_000 } as const
+/** The limit of DNS. */
+export const HOST_LENGTH_MAX = 253
 export const SECRET_FILES = { certFile: 'server.crt', keyFile: 'server.key', credentialsFile: 'credentials.json' }
-const FILE_OPTIONS = ['secretsDir', 'certFile', 'keyFile', 'credentialsFile'] as const
-const TEXT_OPTIONS = ['socket', 'address', ...FILE_OPTIONS] as const
+const NETWORK_OPTIONS = ['advertise', 'secretsDir', 'certFile', 'keyFile', 'credentialsFile'] as const
+const TEXT_OPTIONS = ['socket', 'address', ...NETWORK_OPTIONS] as const
 
 /** Undefined unless the text is `host`, `host:port`, an IPv6 address, or `[address]:port`. */
 export function parseEndpoint(text: string): TcpEndpoint | undefined {
@@ -79,12 +88,13 @@ export function networkSettingsOf(
   const needs = (option: keyof ListenOptions, what: string): Error =>
     new ArgumentError(`${nameOf(option)} needs ${what}`)
   if (!address) {
-    const unused = FILE_OPTIONS.find(option => options[option])
+    const unused = NETWORK_OPTIONS.find(option => options[option])
     if (unused !== undefined) throw needs(unused, nameOf('address'))
     return undefined
   }
   const endpoint = parseEndpoint(address)
   if (endpoint === undefined) throw wrongArgument(nameOf('address'), "host:port, such as '0.0.0.0:5410'", address)
+  const advertised = options.advertise ? advertisedOf(nameOf('advertise'), options.advertise) : undefined
   if (options.certFile && !options.keyFile) throw needs('certFile', nameOf('keyFile'))
   if (options.keyFile && !options.certFile) throw needs('keyFile', nameOf('certFile'))
   const [credentialsFile, certFile, keyFile] = (['credentialsFile', 'certFile', 'keyFile'] as const).map(option => {
@@ -93,8 +103,17 @@ export function networkSettingsOf(
   })
   const advice = `set ${nameOf('secretsDir')} to the folder 'node' of corosync-services init, or set`
   if (!credentialsFile) throw needs('address', `credentials: ${advice} ${nameOf('credentialsFile')}`)
-  if (certFile && keyFile) return { ...endpoint, credentialsFile, tls: { certFile, keyFile } }
+  if (certFile && keyFile) return { ...endpoint, advertised, credentialsFile, tls: { certFile, keyFile } }
   const host = loopbackAddressOf(endpoint.host)
-  if (host !== undefined) return { host, port: endpoint.port, credentialsFile, tls: undefined }
+  if (host !== undefined) return { host, port: endpoint.port, advertised, credentialsFile, tls: undefined }
   throw needs('address', `TLS beyond loopback: ${advice} ${nameOf('certFile')} and ${nameOf('keyFile')}`)
+}
+
+function advertisedOf(name: string, text: string): Partial<TcpEndpoint> {
+  if (text === 'none') return {}
+  const { host = '', port = 0 } = parseEndpoint(text) ?? {}
+  if (port === 0 || host.length > HOST_LENGTH_MAX || /^[0.:]*$|%/.test(host))
+    throw wrongArgument(name, "the host or host:port to which clients connect, or 'none'", text)
+  const hasPort = isIP(text) === 0 && /:\d+\/?$/.test(text.trim())
+  return hasPort ? { host, port } : { host }
 }

@@ -3,7 +3,6 @@
 
 import { constants, type X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { CsError } from '../../base/cs-errors.js'
 import { textFileText } from '../../base/wire/text-file.js'
@@ -11,6 +10,7 @@ import type { ClusterContext } from '../core/context.js'
 import { ClusterError } from '../core/errors.js'
 import type { Timer } from '../core/timers.js'
 import { parseServerIdentity } from '../core/validation/pem.js'
+import { covers } from './advertised-address.js'
 import { type HashedCredential, parseCredentialsFile } from './credentials.js'
 import type { NetworkSettings } from './options.js'
 
@@ -51,8 +51,6 @@ function parseCertificate(chainText: string, keyText: string): ServerCertificate
 /** The hosts that a client can verify with `previous`, but not with `next`. */
 function lostHosts(previous: X509Certificate, next: X509Certificate): readonly string[] {
   const names = `${previous.subjectAltName ?? ''}\n${previous.subject}`.matchAll(/(?:DNS:|IP Address:|CN=)([\w.:*-]+)/g)
-  const covers = (certificate: X509Certificate, host: string): boolean =>
-    (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined
   const hosts = new Set(Array.from(names, ([, host = '']) => host))
   return [...hosts].filter(host => covers(previous, host) && !covers(next, host))
 }

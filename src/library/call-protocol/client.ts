@@ -66,6 +66,10 @@ export class CallClient {
   /** Receives the messages that are not replies. */
   onEvent: (message: CallMessage) => void = () => {}
   onPositions: (positions: Positions) => void = () => {}
+  /** Receives the messages that list the cluster's servers. */
+  onServers: (message: CallMessage) => void = () => {}
+  /** The last of them, which may be `hello`, or may have arrived together with it. */
+  servers: CallMessage | undefined
   /** Called whenever bytes arrive. */
   onData: () => void = () => {}
   readonly #isLocal: boolean
@@ -186,6 +190,11 @@ export class CallClient {
     if (typeof maxRequestBytes === 'number') this.#requestBytesMax = maxRequestBytes
     if (positions !== undefined) this.onPositions(positions as Positions)
     if (event === 'busy' || event === 'queued') this.transfers++
+    if (message.servers !== undefined) {
+      this.servers = message
+      this.onServers(message)
+    }
+    if (event === 'servers') return
     if (event === 'hello') this.#settle(0)?.resolve(message as never)
     else if (event === 'error') {
       const cause = errorOfCallFailure(error)

@@ -23,6 +23,7 @@ import {
 } from './messages.js'
 import { isPost, type PostReceiver, salvageInput } from './posts.js'
 import type { ReplyGate } from './reply-gate.js'
+import type { ServerDirectory } from './server-directory.js'
 import { type CallHandler, CallSession, type CallSessionOptions, type CallTable, type RunningCall } from './session.js'
 
 /** Calls may wait indefinitely, as for a lock, so further ones are refused instead of delayed. */
@@ -52,6 +53,8 @@ export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify' | '
   readonly table: CallTable
   readonly memory: NodeMemory
   readonly replies?: ReplyGate
+  /** The list of servers for `hello`. */
+  readonly directory?: ServerDirectory | undefined
   /** The bytes that have been read from the socket. */
   readonly frames: FrameReader
   /** Reports that `heldBytes` may have grown by this much. */
@@ -128,6 +131,7 @@ export class CallDispatcher {
       nodeId: options.cluster.nodeId,
       maxLeaseMs: options.sessions?.maxLeaseMs,
       maxRequestBytes: options.memory.shared.requestBytes,
+      ...options.directory,
     })
   }
 

@@ -16,6 +16,9 @@ export type ServerAddress = {
   readonly ip?: string
 } & ({ readonly kind: 'socket' } | { readonly kind: 'tls' | 'tcp'; readonly host: string; readonly port: number })
 
+/** A client that has made no call sends no heartbeats. It must still leave a dead host, to hear of new servers. */
+const KEEP_ALIVE_MS = 30_000
+
 /** Text that has a slash, but is not meant as a path. */
 const URL_LIKE = /:\/\/|^unix:\/|^[^/]*:\d+\/(?!.*\.sock$)/
 
@@ -115,7 +118,7 @@ export function dialServer(address: ServerAddress, ca: string | Uint8Array | und
       : {}),
   }
   const socket = connectTls(options, () => {
-    socket.setNoDelay()
+    socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS)
     onReady()
   })
   return socket

@@ -14,6 +14,7 @@ import { ClusterContext } from '../core/context.js'
 import { ClosedError, ClusterError, ConnectionLostError, WaitTimeoutError } from '../core/errors.js'
 import { ArgumentError } from '../core/validation/arguments.js'
 import { type ClientEnvironment, Connector } from './connector.js'
+import type { RenewerListener } from './lease-renewer.js'
 import type { LeaseThread } from './lease-thread.js'
 import { OwnershipPeriods } from './ownership-periods.js'
 import { SessionAccess, type SessionAccessOptions } from './session-access.js'
@@ -52,7 +53,7 @@ export class ClientConnection {
   readonly #services = new Map<string, SessionAccess<unknown, WriteTable>>()
   /** The latest connection, which may be closed. */
   #client: CallClient | undefined
-  /** Its server, as the settings list it. */
+  /** Its server, as the settings or the cluster list it. */
   #server: string | undefined
   #leaseMs = LEASE_MS
   #opened: (error?: Error) => void = () => {}
@@ -77,6 +78,7 @@ export class ClientConnection {
       mayMoveTo: client => this.#mayMoveTo(client),
       disconnected: error => this.#disconnected(error),
       refused: error => this.#stop(error),
+      contactsChanged: () => this.#shareSessions(),
     })
   }
 
@@ -104,6 +106,13 @@ export class ClientConnection {
     })
   }
 
+  get threadListener(): RenewerListener {
+    return {
+      warn: message => this.context.alert('warning', message),
+      learned: directory => this.#connector.contacts.adopt(directory),
+    }
+  }
+
   /** Lets the thread renew the leases for up to `maxBlockedMs`. Call it before `open`. */
   renewFrom(thread: LeaseThread): void {
     const { timers } = this.context
@@ -115,12 +124,13 @@ export class ClientConnection {
     this.#thread = thread
     this.#shareSessions = () =>
       this.#thread?.postMessage({
-        settings: this.#connector.plainSettings,
+        contacts: this.#connector.contacts.known,
         maxBlockedMs: this.#settings.maxBlockedMs!,
         pulseAt,
         sessions: [...this.#services.values()].flatMap(({ session }) => session.shared ?? []),
       })
     pulse()
+    this.#shareSessions()
   }
 
   /** Call it once for each service, after `open`. */

@@ -41,8 +41,7 @@ import { type ClientOptions, clientSettingsOf } from './settings.js'
  */
 export async function connectClient(options: ClientOptions = {}): Promise<ClusterClient> {
   const connection = new ClientConnection(await clientSettingsOf(options), SYSTEM_ENVIRONMENT)
-  if (options.maxBlockedMs)
-    connection.renewFrom(await startLeaseThread(message => connection.context.alert('warning', message)))
+  if (options.maxBlockedMs) connection.renewFrom(await startLeaseThread(connection.threadListener))
   await connection.open(options.signal ?? undefined)
   return new ClusterClient(connection)
 }

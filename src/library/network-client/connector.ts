@@ -9,12 +9,15 @@ import { type CallMessage, encodeCallMessage } from '../call-protocol/messages.j
 import { ClusterError, ConnectionLostError, conditionOf } from '../core/errors.js'
 import { SYSTEM_TIMERS, type Timer, type Timers } from '../core/timers.js'
 import { dialServer, type HostLookup, lookUpHost, type ServerAddress } from './addresses.js'
+import { Contacts, type KnownContacts } from './contacts.js'
 import { dialInTurn } from './dial-turns.js'
 import { type Server, ServerList } from './server-list.js'
 import type { ClientSettings } from './settings.js'
 
 /** While an attempt is pending, the next server is tried after about this long. */
 const NEXT_SERVER_MS = 400
+/** Sooner if all configured, or all learned servers would take longer than this. Retired hosts often stay silent. */
+const PASS_MS = 1200
 /** An attempt without a reply keeps the other clients of this process waiting for at most this long. */
 const TURN_MS = 400
 const ATTEMPT_MS = 10_000
@@ -23,6 +26,12 @@ const RETRY_MIN_MS = 50
 const RETRY_MAX_MS = 1000
 /** A connection that ends sooner counts as a failed attempt. */
 const STABLE_MS = 1000
+/**
+ * After more than this many connections in a row that have ended within this time, the client no longer returns to the
+ * start of its list. The first servers may accept it without a majority.
+ */
+const BRIEF_CONNECTIONS = 2
+const BRIEF_MS = 15_000
 /**
  * The range of the delay before preferred servers are tested. It doubles each time, in case one keeps failing. The
  * first test must not compete with the clients that have lost their connections at the same moment.
@@ -61,6 +70,8 @@ export interface ConnectorListener {
   mayMoveTo(client: CallClient): Promise<boolean>
   /** Most servers have refused this client, so there will be no further attempt. */
   refused(error: Error): void
+  /** The credential file or the list of learned servers has changed. */
+  contactsChanged?(): void
 }
 
 /** Opens a connection, and authenticates if it is not to a Unix socket. */
@@ -84,7 +95,7 @@ export function joinFailures(failures: readonly Pick<Error, 'message' | 'cause'>
 }
 
 export class Connector {
-  #settings: ClientSettings
+  readonly contacts: Contacts
   readonly #environment: ClientEnvironment
   readonly #listener: ConnectorListener
   readonly #servers: ServerList
@@ -96,22 +107,25 @@ export class Connector {
   #rebalanceMs = REBALANCE_MIN_MS
   #failures = 0
   #timer: Timer | undefined
-  #hasConnected = false
-  #isReloading = false
-  #reloadFailure: string | undefined
+  #hasConnected: boolean
+  #briefConnections = 0
   #isStopped = false
 
-  constructor(settings: ClientSettings, environment: ClientEnvironment, listener: ConnectorListener) {
-    this.#settings = settings
+  /** `hasConnected`: the client is already running, on another connection. */
+  constructor(known: KnownContacts, environment: ClientEnvironment, listener: ConnectorListener, hasConnected = false) {
     this.#environment = environment
     this.#listener = listener
-    this.#servers = new ServerList(settings.servers, environment.random, environment.lookUp)
+    this.#hasConnected = hasConnected
+    this.#servers = new ServerList(environment.random, environment.lookUp)
+    this.contacts = new Contacts(known, () => {
+      this.#updateServers()
+      listener.contactsChanged?.()
+    })
+    this.#updateServers()
   }
 
-  /** The current settings, without the functions, which cannot be sent to a thread. */
-  get plainSettings(): ClientSettings {
-    const { servers, ca, token, timeoutMs, label } = this.#settings
-    return { servers, ca, token, timeoutMs, label }
+  #updateServers(): void {
+    this.#servers.update(this.contacts.known.servers, this.contacts.learnedServers)
   }
 
   /** The last failure of each server. */
@@ -120,7 +134,8 @@ export class Connector {
       ({ listed, address, failure }) =>
         failure ?? { message: address ? `${address.text}: no reply` : `${listed.text}: not resolved yet` },
     )
-    return joinFailures(this.#reloadFailure === undefined ? failures : [...failures, { message: this.#reloadFailure }])
+    const { reloadFailure } = this.contacts
+    return joinFailures(reloadFailure === undefined ? failures : [...failures, { message: reloadFailure }])
   }
 
   start(): void {
@@ -129,12 +144,16 @@ export class Connector {
 
   /** Settles when the server has replied. Undefined if no connection was opened. */
   #attempt(server: Server): Promise<unknown> | undefined {
-    this.#retryAfter(NEXT_SERVER_MS)
+    this.#retryAfter(this.#headStartMs(server))
     this.#resolve(server)
     if (server.address === undefined || this.#attempts.has(server)) return undefined
     this.#cancelTurns()
     this.#use(server, server.address)
     return this.#attempts.get(server)?.ready
+  }
+
+  #headStartMs({ kind }: Server): number {
+    return Math.min(NEXT_SERVER_MS, PASS_MS / this.#servers.all.filter(each => each.kind === kind).length)
   }
 
   stop(): void {
@@ -152,7 +171,7 @@ export class Connector {
     try {
       const added = await this.#servers.refresh(server.listed)
       if (server.address !== undefined || added.length === 0 || !this.#isSearching) return
-      added.reduce((a, b) => (b.rank < a.rank ? b : a)).turn = -1
+      this.#servers.tryNext(added.reduce((a, b) => (b.rank < a.rank ? b : a)))
       this.start()
     } catch (error) {
       if (server.address === undefined && this.#isSearching) this.#failed(server, error as Error)
@@ -182,10 +201,12 @@ export class Connector {
 
   /** The client may come to wait for all servers, and then takes the first that has room. */
   #retry(): void {
+    // The file may name a successor long before a silent server counts as failed.
+    this.contacts.reload()
     const server = this.#servers.next()
     if (this.#environment.inTurn === undefined || this.#attempts.has(server)) return void this.#attempt(server)
     if (!this.#turns.has(server)) this.#awaitTurn(server, this.#listener.leaseEnd())
-    if (this.#servers.all.some(each => !this.#turns.has(each))) this.#retryAfter(NEXT_SERVER_MS)
+    if (this.#servers.all.some(each => !this.#turns.has(each))) this.#retryAfter(this.#headStartMs(server))
   }
 
   #awaitTurn(server: Server, leaseEnd: number): void {
@@ -206,7 +227,7 @@ export class Connector {
     const silence = (): void => client?.close(new ConnectionLostError(`${address.text}: no reply`))
     const timer = timers.after(ATTEMPT_MS, silence)
     try {
-      client = openCallClient(address, this.#settings, dial)
+      client = openCallClient(address, this.contacts.known, dial)
       this.#attempts.set(server, client)
       const hello = await client.ready
       timer.cancel()
@@ -224,12 +245,14 @@ export class Connector {
     this.#listener.connected(client, hello, server.listed.text)
     this.#cancelExcept(server)
     this.#current = server
-    this.#servers.reorder(server, 'last')
+    this.contacts.follow(client)
+    this.#servers.connected(server)
     if (this.#hasConnected && !this.#isStopped) this.#rebalanceLater(server, client)
     this.#hasConnected = true
-    for (const each of this.#servers.all) each.refusal = undefined
     const since = timers.now()
     const error = await client.closed
+    this.#briefConnections = timers.now() - since < BRIEF_MS ? this.#briefConnections + 1 : 0
+    if (this.#briefConnections <= BRIEF_CONNECTIONS) this.#servers.restartAfter(server)
     if (timers.now() - since >= STABLE_MS) this.#failures = 0
     if (timers.now() - since >= REBALANCE_MAX_MS) this.#rebalanceMs = REBALANCE_MIN_MS
     return error
@@ -245,11 +268,11 @@ export class Connector {
   async #rebalance(current: Server, client: CallClient): Promise<void> {
     const servers = this.#servers
     this.#rebalanceMs = Math.min(2 * this.#rebalanceMs, REBALANCE_MAX_MS)
-    await Promise.allSettled(this.#settings.servers.map(listed => servers.refresh(listed)))
+    await Promise.allSettled(servers.all.map(({ listed }) => servers.refresh(listed)))
     const preferred = servers.all.filter(({ rank }) => rank < current.rank).sort((a, b) => a.rank - b.rank)
     for (const server of preferred) {
       if (client.end !== undefined || !(await this.#isWorthMove(server, client)) || client.end !== undefined) continue
-      servers.reorder(server, 'first')
+      servers.tryNext(server)
       client.close(new ConnectionLostError(`${client.name}: the client moves to balance the load`))
     }
     // A restarting server may be missing from its name for a while.
@@ -279,11 +302,13 @@ export class Connector {
     let client: CallClient | undefined
     const timer = timers.after(limitMs, () => client?.close())
     try {
-      client = openCallClient(address, this.#settings, dial)
+      client = openCallClient(address, this.contacts.known, dial)
       this.#temporary.add(client)
       await client.ready
       return await use(client)
     } catch {
+      // The first connection may outlive the CA.
+      this.contacts.reload()
       return false
     } finally {
       timer.cancel()
@@ -297,7 +322,7 @@ export class Connector {
     const { length } = all
     this.#attempts.delete(server)
     server.failure = error
-    server.refusal = this.#refusalOf(error)
+    server.outcome = { refusal: this.#refusalOf(error) }
     if (server === this.#current) {
       this.#current = undefined
       this.#listener.disconnected(error)
@@ -308,24 +333,9 @@ export class Connector {
       this.#listener.refused(refusal)
       return
     }
-    this.#reload()
+    this.contacts.reload()
     const rounds = Math.floor(++this.#failures / length)
     this.#retryAfter(this.#failures % length === 0 ? Math.min(RETRY_MIN_MS * 2 ** rounds, RETRY_MAX_MS) : 0)
-  }
-
-  /** Follows a change of the CA or the servers. While the file is invalid, the previous settings stay in use. */
-  async #reload(): Promise<void> {
-    const { reload } = this.#settings
-    if (reload === undefined || this.#isReloading) return
-    this.#isReloading = true
-    try {
-      this.#settings = { ...(await reload()), reload }
-      this.#servers.update(this.#settings.servers)
-      this.#reloadFailure = undefined
-    } catch (error) {
-      this.#reloadFailure = (error as Error).message
-    }
-    this.#isReloading = false
   }
 
   /** A running client waits for anything but its credential to be repaired. `connect` reports such faults at once. */

@@ -1,18 +1,27 @@
 // Renews the leases of a client from another thread, while its event loop is blocked. In: the sessions, and the time at
 // which that loop last ran. Out: `session.keepAlive` to any server, and the time of sending of each confirmed one.
-// It opens and resumes nothing, so it can only prolong what the main thread already has.
+// It opens and resumes nothing, so it can only prolong what the main thread already has. It reloads the credential file
+// and learns servers by itself, because the main thread cannot while it is blocked.
 
 import type { CallClient } from '../call-protocol/client.js'
+import type { ServerDirectory } from '../call-protocol/server-directory.js'
 import { ConnectionLostError, SessionExpiredError } from '../core/errors.js'
-import { type ClientEnvironment, Connector } from './connector.js'
+import { type ClientEnvironment, Connector, type ConnectorListener } from './connector.js'
 import { PULSE_MS, type RenewalOrder, readSharedTime, type SharedSession, writeSharedTime } from './shared-leases.js'
 
 /** After this much silence, the next server is tried. It is shorter for a short lease. */
 const REPLY_MS = 2000
+/** After a block of this length, the thread connects before a renewal is due, to hear of new servers. */
+const CONNECT_MS = 1000
+
+export interface RenewerListener {
+  warn(message: string): void
+  learned(directory: ServerDirectory): void
+}
 
 export class LeaseRenewer {
   readonly #environment: ClientEnvironment
-  readonly #warn: (message: string) => void
+  readonly #listener: RenewerListener
   /** By session id: when the next attempt may start, and why the last one failed. */
   readonly #attempts = new Map<number, { notBefore: number; failure?: string }>()
   #order: RenewalOrder | undefined
@@ -21,9 +30,9 @@ export class LeaseRenewer {
   #connector: Connector | undefined
   #client: CallClient | undefined
 
-  constructor(environment: ClientEnvironment, warn: (message: string) => void) {
+  constructor(environment: ClientEnvironment, listener: RenewerListener) {
     this.#environment = environment
-    this.#warn = warn
+    this.#listener = listener
     this.#tick()
   }
 
@@ -52,6 +61,8 @@ export class LeaseRenewer {
       this.#rest()
       return
     }
+    // Even without a session, the main thread will need a server again.
+    if (blockedMs >= CONNECT_MS) this.#connector ??= this.#connect(order)
     for (const session of order.sessions) {
       const ageMs = this.#ageOf(session)
       if (ageMs >= session.leaseMs) this.#reportExpiry(session)
@@ -92,8 +103,8 @@ export class LeaseRenewer {
     }
   }
 
-  #connect({ settings }: RenewalOrder): Connector {
-    const connector = new Connector(settings, this.#environment, {
+  #connect({ contacts }: RenewalOrder): Connector {
+    const listener: ConnectorListener = {
       connected: client => {
         this.#client = client
       },
@@ -101,7 +112,14 @@ export class LeaseRenewer {
       refused: () => {},
       leaseEnd: () => Number.POSITIVE_INFINITY,
       mayMoveTo: async () => false,
-    })
+      contactsChanged: () => {
+        const { known } = connector.contacts
+        // The next block may start before the main thread has sent another order.
+        this.#order = { ...this.#order!, contacts: known }
+        this.#listener.learned(known.learned)
+      },
+    }
+    const connector = new Connector(contacts, this.#environment, listener, true)
     connector.start()
     return connector
   }
@@ -109,7 +127,9 @@ export class LeaseRenewer {
   #reportExpiry({ id, service }: SharedSession): void {
     const reason = this.#attempts.get(id)?.failure ?? this.#connector?.reasons
     if (this.#attempts.delete(id))
-      this.#warn(`The thread of maxBlockedMs could not renew the lease of the service '${service}': ${reason}.`)
+      this.#listener.warn(
+        `The thread of maxBlockedMs could not renew the lease of the service '${service}': ${reason}.`,
+      )
   }
 
   #rest(): void {

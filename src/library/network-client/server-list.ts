@@ -1,11 +1,21 @@
-// The servers that a client knows. In: the listed addresses, and lookups of host names. Out: one server for each IP
-// address, in an order that is random for each client, so that clients spread evenly. It opens no connection.
+// The servers that a client knows. In: the configured and the learned addresses, and lookups of host names. Out: one
+// server for each IP address: the configured ones first, and each kind in an order that is random for each client, so
+// that clients spread evenly. It opens no connection.
 
 import { byIpVersion, type HostLookup, hasHostName, resolveServer, type ServerAddress } from './addresses.js'
 
+/** The ranks of a kind lie between its number and the next. */
+const FIRST_RANK = { configured: 0, learned: 1 } as const
+type Kind = keyof typeof FIRST_RANK
+/** Above all ranks. */
+const FIRST_TURN = 2
+/** Below all ranks. */
+const NEXT_TURN = -1
+
 export interface Server {
-  /** As in the settings. All addresses of a host name share it. */
+  /** As in the settings, or as learned. All addresses of a host name share it. */
   readonly listed: ServerAddress
+  readonly kind: Kind
   /** Undefined until the host name has been resolved. */
   readonly address: ServerAddress | undefined
   /** The client prefers the server with the lowest rank. */
@@ -13,7 +23,8 @@ export interface Server {
   /** The server with the lowest turn is tried next. */
   turn: number
   failure?: Error | undefined
-  refusal?: Error | undefined
+  /** The result of its last attempt since the client was last connected. */
+  outcome?: { readonly refusal: Error | undefined } | undefined
 }
 
 export class ServerList {
@@ -21,32 +32,56 @@ export class ServerList {
   readonly #lookUp: HostLookup | undefined
   /** By the text of the listed address. No list is empty. */
   #servers = new Map<string, readonly Server[]>()
+  /** The endpoints that the cluster lists, even if they are configured too. */
+  #members = new Set<string>()
+  #lastUsed: Server | undefined
   readonly #pendingNames = new Set<string>()
-  #lastTurn = 0
+  #lastTurn = FIRST_TURN
 
-  constructor(listed: readonly ServerAddress[], random: () => number, lookUp: HostLookup | undefined) {
+  constructor(random: () => number, lookUp: HostLookup | undefined) {
     this.#random = random
     this.#lookUp = lookUp
-    this.update(listed)
   }
 
   get all(): readonly Server[] {
     return [...this.#servers.values()].flat()
   }
 
-  /** Defined if most servers have refused the client. One may be misconfigured, and one that works is enough. */
+  /**
+   * Defined if most servers have refused the client. One may be misconfigured, and one that works is enough. A
+   * configured address may now belong to another cluster, and a learned one may be unreachable behind a proxy.
+   */
   get refusal(): Error | undefined {
-    const refusalOf = (servers: readonly Server[]): Error | undefined =>
-      byIpVersion(servers.map(({ listed, address = listed, refusal }) => ({ address, refusal })))
-        .map(ofVersion => errorOfMost(ofVersion.map(({ refusal }) => refusal)))
-        .find(Boolean)
-    return errorOfMost([...this.#servers.values()].map(refusalOf))
+    const isMember = ({ listed }: Server): boolean => this.#members.has(endpointOf(listed))
+    const ofConfigured = this.#refusalAmong(({ kind }) => kind === 'configured')
+    const ofMembers = this.#members.size === 0 ? ofConfigured : this.#refusalAmong(isMember)
+    if (ofConfigured !== undefined && ofMembers !== undefined) return ofConfigured
+    // They disagree, so the server that has last accepted the client decides, once no other has.
+    const last = this.#lastUsed
+    if (last?.outcome?.refusal === undefined || this.all.some(({ outcome }) => outcome === undefined)) return undefined
+    return isMember(last) ? ofMembers : (ofMembers ?? ofConfigured)
   }
 
-  update(listed: readonly ServerAddress[]): void {
-    const serversOf = (address: ServerAddress): readonly Server[] =>
-      this.#servers.get(address.text) ?? [this.#create(address, this.#needsLookup(address) ? undefined : address)]
-    this.#servers = new Map(listed.map(address => [address.text, serversOf(address)]))
+  #refusalAmong(counts: (server: Server) => boolean): Error | undefined {
+    const refusalOf = (servers: readonly Server[]): Error | undefined =>
+      byIpVersion(servers.map(({ listed, address = listed, outcome }) => ({ address, outcome })))
+        .map(ofVersion => errorOfMost(ofVersion.map(({ outcome }) => outcome?.refusal)))
+        .find(Boolean)
+    return errorOfMost([...this.#servers.values()].filter(([first]) => counts(first!)).map(refusalOf))
+  }
+
+  update(configured: readonly ServerAddress[], learned: readonly ServerAddress[]): void {
+    const entryOf = (kind: Kind, address: ServerAddress): [string, readonly Server[]] => {
+      const known = this.#servers.get(address.text)
+      if (known?.[0]?.kind === kind) return [address.text, known]
+      return [address.text, [this.#create(kind, address, this.#needsLookup(address) ? undefined : address)]]
+    }
+    const endpoints = configured.map(endpointOf)
+    this.#members = new Set(learned.map(endpointOf))
+    this.#servers = new Map([
+      ...configured.map(address => entryOf('configured', address)),
+      ...learned.filter(address => !endpoints.includes(endpointOf(address))).map(each => entryOf('learned', each)),
+    ])
   }
 
   /** Returns the server that has not been tried for the longest time. */
@@ -56,10 +91,19 @@ export class ServerList {
     return server
   }
 
-  /** Orders the next attempts by rank, and puts this server first or last. */
-  reorder(server: Server, place: 'first' | 'last'): void {
-    for (const each of this.all) each.turn = each.rank
-    server.turn = place === 'first' ? -1 : ++this.#lastTurn
+  tryNext(server: Server): void {
+    server.turn = NEXT_TURN
+  }
+
+  connected(server: Server): void {
+    this.#lastUsed = server
+    for (const each of this.all) each.outcome = undefined
+  }
+
+  /** Orders the next attempts by rank. The server that the client has left is the last of its kind. */
+  restartAfter(left: Server): void {
+    for (const each of this.all) if (each.turn !== NEXT_TURN) each.turn = each.rank
+    left.turn = FIRST_RANK[left.kind] + 1 - Number.EPSILON
   }
 
   /** Looks a host name up again, and returns its new servers. If that rejects, the known ones stay in use. */
@@ -71,7 +115,8 @@ export class ServerList {
     const known = this.#servers.get(text)
     if (known === undefined) return []
     const servers = addresses.map(
-      found => known.find(({ address }) => address && address.ip === found.ip) ?? this.#create(listed, found),
+      found =>
+        known.find(({ address }) => address && address.ip === found.ip) ?? this.#create(known[0]!.kind, listed, found),
     )
     this.#servers.set(text, servers)
     return servers.filter(server => !known.includes(server))
@@ -81,10 +126,15 @@ export class ServerList {
     return this.#lookUp !== undefined && hasHostName(listed)
   }
 
-  #create(listed: ServerAddress, address: ServerAddress | undefined): Server {
-    const rank = this.#random()
-    return { listed, address, rank, turn: rank }
+  #create(kind: Kind, listed: ServerAddress, address: ServerAddress | undefined): Server {
+    const rank = FIRST_RANK[kind] + this.#random()
+    return { listed, kind, address, rank, turn: rank }
   }
+}
+
+/** The same for all spellings of the port and the scheme. */
+function endpointOf(address: ServerAddress): string {
+  return address.kind === 'tls' ? `${address.host.toLowerCase()} ${address.port}` : address.text
 }
 
 function errorOfMost(errors: readonly (Error | undefined)[]): Error | undefined {

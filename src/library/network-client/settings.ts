@@ -35,6 +35,11 @@ export interface ClientOptions {
   readonly token?: string | undefined
   /** PEM certificates that verify the servers. Defaults to those in the credential file, then to the system's. */
   readonly ca?: string | Uint8Array | undefined
+  /**
+   * With false, the client uses only `servers`. By default it also tries those that the cluster reports, after them.
+   * Defaults to COROSYNC_LEARN_SERVERS, then to `learnServers` in the credential file.
+   */
+  readonly learnServers?: boolean | undefined
   /** How long the cluster keeps this client's locks, jobs and ephemeral entries without hearing from it (20 000). */
   readonly leaseMs?: number | undefined
   /** While synchronous code blocks the event loop, a thread renews the lease, for at most this long. Off by default. */
@@ -52,15 +57,18 @@ export interface ClientOptions {
 }
 
 export interface ClientSettings
-  extends Pick<ClientOptions, 'token' | 'ca' | 'leaseMs' | 'maxBlockedMs' | 'log' | 'strict'> {
+  extends Pick<ClientOptions, 'token' | 'ca' | 'learnServers' | 'leaseMs' | 'maxBlockedMs' | 'log' | 'strict'> {
   readonly servers: readonly ServerAddress[]
   readonly timeoutMs: number
   readonly label: string
-  /** Reads the credential file again. The token stays, because a session is bound to it. */
-  readonly reload?: () => Promise<ClientSettings>
+  /** The credential file, and the options that win over it. The token stays, because a session is bound to it. */
+  readonly source?: { readonly path: string; readonly given: CredentialFile } | undefined
 }
 
-type CredentialFile = Pick<ClientOptions, 'servers' | 'token' | 'ca'>
+/** The settings that choose and verify servers. They are plain data, so they can be sent to a thread. */
+export type ContactSettings = Pick<ClientSettings, 'servers' | 'token' | 'ca' | 'learnServers' | 'source'>
+
+type CredentialFile = Pick<ClientOptions, 'servers' | 'token' | 'ca' | 'learnServers'>
 
 function checkServers(name: string, value: unknown): void {
   if ([value].flat().some(each => typeof each !== 'string')) throw wrongArgument(name, 'a list of addresses', value)
@@ -83,6 +91,7 @@ const CHECKS: OptionChecks<ClientOptions> = {
   credentialFile: checkText,
   token: checkToken,
   ca: checkCertificates,
+  learnServers: checkBoolean,
   leaseMs: (name, ms) => checkWhole(name, ms, SESSION_LEASE_MIN_MS, TIME_MAX_MS),
   maxBlockedMs: (name, ms) => checkWhole(name, ms, 1, TIME_MAX_MS),
   timeoutMs: (name, ms) => ms === Number.POSITIVE_INFINITY || checkWhole(name, ms, 1, TIME_MAX_MS),
@@ -95,16 +104,30 @@ const CHECKS: OptionChecks<ClientOptions> = {
 export async function clientSettingsOf(options: ClientOptions): Promise<ClientSettings> {
   checkOptions(options, CHECKS, 'connect', STRICT)
   const path = options.credentialFile ?? variable('COROSYNC_CREDENTIAL_FILE')
-  const given = { ...options, servers: options.servers ?? variable('COROSYNC_SERVERS') }
-  if (path === undefined) return settingsWith(given, {})
-  const settings = settingsWith(given, await readCredentialFile(path))
-  const absolute = ifPermitted(() => resolve(path)) ?? path
-  const reload = async (): Promise<ClientSettings> =>
-    settingsWith({ ...given, token: settings.token }, await readCredentialFile(absolute))
-  return { ...settings, reload }
+  const given = {
+    servers: options.servers ?? variable('COROSYNC_SERVERS'),
+    token: options.token,
+    ca: options.ca,
+    learnServers: options.learnServers ?? switchVariable('COROSYNC_LEARN_SERVERS'),
+  }
+  const contact = contactWith(given, path === undefined ? {} : await readCredentialFile(path))
+  const absolute = path && (ifPermitted(() => resolve(path)) ?? path)
+  return {
+    ...options,
+    ...contact,
+    source: absolute === undefined ? undefined : { path: absolute, given: { ...given, token: contact.token } },
+    leaseMs: options.leaseMs ?? undefined,
+    timeoutMs: options.timeoutMs ?? TIMEOUT_MS,
+    label: options.label ?? `${ifPermitted(hostname) ?? 'unknown'}:${process.pid}`.slice(-LABEL_LENGTH_MAX),
+  }
 }
 
-function settingsWith(options: ClientOptions, file: CredentialFile): ClientSettings {
+/** Reads the credential file again. Rejects while it is invalid. */
+export async function reloadContact(source: NonNullable<ClientSettings['source']>): Promise<ContactSettings> {
+  return { ...contactWith(source.given, await readCredentialFile(source.path)), source }
+}
+
+function contactWith(options: CredentialFile, file: CredentialFile): ContactSettings {
   const token = (options.token ?? file.token ?? variable('COROSYNC_TOKEN'))?.trim()
   const listed = options.servers ?? file.servers ?? (token ? [] : localSocketPath())
   const texts = (typeof listed === 'string' ? listed.split(',') : listed).map(text => text.trim())
@@ -117,15 +140,8 @@ function settingsWith(options: ClientOptions, file: CredentialFile): ClientSetti
     const advice = 'pass credentialFile or token, or set COROSYNC_CREDENTIAL_FILE'
     throw new ArgumentError(`the server ${remote.text} needs a credential: ${advice}`)
   }
-  return {
-    ...options,
-    servers,
-    token,
-    ca: options.ca ?? file.ca ?? undefined,
-    leaseMs: options.leaseMs ?? undefined,
-    timeoutMs: options.timeoutMs ?? TIMEOUT_MS,
-    label: options.label ?? `${ifPermitted(hostname) ?? 'unknown'}:${process.pid}`.slice(-LABEL_LENGTH_MAX),
-  }
+  const learnServers = options.learnServers ?? file.learnServers ?? true
+  return { servers, token, ca: options.ca ?? file.ca ?? undefined, learnServers }
 }
 
 export async function readCredentialFile(path: string): Promise<CredentialFile> {
@@ -134,6 +150,7 @@ export async function readCredentialFile(path: string): Promise<CredentialFile> 
     checkToken('token', file.token)
     if (file.ca) checkCertificates('ca', file.ca)
     if (file.servers) checkServers('servers', file.servers)
+    checkBoolean('learnServers', file.learnServers ?? true)
     return file
   } catch (error) {
     // A syntax error would quote the token.
@@ -146,6 +163,13 @@ export async function readCredentialFile(path: string): Promise<CredentialFile> 
 
 function variable(name: string): string | undefined {
   return ifPermitted(() => process.env[name]) || undefined
+}
+
+function switchVariable(name: string): boolean | undefined {
+  const text = variable(name)
+  if (text === undefined) return undefined
+  if (!/^(true|yes|on|1|false|no|off|0)$/i.test(text)) throw wrongArgument(name, 'true or false', text)
+  return /^(true|yes|on|1)$/i.test(text)
 }
 
 /** Deno throws unless the user has allowed the access. */

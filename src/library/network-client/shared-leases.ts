@@ -1,7 +1,7 @@
 // What a client's main thread shares with the thread that renews its leases (lease-renewer.ts). Times are in shared
 // memory, because a timer that is overdue after a blocked event loop runs before any message is read.
 
-import type { ClientSettings } from './settings.js'
+import type { KnownContacts } from './contacts.js'
 
 /** The interval at which the main thread shows that its event loop runs. */
 export const PULSE_MS = 100
@@ -22,7 +22,7 @@ export interface SharedSession {
 }
 
 export interface RenewalOrder {
-  readonly settings: ClientSettings
+  readonly contacts: KnownContacts
   readonly maxBlockedMs: number
   readonly pulseAt: SharedTime
   readonly sessions: readonly SharedSession[]

@@ -382,7 +382,7 @@ class Cases(unittest.TestCase):
             session = Session("maps", settings)
             await session.write("map.set", {"map": "moved", "key": "k", "value": "1", "ephemeral": True})
             first = session.id
-            session._target = other, settings.addresses[other]
+            session._target = other
             session.connection.close(ConnectionError())
             self.assertTrue(await session.until(lambda: settings.last_server == home, WAIT))
             self.assertEqual(session.id, first)

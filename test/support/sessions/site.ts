@@ -142,7 +142,7 @@ export class Site {
     exitListeners.push(terminate)
     const postMessage: LeaseThread['postMessage'] = order =>
       stage.scheduler.after(0, thread, () => {
-        renewer ??= new LeaseRenewer(environment, line => stage.tell(line))
+        renewer ??= new LeaseRenewer(environment, { warn: line => stage.tell(line), learned: () => {} })
         renewer.update(order)
       })
     return { postMessage, terminate }

@@ -15,6 +15,7 @@ import { MemoryBudget } from '../../call-protocol/memory-budget.js'
 import { CALLS_QUERY } from '../../call-protocol/messages.js'
 import { ReplyGate } from '../../call-protocol/reply-gate.js'
 import { GATED_BYTES_MIN, RequestGate } from '../../call-protocol/request-gate.js'
+import type { ServerDirectory } from '../../call-protocol/server-directory.js'
 import type { CallSessionOptions, CallTable } from '../../call-protocol/session.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -69,6 +70,7 @@ const NETWORK_PEER: PeerCredentials = { pid: 0, uid: -1, gid: -1 }
 /** The calls and the identity of a connection. */
 interface CallTerms extends Pick<CallSessionOptions, 'credential' | 'sessions' | 'whenValid'> {
   readonly table: CallTable
+  readonly directory?: ServerDirectory | undefined
 }
 
 /** Starts a service and returns its replica. Undefined for an unknown name. */
@@ -271,7 +273,7 @@ class ServedClient {
     return this.#socket.destroyed ? 0 : this.#frames.bufferedBytes + (this.#calls?.heldBytes ?? 0)
   }
 
-  serveCalls({ table, credential, sessions, whenValid }: CallTerms): void {
+  serveCalls({ table, credential, sessions, whenValid, directory }: CallTerms): void {
     const { calls, authorize, credentialsOf = credentialsOfSocket } = this.#options
     const socket = this.#socket
     this.#calls = new CallDispatcher({
@@ -280,6 +282,7 @@ class ServedClient {
       credential,
       sessions,
       whenValid,
+      directory,
       socket,
       frames: this.#frames,
       memory: this.#limits.memory,

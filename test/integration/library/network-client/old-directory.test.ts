@@ -44,7 +44,12 @@ it('writes that an old directory has lost are reported, and can be restored', { 
   const losses: string[] = []
   const clients: { close(): Promise<void> }[] = []
   const open = async (name: string, known = servers) => {
-    const client = await connect({ servers: known, credentialFile: secrets.app.file, log: () => {} })
+    const client = await connect({
+      servers: known,
+      credentialFile: secrets.app.file,
+      learnServers: false,
+      log: () => {},
+    })
     clients.push(client.on('stateLost', ({ service }) => losses.push(`${name} ${service}`)))
     return client.map('m')
   }

@@ -1,0 +1,307 @@
+// One table for the Node.js client, its lease thread and the Python client: how each reloads its settings and learns
+// servers. The clients are real processes, and the servers are scripted.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { DIRECTORY_SERVERS_MAX } from '../../../../src/library/call-protocol/server-directory.js'
+import { newAuthority, ScriptedServer, type ServerState } from '../../../support/access/scripted-server.js'
+import { Child } from '../../../support/processes/child.js'
+import { eventually } from '../../../support/processes/eventually.js'
+import { unless } from '../../../support/requirements.js'
+
+const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url))
+const [first, second] = [newAuthority(), newAuthority()]
+const CERTIFICATES = {
+  usual: first.certify('127.0.0.1'),
+  ofOtherHost: first.certify('127.0.0.2'),
+  ofOtherCa: second.certify('127.0.0.1'),
+}
+
+/** With `maxBlockedMs`, it blocks its event loop until the file `resume` exists. */
+const NODE = `const { connect } = await import('${import.meta.resolve('corosync-ts/client')}')
+  const { existsSync } = await import('node:fs')
+  const options = JSON.parse(process.argv[1])
+  const client = await connect(options)
+  client.on('reconnect', server => console.log('moved to', server))
+  console.log('connected')
+  while (options.maxBlockedMs && !existsSync('resume')) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)`
+const PYTHON = `import json, re, sys, threading
+from corosync_client import Client
+options = json.loads(sys.argv[1])
+client = Client(**{re.sub("[A-Z]", lambda c: "_" + c[0].lower(), name): options[name] for name in options})
+print("connected", flush=True)
+threading.Event().wait()`
+
+const CLIENTS = {
+  'the Node.js client': { command: [process.execPath, '--input-type=module', '-e', NODE], options: {}, connections: 1 },
+  'the lease thread': {
+    command: [process.execPath, '--input-type=module', '-e', NODE],
+    options: { maxBlockedMs: 600_000 },
+    connections: 2,
+  },
+  'the Python client': { command: ['python3', '-B', '-c', PYTHON], options: {}, connections: 1 },
+}
+
+class Site {
+  readonly folder = mkdtempSync(join(tmpdir(), 'corosync-contacts-'))
+  /** All attempts, in their order. */
+  readonly dialled: ScriptedServer[] = []
+  child: Child | undefined
+  readonly #servers: ScriptedServer[] = []
+  readonly #client: (typeof CLIENTS)[keyof typeof CLIENTS]
+
+  constructor(t: TestContext, client: keyof typeof CLIENTS) {
+    this.#client = CLIENTS[client]
+    t.after(async () => {
+      await this.child?.stop()
+      for (const server of this.#servers) server.close()
+      rmSync(this.folder, { recursive: true })
+    })
+  }
+
+  async server(state: ServerState = 'up', certificate = CERTIFICATES.usual): Promise<ScriptedServer> {
+    const server = await new ScriptedServer(certificate, each => this.dialled.push(each)).listen()
+    this.#servers.push(Object.assign(server, { state }))
+    return server
+  }
+
+  servers(count: number, state: ServerState): Promise<ScriptedServer[]> {
+    return Promise.all(Array.from({ length: count }, () => this.server(state)))
+  }
+
+  writeFile(servers: readonly ScriptedServer[] | string, fields: object = {}): void {
+    const path = join(this.folder, 'app.json')
+    const listed = typeof servers === 'string' ? [] : servers.map(({ address }) => address)
+    const json = JSON.stringify({ token: 'first', ca: first.ca, servers: listed, ...fields })
+    writeFileSync(`${path}.new`, typeof servers === 'string' ? servers : json)
+    renameSync(`${path}.new`, path)
+  }
+
+  /** Resolves when the client is on that server, which must be the only configured one that is up. */
+  async start(server: ScriptedServer, options: object = {}, variables: object = {}): Promise<void> {
+    const [program, ...args] = this.#client.command
+    const env = { PATH: process.env.PATH, PYTHONPATH: `${ROOT}examples/languages`, ...variables }
+    const all = { credentialFile: 'app.json', ...this.#client.options, ...options }
+    this.child = new Child(program!, [...args, JSON.stringify(all)], { env, cwd: this.folder })
+    await this.child.until(/connected/)
+    await eventually(() => server.clients.size >= this.#client.connections)
+  }
+
+  reaches(server: ScriptedServer): Promise<void> {
+    return eventually(
+      `a client on ${server.address}`,
+      () => server.clients.size > 0,
+      () => this.child!.stderr,
+    )
+  }
+
+  /** Resolves when the client has tried all its servers, and has then come to this one again. */
+  async passes(server: ScriptedServer): Promise<void> {
+    const { dials } = server
+    await eventually(
+      `further attempts at ${server.address}`,
+      () => server.dials >= dials + 3,
+      () => this.child!.stderr,
+    )
+  }
+}
+
+function ignoresLearned(file: object, options: object, variables: object): (site: Site) => Promise<void> {
+  return async site => {
+    const [a, b] = [await site.server(), await site.server()]
+    a.announce([a, b])
+    site.writeFile([a], file)
+    await site.start(a, options, variables)
+    a.become('down')
+    await site.passes(a)
+    assert.equal(b.dials, 0)
+  }
+}
+
+const TABLE: Record<string, (site: Site) => Promise<void>> = {
+  async 'tries a learned server after all configured ones'(site) {
+    const [a, b, c] = [await site.server(), await site.server('down'), await site.server()]
+    a.announce([a, c])
+    site.writeFile([a, b])
+    await site.start(a)
+    site.dialled.length = 0
+    a.become('down')
+    await site.reaches(c)
+    assert.deepEqual(
+      site.dialled.slice(0, 3).map(({ address }) => address),
+      [b.address, a.address, c.address],
+    )
+  },
+
+  async 'follows the replacement of all servers, and forgets removed ones'(site) {
+    const [a, b, c] = [await site.server(), await site.server(), await site.server()]
+    site.writeFile([a])
+    await site.start(a)
+    a.announce([a, b], 8)
+    a.become('down')
+    await site.reaches(b)
+    b.announce([b, c], 9)
+    // A restore has reset the ring.
+    c.announce([c], 1)
+    b.become('down')
+    await site.reaches(c)
+    const { dials } = b
+    c.become('down')
+    await site.passes(a)
+    assert.equal(b.dials, dials)
+  },
+
+  async 'keeps an address that a restarted server, or one of 0.3.0, does not know'(site) {
+    const [a, old, b] = [await site.server(), await site.server('down'), await site.server()]
+    a.announce([a, b])
+    site.writeFile([a, old])
+    await site.start(a)
+    a.announce([a, { nodeId: b.nodeId }])
+    old.become('up')
+    a.become('down')
+    await site.reaches(old)
+    old.become('down')
+    await site.reaches(b)
+  },
+
+  async 'sends its token to no learned server that it cannot verify'(site) {
+    const [a, plain] = [await site.server(), await site.server()]
+    const others = [await site.server('up', CERTIFICATES.ofOtherHost), await site.server('up', CERTIFICATES.ofOtherCa)]
+    const addresses = [`tcp://${plain.address}`, join(site.folder, 'node.sock'), 'a b', 7, {}]
+    a.announce([...addresses.map((address, nodeId) => ({ nodeId, address })), null, 'text', ...others])
+    site.writeFile([a])
+    await site.start(a)
+    a.become('down')
+    await site.passes(a)
+    assert.equal(plain.dials, 0)
+    for (const other of others) assert.deepEqual([other.dials > 0, other.tokens], [true, []])
+    a.become('up')
+    await site.reaches(a)
+  },
+
+  async 'learns a limited number of servers'(site) {
+    const [a, ...others] = await site.servers(DIRECTORY_SERVERS_MAX + 2, 'down')
+    a!.become('up')
+    a!.announce(others)
+    site.writeFile([a!])
+    await site.start(a!)
+    a!.become('down')
+    await site.passes(a!)
+    assert.deepEqual(
+      others.map(({ dials }) => dials > 0),
+      [...Array(DIRECTORY_SERVERS_MAX).fill(true), false],
+    )
+  },
+
+  async 'does not wait for retired hosts that are silent'(site) {
+    const [a, b, retired] = [await site.server(), await site.server(), await site.servers(6, 'down')]
+    a.announce([b])
+    site.writeFile([a, ...retired])
+    await site.start(a)
+    for (const server of [a, ...retired]) server.become('silent')
+    await eventually(() => b.clients.size > 0 || retired.filter(({ sockets }) => sockets.size > 0).length > 1)
+    assert.equal(b.clients.size, 0)
+    await site.reaches(b)
+  },
+
+  async 'outlasts configured addresses that now refuse it, and a learned one that does'(site) {
+    const [a, b, c] = [await site.server(), await site.server('down'), await site.server('refusing')]
+    a.announce([c])
+    site.writeFile([a])
+    await site.start(a)
+    a.become('down')
+    await site.passes(a)
+    a.become('up')
+    await site.reaches(a)
+    a.announce([b])
+    b.become('up')
+    a.become('refusing')
+    await site.reaches(b)
+    b.become('down')
+    await site.passes(a)
+  },
+
+  'learns nothing with the option': ignoresLearned({ learnServers: true }, { learnServers: false }, {}),
+  'learns nothing with the variable': ignoresLearned({ learnServers: true }, {}, { COROSYNC_LEARN_SERVERS: 'false' }),
+  'learns nothing if its file says so': ignoresLearned({ learnServers: false }, {}, {}),
+
+  async 'reloads the servers and the CA, and keeps its token'(site) {
+    const [a, b] = [await site.server(), await site.server('up', CERTIFICATES.ofOtherCa)]
+    site.writeFile([a])
+    await site.start(a)
+    a.become('silent')
+    await eventually(() => site.dialled.length > a.tokens.length)
+    site.writeFile([b], { ca: second.ca, token: 'second' })
+    await site.reaches(b)
+    assert.deepEqual(b.tokens, ['first'])
+    b.certificate = CERTIFICATES.usual
+    b.become('up')
+    const { dials } = a
+    await site.passes(b)
+    assert.deepEqual([a.dials, b.tokens], [dials, ['first']])
+  },
+
+  async 'verifies learned servers with the reloaded CA, and reloads learnServers'(site) {
+    const [a, b] = [await site.server(), await site.server('up', CERTIFICATES.ofOtherCa)]
+    a.announce([b])
+    site.writeFile([a], { learnServers: false })
+    await site.start(a)
+    site.writeFile([a], { ca: second.ca })
+    a.become('down')
+    await site.reaches(b)
+  },
+
+  async 'keeps its settings while the file is invalid'(site) {
+    const [a, b] = [await site.server(), await site.server()]
+    site.writeFile([a])
+    await site.start(a)
+    for (const fields of [{ ca: 'text' }, { token: undefined }, { servers: [b.address, 'a b'] }, '{"token": ']) {
+      if (typeof fields === 'string') site.writeFile(fields)
+      else site.writeFile([b], fields)
+      const { dials } = a
+      a.become('down')
+      await eventually(() => a.dials > dials)
+      a.become('up')
+      await site.reaches(a)
+    }
+    assert.equal(b.dials, 0)
+  },
+
+  async 'prefers its options to a changed file'(site) {
+    const [a, b] = [await site.server(), await site.server()]
+    site.writeFile([b])
+    await site.start(a, { servers: [a.address], ca: first.ca })
+    site.writeFile([b], { ca: second.ca })
+    a.certificate = CERTIFICATES.ofOtherCa
+    a.become('up')
+    const tokens = a.tokens.length
+    await site.passes(a)
+    assert.deepEqual([a.tokens.length, b.dials], [tokens, 0])
+  },
+}
+
+describe('the contacts of clients', { concurrency: 6 }, () => {
+  for (const client of Object.keys(CLIENTS) as (keyof typeof CLIENTS)[]) {
+    const skip = client === 'the Python client' && unless('python3')
+    for (const [name, run] of Object.entries(TABLE)) it(`${client} ${name}`, { skip }, t => run(new Site(t, client)))
+  }
+
+  it('pass from the lease thread to the main thread, whose connection has only older lists', async t => {
+    const site = new Site(t, 'the lease thread')
+    const [a, b, c] = [await site.server(), await site.server(), await site.server()]
+    site.writeFile([a])
+    await site.start(a)
+    a.announce([a, b], 2)
+    b.announce([b, c], 3)
+    a.become('down')
+    await site.reaches(b)
+    b.become('down')
+    await site.reaches(c)
+    writeFileSync(join(site.folder, 'resume'), '')
+    await site.child!.until(new RegExp(`moved to ${c.address}`))
+  })
+})
