@@ -71,6 +71,7 @@ const SLOW_FILES = {
   'integration/library/health/replicas': 4,
   'integration/library/health/usage': 6,
   'integration/library/network-client/client': 13,
+  'integration/library/network-client/contacts': 20,
   'integration/library/network-client/old-directory': 11,
   'integration/library/operations/upgrade': 11,
   'integration/library/replication/storage/damage': 12,

@@ -1,4 +1,4 @@
-// Exchanges the addresses of all listeners in a process group, in memory only (spec: calls 6). In: this listener's
+// Exchanges the addresses of all listeners in a process group, in memory only (spec: calls 5). In: this listener's
 // address, the messages of the others, and the node list. Out: the list for clients.
 
 import { DIRECTORY_SERVERS_MAX, type DirectoryEntry, type ServerDirectory } from '../call-protocol/server-directory.js'

@@ -1,4 +1,4 @@
-// The list of servers in `hello` and in the event `servers` (spec: calls 6).
+// The list of servers in `hello` and in the event `servers` (spec: calls 5).
 
 /** More servers add nothing to a client's availability, but each costs an attempt in an outage. */
 export const DIRECTORY_SERVERS_MAX = 32

@@ -1,4 +1,4 @@
-// What a client keeps of the lists of servers that it is sent (spec: calls 6). In: messages, which may be malformed.
+// What a client keeps of the lists of servers that it is sent (spec: calls 5). In: messages, which may be malformed.
 // Out: plain data, and addresses that always use TLS.
 
 import type { CallMessage } from '../call-protocol/messages.js'

@@ -186,6 +186,8 @@ describe('the target of a tool', () => {
       given: { servers: ['a', 'b', 'c'] },
     })
     assert.throws(() => chooseTarget(splitTargetOptions(['--server', '--json']).given), /needs an address/)
+    const { given } = splitTargetOptions(['--no-learn-servers', '--server', 'a'])
+    assert.deepEqual(chooseTarget(given), { servers: ['a'], learnServers: false })
   })
 
   it('is the standalone node only if nothing else is named, and the host has no daemon', async t => {
@@ -206,5 +208,10 @@ describe('the target of a tool', () => {
     assert.equal(choice({}, true), undefined)
     assert.equal(choice({ COROSYNC_SERVICES_SOCKET: '' }), undefined)
     assert.deepEqual(choice({ COROSYNC_SERVERS: 'a' }, true), {})
+    assert.equal(choice({}, true), undefined)
+    assert.equal(
+      chooseTarget({ learnServers: false }, () => true),
+      undefined,
+    )
   })
 })

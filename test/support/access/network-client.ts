@@ -19,6 +19,8 @@ export function tokenHandshake(token: string): Buffer {
 export class NetworkClient {
   readonly socket: Socket
   readonly events: unknown[] = []
+  /** The last list of servers. */
+  servers: unknown
   /** Resolves with the server's reason, if it gave one. */
   readonly closed: Promise<Error>
   readonly #pending = new Map<unknown, (message: CallMessage) => void>()
@@ -37,7 +39,8 @@ export class NetworkClient {
       for (const frame of frames.take(chunk)) {
         const message = decodeCallMessage(frame)
         if (message.event === 'error') reason = errorOfCallFailure(message.error)
-        if (message.event !== undefined) this.events.push(message.event)
+        this.servers = message.servers ?? this.servers
+        if (message.event !== undefined && message.event !== 'servers') this.events.push(message.event)
         this.#pending.get(message.event ?? message.id)?.(message)
       }
     })

@@ -12,7 +12,9 @@ const SERIES_WRITES = 4 * QUIET_WRITES
 const LEAD_WRITES_MAX = 5000
 const options = JSON.parse(process.argv[2]!)
 const servers: readonly string[] = options.servers
-const clients = await Promise.all(servers.map(server => connect({ ...options, servers: [server] })))
+const clients = await Promise.all(
+  servers.map(server => connect({ ...options, servers: [server], learnServers: false })),
+)
 const maps = clients.map(client => client.map<number>('series'))
 const seen = maps.map(() => 0)
 let count = 0

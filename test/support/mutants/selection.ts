@@ -3,6 +3,7 @@
 import { parseArgs } from 'node:util'
 import { TIMED_RULES } from '../coordination/timed-rules.js'
 import type { BrokenRule } from './broken-rules.js'
+import { CLIENT_MUTATIONS } from './client-rules.js'
 import { CLOCK_MUTATIONS } from './clock-rules.js'
 import { DURABILITY_MUTATIONS, type TestedMutation } from './durability-rules.js'
 import { FORWARDING_MUTATIONS } from './forwarding-rules.js'
@@ -23,6 +24,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...LINK_MUTATIONS,
   ...CLOCK_MUTATIONS,
   ...JOB_MUTATIONS,
+  ...CLIENT_MUTATIONS,
   ...SICK_NODE_MUTATIONS,
   ...RESTART_MUTATIONS,
   ...REMOVAL_MUTATIONS,

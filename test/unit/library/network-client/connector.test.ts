@@ -20,6 +20,9 @@ class Site {
   lookUp = async (): Promise<readonly string[]> => IPS
   mayMove = true
   moves = 0
+  /** The addresses in each `hello`. */
+  listed: readonly string[] | undefined
+  readonly dialled: string[] = []
   readonly refusals: Error[] = []
   readonly #states = new Map<string, State>()
   readonly #sockets = new Map<Duplex, string>()
@@ -76,9 +79,11 @@ class Site {
   readonly #dial = ({ text, ip = text }: ServerAddress) => {
     const socket: Duplex = new Duplex({ read() {} }).on('close', () => this.#sockets.delete(socket))
     const state = this.#states.get(ip) ?? 'up'
+    const servers = this.listed?.map((address, nodeId) => ({ nodeId, address }))
     this.#sockets.set(socket, ip)
+    this.dialled.push(ip)
     if (state === 'down') socket.destroy()
-    if (state === 'up') socket.push(encodeCallMessage({ event: 'hello', nodeId: ip.at(-1) }))
+    if (state === 'up') socket.push(encodeCallMessage({ event: 'hello', nodeId: ip.at(-1), servers }))
     if (state === 'refusing')
       socket.push(encodeCallMessage({ event: 'error', error: callFailureOf(new ClusterError(CsError.ACCESS, 'no')) }))
     return socket as Socket
@@ -177,5 +182,67 @@ describe('clients after a rolling restart', () => {
     const { moves } = site
     await site.advance(600_000)
     assert.ok(moves > 0 && site.moves === moves)
+  })
+})
+
+describe('learned servers', () => {
+  const PROXY = '127.0.0.9'
+
+  async function siteWith(listed: readonly string[], configured: readonly string[] = [PROXY]) {
+    const site = Object.assign(new Site(), { listed })
+    return { site, connector: await site.start(1, configured) }
+  }
+
+  it('use only TLS', async () => {
+    const { site } = await siteWith(['tcp://127.0.0.1', '/run/node.sock', IPS[1]])
+    await site.set(IPS[1], 'down')
+    await site.set(PROXY, 'down')
+    assert.deepEqual([...new Set(site.dialled)], [PROXY, IPS[1]])
+  })
+
+  it('are not replaced by an older list', async () => {
+    const { site, connector } = await siteWith([])
+    connector.contacts.adopt({ ringSeq: 9, servers: [{ nodeId: 2, address: IPS[1] }] })
+    connector.contacts.adopt({ ringSeq: 8, servers: [{ nodeId: 1, address: IPS[0] }] })
+    await site.set(PROXY, 'down')
+    assert.deepEqual(site.counts(), [0, 1, 0])
+  })
+
+  it('are left when a configured server works again', async () => {
+    const { site } = await siteWith(IPS)
+    await site.set(PROXY, 'down')
+    assert.ok(site.counts().includes(1))
+    await site.set(PROXY, 'up', 120_000)
+    assert.deepEqual(site.counts([PROXY, ...IPS]), [1, 0, 0, 0])
+  })
+
+  it('get their turn if the configured servers accept the client, but do not keep it', async () => {
+    const { site } = await siteWith([IPS[2]], IPS.slice(0, 2))
+    for (let i = 0; i < 6; i++) for (const ip of IPS.slice(0, 2)) await site.set(ip, 'up', 1000)
+    assert.deepEqual(site.counts(), [0, 0, 1])
+  })
+
+  it('are reached within 2 s behind many silent hosts', async () => {
+    const retired = Array.from({ length: 20 }, (_, i) => `127.0.1.${i + 1}`)
+    const { site } = await siteWith([IPS[0]], retired)
+    for (const ip of retired) await site.set(ip, 'frozen', 0)
+    await site.advance(2000)
+    assert.deepEqual(site.counts(), [1, 0, 0])
+  })
+
+  it('do not hide a revocation, whether or not they can be reached', async () => {
+    for (const state of ['frozen', 'refusing'] as const) {
+      const { site } = await siteWith(IPS)
+      for (const ip of IPS) await site.set(ip, state, 0)
+      await site.set(PROXY, 'refusing', 15_000)
+      assert.match(site.refusals[0]!.message, /closed the connection: no/)
+    }
+  })
+
+  it('report a revocation after all configured servers are gone', async () => {
+    const { site } = await siteWith(IPS)
+    await site.set(PROXY, 'down')
+    for (const ip of IPS) await site.set(ip, 'refusing')
+    assert.ok(site.refusals.length > 0)
   })
 })

@@ -1,0 +1,14 @@
+// The rules by which clients learn servers, each broken, with the test that then fails.
+
+import { caughtIn, type TestedMutation } from './durability-rules.js'
+import { force, set } from './edits.js'
+
+export const CLIENT_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('unit/library/network-client/connector', {
+    'use only TLS': [['a client learns addresses without TLS', set('learned-server-needs-tls', 'true')]],
+    'are not replaced by an older list': [['an older list wins', force('older-server-list-is-ignored', false)]],
+  }),
+  ...caughtIn('integration/library/access/server-exchange', {
+    'without a majority': [['a retired server lists its peers', set('server-list-needs-majority', 'true')]],
+  }),
+]
