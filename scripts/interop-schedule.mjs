@@ -97,6 +97,7 @@ const COSTS = {
   mtu: [9, 0.75],
   'private-node': [9, 0.6],
   'node-limit': [8, 0.8],
+  'moving-addresses': [12, 0.55],
   'no-cable': [6, 0.45],
   'worker-upgrade': [6, 0.85],
 }

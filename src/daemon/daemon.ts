@@ -3,6 +3,7 @@
 //   orderly       on a signal, the executive leaves the ring and confirms it; then the process exits with 0
 //   executive     it stops or dies unexpectedly: a log line, a flight record, its own exit status
 //   main thread   an exception, or process.exit: the `exit` handler stops the executive, with a time limit
+// A node whose address has changed stops in the orderly way too, and the next one starts in the same process.
 // Must not know: what runs inside the executive.
 
 import { PACKAGE_VERSION } from '../base/version.js'
@@ -35,22 +36,30 @@ const LOOKS_PER_THRESHOLD = 4
  * Without a handler, SIGUSR1 would open Node's debugger.
  */
 const ENDING_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1'] as const
+const SIGNAL_LINE = 'Node was shut down by a signal'
 
-export interface DaemonParts {
-  readonly logger: Logger
-  readonly configFile: string
+/** What depends on the node's address and id. */
+export interface NodeParts {
   /** Reloads the configuration file and changes the log settings at run time. */
   readonly live: Pick<LiveConfiguration, 'read' | 'changeLogging' | 'reopenLogFiles'>
+  readonly tokenTimeoutMs: number
+  /** Programs that start and stop with the node. */
+  readonly programs: DaemonPrograms
+  /** `restart` stops the node, and starts `nextNode`. If it is urgent, the node stops before its programs do. */
+  readonly startExecutive: (listener: ExecutiveListener, restart: (isUrgent: boolean) => void) => ExecutiveHandle
+}
+
+export interface DaemonParts extends NodeParts {
+  readonly logger: Logger
+  readonly configFile: string
   /** Directory of the flight data and the flight record. */
   readonly stateDirectory: string
-  readonly tokenTimeoutMs: number
   /** The pid file, or undefined if there is none. */
   readonly pidFile: PidFile | undefined
-  /** Programs that start and stop with this daemon. */
-  readonly programs: DaemonPrograms
   /** Starts the status server, if it is configured. */
   readonly serveStatus?: ((daemon: MonitoredDaemon) => NodeMonitor) | undefined
-  readonly startExecutive: (listener: ExecutiveListener) => ExecutiveHandle
+  /** Prepares the node after a restart. It may wait for an address. */
+  readonly nextNode?: () => Promise<NodeParts>
   readonly codeLock?: CodeLock
   readonly serviceManager: Pick<ServiceManager, 'ready' | 'alive' | 'aliveIntervalMs'>
 }
@@ -58,28 +67,47 @@ export interface DaemonParts {
 export class Daemon {
   readonly #parts: DaemonParts
   readonly #flight: FlightFiles
+  #node: NodeParts
   /** Undefined after the executive has exited. */
   #executive: ExecutiveHandle | undefined
   #heartbeat: Int32Array | undefined
-  #leaving = false
+  /** `restarting` lasts until the next node starts. A signal turns it into `leaving`. */
+  #state: 'running' | 'restarting' | 'leaving' = 'running'
+  #programsStopped: Promise<void> | undefined
+  #leaveTimer: NodeJS.Timeout | undefined
   #monitor: NodeMonitor | undefined
   #watch: StallWatch | undefined
   #watchTimer: NodeJS.Timeout | undefined
 
   constructor(parts: DaemonParts) {
     this.#parts = parts
+    this.#node = parts
     this.#flight = new FlightFiles(parts.stateDirectory, parts.logger)
   }
 
   /** Starts the executive and returns at once. The process then exits through one of the paths in the file header. */
   run(): void {
-    for (const signal of ENDING_SIGNALS) process.on(signal, () => this.#signalled())
-    // In the C daemon, this signal dumps the state of the services. No service has such a dump.
-    process.on('SIGUSR2', () => {})
+    onEndingSignals(() => this.#signalled())
     process.on('uncaughtException', error => this.#failed(error))
     process.on('exit', () => this.#executive?.stopNow(STOP_TIMEOUT_MS))
-    const { live, logger } = this.#parts
-    const executive = this.#parts.startExecutive({
+    this.#startNode()
+    this.#parts.codeLock?.start()
+    // Start the ring first, because reading an earlier daemon's flight data takes time. The recorder buffers new
+    // records meanwhile.
+    this.#flight.begin()
+    this.#monitor = this.#parts.serveStatus?.({
+      snapshot: () => this.#executive?.snapshot() ?? Promise.reject(new Error('the node is restarting')),
+      stalls: () => this.#watch,
+      ringIdProblem: () => this.#executive?.ringId?.problem,
+      isLeaving: () => this.#state !== 'running',
+    })
+    this.#reportLife()
+  }
+
+  #startNode(): void {
+    const { logger } = this.#parts
+    const { live, programs, tokenTimeoutMs, startExecutive } = this.#node
+    const listener: ExecutiveListener = {
       tasks: {
         leaveWanted: () => this.#leave(),
         readConfiguration: () => live.read(),
@@ -100,79 +128,90 @@ export class Daemon {
       synchronized: () => {
         this.#parts.codeLock?.update()
         this.#parts.serviceManager.ready()
-        this.#parts.programs.start()
+        if (this.#state === 'running') programs.start()
       },
       ended: end => this.#ended(end),
-    })
+    }
+    const executive = startExecutive(listener, isUrgent => this.#restart(isUrgent))
     this.#executive = executive
-    this.#parts.codeLock?.start()
-    // Start the ring first, because reading an earlier daemon's flight data takes time. The recorder buffers new
-    // records meanwhile.
-    this.#flight.begin()
-    this.#monitor = this.#parts.serveStatus?.({
-      snapshot: () => executive.snapshot(),
-      stalls: () => this.#watch,
-      ringIdProblem: () => executive.ringId?.problem,
-      isLeaving: () => this.#leaving,
-    })
     this.#heartbeat = executive.heartbeat
-    const thresholdMs = stallThresholdMs(this.#parts.tokenTimeoutMs)
+    const thresholdMs = stallThresholdMs(tokenTimeoutMs)
     this.#watch = new StallWatch(thresholdMs, performance.now(), Atomics.load(executive.heartbeat, 0))
     this.#watchTimer = setInterval(() => this.#look(), thresholdMs / LOOKS_PER_THRESHOLD)
-    this.#reportLife(executive.heartbeat)
   }
 
   /**
    * Notifies the service manager only while the executive is running: without it, this process does not serve the ring.
+   * Between two nodes there is no executive that could hang.
    */
-  #reportLife(heartbeat: Int32Array): void {
+  #reportLife(): void {
     const { serviceManager } = this.#parts
     if (serviceManager.aliveIntervalMs === undefined) return
-    let last = Atomics.load(heartbeat, 0)
+    let last = 0
     setInterval(() => {
-      const beat = Atomics.load(heartbeat, 0)
-      if (beat !== last) serviceManager.alive()
+      const beat = Atomics.load(this.#heartbeat!, 0)
+      if (beat !== last || this.#executive === undefined) serviceManager.alive()
       last = beat
     }, serviceManager.aliveIntervalMs)
   }
 
   #signalled(): void {
-    if (!this.#leaving) this.#parts.logger.log('notice', 'MAIN', 'Node was shut down by a signal')
+    if (this.#state !== 'leaving') this.#parts.logger.log('notice', 'MAIN', SIGNAL_LINE)
     this.#leave()
   }
 
-  /**
-   * Begins the shutdown: stops the child programs, then makes the executive leave the ring. Further calls have no
-   * effect.
-   */
+  /** Begins the shutdown. Further calls have no effect. */
   #leave(): void {
-    if (this.#leaving) return
-    this.#leaving = true
-    const { programs } = this.#parts
-    if (programs.running) programs.stop().then(() => this.#leaveRing())
-    else this.#leaveRing()
+    if (this.#state === 'leaving') return
+    const wasRunning = this.#state === 'running'
+    this.#state = 'leaving'
+    if (wasRunning) this.#stopNode()
+    else if (this.#executive === undefined) this.#afterNode()
+  }
+
+  #restart(isUrgent: boolean): void {
+    if (isUrgent) this.#executive?.stopNow(STOP_TIMEOUT_MS)
+    if (this.#state !== 'running') return
+    this.#state = 'restarting'
+    this.#stopNode()
+  }
+
+  /** Stops the child programs, then makes the executive leave the ring. */
+  #stopNode(): void {
+    this.#programsStopped = this.#node.programs.stop().then(() => this.#leaveRing())
   }
 
   #leaveRing(): void {
     const { logger } = this.#parts
+    if (this.#executive === undefined) return
     logger.log('notice', 'SERV', 'Unloading all Corosync service engines.')
-    this.#executive?.leave()
-    setTimeout(() => {
+    this.#executive.leave()
+    this.#leaveTimer = setTimeout(() => {
       logger.log('error', 'MAIN', `The executive did not leave the ring within ${LEAVE_TIMEOUT_MS} ms.`)
       this.#recordFlight('the executive did not leave the ring', undefined, ExitCode.FATAL)
       exitWithStatus(ExitCode.FATAL, logger)
     }, LEAVE_TIMEOUT_MS)
   }
 
+  /** Exits, or starts the next node, once the programs of the last one have stopped too. */
+  async #afterNode(): Promise<void> {
+    const { logger, pidFile, nextNode } = this.#parts
+    await this.#programsStopped
+    if (this.#state !== 'restarting' || nextNode === undefined) exitCleanly(pidFile, logger)
+    this.#node = await nextNode()
+    this.#state = 'running'
+    this.#flight.follow()
+    this.#startNode()
+  }
+
   #ended(end: ExecutiveEnd): void {
-    const { logger, pidFile } = this.#parts
+    const { logger } = this.#parts
     this.#executive = undefined
     clearInterval(this.#watchTimer)
+    clearTimeout(this.#leaveTimer)
     switch (end.kind) {
       case 'left':
-        pidFile?.remove()
-        logger.log('notice', 'MAIN', FLIGHT_SENTENCES.clean_exit)
-        process.exit(ExitCode.NORMAL)
+        this.#afterNode()
         break
       case 'killed':
         // No leave message and no clean-up: like the C daemon, which leaves its pid file behind.
@@ -242,6 +281,30 @@ export class Daemon {
     if (typeof written === 'string') logger.log('error', 'MAIN', `Flight record written to ${written}`)
     else logger.log('error', 'MAIN', `Flight record could not be written: ${written.message}`)
   }
+}
+
+/** Returns a function that removes the handlers. */
+function onEndingSignals(handler: () => void): () => void {
+  for (const signal of ENDING_SIGNALS) process.on(signal, handler)
+  // In the C daemon, this signal dumps the state of the services. No service has such a dump.
+  process.on('SIGUSR2', () => {})
+  return () => {
+    for (const signal of ENDING_SIGNALS) process.off(signal, handler)
+  }
+}
+
+/** For the time before a Daemon runs. Returns a function that removes the handlers. */
+export function exitOnSignals(pidFile: PidFile, logger: Logger): () => void {
+  return onEndingSignals(() => {
+    logger.log('notice', 'MAIN', SIGNAL_LINE)
+    exitCleanly(pidFile, logger)
+  })
+}
+
+function exitCleanly(pidFile: PidFile | undefined, logger: Logger): never {
+  pidFile?.remove()
+  logger.log('notice', 'MAIN', FLIGHT_SENTENCES.clean_exit)
+  process.exit(ExitCode.NORMAL)
 }
 
 /** Logs the same final line as the C daemon, with the caller's source position, and exits. */

@@ -17,6 +17,7 @@ import type { Logger } from '../runtime/log/logger.js'
 import { LogFileError } from '../runtime/log/targets.js'
 import { configurationSource } from './configuration-source.js'
 import { engineRefusals, withEngineLimits } from './engine-limits.js'
+import type { RingAddresses } from './ring-addresses.js'
 
 export interface LiveConfigurationOptions {
   /** The configuration that was loaded when the daemon started. */
@@ -27,6 +28,7 @@ export interface LiveConfigurationOptions {
   readonly directory: string
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly logger: Logger
+  readonly addresses?: Pick<RingAddresses, 'forReload'>
 }
 
 export class LiveConfiguration {
@@ -42,16 +44,13 @@ export class LiveConfiguration {
    * Rereads the configuration. A module and name lookups run asynchronously, so only this call waits for them.
    */
   async read(): Promise<ConfigurationRead> {
-    const { path, start, directory, environment } = this.#options
+    const { path, start, directory, environment, logger, addresses } = this.#options
     const source = await configurationSource(path, environment)
+    const host = await resolveHost(source.path, message => logger.log('warning', 'CFG', message), source.read)
     const reread = rereadConfiguration(
       {
         ...source,
-        host: await resolveHost(
-          source.path,
-          message => this.#options.logger.log('warning', 'CFG', message),
-          source.read,
-        ),
+        host: addresses?.forReload(host) ?? host,
         openLogFile: file => tryLogFile(resolve(directory, file)),
       },
       start,

@@ -44,11 +44,6 @@ export class ServerProcess implements DaemonPrograms {
     this.#options = options
   }
 
-  /** Also true between restarts, so that the daemon calls `stop`. */
-  get running(): boolean {
-    return this.#state !== 'new'
-  }
-
   start(): void {
     if (this.#state !== 'new') return
     this.#state = 'started'

@@ -5,6 +5,9 @@ import { openUnixDatagrams, type UnixDatagramSender } from '../base/sys/unix-dat
 
 type Environment = Readonly<Record<string, string | undefined>>
 
+/** The default start timeout of systemd, so that the start after a wait has as much time as any other. */
+const WAIT_EXTENSION_MS = 90_000
+
 export class ServiceManager {
   /** Interval of the watchdog notifications; undefined if the unit has no WatchdogSec. */
   readonly aliveIntervalMs: number | undefined
@@ -21,6 +24,16 @@ export class ServiceManager {
 
   alive(): void {
     this.#socket?.send('WATCHDOG=1')
+  }
+
+  /** Sets the text that `systemctl status` shows. */
+  status(text: string): void {
+    this.#socket?.send(`STATUS=${text}`)
+  }
+
+  /** Says what the daemon waits for, and postpones the start timeout and the watchdog. Must be repeated. */
+  waiting(text: string): void {
+    this.#socket?.send(`STATUS=${text}\nEXTEND_TIMEOUT_USEC=${WAIT_EXTENSION_MS * 1000}\nWATCHDOG=1`)
   }
 
   disableWatchdog(): void {

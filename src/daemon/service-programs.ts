@@ -46,13 +46,10 @@ export interface ServiceProgramsOptions {
 }
 
 /** Child processes that start and stop with the daemon. */
-export type DaemonPrograms = Pick<ServicePrograms, 'start' | 'stop' | 'running'>
+export type DaemonPrograms = Pick<ServicePrograms, 'start' | 'stop'>
 
 export function together(...all: readonly DaemonPrograms[]): DaemonPrograms {
   return {
-    get running() {
-      return all.some(({ running }) => running)
-    },
     start() {
       for (const each of all) each.start()
     },

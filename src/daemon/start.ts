@@ -1,10 +1,11 @@
 // Starts the daemon in the order of the C engine (spec: config 14.1): configuration, log, banner and warnings,
-// unsupported settings, background, lock file, executive. In: options, environment, files of the host. Out: a running
-// Daemon, or an exit with its status and a line that says why.
+// unsupported settings, background, lock file, a late address, executive. In: options, environment, files of the host.
+// Out: a running Daemon, or an exit with its status and a line that says why.
 
-import { accessSync, closeSync, constants, openSync } from 'node:fs'
+import { accessSync, closeSync, constants, existsSync, openSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { isAbsolute, join, resolve } from 'node:path'
+import type { LogSink } from '../base/log-types.js'
 import { isBusGuardAllowed } from '../base/sys/bus-guard.js'
 import { diskThreads } from '../base/sys/disk-threads.js'
 import { isPortableEngine } from '../base/sys/engine-choice.js'
@@ -26,32 +27,28 @@ import {
 } from '../engine/config/index.js'
 import { readPriority } from '../engine/config/refusals.js'
 import type { LoggingConfiguration, SchedulingConfiguration } from '../engine/config/types.js'
-import { hostReportOf, readMarker } from '../library/coordination/replica/disk/host-marker.js'
-import { configuredFolderIn } from '../library/coordination/replica/disk/service-directories.js'
 import { startExecutive } from '../runtime/executive/handle.js'
 import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
 import { withHostCrypto } from '../runtime/executive/host-crypto.js'
 import { loadWithOwnAddress } from '../runtime/executive/own-address.js'
-import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
-import type { LogFilterState } from '../runtime/log/filter.js'
 import { Logger } from '../runtime/log/logger.js'
 import { openSystemLog } from '../runtime/log/system-log.js'
 import { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { TraceFile } from '../runtime/recorder/trace-file.js'
-import { AvailabilityAgent } from './availability-agent.js'
+import { awaitedRing, withAddresses } from './address-wait.js'
 import { LISTEN_TIMEOUT_MS, startDaemonInBackground } from './background.js'
 import { CodeLock } from './code-lock.js'
 import { type ConfigurationSource, configurationSource } from './configuration-source.js'
-import { Daemon, type DaemonParts, exitWithStatus } from './daemon.js'
+import { Daemon, type DaemonParts, exitOnSignals, exitWithStatus } from './daemon.js'
+import { DaemonNodes } from './daemon-nodes.js'
 import { withEngineLimits } from './engine-limits.js'
-import { absoluteLogFiles, LiveConfiguration, mapRules } from './live-configuration.js'
-import { watchMarker } from './marker-watch.js'
+import { absoluteLogFiles, mapRules } from './live-configuration.js'
 import type { DaemonOptions } from './options.js'
 import type { PidFile } from './pid-file.js'
 import { lockPidFile } from './pid-lock.js'
-import { ServerProcess } from './server-process.js'
+import { RingAddresses } from './ring-addresses.js'
 import { ServiceManager } from './service-manager.js'
-import { programPath, ServicePrograms, together } from './service-programs.js'
+import { programPath } from './service-programs.js'
 import { BUILT_IN_FEATURES, COROSYNC_VERSION } from './version.js'
 
 const DEFAULT_LOCK_FILE = '/var/run/corosync.pid'
@@ -95,83 +92,83 @@ export async function start({
     process.exit(ExitCode.CONFIGURATION)
   }
   const directory = here.path
-  const warn = (message: string): void => logger.plain('warning', message)
-  const source = await configurationSource(path, environment)
-  const loaded = await loadWithOwnAddress(() => load(source, here, warn), warn)
-  if (!loaded.ok) return refuseFile(loaded, directory, logger)
-  const logging = absoluteLogFiles(loaded.configuration.logging, directory)
-  const wanted = { ...loaded.configuration, logging, scheduling: scheduling(loaded.configuration, options) }
-  const configuration = withHostCrypto(withEngineLimits(wanted, environment))
+  const log: LogSink = (...line) => logger.log(...line)
+  const addresses = new RingAddresses(log)
+  const loadFile = async (warn: (message: string) => void): Promise<[Configuration, ConfigurationSource]> => {
+    returnTo(here)
+    const source = await configurationSource(path, environment)
+    const loaded = await loadWithOwnAddress(() => load(source, here, addresses, warn), warn)
+    if (!loaded.ok) return refuseFile(loaded, directory, logger)
+    addresses.loaded(loaded.configuration)
+    const logging = absoluteLogFiles(loaded.configuration.logging, directory)
+    const wanted = { ...loaded.configuration, logging, scheduling: scheduling(loaded.configuration, options) }
+    return [withHostCrypto(withEngineLimits(wanted, environment)), source]
+  }
+  const [first, source] = await loadFile(message => logger.plain('warning', message))
   const recordFile = options.recordFile === undefined ? undefined : resolve(directory, options.recordFile)
-  const blocker = findBlocker(configuration, options, recordFile)
+  const blocker = findBlocker(first, options, recordFile)
 
   // With a start in the background, this process logs to the terminal only: the background process logs the same lines
   // to syslog and files.
   const leavesTerminal = !options.foreground && blocker === undefined
-  logger.configure(leavesTerminal ? terminalOnly(logging) : logging)
-  announce(configuration, logger)
-  if (blocker !== undefined) {
-    for (const line of blocker.lines) logger.log('error', 'MAIN', line)
-    exitWithStatus(blocker.exitCode, logger)
-  }
+  logger.configure(leavesTerminal ? terminalOnly(first.logging) : first.logging)
+  banner(logger)
+  announce(first, addresses, logger)
+  refuseBlocker(blocker, logger)
   const isNative = !isPortableEngine()
   if (isNative && isJitless() && !isBusGuardAllowed()) logger.log('warning', 'MAIN', NO_BUS_GUARD)
-  if (leavesTerminal) return goOnInBackground(foregroundArguments, directory, logger)
+  if (leavesTerminal) {
+    // Says on the terminal which address the daemon will wait for.
+    addresses.poll()
+    return goOnInBackground(foregroundArguments, directory, logger)
+  }
 
   if (isNative) setThreadName(PROCESS_NAME)
   else if (!nameProcess(PROCESS_NAME)) process.title = [PROCESS_NAME, ...process.argv.slice(2)].join(' ')
-  const servicesFolder = configuredFolderIn(configuration.stateDir, configuration)
   // The daemon only reads the marker, and shares its thread pool with no application.
   diskThreads.isEnabled = false
-  const hostReport = hostReportOf(await readMarker(servicesFolder))
-  const pidFile = await takePidFile(
-    options.lockFile && resolve(directory, options.lockFile),
-    configuration.stateDir,
-    logger,
-  )
-  const recording = recordFile === undefined ? undefined : record(recordFile, configuration.nodeId, logger)
+  const pidFile = await takePidFile(options.lockFile && resolve(directory, options.lockFile), first.stateDir, logger)
+  const releaseSignals = exitOnSignals(pidFile, logger)
+  const serviceManager = new ServiceManager(environment, process.pid)
+  const loadAgain = async (): Promise<Configuration> => {
+    const [loaded] = await loadFile(message => log('warning', 'MAIN', message))
+    logger.configure(loaded.logging)
+    announce(loaded, addresses, logger)
+    refuseBlocker(findBlocker(loaded, options, undefined), logger)
+    return loaded
+  }
+  const waiting = { addresses, serviceManager, load: loadAgain }
+  const configuration = await withAddresses(first, waiting)
   const configFile = resolve(directory, path)
-  const { services, availability, ipcPrefix } = configuration
-  const unit = environment.COROSYNC_AMF_SYSTEMD_UNIT
-  const programs = new ServicePrograms({ services, unit, path: programPath(environment.PATH), logger })
-  const agent =
-    availability && new AvailabilityAgent({ logger, ipcPrefix, file: resolve(directory, availability.file) })
-  const clients = agent === undefined ? programs : together(agent, programs)
+  const nodes = new DaemonNodes({ configFile, directory, environment, logger, addresses, withServer, startThread })
+  const recording = recordFile === undefined ? undefined : record(recordFile, configuration.nodeId, logger)
   new Daemon({
+    ...(await nodes.prepare(configuration, recording)),
     logger,
     configFile: resolve(directory, source.path),
-    live: new LiveConfiguration({ start: configuration, path: configFile, directory, environment, logger }),
     stateDirectory: configuration.stateDir,
-    tokenTimeoutMs: configuration.totem.tokenTimeoutMs,
     pidFile,
-    programs: withServer ? new ServerProcess({ logger, ipcPrefix, environment, clients }) : clients,
-    serveStatus: await statusServer(configuration, logger, agent),
-    startExecutive: listener => {
-      const executive = startThread({ ...setupOf(configuration, logger.filter.state), hostReport }, listener, recording)
-      watchMarker(servicesFolder, text => executive.reportHost?.(text))
-      return executive
+    serveStatus: await statusServer(configuration, logger, nodes),
+    nextNode: async () => {
+      if (recording !== undefined) log('notice', 'MAIN', `The recording in ${recordFile} has ended with the old node.`)
+      addresses.poll()
+      return nodes.prepare(await withAddresses(await loadAgain(), waiting))
     },
-    ...(isNative && { codeLock: new CodeLock((...line) => logger.log(...line)) }),
-    serviceManager: new ServiceManager(environment, process.pid),
+    ...(isNative && { codeLock: new CodeLock(log) }),
+    serviceManager,
   }).run()
-}
-
-/** The executive's setup. Unlike an embedded node, the daemon uses realtime scheduling and serves local clients. */
-function setupOf(configuration: Configuration, filter: LogFilterState): ExecutiveSetup {
-  const { stateDir, scheduling, ipcPrefix: prefix, ipcGid: gid } = configuration
-  const transport = configuration.ipcType === 'socket' ? 'socket' : 'shm'
-  return executiveSetup(configuration, filter, { stateDir, scheduling, ipc: { transport, prefix, gid } })
+  releaseSignals()
 }
 
 /** Loads the HTTP server only if it is configured. */
 async function statusServer(
-  { statusListen, ipcPrefix }: Configuration,
+  { statusListen, ipcPrefix, availability: manager }: Configuration,
   logger: Logger,
-  agent: AvailabilityAgent | undefined,
+  nodes: DaemonNodes,
 ): Promise<DaemonParts['serveStatus']> {
   if (statusListen === undefined) return undefined
   const { serveDaemonStatus } = await import('./status.js')
-  const availability = agent && (() => agent.report())
+  const availability = manager && (() => nodes.availabilityReport())
   return daemon =>
     serveDaemonStatus(daemon, { listen: statusListen, ipcPrefix, availability, log: (...line) => logger.log(...line) })
 }
@@ -191,16 +188,21 @@ function currentDirectory(): CurrentDirectory {
   }
 }
 
+/** Loading the file changes to the state directory. */
+function returnTo(here: CurrentDirectory): void {
+  if (here.error === undefined && process.cwd() !== here.path && existsSync(here.path)) process.chdir(here.path)
+}
+
 async function load(
   source: ConfigurationSource,
   here: CurrentDirectory,
+  addresses: RingAddresses,
   warn: (message: string) => void,
 ): Promise<LoadResult> {
-  // An earlier attempt has changed to the state directory.
-  if (here.error === undefined && process.cwd() !== here.path) process.chdir(here.path)
+  returnTo(here)
   return loadConfiguration({
     ...source,
-    host: await resolveHost(source.path, warn, source.read),
+    host: addresses.forStart(await resolveHost(source.path, warn, source.read)),
     openLogFile: file => {
       if (here.error !== undefined && !isAbsolute(file)) throw here.error
       closeSync(openSync(file, 'a'))
@@ -291,8 +293,15 @@ function banner(logger: Logger): void {
   logger.log('info', 'MAIN', `Corosync built-in features: ${BUILT_IN_FEATURES}`)
 }
 
-function announce(configuration: Configuration, logger: Logger): void {
-  banner(logger)
+function refuseBlocker(blocker: Blocker | undefined, logger: Logger): void {
+  if (blocker === undefined) return
+  for (const line of blocker.lines) logger.log('error', 'MAIN', line)
+  exitWithStatus(blocker.exitCode, logger)
+}
+
+function announce(configuration: Configuration, addresses: RingAddresses, logger: Logger): void {
+  // The node id and some warnings depend on the address.
+  if (awaitedRing(configuration, addresses) !== undefined) return
   for (const warning of configuration.warnings) logger.log('warning', 'MAIN', warning.message)
   const following = followingNotice(sharedStateSetup(configuration))
   if (following !== undefined) logger.log('notice', 'MAIN', following)

@@ -16,6 +16,10 @@ export interface InterfaceAddress {
   /** The IP address, as 4 or 16 bytes. */
   readonly address: Uint8Array
   readonly prefixLength: number
+  /** The name of an IPv4 alias, such as eth0:1. */
+  readonly label?: string
+  /** The remaining lifetime, unless the address is permanent. */
+  readonly lifetimeSeconds?: number
 }
 
 const RTM_NEWLINK = 16
@@ -38,6 +42,7 @@ const IFLA_ADDRESS = 1
 const IFLA_IFNAME = 3
 const IFA_ADDRESS = 1
 const IFA_LOCAL = 2
+const IFA_LABEL = 3
 const IFA_CACHEINFO = 6
 const IFA_FLAGS = 8
 const IFA_F_NODAD = 0x2
@@ -68,15 +73,19 @@ export interface NetworkLink {
   readonly mac: Uint8Array | undefined
 }
 
+type ParsedAddress = Omit<InterfaceAddress, 'name' | 'up'> & { readonly tentative: boolean }
+
+export type AddressChange = (address: Uint8Array, isAdded: boolean) => void
+
 /** Parses and accumulates the kernel's replies to a dump request. Pure. */
 export class InterfaceDump {
   readonly #links = new Map<number, NetworkLink>()
-  readonly #addresses: (Omit<InterfaceAddress, 'name' | 'up'> & { readonly tentative: boolean })[] = []
+  readonly #addresses: ParsedAddress[] = []
   /** True if the interfaces changed during the dump, which must then be repeated. */
   interrupted = false
 
-  /** Parses the messages of one read. Returns false at the end of the dump. */
-  read(bytes: Uint8Array, length: number): boolean {
+  /** Parses the messages of one read. Returns false at the end of the dump. `changed` is for notifications. */
+  read(bytes: Uint8Array, length: number, changed?: AddressChange): boolean {
     const view = new DataView(bytes.buffer, bytes.byteOffset, length)
     let at = 0
     while (at + HEADER <= length) {
@@ -85,7 +94,12 @@ export class InterfaceDump {
       if ((view.getUint16(at + 6, true) & NLM_F_DUMP_INTR) !== 0) this.interrupted = true
       if (type === NLMSG_DONE || type === NLMSG_ERROR || size < HEADER || at + size > length) return false
       if (type === RTM_NEWLINK && size >= HEADER + LINK_MESSAGE) this.#readLink(bytes, view, at, at + size)
-      else if (type === RTM_NEWADDR && size >= HEADER + ADDRESS_MESSAGE) this.#readAddress(bytes, view, at, at + size)
+      else if ((type === RTM_NEWADDR || type === RTM_DELADDR) && size >= HEADER + ADDRESS_MESSAGE) {
+        const entry = readAddress(bytes, view, at, at + size)
+        if (entry !== undefined) changed?.(entry.address, type === RTM_NEWADDR)
+        if (entry !== undefined && type === RTM_NEWADDR && this.#addresses.length < ENTRIES_MAX)
+          this.#addresses.push(entry)
+      }
       at += (size + 3) & ~3
     }
     return true
@@ -93,9 +107,10 @@ export class InterfaceDump {
 
   /** Lists the addresses. `tentative` includes IPv6 addresses that cannot be bound to yet. */
   list(tentative = false): InterfaceAddress[] {
-    return this.#addresses.flatMap(({ tentative: unready, ...entry }) => {
+    return this.#addresses.flatMap(({ tentative: unready, label, ...entry }) => {
       const link = this.#links.get(entry.index)
-      return unready && !tentative ? [] : [{ ...entry, name: link?.name ?? '', up: link?.up ?? false }]
+      const alias = label !== undefined && label !== link?.name && { label }
+      return unready && !tentative ? [] : [{ ...entry, ...alias, name: link?.name ?? '', up: link?.up ?? false }]
     })
   }
 
@@ -111,33 +126,40 @@ export class InterfaceDump {
     let name = ''
     forEachAttribute(view, at + HEADER + LINK_MESSAGE, end, (kind, off, len) => {
       if (kind === IFLA_ADDRESS && len === MAC_BYTES && (flags & IFF_NOARP) === 0) mac = bytes.slice(off, off + len)
-      if (kind === IFLA_IFNAME) name = new TextDecoder().decode(bytes.subarray(off, off + Math.max(len - 1, 0)))
+      if (kind === IFLA_IFNAME) name = textAt(bytes, off, len)
     })
     const hasCarrier = (flags & IFF_CARRIER) === IFF_CARRIER
     this.#links.set(index, { name, index, up: (flags & IFF_UP) !== 0, hasCarrier, mac })
   }
+}
 
-  #readAddress(bytes: Uint8Array, view: DataView, at: number, end: number): void {
-    if (this.#addresses.length >= ENTRIES_MAX) return
-    const family = bytes[at + HEADER]!
-    const prefixLength = bytes[at + HEADER + 1]!
-    let flags = bytes[at + HEADER + 2]!
-    const index = view.getUint32(at + HEADER + 4, true)
-    const wanted = family === Socket.AF_INET ? 4 : family === Socket.AF_INET6 ? 16 : 0
-    let address: Uint8Array | undefined
-    let local: Uint8Array | undefined
-    forEachAttribute(view, at + HEADER + ADDRESS_MESSAGE, end, (kind, off, len) => {
-      if (kind === IFA_FLAGS && len >= 4) flags = view.getUint32(off, true)
-      if (len !== wanted) return
-      // On point-to-point links IFA_ADDRESS is the other end.
-      if (kind === IFA_LOCAL) local = bytes.slice(off, off + len)
-      if (kind === IFA_ADDRESS) address = bytes.slice(off, off + len)
-    })
-    const own = local ?? address
-    if (own === undefined) return
-    const tentative = (flags & IFA_F_TENTATIVE) !== 0
-    this.#addresses.push({ index, family: wanted === 4 ? 4 : 6, address: own, prefixLength, tentative })
-  }
+function textAt(bytes: Uint8Array, off: number, len: number): string {
+  return new TextDecoder().decode(bytes.subarray(off, off + Math.max(len - 1, 0)))
+}
+
+function readAddress(bytes: Uint8Array, view: DataView, at: number, end: number): ParsedAddress | undefined {
+  const family = bytes[at + HEADER]!
+  const prefixLength = bytes[at + HEADER + 1]!
+  let flags = bytes[at + HEADER + 2]!
+  const index = view.getUint32(at + HEADER + 4, true)
+  const wanted = family === Socket.AF_INET ? 4 : family === Socket.AF_INET6 ? 16 : 0
+  let address: Uint8Array | undefined
+  let local: Uint8Array | undefined
+  const more: { label?: string; lifetimeSeconds?: number } = {}
+  forEachAttribute(view, at + HEADER + ADDRESS_MESSAGE, end, (kind, off, len) => {
+    if (kind === IFA_FLAGS && len >= 4) flags = view.getUint32(off, true)
+    if (kind === IFA_LABEL) more.label = textAt(bytes, off, len)
+    if (kind === IFA_CACHEINFO && len >= 8 && view.getUint32(off + 4, true) !== LIFETIME_FOREVER)
+      more.lifetimeSeconds = view.getUint32(off + 4, true)
+    if (len !== wanted) return
+    // On point-to-point links IFA_ADDRESS is the other end.
+    if (kind === IFA_LOCAL) local = bytes.slice(off, off + len)
+    if (kind === IFA_ADDRESS) address = bytes.slice(off, off + len)
+  })
+  const own = local ?? address
+  if (own === undefined) return undefined
+  const tentative = (flags & IFA_F_TENTATIVE) !== 0
+  return { index, family: wanted === 4 ? 4 : 6, address: own, prefixLength, tentative, ...more }
 }
 
 function forEachAttribute(
@@ -166,17 +188,18 @@ export class InterfaceMonitor {
     this.#dump = openNetlink(0)
   }
 
-  /** Discards pending notifications without parsing them; call `list` for the current state. */
-  drain(): void {
+  /** Reads the pending notifications, and returns whether there were any. Call `list` for the current state. */
+  drain(changed?: AddressChange): boolean {
     const libc = native()
     // Limit the reads, so that a flood of notifications cannot block the event loop. Any that remain keep the
     // descriptor readable.
     for (let i = 0; i < 256; i++) {
-      if (libc.recv(this.fd, this.#memory.pointer, BUFFER_SIZE, Socket.MSG_DONTWAIT) < 0) {
-        // Keep reading after ENOBUFS, which only means that some notifications were lost.
-        if (errno() !== Errno.ENOBUFS) return
-      }
+      const length = libc.recv(this.fd, this.#memory.pointer, BUFFER_SIZE, Socket.MSG_DONTWAIT)
+      // Keep reading after ENOBUFS, which only means that some notifications were lost.
+      if (length < 0 && errno() !== Errno.ENOBUFS) return i > 0
+      if (length > 0 && changed !== undefined) new InterfaceDump().read(this.#memory.bytes, length, changed)
     }
+    return true
   }
 
   /** Returns the host's addresses that a socket can be bound to. */

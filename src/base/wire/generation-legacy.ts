@@ -107,8 +107,6 @@ export interface LegacyGenerationOptions {
   readonly nodeId: number
   /** This node's addresses on ring 0 and, if there is one, on ring 1: 4 or 16 bytes in network order. */
   readonly own: readonly Uint8Array[]
-  /** The node id for this node's address on ring 1. It differs from `nodeId` if ids are generated from addresses. */
-  readonly secondNodeId?: number
   /** The byte order of written messages. Defaults to the host's; tests override it. */
   readonly littleEndian?: boolean
 }
@@ -139,17 +137,11 @@ class LegacyGeneration implements WireGeneration {
   /** The offset of the fields that follow the sender's name. */
   readonly #rest: number
 
-  constructor({
-    name,
-    nodeId,
-    own,
-    secondNodeId = nodeId,
-    littleEndian = HOST_LITTLE_ENDIAN,
-  }: LegacyGenerationOptions) {
+  constructor({ name, nodeId, own, littleEndian = HOST_LITTLE_ENDIAN }: LegacyGenerationOptions) {
     this.name = name
     this.behaviour = LEGACY_BEHAVIOUR[name]
     this.littleEndian = littleEndian
-    this.#names = new LegacyNames(littleEndian, nodeId, own, [nodeId, secondNodeId])
+    this.#names = new LegacyNames(littleEndian, nodeId, own)
     this.#countLength = name === '1.4' ? 0 : 1
     this.#nameLength = this.#countLength + PROCESSOR_BLOCKS_LENGTH
     this.#rest = SYSTEM_FROM + this.#nameLength
@@ -186,6 +178,15 @@ class LegacyGeneration implements WireGeneration {
 
   learn(nodeId: number, addresses: readonly Uint8Array[]): void {
     this.#names.learn(nodeId, addresses)
+  }
+
+  setSecondAddress(nodeId: number, address: Uint8Array): void {
+    this.#names.setSecondAddress(nodeId, address)
+  }
+
+  isJoinOfOwnAddress(buf: Uint8Array, off: number, len: number): boolean {
+    if (len < this.joinLength(0, 0) || buf[off] !== MessageType.join) return false
+    return this.#names.hasOwnAddress(buf, off + SYSTEM_FROM + this.#countLength)
   }
 
   hold(processors: readonly Processor[], rings: readonly RingId[], settled: boolean): void {

@@ -286,6 +286,10 @@ export interface WireGeneration {
    * messages.
    */
   learn(nodeId: number, addresses: readonly Uint8Array[]): void
+  /** Where names consist of addresses: changes this node's address on ring 1, and the node id that goes with it. */
+  setSecondAddress?(nodeId: number, address: Uint8Array): void
+  /** Where names consist of addresses: whether the sender of a join has this node's address on ring 0. */
+  isJoinOfOwnAddress?(buf: Uint8Array, off: number, len: number): boolean
   /**
    * Declares the processors and rings that the state machine still refers to. A generation that interns names may
    * release all other handles; one that never releases handles omits this method. `settled`: a ring of these processors

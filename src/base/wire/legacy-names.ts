@@ -93,11 +93,11 @@ export class LegacyNames {
   readonly #repBlock = new Uint8Array(ADDRESS_BLOCK_LENGTH)
   readonly #key = new Uint8Array(KEY_LENGTH)
 
-  /** `own`: this node's addresses on ring 0 and 1, each with the node id in its block. */
-  constructor(littleEndian: boolean, nodeId: number, own: readonly Uint8Array[], nodeIds: readonly number[]) {
+  /** `own`: this node's addresses on ring 0 and 1. */
+  constructor(littleEndian: boolean, nodeId: number, own: readonly Uint8Array[]) {
     this.#little = littleEndian
     this.#nodeId = nodeId
-    const known = this.#learn(nodeIds, own)
+    const known = this.#learn(nodeId, own)
     if (known === undefined) throw new RangeError('a node of a legacy ring needs an IPv4 or IPv6 address')
     known.isFirstHand = true
     this.self = known.id
@@ -153,7 +153,15 @@ export class LegacyNames {
   }
 
   learn(nodeId: number, addresses: readonly Uint8Array[]): void {
-    this.#learn([nodeId, nodeId], addresses)
+    this.#learn(nodeId, addresses)
+  }
+
+  /** Changes this node's address on ring 1, and the node id in that block. */
+  setSecondAddress(nodeId: number, address: Uint8Array): void {
+    const own = this.#known(this.self)
+    this.#blocks.set(own.blocks)
+    this.#writeBlock(1, nodeId, address)
+    this.#describe(own, this.#blocks)
   }
 
   /**
@@ -175,6 +183,11 @@ export class LegacyNames {
     if (known === undefined || !this.#take(known, introduces)) return 0
     this.#recent[place] = known
     return known.id
+  }
+
+  /** Whether the name at `off` has this node's address on ring 0. */
+  hasOwnAddress(buf: Uint8Array, off: number): boolean {
+    return startsWith(this.addressOf(this.self, 0)!, buf, off + BLOCK_ADDRESS)
   }
 
   /** Writes a processor's name. `leaves` writes node id 0, which tells other nodes that it is leaving. */
@@ -243,17 +256,19 @@ export class LegacyNames {
   }
 
   /** Registers a processor by its addresses. Returns undefined if the first address is invalid. */
-  #learn(nodeIds: readonly number[], addresses: readonly Uint8Array[]): KnownProcessor | undefined {
+  #learn(nodeId: number, addresses: readonly Uint8Array[]): KnownProcessor | undefined {
     this.#blocks.fill(0)
-    addresses.slice(0, 2).forEach((address, ring) => {
-      const off = ring * ADDRESS_BLOCK_LENGTH
-      writeU32(this.#blocks, off, nodeIds[ring]!, this.#little)
-      writeU16(this.#blocks, off + BLOCK_FAMILY, familyOf(address), this.#little)
-      this.#blocks.set(address, off + BLOCK_ADDRESS)
-    })
+    for (const [ring, address] of addresses.slice(0, 2).entries()) this.#writeBlock(ring, nodeId, address)
     const known = this.#processorAt(this.#blocks)
     if (known !== undefined) this.#take(known, false)
     return known
+  }
+
+  #writeBlock(ring: number, nodeId: number, address: Uint8Array): void {
+    const off = ring * ADDRESS_BLOCK_LENGTH
+    writeU32(this.#blocks, off, nodeId, this.#little)
+    writeU16(this.#blocks, off + BLOCK_FAMILY, familyOf(address), this.#little)
+    this.#blocks.set(address, off + BLOCK_ADDRESS)
   }
 
   /**

@@ -79,6 +79,10 @@ export function generateNodeId(address: string, rule: NodeIdRule, clearHighBit: 
   return id === 0 || id === 0xffffffff ? undefined : id
 }
 
+/** The address of a second ring until the host has one. No interface matches it. */
+export const NO_ADDRESS = '0.0.0.0'
+export const LOOPBACK_ADDRESS = '127.0.0.1'
+
 /** The destination that replaces the multicast group when `broadcast: yes` is set. */
 export const BROADCAST_ADDRESS = '255.255.255.255'
 

@@ -55,6 +55,7 @@ export function readAddresses(
   settings: Settings,
   draft: LinkDraft,
   resolve: (name: string) => readonly string[],
+  isAddressMissing = false,
 ): readonly MemberAddress[] {
   const own = draft.localAddress
   const members: MemberAddress[] = []
@@ -66,7 +67,7 @@ export function readAddresses(
     }
     if (!has(found.address)) members.push({ ...found, key })
   }
-  if (!has(own)) {
+  if (!has(own) && !isAddressMissing) {
     settings.warn(
       `${own}, the address of this node, is not in the member list. It is added here, but the files of the other nodes need it too.`,
     )

@@ -16,7 +16,7 @@ import {
   RING_MAX,
   ttlOf,
 } from './links.js'
-import { type HostInfo, type HostInterface, matchInterface } from './localnode.js'
+import { type HostInfo, type HostInterface, matchInterface, ringInterface } from './localnode.js'
 import { NO_LOCAL_NODE, PARSE_ERROR, type Settings } from './settings.js'
 import type { Transport, WireName } from './types.js'
 
@@ -82,7 +82,7 @@ export function readLegacy(
   }
   const lists =
     transport === 'udpu'
-      ? rings.map(ring => readAddresses(settings, ring.draft, name => host.resolve(name)))
+      ? rings.map(ring => readAddresses(settings, ring.draft, name => host.resolve(name), ring.interface.isPlaceholder))
       : rings.map(() => [])
   const found = readMembers(settings, first.draft, nodeId, idOf, lists[0]!, wire)
   warnAboutStyle(settings, wire)
@@ -127,7 +127,10 @@ function readRing(settings: Settings, transport: Transport, number: number, host
         )
       : settings.fail(key, `failed to parse bindnet address '${bindnetaddr}'`, 'use a numeric address or network')
   }
-  const own = matchInterface(bind.address, host.interfaces)
+  const own =
+    bindnetaddr === undefined
+      ? matchInterface(bind.address, host.interfaces)
+      : ringInterface(number, bind.address, host)
   if (own === undefined) {
     return settings.fail(
       key,

@@ -16,6 +16,12 @@ export interface HostInterface {
   readonly prefix: number
   /** IPv6 scope id, where there is one. */
   readonly scope?: number
+  /** The name of an alias, such as eth0:1. */
+  readonly label?: string
+  /** The remaining lifetime; absent if the address is permanent, or its lifetime is unknown. */
+  readonly lifetimeSeconds?: number
+  /** True if this only stands in for an address that the host does not have yet. */
+  readonly isPlaceholder?: boolean
 }
 
 export interface HostInfo {
@@ -26,6 +32,8 @@ export interface HostInfo {
   readonly nodeId?: number
   /** If true, `nodeId` alone identifies this host, whatever its names and addresses are. */
   readonly isNodeIdGiven?: boolean
+  /** Replaces `matchInterface` in a daemon, which waits for addresses and follows them. */
+  readonly interfaceFor?: (ring: number, bindnetaddr: string) => HostInterface | undefined
   /** Numeric addresses of a name, in the order of the resolver; empty when it is unknown. */
   resolve(name: string): readonly string[]
   /** Why the resolver gave no answer for a name, such as a timeout. */
@@ -100,6 +108,11 @@ export function matchInterface(bindnetaddr: string, interfaces: readonly HostInt
     const bytes = addressBytes(own.address)
     return bytes !== undefined && sameNetwork(bytes, wanted, own.prefix)
   })
+}
+
+/** The interface for a ring's numeric bindnetaddr. */
+export function ringInterface(ring: number, bindnetaddr: string, host: HostInfo): HostInterface | undefined {
+  return host.interfaceFor ? host.interfaceFor(ring, bindnetaddr) : matchInterface(bindnetaddr, host.interfaces)
 }
 
 /** The names that must be resolved before a file can be checked. */

@@ -2,7 +2,7 @@
 // checks run in the same order as in the C engine, and the first failure aborts startup.
 
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
-import { generateNodeId, isHostName, type ResolvedAddress, resolveAddress } from './addresses.js'
+import { generateNodeId, isHostName, numericAddress, type ResolvedAddress, resolveAddress } from './addresses.js'
 import { bindHelp } from './legacy.js'
 import {
   type ConfiguredNetwork,
@@ -16,7 +16,7 @@ import {
   RING_MAX,
   ttlOf,
 } from './links.js'
-import { findLocalNode, type HostInfo, matchInterface, type NodeCandidate } from './localnode.js'
+import { findLocalNode, type HostInfo, type NodeCandidate, ringInterface } from './localnode.js'
 import { lookupFailureNote, ownAddress, peerAddress } from './name-lookup.js'
 import { NO_LOCAL_NODE, PARSE_ERROR, type Settings } from './settings.js'
 import type { ConfiguredMember, IpVersion, Transport } from './types.js'
@@ -60,7 +60,8 @@ export function readNodelist(
   const position = findLocalNode(candidatesOf(nodes), host)
   const local =
     nodes.find(node => node.position === position) ??
-    nodes.find(node => host.nodeId !== undefined && node.nodeId === host.nodeId)
+    nodes.find(node => host.nodeId !== undefined && node.nodeId === host.nodeId) ??
+    (awaitsAddress(settings, host) ? nodes[0] : undefined)
   const bindGiven = [...interfaceLinks(settings)].some(
     link => settings.given(linkKey(link, 'bindnetaddr')) !== undefined,
   )
@@ -93,7 +94,7 @@ export function readNodelist(
           addressHelp(ipVersion),
         )
       const isUnlisted = local !== undefined && !local.rings.has(link) && hasMulticastRings(settings, transport)
-      bound.set(link, isUnlisted ? addressInNetwork(settings, key, found, host) : found)
+      bound.set(link, isUnlisted ? addressInNetwork(settings, link, found, host) : found)
     }
     const group = settings.given(linkKey(link, 'mcastaddr'))
     if (group !== undefined) {
@@ -167,16 +168,25 @@ export function readNodelist(
   return { network, finish: () => checkNodes(settings, transport, nodes, links) }
 }
 
+/**
+ * True if a daemon will wait for an address in the network of bindnetaddr, which may identify this host in the list.
+ * Any entry then serves to check the rest of the file.
+ */
+function awaitsAddress(settings: Settings, host: HostInfo): boolean {
+  const bind = numericAddress(settings.given(linkKey(0, 'bindnetaddr')) ?? '')
+  return bind !== undefined && host.interfaceFor?.(0, bind.address)?.isPlaceholder === true
+}
+
 /** Before corosync 3, a multicast ring needs no addresses in the nodelist: its bindnetaddr is enough. */
 function hasMulticastRings(settings: Settings, transport: Transport): boolean {
   return transport === 'udp' && settings.generation !== '3'
 }
 
-function addressInNetwork(settings: Settings, key: string, network: ResolvedAddress, host: HostInfo): ResolvedAddress {
+function addressInNetwork(settings: Settings, link: number, network: ResolvedAddress, host: HostInfo): ResolvedAddress {
   return (
-    matchInterface(network.address, host.interfaces) ??
+    ringInterface(link, network.address, host) ??
     settings.fail(
-      key,
+      linkKey(link, 'bindnetaddr'),
       `${PARSE_ERROR}No interface of this host matches bindnetaddr ${network.address}`,
       bindHelp(network, host.interfaces),
     )

@@ -215,7 +215,7 @@ export const SCHEMA: readonly KeySchema[] = [
   // --- totem.interface
   key('totem.interface.linknumber', 'u8', '3', '0', 'none', 'honour', 'Number of the link that this section describes, 0 to 7.', { cmap: '' }),
   key('totem.interface.ringnumber', 'str', '1 2', '0', 'none', 'map', 'Number of the ring, in files without a nodelist and with `totem.wire` 1.4 or 2.4; otherwise ignored.'),
-  key('totem.interface.bindnetaddr', 'str', '1 2 3', '(required)|(from nodelist)|(from nodelist)', 'start', 'honour', 'Address or network of the interface to use on this host, in files without a nodelist, and for a multicast ring of 1.4 or 2.4 that has no addresses in the nodelist; otherwise ignored.', { cmap: `${LINK}bindnetaddr` }),
+  key('totem.interface.bindnetaddr', 'str', '1 2 3', '(required)|(from nodelist)|(from nodelist)', 'start', 'honour', 'Address or network of the interface to use on this host, in files without a nodelist, and for a multicast ring of 1.4 or 2.4 that has no addresses in the nodelist; otherwise ignored. The daemon waits for a late address, and follows a changed one.', { cmap: `${LINK}bindnetaddr` }),
   key('totem.interface.mcastaddr', 'str', '1 2 3', '(required)|(from cluster_name)|(from cluster_name)', 'start', 'honour', 'Multicast group (udp).', { cmap: `${LINK}mcastaddr` }),
   key('totem.interface.mcastport', 'u16', '1 2 3', '(5405 + link; from a link with broadcast on: + 2 link)', 'links', 'honour', 'UDP port. The transport udp also uses the next lower port.', { cmap: `${LINK}mcastport`, zero: 'default' }),
   key('totem.interface.broadcast', 'str', '1 2 3', 'no', 'start', 'honour', '`yes` sends to 255.255.255.255 instead of a group (udp).', { cmap: `${LINK}broadcast`, words: YES_NO }),

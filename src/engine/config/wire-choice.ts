@@ -3,6 +3,7 @@
 
 import { generateNodeId } from './addresses.js'
 import type { LoadOptions } from './load.js'
+import { type HostInfo, matchInterface } from './localnode.js'
 import type { ReadState } from './read.js'
 import type { Settings } from './settings.js'
 import type { DefaultsGeneration, WireName } from './types.js'
@@ -12,6 +13,16 @@ export function generationOf(state: ReadState): DefaultsGeneration {
   const wire = state.map.getString('totem.wire') as WireName | undefined
   if (state.legacy) return wire === '2.4' ? '2.4' : '1.4'
   return wire ?? '3'
+}
+
+/** The ring id file of wire 3 from a time when this host had another address in one of its networks. */
+function fileOfEarlierAddress(files: readonly string[], interfaces: HostInfo['interfaces']): string | undefined {
+  // The older wires name their files after addresses.
+  if (files.some(name => /^ringid_\d+\./.test(name))) return undefined
+  return files.find(name => {
+    const id = Number(/^ringid_(\d+)$/.exec(name)?.[1] ?? 0)
+    return matchInterface([0, 8, 16, 24].map(shift => (id >>> shift) & 0xff).join('.'), interfaces) !== undefined
+  })
 }
 
 /**
@@ -35,7 +46,9 @@ export function chooseWire(
       ? host.interfaces.map(({ address }) => generateNodeId(address, 'little-endian', clearHighBit))
       : [nodeId]
   const files = list(stateDir)
-  const file = ids.map(id => `ringid_${id}`).find(name => files.includes(name))
+  const file =
+    ids.map(id => `ringid_${id}`).find(name => files.includes(name)) ??
+    (nodeId === undefined ? fileOfEarlierAddress(files, host.interfaces) : undefined)
   if (file === undefined) return '1.4'
   settings.warn(
     `This node has run with this file on the protocol of corosync 3 before (${stateDir}/${file}), and keeps using it. ` +

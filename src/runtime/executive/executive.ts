@@ -24,7 +24,6 @@ import { ExpectedVotesFile } from './expected-votes-file.js'
 import { Explanations } from './explanations.js'
 import { HOST_READINGS } from './host-readings.js'
 import { LastMessages } from './last-messages.js'
-import { ringsParts } from './legacy-setup.js'
 import { type LibraryServer, servePortably, servePrograms } from './library-server.js'
 import { Lingering } from './lingering.js'
 import { LocalMembers } from './local-members.js'
@@ -42,7 +41,7 @@ import { PortableLoop } from './portable-loop.js'
 import { type FromExecutive, StopWish, type ToExecutive, type WorkerData } from './protocol.js'
 import { Reconfiguration } from './reconfiguration.js'
 import { RingIdReserve } from './ring-id-reserve.js'
-import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore } from './setup.js'
+import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore, ringsPartsOf } from './setup.js'
 import { sleepMaxMs } from './stall-watch.js'
 import { TokenPacer } from './token-pacer.js'
 
@@ -56,6 +55,8 @@ const NO_RECORD = 0
 const PACING_KEY = 'totem.token_pacing'
 /** A ring is in use once it has delivered this many packets. On Node.js 20, optimising an idle one wastes CPU. */
 const IN_USE_PACKETS = 50
+/** A flood of joins must not fill the main thread's queue. */
+const ADDRESS_TAKEN_PAUSE_MS = 100
 
 export class Executive {
   readonly #main: MainThreadPort
@@ -84,6 +85,7 @@ export class Executive {
   #inUseFrom: number | undefined
   /** The address of another node with this node's id. */
   #idTakenBy: string | undefined
+  #reportTakenAt = Number.NEGATIVE_INFINITY
   #lastMessages: LastMessages | undefined
   #isTuned = false
   #hasSynchronised = false
@@ -203,6 +205,7 @@ export class Executive {
 
   #createLoop(setup: ExecutiveSetup, wire: WireGeneration): RingLoop {
     const Loop = isPortableEngine() ? PortableLoop : RingLoop
+    const rings = ringsPartsOf(setup, wire, by => this.#addressTaken(by))
     return new Loop({
       transport: setup.transport,
       ringId: this.#ringId,
@@ -211,8 +214,14 @@ export class Executive {
       heartbeat: this.#main.heartbeat,
       pauses: new PauseRecord(setup.totem.tokenTimeoutMs, this.#main.pauseSlots),
       sleepMaxMs: sleepMaxMs(setup.totem.tokenTimeoutMs),
-      ...(setup.legacyWire === undefined ? {} : { rings: ringsParts(wire, setup.legacyWire.security) }),
+      ...(rings && { rings }),
     })
+  }
+
+  #addressTaken(by: string): void {
+    if (this.#loop.now < this.#reportTakenAt) return
+    this.#reportTakenAt = this.#loop.now + ADDRESS_TAKEN_PAUSE_MS
+    this.#main.tell({ type: 'addressTaken', by })
   }
 
   /** Combines the components that rarely have work. V8 inlines these calls, unlike those in a loop. */
@@ -415,6 +424,9 @@ export class Executive {
         break
       case 'snapshotWanted':
         this.#sendSnapshot()
+        break
+      case 'rebind':
+        this.#loop.transport.rebind?.(message.address)
         break
       case 'hostReport':
         this.#node.cmap.reportHost(message.text)

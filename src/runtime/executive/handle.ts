@@ -10,7 +10,6 @@ import { openEventFd, signalEventFd } from '../../base/sys/eventfd.js'
 import { BUNDLE_ADVICE, hasPackageFile, packageFile } from '../../base/sys/package-files.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
 import { openWakeUpPipe, type WakeUpPipe } from '../../base/sys/wake-up-pipe.js'
-import type { RingIdentity } from '../../engine/totem/types.js'
 import type { NodeSnapshot } from '../observe/snapshot.js'
 import type { EngineRecording } from '../recorder/engine-recording.js'
 import { DeathNoticeKeeper } from './death-notice-keeper.js'
@@ -36,7 +35,6 @@ import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from './types.j
 
 /** The additional events that the embedded library listens for. */
 export interface EmbeddedListener extends ExecutiveListener {
-  ringChanged(ring: RingIdentity, members: readonly number[]): void
   /** Called when mailboxes have changed. */
   rung(): void
   /** Called with a response or event from one of the node's services. */
@@ -160,6 +158,10 @@ export class ExecutiveThread implements ExecutiveHandle {
     this.#post({ type: 'hostReport', text })
   }
 
+  rebind(address: string): void {
+    this.#post({ type: 'rebind', address })
+  }
+
   snapshot(): Promise<NodeSnapshot> {
     if (this.#ended) return Promise.reject(new Error('the ring thread has exited'))
     this.#snapshot ??= new Promise(resolve => {
@@ -225,6 +227,9 @@ export class ExecutiveThread implements ExecutiveHandle {
         break
       case 'listening':
         this.#listener.listening?.()
+        break
+      case 'addressTaken':
+        this.#listener.addressTaken?.(message.by)
         break
       case 'flightDataWanted':
         this.#listener.flightDataWanted?.()

@@ -116,12 +116,14 @@ function listFiles(directory: string): string[] {
 }
 
 export function hostInterfaces(): HostInterface[] {
-  return hostAddresses().map(({ name, index, family, address, prefixLength }) => ({
+  return hostAddresses().map(({ name, index, family, address, prefixLength, label, lifetimeSeconds }) => ({
     name,
     family,
     address: formatIp(address),
     prefix: prefixLength,
     ...(isLinkLocal(address) ? { scope: index } : {}),
+    ...(label !== undefined && { label }),
+    ...(lifetimeSeconds !== undefined && { lifetimeSeconds }),
   }))
 }
 

@@ -4,7 +4,7 @@
 
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { createLegacyGeneration } from '../../base/wire/generation-legacy.js'
-import { BROADCAST_ADDRESS, generateNodeId } from '../../engine/config/addresses.js'
+import { BROADCAST_ADDRESS, generateNodeId, LOOPBACK_ADDRESS, NO_ADDRESS } from '../../engine/config/addresses.js'
 import { parseIp } from '../../engine/config/ip.js'
 import type {
   Configuration,
@@ -15,7 +15,7 @@ import type {
 import type { DatagramSecurity } from '../crypto/datagram-security.js'
 import { createSecurity1x } from '../crypto/security-1x.js'
 import { createSecurity2x } from '../crypto/security-2x.js'
-import type { PlainTransportConfig, RingsTransportConfig, TransportMember } from '../net/transport.js'
+import { type PlainTransportConfig, peersAmong, type RingsTransportConfig } from '../net/transport.js'
 import type { RingsParts } from './transport/rings.js'
 
 export type LegacyWireName = RingsTransportConfig['wire']
@@ -38,7 +38,9 @@ export function ringsTransportConfig(
     rings: links.map((link, ring) => ({
       ...common,
       // Member lists of 1.4 hold only addresses; the node ids behind them are not known in advance.
-      members: configuration.legacy ? othersOf(memberAddresses[ring] ?? [], link) : listedOn(members, link),
+      members: configuration.legacy
+        ? peersAmong(memberAddresses[ring] ?? [], link.localAddress, nodeId)
+        : listedOn(members, link),
       ...ringConfig(configuration, link),
     })),
     ...(configuration.transport === 'iba' && { usesRdma: true }),
@@ -62,7 +64,7 @@ function ringConfig(
   const group = broadcast ? BROADCAST_ADDRESS : mcastAddress
   return {
     transport: transport === 'udpu' ? 'udpu' : 'udp',
-    // Bind to exactly this address and never change it, because legacy rings identify a node by its address.
+    // Bind to exactly this address, because legacy rings identify a node by its address.
     bindAddress: localAddress,
     bindExact: true,
     port: mcastPort,
@@ -74,29 +76,28 @@ function ringConfig(
   }
 }
 
-function othersOf(addresses: readonly string[], { localAddress }: LinkConfiguration): TransportMember[] {
-  return addresses.flatMap((address, i) => (address === localAddress ? [] : [{ nodeId: i + 1, addresses: [address] }]))
+/** The node id and the address that this node announces for ring 1. */
+export function secondName(
+  { wire, nodeId, rings }: RingsTransportConfig,
+  clearHighBit: boolean,
+  bindAddress: string,
+): [nodeId: number, address: Uint8Array] {
+  // As in the C daemon, a ring without an address announces loopback. Tokens for it then reach no node.
+  const address = bindAddress === NO_ADDRESS ? LOOPBACK_ADDRESS : bindAddress
+  const idOf = (text: string): number | undefined =>
+    generateNodeId(text, wire === '1.4' ? 'little-endian' : 'big-endian', clearHighBit)
+  // If node ids are derived from addresses, the node has a separate id on the second ring.
+  return [(idOf(rings[0]!.bindAddress) === nodeId && idOf(address)) || nodeId, bytesOf(address)]
 }
 
 /**
  * Creates the node's wire codec for a 1.4 or 2.4 ring. It knows the listed nodes, and learns others from their
  * messages.
  */
-export function createRingsGeneration(
-  { wire, nodeId, members, rings }: RingsTransportConfig,
-  clearHighBit: boolean,
-): WireGeneration {
-  const own = rings.map(({ bindAddress }) => bytesOf(bindAddress))
-  const rule = wire === '1.4' ? 'little-endian' : 'big-endian'
-  const generated = rings.map(({ bindAddress }) => generateNodeId(bindAddress, rule, clearHighBit))
-  // If node ids are derived from addresses, the node has a separate id on the second ring.
-  const secondNodeId = generated[0] === nodeId ? generated[1] : undefined
-  const generation = createLegacyGeneration({
-    name: wire,
-    nodeId,
-    own,
-    ...(secondNodeId === undefined ? {} : { secondNodeId }),
-  })
+export function createRingsGeneration(config: RingsTransportConfig, clearHighBit: boolean): WireGeneration {
+  const { wire, nodeId, members, rings } = config
+  const generation = createLegacyGeneration({ name: wire, nodeId, own: [bytesOf(rings[0]!.bindAddress)] })
+  if (rings[1] !== undefined) generation.setSecondAddress?.(...secondName(config, clearHighBit, rings[1].bindAddress))
   for (const { nodeId: id, addresses } of members) {
     const known = addresses.filter(address => address !== '').map(bytesOf)
     if (id !== nodeId && known.length > 0) generation.learn(id, known)

@@ -80,6 +80,8 @@ export type ToExecutive =
   /** The nodes whose hosts responded to the probe for this membership record. */
   | { readonly type: 'hostsAnswered'; readonly record: number; readonly nodeIds: readonly number[] }
   | { readonly type: 'hostReport'; readonly text: string }
+  /** See `RingTransport.rebind`. */
+  | { readonly type: 'rebind'; readonly address: string }
   /** Requests a `snapshot` message. */
   | { readonly type: 'snapshotWanted' }
   | { readonly type: 'wake' }
@@ -104,6 +106,7 @@ export type FromExecutive =
   | { readonly type: 'flightDataWanted' }
   | { readonly type: 'ringIdUsed' }
   | { readonly type: 'listening' }
+  | { readonly type: 'addressTaken'; readonly by: string }
   /** Requests for the main thread; see MainThreadTasks. */
   | { readonly type: 'readConfiguration' }
   | { readonly type: 'reopenLogFiles' }

@@ -1,6 +1,7 @@
 // The executive's setup: plain values, derived from a configuration, that can be sent to a worker thread. In: the
 // configuration. Out: the parameters of the node and the transport. Makes no decisions itself.
 
+import type { WireGeneration } from '../../base/wire/generation.js'
 import { createGeneration3 } from '../../base/wire/generation3.js'
 import { BROADCAST_ADDRESS } from '../../engine/config/addresses.js'
 import type { ConfigMap, MapValue } from '../../engine/config/map.js'
@@ -16,9 +17,10 @@ import type { IpcTransport } from '../ipc/types.js'
 import type { LogFilterState } from '../log/filter.js'
 import type { RingIdStore } from '../net/driver.js'
 import { knetSettings, type TransportConfig } from '../net/transport.js'
-import { createRingsGeneration, ringsTransportConfig } from './legacy-setup.js'
+import { createRingsGeneration, ringsParts, ringsTransportConfig, secondName } from './legacy-setup.js'
 import { RingIdFile } from './ring-id-file.js'
 import { type RingIdReserve, sequenceOfClock } from './ring-id-reserve.js'
+import type { RingsParts } from './transport/rings.js'
 
 export interface ExecutiveSetup {
   readonly nodeId: number
@@ -36,6 +38,8 @@ export interface ExecutiveSetup {
   readonly legacyWire?: LegacyWireConfiguration | undefined
   /** The directory that stores the ring id; undefined if it is not persisted. */
   readonly stateDir: string | undefined
+  /** The last ring sequence number of a node that ran in this process under another address. */
+  readonly ringSequenceMin?: number | undefined
   /** The text of base/wire/host-report.ts at the start. */
   readonly hostReport?: string
   readonly logFilter: LogFilterState
@@ -110,8 +114,9 @@ function transportConfig(configuration: Configuration, isEmbedded: boolean): Tra
   return {
     ...common,
     transport,
-    bindAddress: configuration.bindAddress,
-    bindExact: !legacy,
+    // The daemon chooses among the addresses of a network on its main thread.
+    bindAddress: isEmbedded ? configuration.bindAddress : configuration.localAddress,
+    bindExact: !legacy || !isEmbedded,
     port: configuration.mcastPort,
     ...(transport === 'udp' && group !== undefined ? { group } : {}),
     ttl: configuration.ttl,
@@ -137,9 +142,30 @@ export function liveMap(entries: readonly (readonly [string, MapValue])[]): Live
 
 export function nodeConfig(setup: ExecutiveSetup): NodeConfig {
   const { nodeId, memberNodeIds, totem, transport } = setup
-  const clearHighBit = setup.map.some(([key, { value }]) => key === 'totem.clear_node_high_bit' && value === 'yes')
-  const wire = transport.transport === 'rings' ? createRingsGeneration(transport, clearHighBit) : createGeneration3()
+  const wire =
+    transport.transport === 'rings' ? createRingsGeneration(transport, clearsHighBit(setup)) : createGeneration3()
   return { nodeId, memberNodeIds, totem, wire }
+}
+
+function clearsHighBit({ map }: ExecutiveSetup): boolean {
+  return map.some(([key, { value }]) => key === 'totem.clear_node_high_bit' && value === 'yes')
+}
+
+/** Undefined on wire 3. `addressTaken` is called if another host joins with this node's address of ring 0. */
+export function ringsPartsOf(
+  setup: ExecutiveSetup,
+  wire: WireGeneration,
+  addressTaken: (by: string) => void,
+): RingsParts | undefined {
+  const { transport, legacyWire } = setup
+  if (transport.transport !== 'rings') return undefined
+  return {
+    ...ringsParts(wire, legacyWire?.security),
+    announce: address => wire.setSecondAddress?.(...secondName(transport, clearsHighBit(setup), address)),
+    watchName: (buf, off, len, from) => {
+      if (wire.isJoinOfOwnAddress?.(buf, off, len)) addressTaken(from)
+    },
+  }
 }
 
 export function ringIdFileName({ nodeId, legacyWire }: ExecutiveSetup): string {
@@ -167,5 +193,5 @@ export function openRingIdStore(
     file.write(reserve.wanted)
     reserve.written(reserve.wanted)
   }
-  return { sequence: file.sequence, write, close: () => file.close() }
+  return { sequence: Math.max(file.sequence, setup.ringSequenceMin ?? 0), write, close: () => file.close() }
 }

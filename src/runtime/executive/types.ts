@@ -3,6 +3,7 @@
 // described in docs/internals/runtime.md.
 
 import type { ConfigurationRead, MapEntry } from '../../engine/services/cfg/types.js'
+import type { RingIdentity } from '../../engine/totem/types.js'
 import type { LogFilterState } from '../log/filter.js'
 import type { LogRecord } from '../log/record.js'
 import type { MembershipRecord } from '../observe/membership-record.js'
@@ -43,6 +44,8 @@ export interface ExecutiveListener {
    */
   readonly tasks?: MainThreadTasks
   log(record: LogRecord): void
+  /** Called just before `synchronized`. */
+  ringChanged?(ring: RingIdentity, members: readonly number[]): void
   /** Called once per membership, when the services have synchronised and are available. */
   synchronized(): void
   /** The membership has changed, and why. */
@@ -51,6 +54,8 @@ export interface ExecutiveListener {
   flightDataWanted?(): void
   /** Called when the sockets for clients exist. They refuse with TRY_AGAIN until the first synchronisation. */
   listening?(): void
+  /** Called when ring 0 is down, and a host joins with this node's address there. `by`: its address on ring 1. */
+  addressTaken?(by: string): void
   ended(end: ExecutiveEnd): void
 }
 
@@ -62,6 +67,8 @@ export interface ExecutiveHandle {
   snapshot(): Promise<NodeSnapshot>
   /** Replaces this node's host report. */
   reportHost?(text: string): void
+  /** Moves ring 1 of wires 1.4 and 2.4, or the link of udp on wire 3, to another address of this host. */
+  rebind?(address: string): void
   /** Asks the executive to leave the ring gracefully; `ended` follows. Idempotent. */
   leave(): void
   /**

@@ -31,7 +31,9 @@ function addressesOfNode(): InterfaceAddress[] {
       const prefixLength = Number(entry.cidr.split('/')[1])
       // Only a link-local address shows the index of its interface.
       const index = (entry.family === 'IPv6' && entries.find(({ scopeid }) => scopeid)?.scopeid) || 0
-      return [{ name, index, up: true, family: address.family, address: address.bytes, prefixLength }]
+      // Node.js lists an alias, such as eth0:1, as an interface.
+      const names = name.includes(':') ? { name: name.split(':')[0]!, label: name } : { name }
+      return [{ ...names, index, up: true, family: address.family, address: address.bytes, prefixLength }]
     }),
   )
 }

@@ -66,7 +66,7 @@ export function selectAddress(
 }
 
 export class LinkState {
-  readonly #options: LinkOptions
+  #options: LinkOptions
   #downcheckMs: number
   readonly #actions: LinkActions
   #state: LinkStateName = 'starting'
@@ -100,6 +100,13 @@ export class LinkState {
   /** Changes the recheck interval, from the next check on. */
   setDowncheck(downcheckMs: number): void {
     this.#downcheckMs = downcheckMs
+  }
+
+  /** Changes the address to bind, from the next `update` on, which is due at once. */
+  rebind(bind: IpAddress): void {
+    this.#options = { ...this.#options, bind }
+    this.#attempts = 0
+    this.#nextCheck = Number.NEGATIVE_INFINITY
   }
 
   /** Updates the state from the host's current addresses. */

@@ -15,7 +15,7 @@ export type RingSocket = Omit<UdpSocket, 'sendEmpty' | 'port' | 'getInt'>
 export type SlabSender = PublicPart<DatagramSender>
 export type Batch = PublicPart<ReceiveBatch>
 export type PollSet = Omit<EventPoll, 'fd'>
-export type Interfaces = PublicPart<InterfaceMonitor>
+export type Interfaces = Omit<PublicPart<InterfaceMonitor>, 'drain'> & { drain(): void }
 
 export interface SocketLayer {
   /** Whether echo requests can be sent, given the permission. */

@@ -1,6 +1,7 @@
 // The settings that a driver needs for each transport, and the transports' constants (spec: totem 7). Addresses are
 // numeric strings: names are resolved beforehand.
 
+import { NO_ADDRESS } from '../../engine/config/addresses.js'
 import type {
   CryptoConfiguration,
   KnetConfiguration,
@@ -88,6 +89,14 @@ export interface RingsTransportConfig {
 }
 
 export type TransportConfig = PlainTransportConfig | KnetTransportConfig | RingsTransportConfig
+
+/** The other nodes in a member list of 1.4. Their ids only tell them apart, from each other and from this node. */
+export function peersAmong(addresses: readonly string[], own: string, ownId: number): TransportMember[] {
+  return addresses.flatMap((address, i) => {
+    const nodeId = i + 1 === ownId ? addresses.length + 1 : i + 1
+    return address === own || address === NO_ADDRESS ? [] : [{ nodeId, addresses: [address] }]
+  })
+}
 
 /** Converts the configuration to the knet endpoint's settings. `links` is indexed by link number. */
 export function knetSettings(

@@ -2,6 +2,7 @@
 
 import { parseArgs } from 'node:util'
 import { TIMED_RULES } from '../coordination/timed-rules.js'
+import { ADDRESS_MUTATIONS } from './address-rules.js'
 import type { BrokenRule } from './broken-rules.js'
 import { CLIENT_MUTATIONS } from './client-rules.js'
 import { CLOCK_MUTATIONS } from './clock-rules.js'
@@ -22,6 +23,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...FORWARDING_MUTATIONS,
   ...REPEAT_MUTATIONS,
   ...LINK_MUTATIONS,
+  ...ADDRESS_MUTATIONS,
   ...CLOCK_MUTATIONS,
   ...JOB_MUTATIONS,
   ...CLIENT_MUTATIONS,

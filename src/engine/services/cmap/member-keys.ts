@@ -22,6 +22,11 @@ export class MemberKeys {
   configurationChanged(change: ConfigurationChange): void {
     for (const node of change.left) this.#left(node)
     for (const node of change.joined) this.#joined(node)
+    // A member announces a late or changed address of its second ring with a new membership.
+    for (const node of change.members) {
+      const [key, value] = [`${prefixOf(node)}ip`, this.#text(node)]
+      if (value !== '' && this.#map.getString(key) !== value) this.#map.set(key, { type: 'str', value })
+    }
   }
 
   /** Records a member's announced totem.config_version; 0 means that it has none. */

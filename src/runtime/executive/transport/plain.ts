@@ -7,7 +7,7 @@ import { GenerationLog } from '../../../base/generation-log.js'
 import { isPortableEngine } from '../../../base/sys/engine-choice.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
 import { isDeathNotice } from '../../../base/wire/death-notice.js'
-import { ipFromBytes } from '../../../engine/config/ip.js'
+import { ipFromBytes, parseIp } from '../../../engine/config/ip.js'
 import { type KnetRefusal, Refusals } from '../../../engine/knet/refusals.js'
 import type { DrivenNode } from '../../../engine/node/types.js'
 import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
@@ -141,6 +141,10 @@ export class PlainTransport implements RingTransport {
 
   #nextCheck(): number {
     return this.#interfaces.changed ? Number.NEGATIVE_INFINITY : this.#link.state.nextCheck()
+  }
+
+  rebind(address: string): void {
+    this.#link.state.rebind(parseIp(address)!)
   }
 
   setMembers(members: readonly TransportMember[]): void {

@@ -4,7 +4,8 @@
 
 import type { NativeMemory } from '../../../base/sys/native.js'
 import { copyBytes } from '../../../base/wire/copy.js'
-import { ipFromBytes } from '../../../engine/config/ip.js'
+import { NO_ADDRESS } from '../../../engine/config/addresses.js'
+import { ipFromBytes, parseIp } from '../../../engine/config/ip.js'
 import { Refusals } from '../../../engine/knet/refusals.js'
 import type { DrivenNode } from '../../../engine/node/types.js'
 import { ringPacketKind } from '../../../engine/rrp/packets.js'
@@ -19,7 +20,12 @@ import { type SealKey, SealThread, usesSealThread } from '../../crypto/seal-thre
 import type { LinkStateName } from '../../net/link-state.js'
 import { RUN_BYTES_MAX } from '../../net/send-runs.js'
 import { TransportStats } from '../../net/stats.js'
-import type { RingsTransportConfig, TransportMember } from '../../net/transport.js'
+import {
+  type PlainTransportConfig,
+  peersAmong,
+  type RingsTransportConfig,
+  type TransportMember,
+} from '../../net/transport.js'
 import { EXPLAIN_RINGS } from '../../observe/keys.js'
 import type { RingReading } from '../../observe/snapshot.js'
 import { IbaRings, type IbaRingsOptions } from './iba-rings.js'
@@ -30,6 +36,7 @@ import { RingEnvelope } from './ring-envelope.js'
 import type { RingLink } from './ring-link.js'
 import { RingsReport } from './rings-report.js'
 import { RingsStatus } from './rings-status.js'
+import { SecondAddress } from './second-address.js'
 import type { ListedRefusal, RingTransport, TransportEnvironment, TransportTuning } from './transport.js'
 
 /** The parts of this transport's setup that are not plain data. */
@@ -43,13 +50,17 @@ export interface RingsParts {
    * returned bytes never change.
    */
   readonly addressOf: (nodeId: number, ring: number) => Uint8Array | undefined
+  /** Required by `rebind`: changes the address of ring 1 in this node's name. */
+  readonly announce?: (address: string) => void
+  /** Called with the packets of ring 1 while ring 0 is down, when another host may get this node's address there. */
+  readonly watchName?: (buf: Uint8Array, off: number, len: number, from: string) => void
   /** Required by transport iba. `openPort` replaces the RDMA libraries. */
   readonly iba?: Pick<IbaRingsOptions, 'wire' | 'openPort'>
 }
 
 export class RingsTransport implements RingTransport, RingsOutput {
   readonly stats = new TransportStats()
-  readonly #config: RingsTransportConfig
+  readonly #config: RingsTransportConfig & { readonly rings: PlainTransportConfig[] }
   readonly #parts: RingsParts
   readonly #host: TransportEnvironment
   readonly #interfaces: InterfaceWatch
@@ -61,6 +72,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   readonly #thread: SealThread<number> | undefined
   readonly #report: RingsReport
   readonly #refusals = new Refusals()
+  readonly #second: SecondAddress
   #node: DrivenNode | undefined
   #ringSequence = 0
   #isStarted = false
@@ -71,7 +83,8 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   constructor(config: RingsTransportConfig, parts: RingsParts, host: TransportEnvironment) {
     const { wire, rings, nodeId, redundancy } = config
-    this.#config = config
+    this.#config = { ...config, rings: [...rings] }
+    this.#second = new SecondAddress(rings[1]?.bindAddress ?? NO_ADDRESS, id => this.addressesOf(id)[1])
     this.#parts = parts
     this.#host = host
     this.#envelope = new RingEnvelope({
@@ -89,7 +102,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
       tellsEveryRecovery: wire === '1.4',
       output: this,
     })
-    this.#report = new RingsReport({ config, statusOf: ring => this.#rings.status(ring), log: host.log })
+    this.#report = new RingsReport({ config: this.#config, statusOf: ring => this.#rings.status(ring), log: host.log })
     if (config.usesRdma) {
       this.#iba = new IbaRings({ ...parts.iba!, config, host, stats: this.stats, report: this.#ibaChanged.bind(this) })
     }
@@ -126,6 +139,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   totemEvent(now: number, event: TotemEvent): void {
     this.#iba?.totemEvent(now, event)
+    this.#second.totemEvent(now, event)
   }
 
   attach(node: DrivenNode, ringSequence: number): void {
@@ -235,6 +249,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
     if (!this.#isStarted || !this.#envelope.open(now, buf, off, len, from)) return
     const at = opened.off
     const length = opened.length
+    if (ring === 1 && this.#links[0]!.state.state === 'down') this.#parts.watchName?.(buf, at, length, from)
     if (this.#links.length > 1 && !this.#draining && ringPacketKind(buf, at, length) === 'token') {
       const discardings = this.#discardings
       this.#drain(ring)
@@ -280,7 +295,27 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   // ---- interfaces and timers -------------------------------------------------------------------------------------
 
+  rebind(address: string): void {
+    this.#second.want(address)
+  }
+
+  /** The other nodes learn the address from this node's joins. */
+  #moveSecondRing(now: number): void {
+    const address = this.#second.take()
+    const link = this.#links[1]
+    if (address === undefined || !(link instanceof PlainLink)) return
+    if (address === NO_ADDRESS)
+      this.#host.log('warning', 'TOTEM', 'Ring 1 stays down while another member announces its new address.')
+    const before = this.#config.rings[1]!
+    this.#config.rings[1] = movedTo(address, before)
+    this.#parts.announce?.(address)
+    link.state.rebind(parseIp(address)!)
+    if (before.transport === 'udpu') link.setMembers(this.#config.rings[1].members)
+    this.#node!.interfaceChanged(now)
+  }
+
   expire(now: number): void {
+    if (this.#second.dueAt <= now) this.#moveSecondRing(now)
     if (this.#interfaces.changed || this.#nextCheck() <= now) {
       const interfaces = this.#interfaces.list()
       for (const link of this.#links) link.update(now, interfaces)
@@ -295,7 +330,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   nextDeadline(): number {
     if (this.#interfaces.changed || this.#iba?.isDue) return Number.NEGATIVE_INFINITY
-    let next = Math.min(this.#nextCheck(), this.#rings.nextDeadline())
+    let next = Math.min(this.#nextCheck(), this.#rings.nextDeadline(), this.#second.dueAt)
     for (const link of this.#links) next = Math.min(next, link.transmitter.retryAt)
     return next
   }
@@ -423,4 +458,10 @@ export class RingsTransport implements RingTransport, RingsOutput {
     for (const link of this.#links) link.close()
     this.#interfaces.close()
   }
+}
+
+/** With udpu, the old address becomes that of a peer, because another node may get it. */
+function movedTo(address: string, ring: PlainTransportConfig): PlainTransportConfig {
+  const listed = [...ring.members.flatMap(({ addresses }) => addresses), ring.bindAddress]
+  return { ...ring, bindAddress: address, members: peersAmong(listed, address, ring.nodeId) }
 }

@@ -88,6 +88,8 @@ export interface RingTransport extends NodeNetwork {
   /** When `expire` must be called next; in the past if something is due. */
   nextDeadline(): number
 
+  /** Moves a ring to another address of this host: ring 1 of wires 1.4 and 2.4, or the link of udp on wire 3. */
+  rebind?(address: string): void
   /** Replaces the list of peers, which may or may not include this node. */
   setMembers(members: readonly TransportMember[]): void
   /**

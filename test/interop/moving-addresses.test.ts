@@ -1,0 +1,69 @@
+// Daemons with `bindnetaddr`, on hosts whose addresses come late, change or float.
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { generateNodeId } from '../../src/engine/config/addresses.js'
+import { UnixReceiver } from '../support/daemon/unix-receiver.js'
+import {
+  addressOn,
+  changeAddresses,
+  DAEMON,
+  hasMembers,
+  logs,
+  useNetworkFile,
+} from '../support/testbed/moving-hosts.js'
+import { interopSkip, Testbed, until } from '../support/testbed/testbed.js'
+
+describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, () => {
+  it('waits for its address, and follows a new one with a new id, but no floating one', async t => {
+    const testbed = await Testbed.create({ hosts: 2 })
+    t.after(() => testbed.down())
+    useNetworkFile(testbed, () => 'wire: 2.4')
+    const [peer, host] = [testbed.host(1), testbed.host(2)]
+    peer.start([DAEMON])
+    changeAddresses(host, 0, 'del 2')
+    assert.equal((await host.run(DAEMON, ['-t', '-c', host.configFile])).code, 8)
+
+    const socket = join(host.directory, 'notify')
+    const manager = new UnixReceiver(socket)
+    t.after(() => manager.close())
+    const waiting = host.spawn(DAEMON, ['-f', '-c', host.configFile], { ...process.env, NOTIFY_SOCKET: socket })
+    const notice = await until('the notification', 30_000, () => manager.take()[0])
+    assert.match(notice, /^STATUS=Waiting for an address .* on ring 0\nEXTEND_TIMEOUT_USEC=\d+\n/)
+    assert.equal(await waiting.stop('SIGTERM'), 0)
+
+    host.start([DAEMON])
+    changeAddresses(host, 0, 'add 100 label eth0:vip')
+    await logs(host, /does not use \S+\.100/)
+    changeAddresses(host, 0, 'add 2')
+    await hasMembers(peer, '1 2')
+    changeAddresses(host, 0, 'add 101', 'del 2')
+    await logs(host, /does not use \S+\.101/)
+    changeAddresses(host, 0, 'add 12')
+    const [, id] = await hasMembers(host, '1 12')
+    assert.equal(id, generateNodeId(addressOn(host, 0, 12), 'big-endian', false))
+    assert.equal((await host.run('corosync-cfgtool', ['-R'])).code, 0)
+    assert.equal(await host.daemon!.stop('SIGTERM'), 0)
+  })
+
+  it('uses a late second ring without a restart, and stops when another host has its first address', async t => {
+    const testbed = await Testbed.create({ hosts: 3, links: 2 })
+    t.after(() => testbed.down())
+    useNetworkFile(testbed, () => 'rrp_mode: active')
+    const [peer, host, newcomer] = [testbed.host(1), testbed.host(2), testbed.host(3)]
+    changeAddresses(host, 1, 'del 2')
+    for (const each of [peer, host]) each.start([DAEMON])
+    // Loopback stands for the missing address.
+    await hasMembers(peer, '1/1 2/1')
+    changeAddresses(host, 1, 'add 2')
+    await hasMembers(peer, '1/1 2/2')
+
+    changeAddresses(host, 0, 'del 2', 'add 12')
+    await logs(host, /moves to it once it is alone/)
+    assert.doesNotMatch(peer.log(), /Members left/)
+    changeAddresses(newcomer, 0, 'del 3', 'add 2')
+    newcomer.start([DAEMON])
+    await hasMembers(peer, '1/1 2/3 12/2')
+  })
+})

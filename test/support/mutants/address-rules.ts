@@ -1,0 +1,28 @@
+// The rules for late and changed addresses, each broken, and the unit test that then fails.
+// `npm run campaign mutations` runs them.
+
+import { caughtIn, type TestedMutation } from './durability-rules.js'
+import { force, set, skip } from './edits.js'
+
+export const ADDRESS_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('unit/engine/config/address-choice', {
+    'is never a promoted secondary': [
+      ['a ring follows a secondary address', force('never-an-additional-address', false)],
+    ],
+    'is never one of the availability manager': [
+      ['a ring follows a managed floating address', skip('never-a-short-lived-address')],
+    ],
+  }),
+  ...caughtIn('unit/daemon/address-follower', {
+    'restarts if its name or id depends': [
+      ['a node keeps the id of its old address', set('id-follows-address', 'true')],
+    ],
+    'does not restart while the other ring': [
+      ['a member restarts for a new address', force('restart-only-alone', true)],
+    ],
+    'stops at once if another host': [['two nodes share a name', force('yield-a-taken-address', true)]],
+  }),
+  ...caughtIn('unit/runtime/executive/second-address', {
+    'is not used while another member': [['two members share an address', set('second-address-is-free', 'false')]],
+  }),
+]

@@ -1,0 +1,93 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { AddressChoice, FLOATING_LIFETIME_MAX_SECONDS } from '../../../../src/engine/config/address-choice.js'
+import type { HostInterface } from '../../../../src/engine/config/localnode.js'
+import { nextLifetime } from '../../../../src/library/availability/agent/addresses/address-lifetime.js'
+
+function at(last: number, more: Partial<HostInterface> = {}): HostInterface {
+  return { name: 'eth0', family: 4, address: `10.0.0.${last}`, prefix: 24, ...more }
+}
+
+const lease = (last: number, more = {}) => at(last, { lifetimeSeconds: 3600, ...more })
+const alias = (last: number) => at(last, { label: 'eth0:1' })
+const managed = (last: number) => at(last, { lifetimeSeconds: FLOATING_LIFETIME_MAX_SECONDS })
+const other = (address: string) => at(0, { address })
+
+/** The address in use after each list of the host's addresses, or else the objections. */
+function history(lists: readonly (readonly HostInterface[])[], choice = new AddressChoice('10.0.0.0')): string[] {
+  return lists.map(list => {
+    choice.update(list)
+    const objections = choice.passedOver.map(({ objection }) => objection).join()
+    return choice.isPresent ? choice.own!.address.replace('10.0.0.', '') : objections
+  })
+}
+
+describe('the address of a running ring', () => {
+  it('stays while the host has it, even if a better match appears', () => {
+    const lists = [[at(2)], [at(1), lease(3), at(5), at(2)]]
+    assert.deepEqual(history(lists, new AddressChoice('10.0.0.5')), ['2', '2'])
+  })
+
+  it('is replaced by one that comes after it has gone, or at the same time', () => {
+    assert.deepEqual(history([[at(2)], [], [at(2)], [], [at(12)], [at(2)]]), ['2', '', '2', '', '12', '2'])
+    assert.deepEqual(history([[alias(2), other('10.9.0.1')], [alias(12)]]), ['2', '12'])
+  })
+
+  it('is never a promoted secondary, even if that is added again', () => {
+    const lists = [[at(2), at(100)], [at(100)], [], [at(100)], [at(100), at(12)]]
+    assert.deepEqual(history(lists), ['2', 'additional', '', 'additional', '12'])
+  })
+
+  it('is not one that came just before it went, between two lists', () => {
+    const choice = new AddressChoice('10.0.0.0')
+    choice.update([at(2)])
+    choice.changed('10.0.0.100', true)
+    choice.changed('10.0.0.2', false)
+    choice.changed('10.0.0.12', true)
+    assert.deepEqual(history([[at(100), at(12)]], choice), ['12'])
+  })
+
+  it('is never a /32, an alias, or an address of another interface', () => {
+    const floating = [at(100, { prefix: 32 }), alias(101), at(102, { name: 'vrrp.51' })]
+    assert.deepEqual(history([[at(2)], floating]), ['2', 'label,interface'])
+  })
+
+  it('is never one of the availability manager, even in maintenance mode', () => {
+    const longest = nextLifetime({ until: 1e9, expiresBy: 2e9 }, 0, 0)
+    assert.equal(longest, FLOATING_LIFETIME_MAX_SECONDS)
+    assert.deepEqual(history([[lease(2)], [managed(100)]]), ['2', 'short-lived'])
+    assert.deepEqual(history([[at(2)], [managed(100)], [at(100)]]), ['2', 'short-lived', 'additional'])
+  })
+
+  it('is a lease after a lease, even if the two overlap', () => {
+    const lists = [[lease(2)], [managed(2), lease(12)], [lease(12)], [at(100)], [at(100), lease(13)]]
+    assert.deepEqual(history(lists), ['2', '2', '12', 'no lease', '13'])
+  })
+
+  it('is in the member list with udpu', () => {
+    const choice = new AddressChoice('10.0.0.0')
+    choice.evidence = { members: ['10.0.0.2', '10.0.0.3'] }
+    assert.deepEqual(history([[at(2)], [at(12)], [at(12), at(3)]], choice), ['2', 'unlisted', '3'])
+  })
+
+  it('is only the configured one with IPv6', () => {
+    const v6 = (address: string) => at(0, { family: 6, address, prefix: 64, lifetimeSeconds: 3600 })
+    const lists = [[v6('fd00::9')], [v6('fd00::9'), v6('fd00::2')], [v6('fd00::9')]]
+    assert.deepEqual(history(lists, new AddressChoice('fd00::2')), ['', 'fd00::2', ''])
+  })
+})
+
+describe('the first address of a ring', () => {
+  it('is not a floating one that came earlier', () => {
+    const lists = [[], [alias(100), managed(101), other('169.254.3.3')], [at(101)], [alias(100), at(101), at(2)]]
+    assert.deepEqual(history(lists), ['', 'label,short-lived', 'short-lived', '2'])
+  })
+
+  it('is an alias that is configured, was used before, or adds a network to its interface', () => {
+    assert.deepEqual(history([[at(1), alias(2)]], new AddressChoice('10.0.0.2')), ['2'])
+    assert.deepEqual(history([[other('10.9.0.1'), alias(2)]]), ['2'])
+    const choice = new AddressChoice('10.0.0.0')
+    choice.evidence = { wasUsed: address => address === '10.0.0.2' }
+    assert.deepEqual(history([[alias(100), alias(2)]], choice), ['2'])
+  })
+})
