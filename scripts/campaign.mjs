@@ -246,6 +246,12 @@ await runNamed(
       usage: '',
     },
     {
+      name: 'rollout',
+      what: 'updates of both StatefulSets with update.sh, under the real controllers of Kubernetes; needs root',
+      file: 'dist/test/support/statefulset/rollout-campaign.js',
+      usage: '',
+    },
+    {
       name: 'deploys',
       what: 'real processes under load: rolling deploys, kills of all nodes, an upgrade',
       file: 'dist/test/support/deploys/campaign.js',

@@ -42,11 +42,13 @@ async function answer(request: IncomingMessage): Promise<[status: number, body?:
   const [, kind, name = ''] = (request.url ?? '').split('/')
   const call = `${request.method} ${kind}`
   if (call === 'GET kv') return values.get(name).then(value => (value === undefined ? [404] : [200, value]))
-  if (call === 'PUT kv') await values.set(name, await text(request))
-  else if (call !== 'DELETE nodes') return [404]
-  else if (request.socket.remoteAddress?.endsWith('127.0.0.1')) await cluster.removeNode(Number(name))
-  else return [403]
-  return [204]
+  if (call === 'PUT kv') return values.set(name, await text(request)).then(() => [204])
+  if (call !== 'DELETE nodes' && call !== 'GET restart-check') return [404]
+  // These are for `kubectl exec`.
+  if (!request.socket.remoteAddress?.endsWith('127.0.0.1')) return [403]
+  if (call === 'DELETE nodes') return cluster.removeNode(Number(name)).then(() => [204])
+  const { isOk, reasons } = await cluster.health.checkRestart()
+  return isOk ? [204] : [503, reasons.join('\n')]
 }
 
 handle = (request, response) =>

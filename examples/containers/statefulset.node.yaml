@@ -44,6 +44,10 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: corosync
+  annotations:
+    # update.sh runs this in a ready pod before it replaces that pod.
+    corosync-ts/restart-check: |
+      corosync-services --ready --timeout 10
 spec:
   serviceName: corosync-peers
   replicas: 3
@@ -52,10 +56,10 @@ spec:
     start: 1
   # The default waits for the first pod to be ready, which alone has no majority.
   podManagementPolicy: Parallel
-  # Updates still replace one pod at a time, and wait until it is ready.
+  # update.sh replaces the pods. A rolling update of parallel pods would stop a second pod while one is down.
   updateStrategy:
-    type: RollingUpdate
-  # Clients must learn a pod's new address before the next pod stops. CoreDNS caches names for up to 30 s.
+    type: OnDelete
+  # update.sh waits this long, so that clients learn a pod's new address. CoreDNS caches names for up to 30 s.
   minReadySeconds: 30
   selector:
     matchLabels:

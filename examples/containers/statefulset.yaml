@@ -44,14 +44,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: app
+  annotations:
+    # update.sh runs this in a ready pod before it replaces that pod. An image of 0.3.0 replies with 404.
+    corosync-ts/restart-check: |
+      node -e "fetch('http://127.0.0.1:8080/restart-check').then(async reply => {
+        console.log(await reply.text()); process.exitCode = reply.ok || reply.status === 404 ? 0 : 1 })"
 spec:
   serviceName: app-peers
   replicas: 3
   # The default waits for app-0 to be ready before it starts app-1, and app-0 alone has no majority.
   podManagementPolicy: Parallel
-  # Updates still replace one pod at a time, and wait until it is ready.
+  # update.sh replaces the pods. A rolling update of parallel pods would stop a second pod while one is down.
   updateStrategy:
-    type: RollingUpdate
+    type: OnDelete
   selector:
     matchLabels:
       app.kubernetes.io/name: app

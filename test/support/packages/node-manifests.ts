@@ -2,6 +2,7 @@
 // API server or from Compose. Out: a plan for node-replay.ts.
 
 import assert from 'node:assert/strict'
+import { restartCheckOf } from '../statefulset/restart-check.js'
 
 type Variables = Record<string, string>
 /** A command in the container, or a request from outside it. */
@@ -18,6 +19,8 @@ export interface NodePlan {
   readonly secrets: { readonly path: string; readonly owner: string; readonly mode: number }
   /** The startup, liveness and readiness probes. */
   readonly probes: readonly Probe[]
+  /** The command that must succeed in the container before an update stops it. */
+  readonly restartCheck: readonly string[] | undefined
   readonly preStop: readonly string[] | undefined
   readonly graceMs: number
   readonly minReadyMs: number
@@ -66,7 +69,7 @@ function environmentOf({ env }: PodContainer, fields: Variables): Variables {
   return variables
 }
 
-/** In the order of a rolling update. */
+/** In the order of update.sh. */
 export function statefulSetPlans(resources: readonly Resource[]): NodePlan[] {
   const { metadata, spec } = resources.find(({ kind }) => kind === 'StatefulSet')!
   const services = resources.filter(({ kind }) => kind === 'Service')
@@ -104,6 +107,7 @@ export function statefulSetPlans(resources: readonly Resource[]): NodePlan[] {
         mode: secrets.secret.defaultMode,
       },
       probes,
+      restartCheck: restartCheckOf('statefulset.node.yaml'),
       preStop: container.lifecycle.preStop.exec.command,
       graceMs: pod.terminationGracePeriodSeconds * 1000,
       minReadyMs: spec.minReadySeconds * 1000,
@@ -136,6 +140,7 @@ export function composePlans(services: Record<string, ComposeService>): NodePlan
       statePath: pathOf('volume'),
       secrets: { path: pathOf('bind'), owner: '1000:0', mode: 0o400 },
       probes: [{ command: service.healthcheck.test.slice(1) }],
+      restartCheck: undefined,
       preStop: undefined,
       graceMs: (Number(minutes) * 60 + Number(seconds)) * 1000,
       minReadyMs: 0,

@@ -66,6 +66,14 @@ class Deployment {
     await this.#publish()
   }
 
+  async untilReplaceable(plan: NodePlan): Promise<void> {
+    const { restartCheck, hostname } = plan
+    if (restartCheck === undefined) return
+    const { container } = this.instances.get(plan)!
+    const passes = async () => (await container.run(...restartCheck)).code === 0 || undefined
+    await until(`the restart check of ${hostname}`, STEP_MS, passes, this.logs, PROBE_MS)
+  }
+
   async stop(plan: NodePlan): Promise<void> {
     const instance = this.instances.get(plan)!
     const { container, host } = instance
@@ -127,6 +135,7 @@ export async function replayNodes(
       () => client.stderr,
     )
     for (const plan of plans) {
+      await deployment.untilReplaceable(plan)
       await deployment.stop(plan)
       await deployment.start(plan)
       await pause(plan.minReadyMs)

@@ -3,22 +3,20 @@
 // in namespaces. It needs root, and TOOLS on the PATH.
 
 import assert from 'node:assert/strict'
-import { generateKeyPairSync, randomUUID } from 'node:crypto'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { run } from '../qemu/guest-image.js'
-import { type CommandResult, type Host, Testbed, until } from '../testbed/testbed.js'
+import { ControlPlane, requireTools } from '../statefulset/control-plane.js'
+import type { CommandResult } from '../testbed/testbed.js'
 import { RECIPES } from './container.js'
 import { composePlans, statefulSetPlans } from './node-manifests.js'
 import { replayNodes } from './node-replay.js'
 
 const TOOLS = ['curl', 'dnsmasq', 'docker-compose', 'etcd', 'kube-apiserver', 'kubectl']
-const WAIT_MS = 180_000
 const MANIFESTS = join(RECIPES, 'statefulset.yaml')
 
-const missing = TOOLS.filter(tool => !process.env.PATH?.split(':').some(folder => existsSync(join(folder, tool))))
-if (missing.length > 0) throw new Error(`not on the PATH: ${missing.join(', ')} (see docs/internals/verification.md)`)
+requireTools(TOOLS)
 
 describe('the Containerfile', () => {
   it('passes dockerfile-utils', () => {
@@ -46,58 +44,27 @@ describe('Compose', () => {
 })
 
 describe('the Kubernetes API server', () => {
-  const token = randomUUID()
-  let testbed: Testbed
-  let host: Host
-
-  const path = (name: string): string => join(testbed.directory, name)
-
-  function kubectl(...args: string[]): Promise<CommandResult> {
-    const server = ['--server=https://127.0.0.1:6443', `--certificate-authority=${path('apiserver.crt')}`]
-    const own = ['--kubeconfig=/dev/null', `--cache-dir=${path('cache')}`, `--token=${token}`]
-    return host.run('kubectl', [...server, ...own, ...args], WAIT_MS)
-  }
+  let plane: ControlPlane
+  const kubectl = (...args: string[]): Promise<CommandResult> => plane.kubectl(...args)
 
   async function applyEdited(from: string, to: string): Promise<string> {
-    writeFileSync(path('edited.yaml'), readFileSync(MANIFESTS, 'utf8').replace(from, to))
+    writeFileSync(plane.path('edited.yaml'), readFileSync(MANIFESTS, 'utf8').replace(from, to))
     const { code, stderr } = await kubectl(
       'apply',
       '--dry-run=server',
       '--warnings-as-errors',
       '-f',
-      path('edited.yaml'),
+      plane.path('edited.yaml'),
     )
     assert.equal(code, 1)
     return stderr
   }
 
   before(async () => {
-    testbed = await Testbed.create({ hosts: 1 })
-    host = testbed.host(1)
-    const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
-    writeFileSync(path('accounts.key'), privateKey.export({ type: 'pkcs1', format: 'pem' }))
-    writeFileSync(path('tokens.csv'), `${token},test,test,system:masters\n`)
-    const etcd = 'http://127.0.0.1:2379'
-    host.spawn('etcd', [
-      `--data-dir=${path('etcd')}`,
-      `--listen-client-urls=${etcd}`,
-      `--advertise-client-urls=${etcd}`,
-    ])
-    const server = host.spawn('kube-apiserver', [
-      `--etcd-servers=${etcd}`,
-      '--bind-address=127.0.0.1',
-      `--advertise-address=${host.address()}`,
-      `--cert-dir=${testbed.directory}`,
-      `--token-auth-file=${path('tokens.csv')}`,
-      `--service-account-key-file=${path('accounts.key')}`,
-      `--service-account-signing-key-file=${path('accounts.key')}`,
-      '--service-account-issuer=test',
-    ])
-    const restrict = ['label', 'namespace', 'default', 'pod-security.kubernetes.io/warn=restricted']
-    const look = async (): Promise<true | undefined> => (await kubectl(...restrict)).code === 0 || undefined
-    await until('the API server', WAIT_MS, look, () => server.stderr.slice(-2000), 1000)
+    plane = await ControlPlane.create()
+    await plane.startApiServer()
   })
-  after(() => testbed?.down())
+  after(() => plane?.down())
 
   it('refuses a misspelled field, and a pod that is not restricted', async () => {
     assert.match(await applyEdited('podManagementPolicy', 'podManagement'), /unknown field/)

@@ -97,6 +97,7 @@ export async function playLifeCycle(report: (line: string) => void): Promise<Lif
     })
     await step('rolling update', async () => {
       for (const ordinal of [2, 1, 0]) {
+        await network.untilReplaceable(network.pod(ordinal))
         await network.delete(network.pod(ordinal))
         await start(ordinal)
       }

@@ -10,6 +10,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { type Host, type HostProcess, pause, Testbed, until } from '../testbed/testbed.js'
 import { NameServer } from './name-server.js'
+import { restartCheckOf } from './restart-check.js'
 
 const APP = fileURLToPath(new URL('../../../examples/containers/app.js', import.meta.url))
 const AGENT = fileURLToPath(new URL('./http-agent.js', import.meta.url))
@@ -125,6 +126,14 @@ export class PodNetwork {
       `${JSON.stringify({ id, method, url: `http://${pod.host.address()}:8080${path}`, body })}\n`,
     )
     return new Promise(resolve => this.#waiting.set(id, resolve))
+  }
+
+  /** Waits as update.sh does before it replaces a ready pod. */
+  async untilReplaceable(pod: Pod): Promise<void> {
+    const [shell, ...args] = restartCheckOf('statefulset.yaml')
+    await this.untilReady(...this.pods)
+    const passes = async () => (await pod.host.run(shell!, args, STEP_MS)).code === 0 || undefined
+    await until(`the restart check of pod ${pod.ordinal}`, STEP_MS, passes, () => this.describe())
   }
 
   /** The documented call before scaling down, as `kubectl exec` makes it in a pod that stays. */
