@@ -20,7 +20,7 @@ export interface NodePlan {
   /** The startup, liveness and readiness probes. */
   readonly probes: readonly Probe[]
   /** The command that must succeed in the container before an update stops it. */
-  readonly restartCheck: readonly string[] | undefined
+  readonly restartCheck: readonly string[]
   readonly preStop: readonly string[] | undefined
   readonly graceMs: number
   readonly minReadyMs: number
@@ -140,7 +140,7 @@ export function composePlans(services: Record<string, ComposeService>): NodePlan
       statePath: pathOf('volume'),
       secrets: { path: pathOf('bind'), owner: '1000:0', mode: 0o400 },
       probes: [{ command: service.healthcheck.test.slice(1) }],
-      restartCheck: undefined,
+      restartCheck: ['corosync-services', '--ready'],
       preStop: undefined,
       graceMs: (Number(minutes) * 60 + Number(seconds)) * 1000,
       minReadyMs: 0,

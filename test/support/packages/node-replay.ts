@@ -68,7 +68,6 @@ class Deployment {
 
   async untilReplaceable(plan: NodePlan): Promise<void> {
     const { restartCheck, hostname } = plan
-    if (restartCheck === undefined) return
     const { container } = this.instances.get(plan)!
     const passes = async () => (await container.run(...restartCheck)).code === 0 || undefined
     await until(`the restart check of ${hostname}`, STEP_MS, passes, this.logs, PROBE_MS)
