@@ -56,7 +56,8 @@ export function daemonHealth(
     endReason: undefined,
     ring: async () => standingOf(await monitor.snapshot()),
     replicas: () => replicas.get(),
-    restartProblems: async () => (await serverRestartProblems(socket)) ?? reasonLines(await replicas.get()),
+    restartProblems: async mayWrite =>
+      (await serverRestartProblems(socket, mayWrite)) ?? reasonLines(await replicas.get()),
     usage: () => usage.get(),
     showsNames,
     availability: async () => reading?.get(),

@@ -184,6 +184,7 @@ export class ClientListener {
       }),
       usage: async () => usageOf(cluster),
       restart: async () => (await cluster.health.checkRestart()).reasons,
+      restartPreview: async () => (await cluster.health.restartFindings(false)).reasons,
       finalize: () => cluster.finalizeUpgrade(),
     })
   }

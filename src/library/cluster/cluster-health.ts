@@ -20,7 +20,7 @@ export function healthOf(cluster: ClusterHandle): Health {
     const source = healthSourceOf(cluster)
     source.servicesLoaded = () => servicesLoaded(cluster)
     source.usage = async () => usageOf(cluster)
-    source.restartProblems = () => findRestartProblems(cluster)
+    source.restartProblems = mayWrite => findRestartProblems(cluster, mayWrite)
     return new Health(source)
   })
 }

@@ -10,12 +10,12 @@ import { findStartProblems } from '../health/start-checks.js'
 import { type ListedVoters, probeVoters } from '../health/voter-probe.js'
 import { completeStatus, whatIsMissing } from '../operations/readiness.js'
 
-export async function findRestartProblems(cluster: ClusterHandle): Promise<readonly string[]> {
-  return (await Promise.all([findStartProblems(cluster), findServiceProblems(cluster)])).flat()
+export async function findRestartProblems(cluster: ClusterHandle, mayWrite: boolean): Promise<readonly string[]> {
+  return (await Promise.all([findStartProblems(cluster), findServiceProblems(cluster, mayWrite)])).flat()
 }
 
-async function findServiceProblems(cluster: ClusterHandle): Promise<readonly string[]> {
-  const served = await serverRestartProblems(cluster.context.serverSocket)
+async function findServiceProblems(cluster: ClusterHandle, mayWrite: boolean): Promise<readonly string[]> {
+  const served = await serverRestartProblems(cluster.context.serverSocket, mayWrite)
   if (served !== undefined) return served
   const missing = whatIsMissing(await completeStatus(cluster))
   if (missing !== undefined) return [missing]
@@ -23,7 +23,7 @@ async function findServiceProblems(cluster: ClusterHandle): Promise<readonly str
   const listed = (): ListedVoters => ({ lists: configured.lists, leaving: configured.changing?.leavingVoters() ?? [] })
   const probes = Array.from(loadedReplicas(cluster), async ([name, { driver }]) => ({
     name,
-    notReadyReason: driver && (await probeVoters(driver, listed)),
+    notReadyReason: driver && (await probeVoters(driver, listed, mayWrite)),
   }))
   const unconfirmed = reasonLines(await Promise.all(probes))
   // A voter may have stopped after it has confirmed.

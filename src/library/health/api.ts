@@ -56,7 +56,7 @@ export interface HealthSource {
   ring(): Promise<RingStanding>
   replicas(): Promise<readonly ReplicaReading[]>
   /** What the files of this node and the voters of its services have against a restart. */
-  restartProblems?(): Promise<readonly string[]>
+  restartProblems?(mayWrite: boolean): Promise<readonly string[]>
   /** Undefined if this node manages no services. Never rejects. */
   availability?(): Promise<AvailabilityReading | undefined>
   /** With names. Undefined if this node runs no coordination services. */
@@ -102,11 +102,17 @@ export class Health {
    * change of the voters is in progress, and this node could start again from its files. Unlike `readiness`, it depends
    * on other nodes, so it is not for a load balancer. Never rejects.
    */
-  async checkRestart(): Promise<HealthCheck> {
+  checkRestart(): Promise<HealthCheck> {
+    return this.restartFindings(true)
+  }
+
+  /** @internal Without `mayWrite`, it misses a frozen voter of an idle log. */
+  async restartFindings(mayWrite: boolean): Promise<HealthCheck> {
     const source = this.#source
     const early = this.#localProblem()
     if (early !== undefined) return checkOf(early)
-    const found = await nodeReply(source.restartProblems?.() ?? Promise.resolve([])).catch(({ message }) => [message])
+    const problems = source.restartProblems?.(mayWrite) ?? Promise.resolve([])
+    const found = await nodeReply(problems).catch(({ message }: Error) => [message])
     const reasons = [this.#localProblem(), source.listenerProblem, source.monitor?.ringIdProblem, ...found].filter(
       reason => reason !== undefined,
     )

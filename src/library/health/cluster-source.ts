@@ -38,7 +38,7 @@ export class ClusterHealthSource implements HealthSource {
   /** Resolves when every built-in service that this node is about to start has a status. */
   servicesLoaded: () => Promise<void> = async () => {}
   usage: () => Promise<Usage | undefined> = async () => undefined
-  restartProblems?: () => Promise<readonly string[]>
+  restartProblems?: (mayWrite: boolean) => Promise<readonly string[]>
   showsNames = false
   readonly #cluster: ClusterHandle
 

@@ -5,7 +5,12 @@ import { existsSync } from 'node:fs'
 import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
 import { type Durations, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import type { Usage } from '../../runtime/observe/usage.js'
-import { RESTART_QUERY, SERVER_VERSION, USAGE_QUERY } from '../coordination/common/server-frames.js'
+import {
+  RESTART_PREVIEW_QUERY,
+  RESTART_QUERY,
+  SERVER_VERSION,
+  USAGE_QUERY,
+} from '../coordination/common/server-frames.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import { storageOf } from '../coordination/replica/disk/service-storage.js'
@@ -110,9 +115,13 @@ export async function serverUsage(socket: string | undefined): Promise<Usage | u
 }
 
 /** Undefined if no server listens at this socket, or if its release has no such check. Rejects if it does not reply. */
-export async function serverRestartProblems(socket: string | undefined): Promise<readonly string[] | undefined> {
+export async function serverRestartProblems(
+  socket: string | undefined,
+  mayWrite: boolean,
+): Promise<readonly string[] | undefined> {
   if (socket === undefined) return undefined
-  const request = { kind: 'open', version: SERVER_VERSION, service: RESTART_QUERY } as const
+  const service = mayWrite ? RESTART_QUERY : RESTART_PREVIEW_QUERY
+  const request = { kind: 'open', version: SERVER_VERSION, service } as const
   const reply = await askServer(socket, request, AbortSignal.timeout(RESTART_REPLY_MS))
   return reply?.kind === 'status' ? (JSON.parse(reply.json) as string[]) : undefined
 }

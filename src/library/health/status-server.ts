@@ -61,7 +61,7 @@ export class StatusServer {
   /** Apart from the status, so that a frozen coordination server does not delay the facts about the ring. */
   readonly #freshUsage = new Fresh(() => this.#readUsage())
   readonly #usage = singleFlight(() => this.#freshUsage.get())
-  readonly #restart = new RestartSummary(() => this.#options.health.checkRestart())
+  readonly #restart = new RestartSummary(mayWrite => this.#options.health.restartFindings(mayWrite))
   readonly #availability = singleFlight(() => this.#readAvailability())
   readonly #readiness = singleFlight(() => this.#options.health.readiness())
   readonly #followers = new EventFollowers(() => this.#status())

@@ -22,13 +22,14 @@ export interface ListedVoters {
 export async function probeVoters(
   driver: ReplicaDriver<unknown>,
   listed: () => ListedVoters,
+  mayWrite: boolean,
 ): Promise<string | undefined> {
   const { timers, algorithm } = driver
   const { control } = algorithm
   // The algorithm of older releases has no voters.
   if (control === undefined) return undefined
   const change = pendingChange(control, listed())
-  if (change !== undefined) return change
+  if (change !== undefined || !mayWrite) return change
 
   let entry: { readonly length: number } | Error | undefined
   syncReplica(driver).then(

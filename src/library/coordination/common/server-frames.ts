@@ -38,6 +38,8 @@ export const STATUS_QUERY = '?status'
 export const USAGE_QUERY = '?usage'
 /** Opened in the same way to ask whether a node may be restarted. The reply is `status` or `failed`. */
 export const RESTART_QUERY = '?restart'
+/** The same, without the part of the check that writes to the logs. */
+export const RESTART_PREVIEW_QUERY = '?restart-preview'
 /** Opened in the same way to finalize an upgrade. The reply is `finalized` or `failed`. */
 export const FINALIZE_QUERY = '?finalize'
 /**

@@ -28,6 +28,7 @@ import {
   decodeFrame,
   encodeFrame,
   FINALIZE_QUERY,
+  RESTART_PREVIEW_QUERY,
   RESTART_QUERY,
   SERVER_VERSION,
   type ServerFrame,
@@ -91,6 +92,7 @@ export interface CoordinationServerOptions extends SocketPermissions {
   readonly usage?: () => Promise<object>
   /** The reasons against a restart of a node. */
   readonly restart?: () => Promise<readonly string[]>
+  readonly restartPreview?: () => Promise<readonly string[]>
   /** Finalizes an upgrade, and resolves with the services that have switched. */
   readonly finalize?: () => Promise<readonly string[]>
   /** The server sends no updates to a client with more unread bytes than this, until the client has read them. */
@@ -381,6 +383,7 @@ class ServedClient {
     if (frame?.kind === 'open' && frame.service === STATUS_QUERY) this.#report('status')
     else if (frame?.kind === 'open' && frame.service === USAGE_QUERY) this.#report('usage')
     else if (frame?.kind === 'open' && frame.service === RESTART_QUERY) this.#report('restart')
+    else if (frame?.kind === 'open' && frame.service === RESTART_PREVIEW_QUERY) this.#report('restartPreview')
     else if (frame?.kind === 'open' && frame.service === FINALIZE_QUERY) this.#finalize()
     else if (frame?.kind === 'open') this.#open(frame)
     else if (frame?.kind === 'begin') this.#forceRecovery(frame)
@@ -398,7 +401,7 @@ class ServedClient {
     }
   }
 
-  async #report(what: 'status' | 'usage' | 'restart'): Promise<void> {
+  async #report(what: 'status' | 'usage' | 'restart' | 'restartPreview'): Promise<void> {
     if (this.#isOpening) return this.drop('it sent a second request on one connection')
     this.#isOpening = true
     try {

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { certifyServer } from '../../../../src/cli/services/certificates.js'
 import { waitUntilReady } from '../../../../src/cli/services/ready.js'
 import { type Cluster, type StartOptions, startNode } from '../../../../src/index.js'
@@ -166,7 +167,21 @@ describe('the restart summary of the status page', () => {
     t.mock.timers.runAll()
     assert.match((await early).join(), /not confirmed/)
     resolve(PASSED)
-    await promise
-    assert.deepEqual([await summary.reasons(), check.mock.callCount()], [[], 1])
+    await nextTurn()
+    assert.deepEqual([await summary.reasons(), check.mock.callCount()], [[], 2])
+  })
+
+  it('writes ever less often while that succeeds, and keeps a failed write in view', async t => {
+    let [nowS, isFrozen] = [0, false]
+    t.mock.method(performance, 'now', () => nowS * 1000)
+    const writes: number[] = []
+    const summary = new RestartSummary(async mayWrite => {
+      if (mayWrite) writes.push(nowS)
+      return mayWrite && isFrozen ? { isOk: false, reasons: ['frozen'] } : PASSED
+    })
+    for (; nowS < 220; nowS += 4) await summary.reasons()
+    assert.deepEqual(writes, [0, 4, 12, 24, 48, 96, 156, 216])
+    isFrozen = true
+    for (nowS = 276; nowS < 290; nowS += 4) assert.deepEqual(await summary.reasons(), ['frozen'])
   })
 })
