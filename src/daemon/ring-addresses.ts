@@ -2,12 +2,10 @@
 // configuration, and the host's addresses. Out: each ring's address, and log lines while one is missing. Must not
 // know: what the node does with a new address.
 
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import type { LogSink } from '../base/log-types.js'
 import { isPortableEngine } from '../base/sys/engine-choice.js'
 import { InterfaceMonitor } from '../base/sys/netlink.js'
-import { AddressChoice, type Objection } from '../engine/config/address-choice.js'
+import { AddressChoice, type Objection, type WasUsed } from '../engine/config/address-choice.js'
 import { LOOPBACK_ADDRESS, NO_ADDRESS, numericAddress } from '../engine/config/addresses.js'
 import { formatIp } from '../engine/config/ip.js'
 import { bindHelp } from '../engine/config/legacy.js'
@@ -31,13 +29,15 @@ const OBJECTIONS: Readonly<Record<Objection, string>> = {
 
 export class RingAddresses {
   readonly #log: LogSink
+  readonly #wasUsed: WasUsed | undefined
   #choices = new Map<number, AddressChoice>()
   /** By ring: the lines that were logged since its address went missing. */
   readonly #reported = new Map<number, readonly string[]>()
   #monitor: InterfaceMonitor | undefined
   #isStale = true
 
-  constructor(log: LogSink) {
+  constructor(log: LogSink, wasUsed?: WasUsed) {
+    this.#wasUsed = wasUsed
     this.#log = log
   }
 
@@ -62,7 +62,7 @@ export class RingAddresses {
     const interfaceFor: HostInfo['interfaceFor'] = (ring, bindnetaddr) => {
       let choice = this.#choices.get(ring) ?? earlier.get(ring)
       if (choice?.bindnetaddr !== bindnetaddr) {
-        choice = new AddressChoice(bindnetaddr)
+        choice = new AddressChoice(bindnetaddr, this.#wasUsed)
         choice.update(host.interfaces)
       }
       this.#choices.set(ring, choice)
@@ -82,11 +82,10 @@ export class RingAddresses {
   }
 
   /** Call it with the configuration that was loaded with `forStart`. */
-  loaded({ transport, legacyWire, members, stateDir }: Configuration): void {
-    const wasUsed = (address: string): boolean => existsSync(join(stateDir, `ringid_${address}`))
+  loaded({ transport, legacyWire, members }: Configuration): void {
     for (const [ring, choice] of this.#choices) {
       const listed = legacyWire?.memberAddresses[ring] ?? members.flatMap(({ addresses }) => addresses)
-      choice.evidence = { wasUsed, members: transport === 'udpu' ? listed : undefined }
+      choice.members = transport === 'udpu' ? listed : undefined
     }
     this.#isStale = true
   }

@@ -93,7 +93,8 @@ export async function start({
   }
   const directory = here.path
   const log: LogSink = (...line) => logger.log(...line)
-  const addresses = new RingAddresses(log)
+  // Addresses are chosen only after the daemon has changed to the state directory.
+  const addresses = new RingAddresses(log, address => existsSync(`ringid_${address}`))
   const loadFile = async (warn: (message: string) => void): Promise<[Configuration, ConfigurationSource]> => {
     returnTo(here)
     const source = await configurationSource(path, environment)

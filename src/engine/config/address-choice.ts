@@ -21,23 +21,22 @@ export interface PassedOver {
   readonly objection: Objection
 }
 
-export interface AddressEvidence {
-  /** With udpu: the ring's member list. The other nodes send to no other address. */
-  readonly members?: readonly string[] | undefined
-  /** Whether an earlier daemon on this host has used the address. */
-  readonly wasUsed?: (address: string) => boolean
-}
+/** Whether an earlier node on this host has used the address. */
+export type WasUsed = (address: string) => boolean
 
 export class AddressChoice {
   readonly bindnetaddr: string
-  evidence: AddressEvidence = {}
+  /** With udpu: the ring's member list. The other nodes send to no other address. */
+  members: readonly string[] | undefined
+  readonly #wasUsed: WasUsed
   #own: HostInterface | undefined
   #isPresent = false
   #passedOver: readonly PassedOver[] = []
   /** Kept after they vanish: deleting an address deletes its secondaries, and keepalived adds them again. */
   readonly #suspects = new Set<string>()
 
-  constructor(bindnetaddr: string) {
+  constructor(bindnetaddr: string, wasUsed: WasUsed = () => false) {
+    this.#wasUsed = wasUsed
     this.bindnetaddr = bindnetaddr
   }
 
@@ -66,7 +65,7 @@ export class AddressChoice {
     const chosen =
       matches.find(({ address }) => address === this.#own?.address) ??
       matches.find(({ address }) => sameAddress(address, this.bindnetaddr)) ??
-      matches.find(each => this.#objectionTo(each, interfaces) === undefined)
+      this.#firstAcceptable(matches, interfaces)
     this.#passedOver =
       chosen === undefined
         ? matches.map(each => ({ address: each.address, objection: this.#objectionTo(each, interfaces)! }))
@@ -80,16 +79,21 @@ export class AddressChoice {
     if (chosen !== undefined) this.#suspects.delete(chosen.address)
   }
 
+  #firstAcceptable(matches: readonly HostInterface[], interfaces: readonly HostInterface[]): HostInterface | undefined {
+    const acceptable = matches.filter(each => this.#objectionTo(each, interfaces) === undefined)
+    // An own address that has gone and returned is listed after the floating ones.
+    return acceptable.find(({ address }) => this.#wasUsed(address)) ?? acceptable[0]
+  }
+
   #objectionTo(candidate: HostInterface, interfaces: readonly HostInterface[]): Objection | undefined {
     const lost = this.#own
-    const { members, wasUsed } = this.evidence
     // rule: never-a-short-lived-address
     if (isShortLived(candidate)) return 'short-lived'
     if (lost === undefined) {
-      if (isLoneAlias(candidate, interfaces) && !wasUsed?.(candidate.address)) return 'label'
+      if (isLoneAlias(candidate, interfaces) && !this.#wasUsed(candidate.address)) return 'label'
       return this.#suspects.has(candidate.address) && !isLease(candidate) ? 'short-lived' : undefined
     }
-    if (members?.includes(candidate.address) === false) return 'unlisted'
+    if (this.members?.includes(candidate.address) === false) return 'unlisted'
     if (candidate.label !== lost.label) return 'label'
     // A DHCP client may add the next lease before it deletes the last one.
     if (isLease(lost)) return isLease(candidate) ? undefined : 'no lease'

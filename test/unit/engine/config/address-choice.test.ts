@@ -66,7 +66,7 @@ describe('the address of a running ring', () => {
 
   it('is in the member list with udpu', () => {
     const choice = new AddressChoice('10.0.0.0')
-    choice.evidence = { members: ['10.0.0.2', '10.0.0.3'] }
+    choice.members = ['10.0.0.2', '10.0.0.3']
     assert.deepEqual(history([[at(2)], [at(12)], [at(12), at(3)]], choice), ['2', 'unlisted', '3'])
   })
 
@@ -78,6 +78,8 @@ describe('the address of a running ring', () => {
 })
 
 describe('the first address of a ring', () => {
+  const afterUseOf2 = () => new AddressChoice('10.0.0.0', address => address === '10.0.0.2')
+
   it('is not a floating one that came earlier', () => {
     const lists = [[], [alias(100), managed(101), other('169.254.3.3')], [at(101)], [alias(100), at(101), at(2)]]
     assert.deepEqual(history(lists), ['', 'label,short-lived', 'short-lived', '2'])
@@ -86,8 +88,10 @@ describe('the first address of a ring', () => {
   it('is an alias that is configured, was used before, or adds a network to its interface', () => {
     assert.deepEqual(history([[at(1), alias(2)]], new AddressChoice('10.0.0.2')), ['2'])
     assert.deepEqual(history([[other('10.9.0.1'), alias(2)]]), ['2'])
-    const choice = new AddressChoice('10.0.0.0')
-    choice.evidence = { wasUsed: address => address === '10.0.0.2' }
-    assert.deepEqual(history([[alias(100), alias(2)]], choice), ['2'])
+    assert.deepEqual(history([[alias(100), alias(2)]], afterUseOf2()), ['2'])
+  })
+
+  it('is the one that was used before, even behind another', () => {
+    assert.deepEqual(history([[at(100), at(2)]], afterUseOf2()), ['2'])
   })
 })
