@@ -48,7 +48,8 @@ function checkCount(name: string, value: unknown): void {
   checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
 }
 
-export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify' | 'drained' | 'acceptPosts'> {
+export interface DispatcherOptions
+  extends Omit<CallSessionOptions, 'notify' | 'isWritable' | 'drained' | 'acceptPosts'> {
   readonly socket: Socket
   readonly table: CallTable
   readonly memory: NodeMemory
@@ -120,6 +121,7 @@ export class CallDispatcher {
     this.#session = new CallSession({
       ...options,
       notify: message => this.#send(message),
+      isWritable: () => this.#socket.writable,
       drained: isLarge => this.#drained().then(() => (isLarge ? options.replies?.enter() : undefined)),
       acceptPosts: receiver => this.#acceptPosts(receiver),
     })

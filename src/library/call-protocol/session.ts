@@ -69,6 +69,8 @@ export interface CallSessionOptions {
   readonly authorize: (service: string) => Promise<void>
   /** Sends a message that is not a reply. */
   readonly notify: (message: { readonly event: string } & CallMessage) => void
+  /** False for good once `notify` drops messages, which is before the session is closed. */
+  readonly isWritable?: () => boolean
   /** Resolves when the client has few unread replies, or has disconnected. A large reply waits for others too. */
   readonly drained?: ((isLarge: boolean) => Promise<void>) | undefined
   readonly frames?: { readonly count: number; readonly bufferedBytes: number } | undefined
@@ -85,6 +87,7 @@ export class CallSession implements CallSessionOptions {
   readonly connection: number
   readonly authorize: CallSessionOptions['authorize']
   readonly notify: CallSessionOptions['notify']
+  readonly isWritable: () => boolean
   readonly drained: CallSessionOptions['drained']
   readonly frames: CallSessionOptions['frames']
   readonly acceptPosts: CallSessionOptions['acceptPosts']
@@ -105,6 +108,7 @@ export class CallSession implements CallSessionOptions {
     this.connection = options.connection
     this.authorize = options.authorize
     this.notify = options.notify
+    this.isWritable = options.isWritable ?? (() => true)
     this.drained = options.drained
     this.frames = options.frames
     this.acceptPosts = options.acceptPosts

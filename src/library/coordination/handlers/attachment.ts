@@ -54,7 +54,7 @@ export class ServiceAttachment implements StateFollower {
     this.replica = replica
     this.self = { nodeId: session.cluster.nodeId, pid: session.connection }
     this.#send = session.notify
-    this.#tickets = new TicketFeed(replica, this.self, changes =>
+    this.#tickets = new TicketFeed(replica, this.self, session.isWritable, changes =>
       this.#send({ event: 'tickets', ...changes, nowMicros: replica.now() }),
     )
   }

@@ -204,7 +204,7 @@ export class ServedSession implements SessionMember {
     this.#unfollow()
     this.#connection = connection
     this.#interruption = undefined
-    this.#tickets = new TicketFeed(replica, owner, changes => {
+    this.#tickets = new TicketFeed(replica, owner, this.client.isWritable, changes => {
       // After a loss of the state, another session may have the same owner.
       if (isCurrent() && !service.backend.driver.isClosed)
         this.#notify({ event: 'tickets', service: this.#name, ...changes })

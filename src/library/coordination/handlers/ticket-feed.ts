@@ -8,14 +8,21 @@ import type { Owner } from '../state/tickets.js'
 export class TicketFeed {
   readonly owner: Owner
   readonly #replica: AnyServiceReplica
+  readonly #isWritable: () => boolean
   readonly #send: (changes: TicketChanges) => void
   /** The tickets that the client knows, each with the job that it was sent. */
   readonly #known = new Map<number, object | undefined>()
   readonly #unreported = new Set<number>()
 
-  constructor(replica: AnyServiceReplica, owner: Owner, send: (changes: TicketChanges) => void) {
+  constructor(
+    replica: AnyServiceReplica,
+    owner: Owner,
+    isWritable: () => boolean,
+    send: (changes: TicketChanges) => void,
+  ) {
     this.#replica = replica
     this.owner = owner
+    this.#isWritable = isWritable
     this.#send = send
   }
 
@@ -48,7 +55,8 @@ export class TicketFeed {
   }
 
   report(): void {
-    if (this.#unreported.size === 0) return
+    // A job that is granted between the end of a connection and its `close` event must count as unsent.
+    if (this.#unreported.size === 0 || !this.#isWritable()) return
     const removed: number[] = []
     const changed: ClientTicket[] = []
     for (const number of this.#unreported) {
