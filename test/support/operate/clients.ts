@@ -13,7 +13,7 @@ const CREDENTIAL_FILE = '/etc/shop/app.json'
 const NODE_CLIENT = fileURLToPath(new URL('client-process.js', import.meta.url))
 const PYTHON_CLIENT = join(ROOT, 'test/support/operate/client.py')
 /** It covers the pause of grants, and several blocks of the event loop. */
-const PROGRESS_MS = 180_000
+const PROGRESS_MS = 120_000
 
 export class Clients {
   readonly processes: ReadonlyMap<string, HostProcess>

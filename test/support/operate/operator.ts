@@ -171,7 +171,7 @@ export class Operator {
   async #renumber(moved: readonly Machine[]): Promise<string> {
     await this.#site.runTask('stop', { old: addressesOf(moved) })
     for (const machine of moved) await machine.setAddress(this.#site.newAddress())
-    await this.#site.runTask('renumber', { new: addressesOf(this.#prng.shuffled(moved)), hosts: this.#hosts })
+    await this.#site.runTask('renumber', { new: addressesOf(this.#prng.shuffled(moved)), nodes: this.description })
     return `node ${this.#idsOf(moved)}`
   }
 

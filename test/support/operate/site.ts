@@ -136,7 +136,11 @@ export class OperatorSite {
     assert.ok(scripts.length > 0, `the guide has no script '${tag}'`)
     for (const { code } of scripts) {
       const [first = '', ...commands] = code.split('\n')
-      assert.deepEqual(first.match(/\w+(?==)/g)?.sort(), Object.keys(values).sort(), `the first line of '${tag}'`)
+      assert.deepEqual(
+        first.match(/(?<=^| )\w+(?==)/g)?.sort(),
+        Object.keys(values).sort(),
+        `the first line of '${tag}'`,
+      )
       const assignments = Object.entries(values).map(([name, value]) => `${name}=${value}`)
       await this.run([assignments.join(' '), ...commands].join('\n'))
     }
