@@ -294,8 +294,8 @@ class LockSet(Claim):
                 await asyncio.shield(spawn(self._restart_ttl()))
 
     async def _restart_ttl(self) -> None:
-        for lock in self.locks.copy():
-            if self.valid_ms():
+        for lock in self.locks.copy():  # a renewal may outlast its attempt
+            if lock.valid_ms():
                 await lock._restart_ttl()
 
     def valid_ms(self) -> int:

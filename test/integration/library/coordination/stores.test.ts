@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
 import { listService } from '../../../../src/library/operations/service-listing.js'
+import { createTestCluster } from '../../../../src/testing.js'
 import { STORE_KINDS, StoreCluster } from '../../../support/coordination/store-cluster.js'
 import { channelBehaviour } from './channels/behaviour.js'
 import { holderBehaviour, signalBehaviour } from './holder-behaviour.js'
@@ -11,6 +12,16 @@ import { lockBehaviour } from './locks/behaviour.js'
 import { lockSetBehaviour } from './locks/set-behaviour.js'
 import { mapBehaviour } from './maps/behaviour.js'
 import { queueBehaviour } from './queues/behaviour.js'
+
+it('a call for several locks ends when its node closes, and leaves none held', async () => {
+  await using cluster = await createTestCluster()
+  await cluster.node(2).lock('b')
+  const failed = assert.rejects(cluster.node(1).lock(['a', 'b']), { name: 'ClosedError' })
+  await cluster.advance(100)
+  await cluster.advanceUntil(cluster.node(1).close())
+  await cluster.advanceUntil(failed)
+  await cluster.advanceUntil(cluster.node(2).lock('a', { waitMs: 3000 }))
+})
 
 for (const kind of STORE_KINDS) {
   describe(`${kind} stores`, { timeout: 600_000 }, () => {
