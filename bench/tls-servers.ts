@@ -20,8 +20,16 @@ export interface TlsServers {
 
 let lastPort = 21_000 + Math.floor(Math.random() * 4000)
 
-/** The secrets are in `secrets` below the folder. Our nodes log to `nodes.log` there. */
-export function startTlsServers(system: 'ours' | 'etcd', folder: string, maxLeaseSeconds: number): TlsServers {
+/**
+ * The secrets are in `secrets` below the folder. Our nodes log to `nodes.log` there. `probe` has the options of Node.js
+ * that preload a module into them, which gets an IPC channel.
+ */
+export function startTlsServers(
+  system: 'ours' | 'etcd',
+  folder: string,
+  maxLeaseSeconds: number,
+  probe: readonly string[] = [],
+): TlsServers {
   lastPort += 100
   const port = lastPort
   const directory = join(folder, `${port}`)
@@ -39,7 +47,8 @@ export function startTlsServers(system: 'ours' | 'etcd', folder: string, maxLeas
       ...['--max-lease', `${maxLeaseSeconds}`],
     ]
     const log = openSync(join(folder, 'nodes.log'), 'a')
-    const child = spawn(process.execPath, [NODE, ...args], { stdio: ['ignore', log, log] })
+    const channel = probe.length > 0 ? 'ipc' : 'ignore'
+    const child = spawn(process.execPath, [...probe, NODE, ...args], { stdio: ['ignore', log, log, channel] })
     closeSync(log)
     return child
   }

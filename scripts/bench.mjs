@@ -16,6 +16,7 @@ const OTHERS = [
   { name: 'crowd', what: '200 clients of one daemon, some killed at random' },
   { name: 'overload', what: 'ten times the capacity and a restart, beside etcd; 5000 clients that reconnect at once' },
   { name: 'churn', what: 'whether memory and disk use level off while keys, jobs, locks and channels come and go' },
+  { name: 'footprint', what: 'heaps and native memory of corosync-node under a churn of clients, locks and jobs' },
   { name: 'soak', what: 'whether the memory of daemons levels off in ten minutes of messages' },
   { name: 'pulls', what: 'replicated state under pulled cables, kills and freezes' },
   { name: 'recovery', what: 'everyday faults of Redis, PostgreSQL and nginx, beside earlier releases and Pacemaker' },
