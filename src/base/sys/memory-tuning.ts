@@ -2,19 +2,21 @@
 // allocator and of V8. They apply to the whole process, so only programs call this, once their bundles are loaded.
 
 import { memoryKnownToV8 } from './available-memory.js'
+import { FRUGAL_FLAGS, growHeapOnlyUnderLoad } from './heap-growth.js'
 import { setV8Flags } from './jit.js'
 import { bindFunctions } from './native.js'
 
 const MIB = 2 ** 20
-/** From this size on, the defaults fit, and are faster. */
+/** From this size on, the defaults fit, and are faster under load. */
 const AMPLE_BYTES = 2048 * MIB
 const M_TRIM_THRESHOLD = -1
 const M_MMAP_THRESHOLD = -3
 
 export function tuneForMemory(bytes: number, hasNativeCode: boolean): void {
-  if (bytes >= AMPLE_BYTES) return
-  if (bytes < memoryKnownToV8()) setV8Flags(['--heap-growing-percent=30', '--semi-space-growth-factor=1'])
-  if (hasNativeCode) returnLargeBlocks()
+  const isSmall = bytes < AMPLE_BYTES
+  if (isSmall && bytes < memoryKnownToV8()) setV8Flags(FRUGAL_FLAGS)
+  else growHeapOnlyUnderLoad()
+  if (isSmall && hasNativeCode) returnLargeBlocks()
 }
 
 /** Once glibc has freed a large block, it keeps later ones of that size in the arena of each thread. */
