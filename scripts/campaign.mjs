@@ -77,7 +77,7 @@ await runNamed(
     },
     {
       name: 'primary-component',
-      what: 'vsftype: ykd on five nodes, through all sequences of three partitions, merges or restarts',
+      what: 'vsftype: ykd through partitions, merges, restarts, new hosts, cloned disks and changed addresses',
       file: 'dist/test/support/primary/campaign.js',
       usage: '[SEED]',
     },

@@ -133,6 +133,7 @@ const SLOW_FILES = {
   'sim/operator': 7,
   'sim/partial-connectivity': 7,
   'sim/primary-component': 7,
+  'sim/primary-hosts': 4,
   'sim/readmission': 7,
   'sim/recordings': 7,
   'sim/regressions': 15,

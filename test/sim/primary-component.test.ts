@@ -40,7 +40,7 @@ describe('a primary component', () => {
     for (let seed = 0; seed < 10; seed++) runFirstStart(seed)
   })
 
-  it('keeps the longer history, whenever its replicas join', () => {
+  it('keeps the older history, whenever its replicas join', () => {
     for (const seed of [1, 2, 3, 6, 36, 47, 110, 351, 547, 1120]) runEmptiedStart(seed)
     for (const seed of [106, 123, 197]) runLateMerge(seed)
   })
@@ -162,6 +162,18 @@ describe('a primary component', () => {
         assert.equal(cluster.partition('12').settle().stop(id).settle(4).start(id, hasKey).partition().serving(4), '12')
       assert.equal(cluster.partition('1|2').serving(), serving)
     }
+  })
+
+  it('is not needed for nodes without the key to keep the longer history of a frozen node', () => {
+    const cluster = new PrimaryCluster('1|2', { hasKey: false }).settle()
+    cluster.isChecked = false
+    const { replica } = cluster.nodes.get(2)!.logs[0]!
+    for (let i = 0; i < 30; i++) replica.submit(Buffer.from('kept'), () => {}, assert.ifError)
+    cluster.serving()
+    cluster.frozenNodes = [2]
+    cluster.partition('12').settle(10).frozenNodes = []
+    assert.equal(cluster.serving(8), '12')
+    assert(cluster.nodes.get(1)!.logs[0]!.state.includes('kept'))
   })
 
   it('keeps its writes when an idle node without the key returns', () => {

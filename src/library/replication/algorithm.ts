@@ -29,6 +29,7 @@ export interface AlgorithmOptions<Result> {
     | 'maxLevel'
     | 'followsQuorum'
     | 'primary'
+    | 'primaryLabel'
     | 'pauses'
     | 'keepsAbsentOwners'
     | 'stallSeconds'

@@ -14,11 +14,11 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
       ['one attempt forms a session', skip('primary-needs-all-attempts')],
       ['session numbers repeat', set('attempt-has-highest-number', '(history.last?.number ?? 0) + 1')],
     ],
-    'keeps the longer history': [
-      ['a late replica gives up the longer history', skip('longer-history-is-kept')],
+    'keeps the older history': [
       ['a silent node gives up its record', skip('unheard-history-is-kept')],
       ['an emptied voter gets a second vote', force('step-needs-recorded-directories', true)],
     ],
+    'of a frozen node': [['a late replica gives up the longer history', skip('longer-history-is-kept')]],
     'in memory are frozen': [['a frozen replica counts as empty', set('new-state-needs-frozen-replicas', '[]')]],
     'a change of port': [
       ['a node uses a second folder', skip('node-has-one-folder')],
@@ -36,11 +36,30 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
       ['a log takes over', force('primary-allows-no-takeover', true)],
     ],
     'previous ring': [['an old decision counts', skip('decision-is-for-one-ring')]],
-    'a new disk': [
-      ['a new record counts as the old one', force('new-record-does-not-count', true)],
-      ['a new node outranks a minority', set('larger-history-wins', '0')],
-    ],
+    'a new disk': [['a new record counts as the old one', force('new-record-does-not-count', true)]],
     'no empty state': [['a later member creates a state', force('new-state-needs-founders', false)]],
+  }),
+  ...caughtIn('sim/primary-hosts', {
+    'three old, quiet': [['the longer log wins a merge', set('primary-chooses-for-all-logs', 'input.statuses')]],
+    'one old node': [['the larger primary wins', set('older-history-wins', '0')]],
+    'an old cluster without': [['an unused primary wins', set('data-beats-unused-history', 'true')]],
+    'before a power cut': [['a power cut resets the age', skip('age-is-stored')]],
+    'before those of the winner': [['a defeated log continues alone', set('defeated-log-waits-for-founders', '[]')]],
+    'once it is stored': [['a label precedes its log', force('label-follows-log', false)]],
+    'in the same ring': [['a defeated log stays in its term', skip('defeat-ends-term')]],
+    'before the nodes have voted': [['a log yields to an unknown history', skip('log-yields-only-to-own-history')]],
+    'once a primary has recorded': [['a moved disk completes a majority', set('moved-disk-needs-all-members', '[]')]],
+    'has later writes': [['a moved directory completes a majority', skip('moved-directory-needs-all-voters')]],
+    'that they have met': [['a clone stands in for its original', set('clone-forgets-its-original', '-1')]],
+    'had left behind': [['a continued history wins', force('continued-history-ranks-last', true)]],
+  }),
+  ...caughtIn('unit/library/replication/primary/ranking', {
+    'older than any later': [['an upgraded cluster counts as new', set('older-release-is-older', '0')]],
+    'only the loser knows': [['an interrupted merge is forgotten', set('defeat-outlasts-merge', '[]')]],
+    'beside such a node': [['the releases rank differently', set('older-release-ranks-alike', 'true')]],
+  }),
+  ...caughtIn('integration/library/coordination/replica/disk/primary-file', {
+    'another daemon': [['a daemon takes the folder of another', set('neighbour-keeps-its-folder', 'false')]],
   }),
   ...caughtIn('unit/library/coordination/replica/memory-leases', {
     'outside the primary': [

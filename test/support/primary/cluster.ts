@@ -5,11 +5,12 @@ import assert from 'node:assert/strict'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { SafeBus } from '../../../src/sim/replicas/bus.js'
-import { NodeDisks, PrimaryNode } from './node.js'
+import { copyOf, NodeDisks, PrimaryNode } from './node.js'
 
 /** The slowest disk writes in one of four turns, so none is still at work after this many. */
 const QUIET_TURNS = 60
 const TURNS_MAX = 20_000
+export const NODE_IDS = [1, 2, 3, 4, 5, 6, 7]
 
 export class PrimaryCluster {
   readonly nodes = new Map<number, PrimaryNode>()
@@ -33,9 +34,9 @@ export class PrimaryCluster {
   /** Starts the nodes of a partition, such as '12|345'. */
   constructor(sides: string, { seed = 1, hasDisks = true, hasKey = true, maxLevel = FEATURE_LEVEL } = {}) {
     this.#prng = new Prng(seed, 'primary')
-    this.#buses = [0, 1, 2].map(() => new SafeBus(this.#prng, 5))
+    this.#buses = [0, 1, 2].map(() => new SafeBus(this.#prng, NODE_IDS.length))
     this.maxLevel = maxLevel
-    for (const id of [1, 2, 3, 4, 5]) this.disks.set(id, hasDisks ? new NodeDisks(this.#prng) : undefined)
+    for (const id of NODE_IDS) this.disks.set(id, hasDisks ? new NodeDisks(this.#prng) : undefined)
     for (const id of sides.replaceAll('|', '')) this.start(Number(id), hasKey)
     this.partition(sides)
   }
@@ -77,6 +78,28 @@ export class PrimaryCluster {
     return this.start(nodeId)
   }
 
+  /** Restarts nodes at other ids, all at once. */
+  move(moves: readonly (readonly [from: number, to: number])[]): this {
+    const disks = moves.map(([from]) => this.kill(from).disks.get(from))
+    for (const [i, [, to]] of moves.entries()) {
+      this.disks.set(to, disks[i])
+      this.start(to)
+    }
+    return this
+  }
+
+  /** Copies the disks of a node during a restart. The copy does not start yet. */
+  clone(original: number, nodeId: number): this {
+    this.disks.set(nodeId, copyOf(this.kill(original).disks.get(original)!, this.#prng))
+    return this.start(original)
+  }
+
+  /** Lets this much time pass at once. */
+  age(elapsedMs: number): this {
+    for (const { voting } of this.#running) voting.tick(false, elapsedMs)
+    return this.settle(0)
+  }
+
   /** Stops these nodes cleanly, at the same time. */
   stop(...ids: readonly number[]): this {
     const leavers = new Set(ids.map(id => this.nodes.get(id)!))
@@ -100,11 +123,11 @@ export class PrimaryCluster {
   /** Forms a ring of the running nodes of each side. Nodes that no side names are alone. */
   partition(sides?: string): this {
     this.#sides = sides?.split('|').map(side => [...side].map(Number)) ?? this.#sides
-    for (const bus of this.#buses) bus.reform(this.#rings.map(side => side.map(id => bus.hosts[id - 1]!)))
+    for (const bus of this.#buses) bus.reform(this.rings.map(side => side.map(id => bus.hosts[id - 1]!)))
     return this
   }
 
-  get #rings(): readonly (readonly number[])[] {
+  get rings(): readonly (readonly number[])[] {
     const alone = [...this.nodes.keys()].filter(id => !this.#sides.flat().includes(id)).map(id => [id])
     return [...this.#sides.map(side => side.filter(id => this.nodes.has(id))), ...alone].filter(side => side.length > 0)
   }
@@ -129,7 +152,7 @@ export class PrimaryCluster {
 
   /** Submits a write to each log on the first node of each ring. */
   write(acknowledged: (ring: string) => void = () => {}): this {
-    for (const ring of this.#rings) {
+    for (const ring of this.rings) {
       const node = ring.map(id => this.nodes.get(id)!).find(({ hasOtherFolder }) => !hasOtherFolder)
       for (const [index, { replica }] of node?.logs.entries() ?? []) {
         const done = (state: readonly string[]): void => {
@@ -149,7 +172,7 @@ export class PrimaryCluster {
       .write(ring => rings.push(ring))
       .settle(0)
     if (this.isChecked) {
-      const primaries = this.#rings.filter(([id]) => this.nodes.get(id!)!.voting.isPrimary()).map(ring => ring.join(''))
+      const primaries = this.rings.filter(([id]) => this.nodes.get(id!)!.voting.isPrimary()).map(ring => ring.join(''))
       assert(primaries.length <= 1, `two primaries: ${primaries}`)
       for (const ring of rings) assert.equal(ring, primaries[0], `${ring} serves outside the primary`)
     }

@@ -3,15 +3,38 @@
 
 import { decodeWith, encodeWith } from '../../../src/library/codecs/codecs.js'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { NO_REPLICA, type ReplicaId } from '../../../src/library/replication/consensus/replica-id.js'
+import { decodeHistory } from '../../../src/library/replication/consensus/stored-history.js'
 import { MajorityReplica } from '../../../src/library/replication/majority/replica.js'
-import { emptyRecord, PRIMARY_MESSAGE, type PrimaryRecord } from '../../../src/library/replication/primary/records.js'
+import { identitiesAt, saltedId } from '../../../src/library/replication/primary/identities.js'
+import {
+  emptyRecord,
+  PRIMARY_MESSAGE,
+  type PrimaryRecord,
+  type RecordDetails,
+} from '../../../src/library/replication/primary/records.js'
 import { PrimaryVoting } from '../../../src/library/replication/primary/voting.js'
 import type { Prng } from '../../../src/sim/prng.js'
 import type { BusEvent, BusProgram } from '../../../src/sim/replicas/bus.js'
 import { modelDisk, type NodeDisk } from '../../../src/sim/replicas/operator/node-disk.js'
 
+/** Gives the disks an identity for this node id, as the start of a node does. */
+function moveTo(nodeId: number, disks: NodeDisks, prng: Prng): void {
+  const { record, details } = disks
+  const before = details.identities.length > 0 ? details.identities : [{ nodeId, salt: 0 }]
+  const stored = { ...record, id: saltedId(record.id, before.at(-1)!) }
+  const identities = identitiesAt({ nodeId, salt: 1 + prng.int(2 ** 30) }, before, stored)
+  disks.details = { ...details, identities }
+  disks.record = { ...record, id: saltedId(stored.id, identities.at(-1)!) }
+}
+
 export class NodeDisks {
+  /** With the id of its current identity. */
   record: PrimaryRecord
+  details: RecordDetails = { profile: undefined, identities: [] }
+  firstRoot: number | undefined
+  /** The history of each log. */
+  labels: (number | undefined)[] = []
   readonly logs: readonly NodeDisk[]
   /** Applies to the record. */
   fault: 'hung' | 'failing' | undefined
@@ -24,6 +47,34 @@ export class NodeDisks {
     this.record = emptyRecord(prng.int(2 ** 30))
     this.logs = [modelDisk(prng), modelDisk(prng)]
   }
+}
+
+/** The disks must be closed. */
+export function copyOf(disks: NodeDisks, prng: Prng): NodeDisks {
+  const { record, details, firstRoot, labels } = disks
+  const copy = Object.assign(new NodeDisks(prng), { record, details, firstRoot, labels: [...labels] })
+  for (const [i, disk] of disks.logs.entries()) {
+    const source = openIdle(disk, NO_REPLICA)
+    const { promised, image, entries } = source.saved
+    const { directory } = openIdle(copy.logs[i]!, source.directory.directoryId)
+    directory.promise(promised)
+    if (image !== undefined) directory.startImage(1, decodeHistory(image.history).point.length)(image)
+    for (const entry of entries) directory.append(entry)
+    for (const each of [disk, copy.logs[i]!]) each.close()
+  }
+  return copy
+}
+
+/** Opens a disk without a replica. */
+function openIdle(disk: NodeDisk, self: ReplicaId) {
+  disk.open(self)
+  const directory = disk.directory!
+  const ignore = (): void => {}
+  directory.attach(
+    { storageFailed: ignore, rewrite: ignore, stored: ignore, promiseStored: ignore } as never,
+    { wake: ignore } as never,
+  )
+  return { directory, saved: directory.takeFound()!.saved }
 }
 
 /** A member of one process group. */
@@ -87,6 +138,13 @@ export class LogPart implements Part {
         commitsInMemory: index === 1,
         followsQuorum: true,
         primary: hasKey ? voting : undefined,
+        primaryLabel: disks && {
+          root: disks.labels[index] ?? disks.firstRoot,
+          identity: disks.details.identities.at(-1),
+          storeRoot: root => {
+            disks.labels[index] = root
+          },
+        },
       },
     })
     this.replica.quorumChanged(0, true)
@@ -121,7 +179,7 @@ export class PrimaryNode implements Part {
   readonly logs: readonly LogPart[]
   readonly #options: NodeOptions
   readonly #outbox: Uint8Array[] = []
-  #writing: PrimaryRecord | undefined
+  #writing: Pick<NodeDisks, 'record' | 'details'> | undefined
 
   constructor(options: NodeOptions) {
     const { nodeId, pid, prng, disks } = options
@@ -130,7 +188,9 @@ export class PrimaryNode implements Part {
     this.#options = options
     this.hasOtherFolder = options.hasOtherFolder
     const isDurable = disks !== undefined
+    if (isDurable) moveTo(nodeId, disks, prng)
     const source = {
+      ...(isDurable && { details: disks.details }),
       record: disks?.record ?? emptyRecord(pid),
       isDurable,
       hasDirectory: isDurable || this.hasOtherFolder,
@@ -139,11 +199,12 @@ export class PrimaryNode implements Part {
     }
     this.voting = new PrimaryVoting(this, source, {
       send: message => this.#outbox.push(encodeWith(PRIMARY_MESSAGE, message)),
-      store: record => {
-        this.#writing = record
+      store: (record, details) => {
+        this.#writing = { record, details }
       },
+      hasData: () => this.logs[0]!.replica.hasWrites,
       changed: () => this.logs.map(({ replica }) => replica.hostsChanged()),
-      newRound: () => prng.int(2 ** 30),
+      newRound: () => 1 + prng.int(2 ** 30),
     })
     this.logs = [0, 1].map(index => new LogPart(options, index, this.voting))
   }
@@ -172,7 +233,7 @@ export class PrimaryNode implements Part {
     for (const disk of disks?.logs ?? []) disk.work()
     if (disks === undefined || record === undefined || disks.fault === 'hung' || prng.chance(0.5)) return
     this.#writing = undefined
-    if (disks.fault === undefined) disks.record = record
+    if (disks.fault === undefined) Object.assign(disks, record).firstRoot ??= record.details.profile?.root
     this.voting.stored(disks.fault === undefined)
   }
 }

@@ -6,6 +6,7 @@ import { Prng } from '../../../src/sim/prng.js'
 import { PrimaryCluster } from './cluster.js'
 
 const NODES = [1, 2, 3, 4, 5]
+const HOUR_MS = 3_600_000
 const ALL = NODES.join('')
 /** A session forms within the first of these numbers of turns, and the voters follow within the second. */
 const REACTION_TURNS = [16, 150]
@@ -67,15 +68,15 @@ export function runFirstStart(seed: number): void {
   assert.equal(cluster.partition(ALL).serving(8), ALL)
 }
 
-/** After a power cut, node 1 starts first with new disks, and writes. The processes of the others join at any time. */
+/** After a power cut, node 1 starts first with new disks, and writes more. The others join at any time. */
 export function runEmptiedStart(seed: number): void {
   const prng = new Prng(seed, 'emptied start')
-  const cluster = new PrimaryCluster('123', { seed }).settle()
-  for (let i = 0; i < 30; i++) cluster.write()
+  const cluster = new PrimaryCluster('123', { seed }).settle().age(HOUR_MS)
   assert.equal(cluster.serving(), '123')
   cluster.isChecked = false
   assert.equal(cluster.kill(2).kill(3).replaceDisks(1).partition('123').serving(), '1')
-  cluster.start(2, true, []).start(3, true, []).partition()
+  for (let i = 0; i < 30; i++) cluster.write()
+  cluster.settle().start(2, true, []).start(3, true, []).partition()
   const joins = [2, 3].map(id => ({ id, groups: [0, 1, 2] }))
   while (joins.some(({ groups }) => groups.length > 0)) {
     const { id, groups } = prng.pick(joins)
@@ -90,14 +91,20 @@ export function runEmptiedStart(seed: number): void {
   assert.equal(cluster.serving(), '123')
 }
 
-/** Node 1 starts alone, and writes. The processes of the others may be frozen when it meets them. */
+/** Node 1 starts alone, and writes more. The processes of the others may be frozen when it meets them. */
 export function runLateMerge(seed: number): void {
   const prng = new Prng(seed, 'late merge')
-  const cluster = new PrimaryCluster('23', { seed, hasDisks: prng.chance(0.5) }).settle()
-  for (let i = 0; i < 60; i++) cluster.write()
+  const cluster = new PrimaryCluster('23', { seed, hasDisks: prng.chance(0.5) }).settle().age(HOUR_MS)
   assert.equal(cluster.serving(), '23')
   cluster.isChecked = false
   assert.equal(cluster.start(1).partition('1|23').serving(), '1|23')
+  for (let i = 0; i < 30; i++)
+    cluster.nodes.get(1)!.logs[i % 2]!.replica.submit(
+      Buffer.from('new'),
+      () => {},
+      () => {},
+    )
+  cluster.settle()
   for (let i = 0; i < 3; i++) {
     cluster.frozenNodes = prng.pick([[], [1], [2], [3], [2, 3], [2, 3]])
     if (i === 0 || prng.chance(0.5)) cluster.partition('123')

@@ -118,6 +118,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     await storage.findHost()
     awaitsDaemon(false)
     const directory = await storage.open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0, voters.primary)
+    const primaryLabel = directory && (await voters.primary?.labelOf(service))
     const readFacts = (): Promise<StoredStateFacts> => storage.factsOf(service, directory !== undefined)
     const hosts = new HostReports(cluster, await readFacts(), async () => {
       await storage.findHost()
@@ -144,6 +145,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         commitsInMemory,
         followsQuorum,
         primary: voters.primary?.voting,
+        primaryLabel,
         pauses: followsQuorum ? RingPauses.of(cluster) : undefined,
         // A switch of level needs a new image, and nothing is committed until that is written.
         maxLevel: () => (directory?.space?.hasRoomForImage === false ? V0_1_LEVEL : hold.level),

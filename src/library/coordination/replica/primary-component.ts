@@ -3,7 +3,7 @@
 
 import { randomInt } from 'node:crypto'
 import { CsError } from '../../../base/cs-errors.js'
-import { PRIMARY_GROUP } from '../../../engine/services/cpg/shared-groups.js'
+import { PRIMARY_GROUP, SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { encodeWith, tryDecodeWith } from '../../codecs/codecs.js'
 import { FeatureKey } from '../../core/context.js'
 import type { Leaver } from '../../core/departure.js'
@@ -13,11 +13,20 @@ import { type Group, NO_REJOIN } from '../../core/group.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { nodesInWords } from '../../core/members.js'
 import { settledWithin } from '../../core/validation/wait-options.js'
+import type { PrimaryLabel } from '../../replication/consensus/context.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
-import { PRIMARY_MESSAGE, type PrimaryMessage, type PrimaryRecord } from '../../replication/primary/records.js'
+import {
+  PRIMARY_MESSAGE,
+  type PrimaryMessage,
+  type PrimaryRecord,
+  type RecordDetails,
+} from '../../replication/primary/records.js'
 import { PRIMARY_TICK_MS, PrimaryVoting, type RecordSource } from '../../replication/primary/voting.js'
+import { LogLabels } from './disk/log-labels.js'
+import { formerFolderOf, interfaceAddresses, moveFolder } from './disk/moved-folder.js'
 import { findOtherFolders, otherFoldersText } from './disk/other-folders.js'
-import { newRecord, PrimaryFile } from './disk/primary-file.js'
+import { newRecord, PrimaryFile, prepareFolder } from './disk/primary-file.js'
+import { holdsApplicationData, type NodeProfile } from './disk/profile-file.js'
 import { storageOf } from './disk/service-storage.js'
 import { awaitFolder } from './disk/storage-wait.js'
 
@@ -26,6 +35,8 @@ const ROUND_LIMIT = 2 ** 48 - 1
 /** The longest wait for the disk before the first report, and at the close. */
 const DISK_MS = 2000
 const POLL_MS = 5
+/** A longer gap between two ticks is a pause of the process, and no running time. */
+const TICK_GAP_MAX_MS = 5000
 const DAMAGED_TEXT =
   'This node starts no new primary component, because its stored decision was damaged. ' +
   'Start the other nodes, or force a recovery if they are lost.'
@@ -44,6 +55,11 @@ export class PrimaryComponent implements Leaver {
   #mayHaveRecord = true
   /** Undefined until a search has succeeded. It is not repeated, because an operator may be moving the folders. */
   #otherFolders: readonly string[] | undefined
+  #checking: Promise<void> | undefined
+  #profile: NodeProfile | undefined
+  #labels: LogLabels | undefined
+  #lastProfile: RecordDetails['profile']
+  #tickedAt: number | undefined
   #isClosed = false
 
   static of(cluster: ClusterHandle): PrimaryComponent {
@@ -54,9 +70,14 @@ export class PrimaryComponent implements Leaver {
     this.#cluster = cluster
     this.voting = new PrimaryVoting({ nodeId: cluster.nodeId, pid: process.pid }, this.#inMemory(true), {
       send: message => this.#send(message),
-      store: record => this.#store(record),
+      store: (record, details) => this.#store(record, details),
       changed: () => this.#changed(),
-      newRound: () => randomInt(ROUND_LIMIT),
+      newRound: () => randomInt(1, ROUND_LIMIT),
+      hasData: () =>
+        [...this.#drivers].some(
+          ({ name, algorithm }) =>
+            algorithm.control?.hasWrites && holdsApplicationData(name.slice(SHARED_GROUP_PREFIX.length)),
+        ),
     })
   }
 
@@ -71,15 +92,48 @@ export class PrimaryComponent implements Leaver {
 
   /** Rejects unless this is the node's only folder. Nothing in it may be opened or created before. */
   async checkFolder(folder: string): Promise<void> {
-    if (this.#otherFolders === undefined) {
-      const found = await awaitFolder(this.#cluster, folder, findOtherFolders(folder))
-      this.#otherFolders ??= found
-      if (this.hasOtherFolder) this.voting.adopt(this.#inMemory(true))
-    }
+    this.#checking ??= awaitFolder(this.#cluster, folder, this.#claimFolder(folder)).catch(error => {
+      this.#checking = undefined
+      throw error
+    })
+    await this.#checking
     if (!this.hasOtherFolder) return
     // It runs no replica, but reports to the other nodes, which must not start an empty state.
     this.#starting ??= this.#start()
-    throw new ReplicaFilesError(CsError.EXIST, otherFoldersText(folder, this.#otherFolders, this.#cluster.nodeId))
+    throw new ReplicaFilesError(CsError.EXIST, otherFoldersText(folder, this.#otherFolders!, this.#cluster.nodeId))
+  }
+
+  async #claimFolder(folder: string): Promise<void> {
+    this.#otherFolders ??= await this.#moveOrFindFolders(folder)
+    if (this.hasOtherFolder) return this.voting.adopt(this.#inMemory(true))
+    this.#profile = await prepareFolder(folder, this.#cluster.nodeId)
+    this.#labels = new LogLabels(folder, this.#profile, ({ message }) =>
+      this.#log('label', 'warning', `Cannot store to which primary component a log belongs: ${message}.`),
+    )
+  }
+
+  /** Returns the other folders that remain. A configured id changes only on purpose, as on a clone. */
+  async #moveOrFindFolders(folder: string): Promise<readonly string[]> {
+    const { cmap, context, nodeId } = this.#cluster
+    const others = await findOtherFolders(folder)
+    const former = others.length === 0 ? undefined : formerFolderOf(folder, nodeId, others, interfaceAddresses())
+    if (former === undefined || (await cmap.get('totem.nodeid')) !== undefined) return others
+    const cause = `This node has a new address, and with it the id ${nodeId}.`
+    try {
+      if (await moveFolder(former, folder)) {
+        const rule = 'It votes once the primary component has admitted it, or all its members are present.'
+        context.log('notice', `${cause} Its folder ${former} is now ${folder}. ${rule}`)
+        await storageOf(this.#cluster).host?.forgetFormerFolder(former)
+      }
+    } catch (error) {
+      context.log('error', `${cause} Its folder cannot be renamed: ${(error as Error).message}.`)
+    }
+    return findOtherFolders(folder)
+  }
+
+  /** For a service whose directory this process has opened. */
+  async labelOf(service: string): Promise<PrimaryLabel | undefined> {
+    return this.#labels?.read(service)
   }
 
   get hasOtherFolder(): boolean {
@@ -102,6 +156,7 @@ export class PrimaryComponent implements Leaver {
     let isReleased = false
     const close = async (): Promise<void> => {
       await this.#opening
+      await this.#labels?.close()
       await this.#file?.close().catch(() => {})
       isReleased = true
     }
@@ -124,7 +179,10 @@ export class PrimaryComponent implements Leaver {
     const storage = storageOf(cluster)
     cluster.context.departure.add(this)
     cluster.once('end', () => this.release())
-    this.#mayHaveRecord = storage.keepsState || (await storage.factsOf('primary', false)).hasUnreadState
+    this.#mayHaveRecord =
+      storage.keepsState ||
+      (await storage.factsOf('primary', false)).hasUnreadState ||
+      (await storage.host?.hasOtherFolder()) === true
     this.voting.adopt(this.#inMemory(this.#mayHaveRecord))
     await settledWithin(DISK_MS, this.#openFile())
     this.#tick()
@@ -134,7 +192,13 @@ export class PrimaryComponent implements Leaver {
     if (this.#isClosed) return
     this.#cluster.context.timers.after(PRIMARY_TICK_MS, () => this.#tick()).unref()
     this.#join()
-    this.voting.tick([...this.#drivers].some(({ diskError }) => diskError !== undefined))
+    const now = this.#cluster.context.timers.now()
+    const elapsedMs = Math.min(now - (this.#tickedAt ?? now), TICK_GAP_MAX_MS)
+    this.#tickedAt = now
+    this.voting.tick(
+      [...this.#drivers].some(({ diskError }) => diskError !== undefined),
+      elapsedMs,
+    )
     if (this.voting.lacksDurableRecord) this.#openFile()
     this.#report()
   }
@@ -177,7 +241,7 @@ export class PrimaryComponent implements Leaver {
         `${message}. This node votes again once the primary component has admitted it.`,
       )
     this.#opening = this.checkFolder(path!)
-      .then(() => PrimaryFile.open(path!, damaged))
+      .then(() => PrimaryFile.open(path!, this.#profile!, damaged))
       .then(
         file => file && this.#useFile(file),
         error => this.#diskFailed(error),
@@ -187,15 +251,22 @@ export class PrimaryComponent implements Leaver {
   }
 
   #useFile(file: PrimaryFile): void {
-    const { found: record, wasDamaged } = file
+    const { found: record, details, wasDamaged } = file
     if (wasDamaged && record.history === undefined) this.#cluster.context.log('warning', DAMAGED_TEXT)
     this.#file = file
-    this.voting.adopt({ record, isDurable: true, hasDirectory: true, mayHaveRecord: wasDamaged, hasOtherFolder: false })
+    this.voting.adopt({
+      record,
+      details,
+      isDurable: true,
+      hasDirectory: true,
+      mayHaveRecord: wasDamaged,
+      hasOtherFolder: false,
+    })
   }
 
-  async #store(record: PrimaryRecord): Promise<void> {
+  async #store(record: PrimaryRecord, details: RecordDetails): Promise<void> {
     if (this.#isClosed) return
-    const error = await this.#file!.write(record).then(
+    const error = await this.#file!.write(record, details).then(
       () => undefined,
       (cause: Error) => cause,
     )
@@ -220,6 +291,7 @@ export class PrimaryComponent implements Leaver {
     const { members, missing, isChanging } = this.voting
     const isPrimary = this.voting.isPrimary()
     if (this.hasOtherFolder) return
+    this.#reportMerge()
     if (isChanging || isPrimary === undefined || (this.#file === undefined && !this.voting.lacksDurableRecord)) return
     if ([...this.#drivers].some(({ algorithm }) => algorithm.control?.primary === undefined)) {
       const reason = 'it needs feature level 6, so both sides of a partition continue until all nodes are upgraded'
@@ -238,6 +310,22 @@ export class PrimaryComponent implements Leaver {
         `This node is outside the primary component and will not provide service: it lacks ${nodesInWords(missing)}.`,
       )
     }
+  }
+
+  #reportMerge(): void {
+    const { profile } = this.voting.details
+    const before = this.#lastProfile
+    this.#lastProfile = profile
+    if (before === undefined || !profile?.defeated.includes(before.root)) return
+    const facts = [before, profile].map(({ ageMs, hasData, isOfOlderRelease }) => {
+      const age = isOfOlderRelease ? 'stored by release 0.3.0' : `running for ${Math.floor(ageMs / 1000)} s`
+      return `${age}, ${hasData ? 'with' : 'without'} data`
+    })
+    this.#cluster.context.log(
+      before.hasData ? 'warning' : 'notice',
+      `The primary component of this node (${facts[0]}) has lost a merge with another (${facts[1]}). ` +
+        'All services take the state of the other.',
+    )
   }
 
   #log(subject: string, level: 'error' | 'warning' | 'notice', line: string | undefined): void {

@@ -3,6 +3,7 @@
 import type { HostReport } from '../../../base/wire/host-report.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { LogComparison } from './comparison.js'
+import type { PrimaryLineage } from './election/primary-lineage.js'
 import type { ReplicaGroup } from './group.js'
 import type { Journal, ReplicaStorage, StoredState } from './journal.js'
 import type { CommittedEntry } from './log.js'
@@ -113,10 +114,27 @@ export interface RingHosts {
   readonly local: StoredStateFacts
 }
 
+/** `own` includes the ancestors of this node's history. The logs of a `defeated` one are replaced. */
+export type HistoryRelation = 'own' | 'defeated' | 'unknown'
+
+/** What a node has stored beside the directory of one log. */
+export interface PrimaryLabel {
+  /** The root of the history under which the stored log had its last term. */
+  readonly root: number | undefined
+  /** Determines the id under which the directory votes. */
+  readonly identity: { readonly nodeId: number; readonly salt: number } | undefined
+  storeRoot(root: number): void
+}
+
 /** This node's decision about the primary component (../primary/voting.ts). */
 export interface PrimaryView {
   /** Undefined until it is decided for that ring. */
   isPrimary(ringSeq: number): boolean | undefined
+  /** The root of the history, while this ring is its primary. */
+  readonly root: number | undefined
+  relationTo(root: number): HistoryRelation
+  /** The ids that a directory had before its node has moved. */
+  formerIdsOf(directoryId: ReplicaId): readonly ReplicaId[]
   /** The nodes of the last primary, in ascending order. It is the same array until they change. */
   readonly members: readonly number[]
   /** The voters of a new state. Empty if no node has a directory. */
@@ -147,6 +165,7 @@ export interface ServiceOptions {
   readonly followsQuorum?: boolean | undefined
   /** From feature level 6 on, it replaces `followsQuorum`. */
   readonly primary?: PrimaryView | undefined
+  readonly primaryLabel?: PrimaryLabel | undefined
   /** Relevant only with `followsQuorum`. */
   readonly pauses?: PauseSource | undefined
   /**
@@ -201,6 +220,7 @@ export interface ReplicaContext {
   readonly group: ReplicaGroup
   readonly pending: PendingCommands
   readonly comparison: LogComparison
+  readonly lineage: PrimaryLineage
   /** The nodes in the current ring. */
   readonly nodes: readonly number[]
   /** The same with the nodes of excluded replicas, if the ring is a view. */

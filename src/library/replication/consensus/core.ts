@@ -22,7 +22,8 @@ import {
   hasLastNeededDirectory,
   needsElectionForDirectories,
 } from './election/new-directories.js'
-import { isBackup, isOfLaterEra, isOnePrimary, outlasts, winsMerge } from './election/precedence.js'
+import { isBackup, isOfLaterEra, isOnePrimary, outlasts, restoredAtOf, winsMerge } from './election/precedence.js'
+import { PrimaryLineage } from './election/primary-lineage.js'
 import { reportedLevels, reportedLog, statusReports } from './election/status.js'
 import { ElectionTimeout } from './election-timeout.js'
 import { BASE_LEVEL, hasRule, supportsLevel } from './feature-rules.js'
@@ -98,6 +99,7 @@ export class ConsensusCore implements ReplicaContext {
   readonly group: ReplicaGroup
   readonly pending = new PendingCommands()
   readonly comparison: LogComparison = new LogComparison(this)
+  readonly lineage: PrimaryLineage
   readonly stalled = new StalledVoters()
   nodes: readonly number[] = []
   totemNodes: readonly number[] | undefined
@@ -126,6 +128,7 @@ export class ConsensusCore implements ReplicaContext {
 
   constructor(options: ConsensusOptions) {
     this.options = options
+    this.lineage = new PrimaryLineage(this)
     this.group = new ReplicaGroup(options.quorum)
     this.journal = new Journal(options.output, options.storage)
     this.memory = new ReplicaMemory(this.journal, !options.service?.commitsInMemory)
@@ -291,7 +294,7 @@ export class ConsensusCore implements ReplicaContext {
   get mayCommit(): boolean {
     if (this.options.service?.followsQuorum) return this.isQuorate || !this.followsQuorum
     // The term may have opened at an earlier feature level.
-    return this.isInPrimary !== false
+    return this.isInPrimary !== false && !this.lineage.isDefeated
   }
 
   /** Sets whether the current ring is known to have the cluster's quorum. Relevant only with `followsQuorum`. */
@@ -302,6 +305,11 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   hostsChanged(): void {
+    // rule: defeat-ends-term
+    if (this.isCertain && this.lineage.takeDefeat()) {
+      if (this.follows) this.electAgain()
+      else this.reportStatus()
+    }
     if (this.options.service?.primary !== undefined) this.#term?.commit()
     this.#election?.review()
     if (this.isCertain) this.#term?.review()
@@ -518,6 +526,7 @@ export class ConsensusCore implements ReplicaContext {
   /** Log number `log` (see `ReplicaStorage.startImage`; 0 after `resume`) is stored up to `length`. */
   stored(log: number, length: number): void {
     if (this.journal.stored(log, length)) this.group.sickDisks.hasFailed = false
+    this.lineage.stored()
   }
 
   promiseStored(term: Term): void {
@@ -551,6 +560,7 @@ export class ConsensusCore implements ReplicaContext {
     const left = this.group.update(members)
     this.#mustReportRelease ||= members.length > before - left.length
     this.comparison.membersLeft(left)
+    this.lineage.membersLeft(left)
     // The next ring starts with the full member list.
     if (!this.isCertain) {
       this.survivors = undefined
@@ -626,7 +636,8 @@ export class ConsensusCore implements ReplicaContext {
       return
     }
     if (message.type === GroupMessage.READY) this.#hearHolder(sender)
-    if (message.type === GroupMessage.STATUS) this.#status(sender, message)
+    if (message.type === GroupMessage.STATUS) this.#status(sender, this.lineage.withRoot(sender, message))
+    else if (message.type === GroupMessage.HISTORY) this.lineage.hear(sender, message.root)
     else if (message.type === GroupMessage.CHECKSUM) this.#hearChecksum(sender, message)
     else if (message.type === GroupMessage.CONFLICT) this.#hearConflict(sender, message)
     else if (message.type === GroupMessage.RELEASE) this.group.reportedRelease(sender, message)
@@ -722,6 +733,7 @@ export class ConsensusCore implements ReplicaContext {
   #outranksLog(sender: ReplicaId, report: StatusReport): boolean {
     const { log } = this.memory
     if (!report.remembers) return isBackup(report) && log.isUnused && !report.inTerm
+    if (this.lineage.isOfLoser(report.historyRoot) && restoredAtOf(report) === log.features.restoredAt) return false
     const own = reportedLog(log)
     if (outlasts(report, own) || isOfLaterEra(report, own)) return true
     const mayMerge = this.followsQuorum || (this.options.service?.primary !== undefined && !isOnePrimary(report, own))
@@ -791,7 +803,10 @@ export class ConsensusCore implements ReplicaContext {
   // Outputs for the components of the replica.
 
   readonly send = (message: AnyGroupMessage): void => {
-    if (!this.#isUnfit && !this.#isDeparting) this.#control.push(encodeGroupMessage(message))
+    if (this.#isUnfit || this.#isDeparting) return
+    const announcement = this.lineage.announcementOf(message)
+    if (announcement !== undefined) this.#control.push(encodeGroupMessage(announcement))
+    this.#control.push(encodeGroupMessage(message))
   }
 
   readonly refuse = (isStateDurable: boolean): void => {

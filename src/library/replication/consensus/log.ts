@@ -148,6 +148,11 @@ export class ReplicaLog {
     return this.#written
   }
 
+  /** True if a command stores data, even an uncommitted one, or the log comes from a backup. */
+  get hasWrites(): boolean {
+    return compareTerms(this.#written, NO_TERM) !== 0 || this.features.restoredAt > 0
+  }
+
   get writtenAt(): number {
     return this.#writtenAt
   }

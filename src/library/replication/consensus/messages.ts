@@ -30,6 +30,7 @@
 //   DECODED  48  counter u32, offset f64
 //   CHECKSUM 49  follows u32, state id 8, commit index f64, checksum 8
 //   CONFLICT 50  replica 12
+//   HISTORY  51  root f64
 //
 // Older releases ignore unknown flags, unknown types, and messages with optional fields that they do not know.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
@@ -77,6 +78,7 @@ export const GroupMessage = {
   DECODED: 48,
   CHECKSUM: 49,
   CONFLICT: 50,
+  HISTORY: 51,
 } as const
 
 /** The wire type of a COMMAND message that has `isRecord` set. */
@@ -175,6 +177,8 @@ export interface StatusReport extends Header {
   readonly details?: StatusDetails | undefined
   /** The state's original id, in a report without `details`. Older releases do not send it. */
   readonly root?: Fingerprint | undefined
+  /** From the HISTORY message that has preceded the report. */
+  readonly historyRoot?: number | undefined
 }
 
 export interface StatusDetails {
@@ -306,6 +310,12 @@ export interface ConflictMessage extends Header {
   readonly other: ReplicaId
 }
 
+/** Names the history of the primary component to which the sender's next report, term or transfer belongs. */
+export interface HistoryMessage extends Header {
+  readonly type: typeof GroupMessage.HISTORY
+  readonly root: number
+}
+
 /** The sender's release. Unlike a status report, it is repeated for members that join an open term. */
 export interface ReleaseMessage extends Header, Required<Pick<StatusReport, 'supportedLevel' | 'heldBack'>> {
   readonly type: typeof GroupMessage.RELEASE
@@ -322,6 +332,7 @@ export type AnyGroupMessage =
   | ChecksumMessage
   | ConflictMessage
   | DiskMessage
+  | HistoryMessage
   | ReleaseMessage
   | StatusReport
   | OpenMessage
@@ -412,6 +423,9 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       fields.fingerprint(message.stateId)
       fields.u53(message.committed.length)
       fields.fingerprint(message.committed.fingerprint)
+      break
+    case GroupMessage.HISTORY:
+      fields.u53(message.root)
       break
     case GroupMessage.CONFLICT:
       writeReplicaId(fields, message.other)
@@ -510,6 +524,8 @@ function readBody(fields: FieldReader, type: number, header: Header, size: numbe
       const head = { type, ...header, follows: fields.u32() !== 0, stateId: fields.fingerprint() }
       return { ...head, committed: { length: fields.u53(), fingerprint: fields.fingerprint() } }
     }
+    case GroupMessage.HISTORY:
+      return { type, ...header, root: fields.u53() }
     case GroupMessage.CONFLICT:
       return { type, ...header, other: readReplicaId(fields) }
     case GroupMessage.SYNC:

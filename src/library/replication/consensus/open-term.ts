@@ -239,7 +239,7 @@ export class OpenTerm {
         members,
       }
       memory.follow(opening, this.#observedNodes)
-      this.#begin()
+      this.#begin(this.#context.lineage.rootOf(sender))
       this.commit()
       if (isLate) send({ type: GroupMessage.READY, incarnation: self.incarnation, term: this.id })
     } else if (isNew && !isHolder && !this.#mustKeepLog) memory.seeBeginning(message)
@@ -565,14 +565,16 @@ export class OpenTerm {
 
   #expect(sender: ReplicaId, counter: number, hasEntries: boolean): void {
     if (this.#hasLog || this.isReceiving) return
-    const { memory } = this.#context
+    const { lineage, memory } = this.#context
+    const historyRoot = lineage.rootOf(sender)
     if ((counter & MarkerFlag.IN_USE) !== 0) memory.usedState ??= NO_FINGERPRINT
     const term: ReceivingTerm = {
       id: this.id,
+      historyRoot,
       fits: isStateDurable => this.#fits(isStateDurable),
       refuseOtherCluster: () => this.#refuseOtherCluster(),
       apply: entries => this.#apply(entries),
-      begin: () => this.#begin(),
+      begin: () => this.#begin(historyRoot),
       ended: follows => {
         this.#receiver = undefined
         this.#hasLog = follows
@@ -622,13 +624,14 @@ export class OpenTerm {
     return options.excluded?.().some(node => memory.log.voters.includes(node)) ?? false
   }
 
-  #begin(): void {
-    const { comparison, memory, options, pending } = this.#context
+  #begin(historyRoot: number | undefined): void {
+    const { comparison, lineage, memory, options, pending } = this.#context
     const { self, output } = options
     const { log } = memory
     this.#hasLog = true
     comparison.reset()
     memory.caughtUp()
+    lineage.follow(historyRoot)
     const wasOtherInUse = memory.usedState !== undefined && !sameFingerprint(memory.usedState, log.stateId)
     // rule: report-emptied-state
     if (wasOtherInUse && log.isUnused && compareTerms(log.written, NO_TERM) === 0) output.lost?.({ kind: 'emptied' })

@@ -180,6 +180,8 @@ export interface MajorityControl {
   readonly quorateRing: QuorateRing | undefined
   /** Defined while the state follows a primary component. */
   readonly primary: PrimaryView | undefined
+  /** The log has a command that stores data, or comes from a backup. */
+  readonly hasWrites: boolean
   /** Tells the algorithm that this replica has missed events of its process group, and is about to rejoin it. */
   missedEvents(): void
   /** Tells the algorithm that `hosts` or `primary` of its service options has changed. */

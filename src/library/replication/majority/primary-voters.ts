@@ -6,8 +6,21 @@ import type { PrimaryView, ServiceOptions } from '../consensus/context.js'
 import type { ConsensusCore } from '../consensus/core.js'
 import { hasRule } from '../consensus/feature-rules.js'
 import type { ReplicaMemory } from '../consensus/memory.js'
-import { compareAddresses, NO_REPLICA, type ReplicaAddress, sameReplica } from '../consensus/replica-id.js'
+import {
+  compareAddresses,
+  NO_REPLICA,
+  type ReplicaAddress,
+  type ReplicaId,
+  sameReplica,
+} from '../consensus/replica-id.js'
 import { countVoters, majorityOf, votesOf } from '../consensus/voters.js'
+import { saltedDirectoryId } from '../primary/identities.js'
+
+/** The id under which a directory votes. After a move, no log has recorded it yet. */
+export function votingIdOf(stored: ReplicaId, service: ServiceOptions | undefined): ReplicaId {
+  const identity = service?.primaryLabel?.identity
+  return identity === undefined ? stored : saltedDirectoryId(stored, identity)
+}
 
 /** A log follows the cluster's quorum only until it reaches the level that has a primary component. */
 export function withPrimary(service: ServiceOptions, memoryOf: () => ReplicaMemory): ServiceOptions {

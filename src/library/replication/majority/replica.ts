@@ -43,7 +43,7 @@ import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
 import { haltError } from './halt-errors.js'
-import { PrimaryVoters, withPrimary } from './primary-voters.js'
+import { PrimaryVoters, votingIdOf, withPrimary } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
 import { nodesReaching, replicaHealth } from './status.js'
@@ -169,7 +169,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       ...(quorum === undefined ? {} : { quorum }),
       ...(chunkBytes === undefined ? {} : { chunkBytes }),
       ...(directory === undefined ? {} : { storage: directory }),
-      ...(directory?.isSynced ? { directoryId: directory.directoryId } : {}),
+      ...(directory?.isSynced ? { directoryId: votingIdOf(directory.directoryId, service) } : {}),
     })
     this.#barriers = new ReadBarriers(this.#core, {
       completed: ({ resolve, reject }) => {
@@ -237,6 +237,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   get primary(): MajorityControl['primary'] {
     const { service } = this.#core.options
     return service?.followsQuorum ? undefined : service?.primary
+  }
+
+  get hasWrites(): boolean {
+    return this.#core.memory.log.hasWrites
   }
 
   /** This replica has no state, and has not seen one start. */

@@ -2,18 +2,18 @@
 // these nodes are the primary component, and the next session to attempt. The functions are pure, so all nodes with
 // the same reports decide alike.
 
-import type { PrimaryHistory, PrimaryRecord, PrimaryReport, PrimarySession } from './records.js'
+import { highestNumber, membersKey, merged, missingBesideMoves, missingNodes } from './histories.js'
+import { bestHistory, descendantProfile, newProfile } from './ranking.js'
+import type { HistoryProfile, NodeReport, PrimaryHistory, PrimaryRecord, PrimarySession } from './records.js'
 
-/** A record fits into one page. It gives up a history only in a merge of two clusters, or in a forced recovery. */
+/** A record fits into one page. It gives up a history only in a merge, a forced recovery, or a move of its quorum. */
 const ABANDONED_MAX = 16
-
-export interface NodeReport extends PrimaryReport {
-  readonly nodeId: number
-}
 
 export interface PrimaryDecision {
   /** It includes `attempt`. Undefined if no node has a history, and none may start one. */
   readonly history: PrimaryHistory | undefined
+  /** Defined with `history`. */
+  readonly profile: HistoryProfile | undefined
   readonly isQuorate: boolean
   /** The nodes that the sessions without a quorum lack. */
   readonly missing: readonly number[]
@@ -22,19 +22,28 @@ export interface PrimaryDecision {
 
 /** `root` names a new history, if one starts. */
 export function decidePrimary(reports: readonly NodeReport[], root: number): PrimaryDecision {
-  const known = bestHistory(reports)
-  const missing = known === undefined ? [] : missingNodes(known, reports)
+  const best = bestHistory(reports)
+  const { history: known, profile } = best ?? {}
   const storing = reports.filter(({ canStore }) => canStore)
+  let missing = known === undefined ? [] : missingNodes(known, reports)
   if (known !== undefined && missing.length === 0) {
     const members = missingNodes(known, storing).length === 0 ? membersOf(known, storing) : []
-    const isSettled = known.ambiguous.length === 0 && keyOf(members) === keyOf(known.last?.members)
+    const isSettled = known.ambiguous.length === 0 && membersKey(members) === membersKey(known.last?.members)
     return members.length === 0 || isSettled
-      ? { history: known, isQuorate: true, missing }
-      : attempt(known, members, storing)
+      ? { history: known, profile, isQuorate: true, missing }
+      : attempt(known, profile!, members, storing)
   }
+  if (best !== undefined && reports.every(({ details }) => details !== undefined)) {
+    const lacking = missingBesideMoves(best.history, reports)
+    const members = lacking.length === 0 ? membersOf(best.history, storing) : []
+    // If the moved disks are clones, the originals may have continued. A root of its own lets a merge choose then.
+    if (members.length > 0) return attempt({ ...best.history, root }, descendantProfile(best, root), members, storing)
+    if (lacking.length > 0 && reports.some(({ details }) => details!.identities.length > 1)) missing = lacking
+  }
+  const refusal = { history: known, profile, isQuorate: false, missing }
   // A new history would run beside the one in that folder, as soon as its node starts from there.
   // rule: other-folder-allows-no-new-history
-  if (reports.some(({ hasOtherFolder }) => hasOtherFolder)) return { history: known, isQuorate: false, missing }
+  if (reports.some(({ hasOtherFolder }) => hasOtherFolder)) return refusal
   const isForced = reports.some(({ forcesRecovery }) => forcesRecovery)
   const hasLostRecord = reports.some(({ isDurable, mayHaveRecord }) => isDurable && mayHaveRecord)
   // rule: restarted-node-founds-nothing
@@ -42,11 +51,13 @@ export function decidePrimary(reports: readonly NodeReport[], root: number): Pri
   const era = known === undefined ? 0 : known.era + 1
   const first: PrimaryHistory = { root, era, peak: 0, founders: [], last: undefined, ambiguous: [] }
   const members = mayFound || isForced ? membersOf(first, storing) : []
-  return members.length > 0 ? attempt(first, members, storing) : { history: known, isQuorate: false, missing }
+  if (members.length === 0) return refusal
+  return attempt(first, best === undefined ? newProfile(root) : descendantProfile(best, root), members, storing)
 }
 
 function attempt(
   history: PrimaryHistory,
+  profile: HistoryProfile,
   members: PrimarySession['members'],
   reports: readonly NodeReport[],
 ): PrimaryDecision {
@@ -59,94 +70,7 @@ function attempt(
     { ...history, founders },
     { ...history, peak: members.length, ambiguous: [session] },
   ])
-  return { history: next, isQuorate: true, missing: [], attempt: session }
-}
-
-/** Among independent histories, a node that has started alone never outranks a cluster, or even a part of it. */
-function bestHistory(reports: readonly NodeReport[]): PrimaryHistory | undefined {
-  const all = reports.flatMap(({ record }) => record.history ?? [])
-  const ranked = [...new Set(all.map(({ root }) => root))].map(root => {
-    const history = merged(all.filter(each => each.root === root))
-    const isQuorate = missingNodes(history, reports).length === 0
-    // rule: abandoned-history-ranks-last
-    const isViable = sessionsOf(history).every(session => hasQuorum(session, formerMembers(history, session, reports)))
-    // rule: larger-history-wins
-    const size = history.peak
-    return {
-      history,
-      rank: [
-        history.era,
-        Number(isViable),
-        Math.sign(history.founders.length),
-        size,
-        Number(isQuorate),
-        highestNumber(history),
-        root,
-      ],
-    }
-  })
-  return ranked.sort((a, b) => b.rank.map((value, i) => value - a.rank[i]!).find(Boolean) ?? 0)[0]?.history
-}
-
-/** All that these records know about one history. */
-export function merged(histories: readonly PrimaryHistory[]): PrimaryHistory {
-  const byNumber = (a: PrimarySession, b: PrimarySession): number => a.number - b.number
-  const last = histories
-    .flatMap(each => each.last ?? [])
-    .sort(byNumber)
-    .at(-1)
-  const later = histories.flatMap(({ ambiguous }) => ambiguous).filter(({ number }) => number > (last?.number ?? 0))
-  return {
-    ...histories[0]!,
-    peak: Math.max(...histories.map(({ peak }) => peak)),
-    founders: histories.find(({ founders }) => founders.length > 0)?.founders ?? [],
-    last,
-    ambiguous: [...new Map(later.sort(byNumber).map(session => [keyOf(session.members), session])).values()],
-  }
-}
-
-/** Empty if the reports have a quorum of every session that may be the latest primary. */
-function missingNodes(history: PrimaryHistory, reports: readonly NodeReport[]): readonly number[] {
-  const missing = sessionsOf(history).flatMap(session => {
-    // rule: abandoned-history-does-not-count
-    const forgetful = formerMembers(history, session, reports)
-    const absent = [...absentNodes(session.members, reports), ...forgetful]
-    return hasQuorum(session, absent) ? [] : absent
-  })
-  return [...new Set(missing)].sort((a, b) => a - b)
-}
-
-function sessionsOf({ last, ambiguous }: PrimaryHistory): readonly PrimarySession[] {
-  return last === undefined ? ambiguous : [last].concat(/* rule: ambiguous-attempts-count */ ambiguous)
-}
-
-function hasQuorum({ members }: PrimarySession, absent: readonly number[]): boolean {
-  // rule: half-needs-tie-breaker
-  const hasTieBreaker = !absent.includes(members[0]!.nodeId)
-  // rule: primary-needs-majority
-  return 2 * absent.length < members.length + Number(hasTieBreaker)
-}
-
-/** The members whose record is not among the reports. */
-export function absentNodes(members: PrimarySession['members'], reports: readonly NodeReport[]): readonly number[] {
-  return members.flatMap(({ nodeId, recordId }) =>
-    reports.some(each => each.nodeId === nodeId && /* rule: new-record-does-not-count */ each.record.id === recordId)
-      ? []
-      : nodeId,
-  )
-}
-
-/** The members that have since given up this history, and with it the attempts that they knew. */
-function formerMembers(
-  { root }: PrimaryHistory,
-  { number, members }: PrimarySession,
-  reports: readonly NodeReport[],
-): readonly number[] {
-  const gone = reports.filter(({ record }) =>
-    record.abandoned.some(each => each.root === root && each.number >= number),
-  )
-  const others = absentNodes(members, gone)
-  return members.map(({ nodeId }) => nodeId).filter(node => !others.includes(node))
+  return { history: next, profile, isQuorate: true, missing: [], attempt: session }
 }
 
 /** One record for each node that stays. Once a node has its record on disk, only such nodes are members. */
@@ -176,12 +100,4 @@ export function recordAfter(record: PrimaryRecord, { history, isQuorate }: Prima
     history,
     abandoned: [...others, { root: own.root, number: highestNumber(own) }].slice(-ABANDONED_MAX),
   }
-}
-
-function highestNumber({ last, ambiguous }: PrimaryHistory): number {
-  return Math.max(last?.number ?? 0, ...ambiguous.map(({ number }) => number))
-}
-
-function keyOf(members: PrimarySession['members'] | undefined): string {
-  return JSON.stringify(members)
 }

@@ -31,6 +31,33 @@ export const PRIMARY_RECORD = recordOf({
   abandoned: listOf(recordOf({ root: U53, number: U53 })),
 })
 
+/** What ranks a history in a merge. It is apart from the record, which release 0.3.0 must be able to read. */
+export const HISTORY_PROFILE = recordOf({
+  root: U53,
+  /** The root of the first history in its line of descent. */
+  origin: U53,
+  /** The time for which it has had a running primary. */
+  ageMs: U53,
+  /** An application has written to one of its logs. */
+  hasData: FLAG,
+  /** Release 0.3.0 has stored it, so its age is unknown. */
+  isOfOlderRelease: FLAG,
+  /** The histories whose logs it may continue, each with the session at which it has left them, or 0 after a merge. */
+  ancestors: listOf(recordOf({ root: U53, number: U53 })),
+  /** The histories whose logs it replaces. */
+  defeated: listOf(U53),
+})
+
+/** `salt` is 0 until the disk has moved; see identities.ts. */
+export const NODE_IDENTITY = recordOf({ nodeId: U32, salt: U32 })
+
+const DETAILS = recordOf({
+  /** That of the record's history. */
+  profile: optional(HISTORY_PROFILE),
+  /** The current one is last. Empty for a record in memory. */
+  identities: listOf(NODE_IDENTITY),
+})
+
 const REPORT = recordOf({
   record: PRIMARY_RECORD,
   isDurable: FLAG,
@@ -52,6 +79,8 @@ export const PRIMARY_MESSAGE = variantOf({
   close: [3, recordOf({ round: U53 })],
   /** `reporters` names the reports from which the sender has computed its attempt. */
   attempt: [4, recordOf({ round: U53, reporters: TEXT })],
+  /** Precedes each report. Release 0.3.0 neither sends nor reads it. */
+  details: [5, recordOf({ round: U53, details: DETAILS })],
 })
 
 export type PrimarySession = Decoded<typeof SESSION>
@@ -59,6 +88,15 @@ export type PrimaryHistory = Decoded<typeof HISTORY>
 export type PrimaryRecord = Decoded<typeof PRIMARY_RECORD>
 export type PrimaryReport = Decoded<typeof REPORT>
 export type PrimaryMessage = Decoded<typeof PRIMARY_MESSAGE>
+export type HistoryProfile = Decoded<typeof HISTORY_PROFILE>
+export type NodeIdentity = Decoded<typeof NODE_IDENTITY>
+export type RecordDetails = Decoded<typeof DETAILS>
+
+export interface NodeReport extends PrimaryReport {
+  readonly nodeId: number
+  /** Undefined from release 0.3.0. */
+  readonly details?: RecordDetails | undefined
+}
 
 export function emptyRecord(id: number): PrimaryRecord {
   return { id, history: undefined, abandoned: [] }

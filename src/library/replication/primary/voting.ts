@@ -2,10 +2,13 @@
 // process group, ticks, and completed writes. Out: messages, records to store, and the decision for the current ring.
 // It does no I/O, and must not know the services.
 
-import type { PrimaryView } from '../consensus/context.js'
-import { addressKey, compareAddresses, type ReplicaAddress } from '../consensus/replica-id.js'
-import { absentNodes, decidePrimary, merged, type NodeReport, type PrimaryDecision, recordAfter } from './decision.js'
-import type { PrimaryMessage, PrimaryRecord, PrimaryReport } from './records.js'
+import type { HistoryRelation, PrimaryView } from '../consensus/context.js'
+import { addressKey, compareAddresses, type ReplicaAddress, type ReplicaId } from '../consensus/replica-id.js'
+import { decidePrimary, type PrimaryDecision, recordAfter } from './decision.js'
+import { absentNodes, asMembersOf, merged } from './histories.js'
+import { formerDirectoryIds, formerSelves } from './identities.js'
+import { mergedProfile } from './ranking.js'
+import type { NodeReport, PrimaryMessage, PrimaryRecord, PrimaryReport, RecordDetails } from './records.js'
 
 export const PRIMARY_TICK_MS = 250
 /** After this many ticks, a round starts without the lowest process, and continues without the silent ones. */
@@ -15,24 +18,32 @@ const WRITE_TICKS = 40
 const ROUND_TICKS = WRITE_TICKS + 2 * SILENT_TICKS
 /** The server and the agent of a node stop one after the other. Its resignation stands this long in between. */
 const RESIGNED_TICKS = 40
+/** The age is stored when it has grown by this share, within these bounds. A power cut loses no more of it. */
+const AGE_STEP = 1 / 16
+const AGE_STEP_MIN_MS = 1000
+const AGE_STEP_MAX_MS = 600_000
+const NO_DETAILS: RecordDetails = { profile: undefined, identities: [] }
 
 export interface VotingOutput {
   send(message: PrimaryMessage): void
   /** Must be followed by `stored`, before which there is no further call. */
-  store(record: PrimaryRecord): void
+  store(record: PrimaryRecord, details: RecordDetails): void
   changed(): void
   /** A number that no other round has. */
   newRound(): number
+  /** True if a log of this process has a write of an application. */
+  hasData?(): boolean
 }
 
 export type RecordSource = Pick<
   PrimaryReport,
   'record' | 'isDurable' | 'hasDirectory' | 'mayHaveRecord' | 'hasOtherFolder'
->
+> & { readonly details?: RecordDetails }
 
 interface Round {
   readonly id: number
   readonly reports: Map<string, NodeReport>
+  readonly details: Map<string, RecordDetails>
   /** Set when the wait for reports is over. */
   decision?: PrimaryDecision
   /** The processes whose attempt has not been delivered. */
@@ -44,8 +55,10 @@ export class PrimaryVoting implements PrimaryView {
   readonly #self: ReplicaAddress
   readonly #output: VotingOutput
   #source: RecordSource
-  #stored: PrimaryRecord
-  #writing: PrimaryRecord | undefined
+  #stored: RecordSource
+  #writing: RecordSource | undefined
+  /** The running time that the profile does not have yet. */
+  #uncountedMs = 0
   #writeTicks = 0
   #canStore = true
   #hasSickLog = false
@@ -68,7 +81,7 @@ export class PrimaryVoting implements PrimaryView {
   constructor(self: ReplicaAddress, source: RecordSource, output: VotingOutput) {
     this.#self = self
     this.#source = source
-    this.#stored = source.record
+    this.#stored = source
     this.#output = output
   }
 
@@ -76,16 +89,43 @@ export class PrimaryVoting implements PrimaryView {
     return this.#source.record
   }
 
+  get details(): RecordDetails {
+    return this.#source.details ?? NO_DETAILS
+  }
+
+  get root(): number | undefined {
+    return this.#verdict?.root
+  }
+
+  relationTo(root: number): HistoryRelation {
+    const { profile } = this.details
+    if (profile?.defeated.includes(root)) return 'defeated'
+    return profile?.root === root || profile?.ancestors.some(each => each.root === root) ? 'own' : 'unknown'
+  }
+
+  formerIdsOf(directoryId: ReplicaId): readonly ReplicaId[] {
+    const report = this.#decidedReports.find(({ nodeId, isDurable }) => isDurable && nodeId === directoryId.nodeId)
+    return formerDirectoryIds(directoryId, report?.details?.identities ?? [])
+  }
+
   get members(): readonly number[] {
     return this.#members
   }
 
   get founders(): readonly number[] {
-    return this.record.history?.founders.map(({ nodeId }) => nodeId) ?? []
+    const founders = this.record.history?.founders ?? []
+    const reports = this.#decidedReports
+    const former = asMembersOf(founders, reports)
+    const current = founders.map(founder => {
+      const isFounder = (report: NodeReport): boolean => absentNodes([founder], [report]).length === 0
+      return (reports.find(isFounder) ?? reports[former.findIndex(isFounder)] ?? founder).nodeId
+    })
+    return [...new Set(current)].sort((a, b) => a - b)
   }
 
   get absentFounders(): readonly number[] {
-    return absentNodes(this.record.history?.founders ?? [], this.#decidedReports)
+    const founders = this.record.history?.founders ?? []
+    return absentNodes(founders, asMembersOf(founders, this.#decidedReports))
   }
 
   get missing(): readonly number[] {
@@ -121,7 +161,8 @@ export class PrimaryVoting implements PrimaryView {
   /** Continues with the record on disk, which another process of this node has given up. */
   adopt(source: RecordSource): void {
     this.#source = source
-    this.#stored = source.record
+    this.#stored = source
+    this.#uncountedMs = 0
     this.#round = undefined
     this.#start()
   }
@@ -167,7 +208,8 @@ export class PrimaryVoting implements PrimaryView {
   }
 
   /** `hasSickLog`: a log of this process cannot write to its disk, so its vote should pass to the other nodes. */
-  tick(hasSickLog = false): void {
+  tick(hasSickLog = false, elapsedMs = PRIMARY_TICK_MS): void {
+    this.#age(elapsedMs)
     if (hasSickLog !== this.#hasSickLog) this.#start()
     this.#hasSickLog = hasSickLog
     this.#watchWrite()
@@ -181,7 +223,7 @@ export class PrimaryVoting implements PrimaryView {
     } else if (round !== undefined && round.decision === undefined && this.#ticks % SILENT_TICKS === 0) {
       const { isQuorate, history } = decidePrimary([...round.reports.values()], round.id)
       // A silent process may complete the quorum, or have the only history.
-      if (isQuorate && (history!.root !== round.id || this.#forcesRecovery))
+      if (isQuorate && (history!.last !== undefined || history!.root !== round.id || this.#forcesRecovery))
         this.#output.send({ kind: 'close', round: round.id })
     }
   }
@@ -195,8 +237,11 @@ export class PrimaryVoting implements PrimaryView {
     if (message.kind === 'attempt') {
       // While a ring fails, its nodes may receive different reports.
       if (message.reporters === reportersOf(round) && round.awaited.delete(addressKey(from))) this.#form(round)
-    } else if (round.decision === undefined) {
-      if (message.kind === 'report') round.reports.set(addressKey(from), { ...message.report, nodeId: from.nodeId })
+    } else if (message.kind === 'details') round.details.set(addressKey(from), message.details)
+    else if (round.decision === undefined) {
+      const key = addressKey(from)
+      if (message.kind === 'report')
+        round.reports.set(key, { ...message.report, nodeId: from.nodeId, details: round.details.get(key) })
       if (message.kind === 'close' || this.#processes.every(each => round.reports.has(addressKey(each))))
         this.#decide(round)
     }
@@ -210,6 +255,27 @@ export class PrimaryVoting implements PrimaryView {
     if (hasSucceeded) this.#write()
   }
 
+  /** Also has what is not due for storing yet. */
+  get #currentDetails(): RecordDetails {
+    const { profile, identities } = this.details
+    if (profile === undefined) return this.details
+    const hasData = profile.hasData || this.#output.hasData?.() === true
+    return { identities, profile: { ...profile, hasData, ageMs: profile.ageMs + this.#uncountedMs } }
+  }
+
+  #age(elapsedMs: number): void {
+    const { profile } = this.details
+    if (profile === undefined || this.root !== profile.root) return
+    this.#uncountedMs += Math.round(elapsedMs)
+    const details = this.#currentDetails
+    const stepMs = Math.min(Math.max(AGE_STEP * profile.ageMs, AGE_STEP_MIN_MS), AGE_STEP_MAX_MS)
+    if (this.#uncountedMs < stepMs && details.profile!.hasData === profile.hasData) return
+    this.#uncountedMs = 0
+    this.#source = { ...this.#source, details }
+    // rule: age-is-stored
+    if (this.#canStore) this.#write()
+  }
+
   #start(): void {
     if (this.#starting !== undefined) return
     this.#starting = this.#output.newRound()
@@ -219,11 +285,12 @@ export class PrimaryVoting implements PrimaryView {
 
   #begin(id: number): void {
     if (id === this.#starting) this.#starting = undefined
-    this.#round = { id, reports: new Map(), awaited: new Set(), isAttemptDue: false }
+    this.#round = { id, reports: new Map(), details: new Map(), awaited: new Set(), isAttemptDue: false }
     this.#ticks = 0
     const isLeaving = this.#isLeaving || this.#resignedTicks > 0
     const canStore = this.#canStore && !this.#hasSickLog && !this.#source.hasOtherFolder
     const flags = { canStore, isLeaving, forcesRecovery: this.#forcesRecovery }
+    this.#output.send({ kind: 'details', round: id, details: this.#currentDetails })
     this.#output.send({ kind: 'report', round: id, report: { ...this.#source, ...flags } })
   }
 
@@ -245,7 +312,8 @@ export class PrimaryVoting implements PrimaryView {
     if (own === undefined) this.#start()
     else if (own.forcesRecovery) this.#forcesRecovery = false
     // No other ring can have a quorum while these nodes stay in this one, so the services need not wait for the disks.
-    if (isQuorate && history?.last !== undefined) this.#verdict = { root: history.root, missing }
+    if (isQuorate && history?.last !== undefined && history.root !== round.id)
+      this.#verdict = { root: history.root, missing }
     else if (history === undefined || this.#verdict?.root !== history.root)
       this.#verdict = isQuorate ? undefined : { missing }
     // The processes of a node see the same rounds, so any of them may continue a record in memory.
@@ -253,7 +321,26 @@ export class PrimaryVoting implements PrimaryView {
     const member = isShared
       ? (attempt ?? history!.last)?.members.find(({ nodeId }) => nodeId === this.#self.nodeId)
       : undefined
-    this.#update({ ...recordAfter(this.record, decision), id: member?.recordId ?? this.record.id })
+    const record = { ...recordAfter(this.record, decision), id: member?.recordId ?? this.record.id }
+    this.#update(record, { profile: this.#profileAfter(record, decision), identities: this.#identitiesAfter() })
+  }
+
+  #profileAfter({ history }: PrimaryRecord, { profile, isQuorate }: PrimaryDecision): RecordDetails['profile'] {
+    const own = this.#currentDetails.profile
+    this.#uncountedMs = 0
+    if (profile === undefined || profile.root !== history?.root) return own
+    if (own?.root !== profile.root) return isQuorate ? profile : { ...profile, defeated: [] }
+    // Only a quorum of the winner ends a merge.
+    return mergedProfile([own, isQuorate ? profile : { ...own, ageMs: profile.ageMs, hasData: profile.hasData }])
+  }
+
+  /** A disk that meets one of its former identities is a clone, and never stands in for that one again. */
+  #identitiesAfter(): RecordDetails['identities'] {
+    const { identities } = this.details
+    const selves = formerSelves(this.record.id, identities)
+    // rule: clone-forgets-its-original
+    const original = selves.findIndex(self => absentNodes([self], this.#decidedReports).length === 0)
+    return original < 0 ? identities : identities.slice(-1 - original)
   }
 
   #form({ awaited, decision }: Round): void {
@@ -264,8 +351,9 @@ export class PrimaryVoting implements PrimaryView {
     this.#update({ ...this.record, history })
   }
 
-  #update(record: PrimaryRecord): void {
+  #update(record: PrimaryRecord, details = this.details): void {
     if (JSON.stringify(record) !== JSON.stringify(this.record)) this.#source = { ...this.#source, record }
+    if (JSON.stringify(details) !== JSON.stringify(this.details)) this.#source = { ...this.#source, details }
     const members = record.history?.last?.members.map(({ nodeId }) => nodeId) ?? []
     if (members.join() !== this.#members.join()) this.#members = members
     this.#write()
@@ -274,10 +362,10 @@ export class PrimaryVoting implements PrimaryView {
 
   #write(): void {
     const round = this.#round
-    const isUnstored = this.#source.isDurable && this.record !== this.#stored
+    const isUnstored = this.#source.isDurable && this.#source !== this.#stored
     if (isUnstored && this.#writing === undefined) {
-      this.#writing = this.record
-      this.#output.store(this.record)
+      this.#writing = this.#source
+      this.#output.store(this.record, this.details)
     }
     // A leaver's attempt is its resignation.
     // rule: attempt-is-stored-first
@@ -288,7 +376,7 @@ export class PrimaryVoting implements PrimaryView {
   }
 
   #watchWrite(): void {
-    if (!this.#source.isDurable || this.record === this.#stored || ++this.#writeTicks < WRITE_TICKS) return
+    if (!this.#source.isDurable || this.#source === this.#stored || ++this.#writeTicks < WRITE_TICKS) return
     if (this.#writing !== undefined) this.#setCanStore(false)
     else this.#write()
   }
@@ -300,5 +388,7 @@ export class PrimaryVoting implements PrimaryView {
 }
 
 function reportersOf({ reports }: Round): string {
-  return [...reports.keys()].join(' ')
+  // Without all details, the ranking is that of release 0.3.0, which expects only the names.
+  const hasAllDetails = [...reports.values()].every(({ details }) => details !== undefined)
+  return `${[...reports.keys()].join(' ')}${hasAllDetails ? ' with details' : ''}`
 }

@@ -18,6 +18,7 @@ export const BlockKind = {
   MANIFEST: 8,
   BATCH: 9,
   PRIMARY: 10,
+  PROFILE: 11,
 } as const
 export type BlockKindCode = (typeof BlockKind)[keyof typeof BlockKind]
 

@@ -30,7 +30,7 @@ export interface DiskOptions {
   readonly fsync?: boolean
 }
 
-interface ServiceDirectoryOptions extends Pick<DirectoryOptions, 'batchMs' | 'onOpeningStalled'> {
+interface ServiceDirectoryOptions extends Pick<DirectoryOptions, 'batchMs' | 'onOpeningStalled' | 'mayHaveMoved'> {
   /** Accounts for the files on the volume of the node. */
   readonly onVolume?: (files: DirectoryFiles) => VolumeFiles
   /** Leases depend on it, so it does not wait for the other directories of a slow disk. */

@@ -48,6 +48,8 @@ export interface RecoveryOptions {
   readonly isSynced: boolean
   /** Sets damaged files aside and starts without a state, instead of refusing the directory. */
   readonly replacesDamaged?: boolean
+  /** Accepts the directory of another node id. The replica must then vote under an id of its own. */
+  readonly mayHaveMoved?: boolean
   /** A larger state is loaded in steps after the start, which needs a state machine with `restoreInSteps`. */
   readonly inlineBytes?: number | undefined
   /** The files, if they share their volume with those of other services. */
@@ -180,13 +182,13 @@ function report(
 function checkIdentity(
   files: StorageFiles,
   { directoryId, name }: Identity,
-  { self, name: own }: RecoveryOptions,
+  { self, name: own, mayHaveMoved }: RecoveryOptions,
 ): void {
   if (name !== own) {
     throw new ReplicaFilesError(CsError.INVALID_PARAM, `${files.path} belongs to the state '${name}', not '${own}'`)
   }
   // rule: refuse-copied-directory
-  if (directoryId.nodeId !== self.nodeId) {
+  if (directoryId.nodeId !== self.nodeId && !mayHaveMoved) {
     throw new ReplicaFilesError(
       CsError.INVALID_PARAM,
       `${files.path} belongs to node ${directoryId.nodeId}, and this is node ${self.nodeId}. Each node needs a directory of ` +

@@ -2,7 +2,7 @@
 // In: the marker, and the folder that this process uses. Out: the facts that its replicas report in an election.
 
 import { constants } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { CsError } from '../../../../base/cs-errors.js'
 import { hostDisk } from '../../../../base/sys/disk.js'
 import { STATE_DIR_KEY } from '../../../../base/wire/host-report.js'
@@ -20,6 +20,7 @@ import {
   writeMarker,
 } from './host-marker.js'
 import { readExtension } from './host-reports.js'
+import { findOtherFolders } from './other-folders.js'
 import { DEFAULT_STATE_DIR, nodeDirectoryPath, serviceFolderName, storageNameOf } from './service-directories.js'
 import { awaitFolder } from './storage-wait.js'
 
@@ -135,6 +136,16 @@ export class HostStorage {
         .catch(({ message }: Error) => context.log('warning', `Cannot remove the marker: ${message}.`))
       await this.reread()
     }
+  }
+
+  /** True if a primary component is stored under another name, as before the first server at a new address starts. */
+  async hasOtherFolder(): Promise<boolean> {
+    return (await findOtherFolders(this.#defaultFolder).catch(() => [])).length > 0
+  }
+
+  /** Removes the marker of the id that the node had in this folder. */
+  async forgetFormerFolder(folder: string): Promise<void> {
+    await hostDisk.unlink(markerPath(join(dirname(this.#defaultFolder), basename(folder)))).catch(() => {})
   }
 
   async noteDurable(): Promise<void> {

@@ -17,14 +17,11 @@ import { openServiceDirectory } from '../../../replication/storage/open.js'
 import { VolumeFiles } from '../../../replication/storage/volume-files.js'
 import { isAbsence } from './host-marker.js'
 import { HostStorage } from './host-storage.js'
+import { BUSY_MS, BUSY_RETRY_MS } from './primary-file.js'
 import { serviceFolderName } from './service-directories.js'
 import { spaceOf } from './service-space.js'
 
 export const SERVICE_STORAGE = new FeatureKey<ServiceStorage>()
-
-/** How long to wait for a locked directory, which another process on this host may hold during a handover. */
-const BUSY_MS = 15_000
-const BUSY_RETRY_MS = 50
 
 export function storageOf(cluster: ClusterHandle): ServiceStorage {
   return cluster.context.feature(SERVICE_STORAGE, () => new ServiceStorage(cluster))
@@ -158,7 +155,7 @@ export class ServiceStorage {
     try {
       await guard?.checkFolder(this.#path)
       await this.#markHost()
-      const directory = await this.#openWhenFree(service, group, path, batchMs)
+      const directory = await this.#openWhenFree(service, group, path, batchMs, guard !== undefined)
       this.#failures.delete(service)
       this.#existing.add(serviceFolderName(service))
       this.#isOptional = false
@@ -205,13 +202,20 @@ export class ServiceStorage {
     await this.#marking
   }
 
-  async #openWhenFree(service: string, group: string, path: string, batchMs: number): Promise<ReplicaDirectory> {
+  async #openWhenFree(
+    service: string,
+    group: string,
+    path: string,
+    batchMs: number,
+    mayHaveMoved: boolean,
+  ): Promise<ReplicaDirectory> {
     const cluster = this.#cluster
     const until = performance.now() + (cluster.engine === 'daemon' ? BUSY_MS : 0)
     for (;;) {
       try {
         return await openServiceDirectory(cluster, group, path, {
           batchMs,
+          mayHaveMoved,
           isUrgent: service === 'locks',
           onOpeningStalled: ({ message }) => {
             const cause = new ReplicaFilesError(CsError.TIMEOUT, `${path} cannot be used yet: ${message}`)

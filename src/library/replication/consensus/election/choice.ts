@@ -23,6 +23,8 @@ import { mayHaveWrites, votesFor } from './unrelated.js'
 export interface ReplicaStatus {
   readonly replica: ReplicaId
   readonly report: StatusReport
+  /** The report names its voters and directories by their new ids; see moved-directories.ts. */
+  readonly hasMoved?: boolean
 }
 
 export interface ChoiceInput extends PrecedenceRules {
@@ -388,7 +390,7 @@ function durableBlockingReasonOf(
   return isMinority(late) ? { kind: 'disk', nodes: late } : undefined
 }
 
-function hasDirectory({ directoryId }: StatusReport): boolean {
+export function hasDirectory({ directoryId }: StatusReport): boolean {
   return !sameReplica(directoryId, NO_REPLICA)
 }
 

@@ -9,8 +9,18 @@ import { addressKey, type ReplicaAddress, type ReplicaId } from '../replica-id.j
 import type { Term } from '../term.js'
 import { commonLevel, directoryIdsOf, durableDirectoryIds, nodesWithoutDirectory } from '../upgrade.js'
 import { blockingOf } from '../voters.js'
-import { type BlockingReason, type Choice, chooseLog, nextTerm, type ReplicaStatus } from './choice.js'
+import {
+  type BlockingReason,
+  type Choice,
+  type ChoiceInput,
+  chooseLog,
+  hasDirectory,
+  nextTerm,
+  type ReplicaStatus,
+} from './choice.js'
 import { unlessDiverged, withoutOutvoted } from './conflicts.js'
+import { withoutDefeated } from './defeated-logs.js'
+import { withMovedDirectories } from './moved-directories.js'
 
 /**
  * A service with a directory waits this many timeouts, about 3 s, for the replicas of all voters before it starts a
@@ -164,7 +174,7 @@ export class Election {
     const conflicts = this.#isForced ? [] : comparison.conflicts
     const statuses = withoutOutvoted(this.#statuses, conflicts)
     const isOverdue = this.#timeouts >= (this.#isSickTakeover ? SICK_TAKEOVER_TIMEOUTS : 1)
-    const best = chooseLog({
+    const best = this.#chooseLog({
       members,
       statuses,
       nodes,
@@ -198,6 +208,26 @@ export class Election {
     }
   }
 
+  /** With a primary component, the outcome of its merges and the moves of its disks apply before all other rules. */
+  #chooseLog(input: ChoiceInput): Choice {
+    const { primary, followsQuorum } = this.#context.options.service ?? {}
+    if (primary === undefined || followsQuorum) return chooseLog(input)
+    const among = (statuses: ChoiceInput['statuses']): Choice =>
+      chooseLog({ ...input, statuses: input.isRecoveryForced ? statuses : withMovedDirectories(statuses, primary) })
+    // rule: primary-chooses-for-all-logs
+    const statuses = withoutDefeated(input.statuses, primary)
+    const choice = among(statuses)
+    if (choice.kind !== 'new' || statuses === input.statuses || this.#withinPrimary(choice) !== choice) return choice
+    // A defeated log is better than an empty one, but only the winner's founders can tell that it has none.
+    const founders = primary.founders.length > 0 ? primary.founders : primary.members
+    const hasRead = ({ report }: ReplicaStatus): boolean => primary.founders.length === 0 || hasDirectory(report)
+    const heard = this.statuses.filter(hasRead).map(({ replica }) => replica.nodeId)
+    // rule: defeated-log-waits-for-founders
+    const nodes = this.#isForced ? [] : founders.filter(node => !heard.includes(node))
+    if (nodes.length === 0) return among(input.statuses)
+    return { kind: 'none', blockingReason: { kind: input.isOverdue ? 'nodes' : 'answers', nodes } }
+  }
+
   #withinPrimary(choice: Choice): Choice {
     const { options, isInPrimary } = this.#context
     const { primary, followsQuorum } = options.service ?? {}
@@ -227,17 +257,18 @@ export class Election {
     const isNew = choice.kind === 'new'
     const isRecoveryForced = this.#isRecoveryForced
     const mayHaveLost = !isNew && (choice.isLeft || choice.mayHaveLost || (isRecoveryForced && !this.#isTakeover))
-    const isOther = isNew || mayHaveLost || isRecoveryForced || choice.replacesDirectories
+    const moved = !isNew && choice.best.hasMoved && !choice.isLeft ? choice.best.report : undefined
+    const isOther = isNew || mayHaveLost || isRecoveryForced || choice.replacesDirectories || moved !== undefined
     // Start a new era, so that a replica that holds the old state and misses this message cannot block the new one.
     const givesUpState = (isNew || choice.isLeft) && this.statuses.some(({ report }) => report.remembers)
     const term = this.#nextTerm
     const members = group.identify(log.members)
-    const voters = isOther ? this.#votersOf(choice, members) : []
+    const voters = moved?.voters ?? (isOther ? this.#votersOf(choice, members) : [])
     const level = Math.max(
       isNew ? BASE_LEVEL : log.features.level,
       isOther ? this.#commonLevel(voters, isNew) : BASE_LEVEL,
     )
-    const directoryIds = isOther ? this.#directoryIdsOf(choice, level, voters) : []
+    const directoryIds = moved?.directoryIds ?? (isOther ? this.#directoryIdsOf(choice, level, voters) : [])
     // An absent voter may have created a durable state that has reached no other disk. It must not replace this one.
     // rule: empty-directories-start-era
     const outranksAbsent = isNew && directoryIds.length === 0 && this.#hasDirectoryMajority(voters)

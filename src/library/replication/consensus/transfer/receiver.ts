@@ -28,6 +28,8 @@ import { backlogLimitOf } from './transfer-pace.js'
 /** The operations of open-term.ts that a receiver needs. */
 export interface ReceivingTerm {
   readonly id: Term
+  /** The history of the primary component to which the donor's log belongs. */
+  readonly historyRoot: number | undefined
   fits(isStateDurable: boolean): boolean
   refuseOtherCluster(): void
   apply(entries: readonly CommittedEntry[]): void
@@ -198,7 +200,7 @@ export class TransferReceiver {
   }
 
   #takeOver({ history, state }: ReceivedSnapshot): Holders | undefined {
-    const { journal, memory, options, halt } = this.#context
+    const { journal, lineage, memory, options, halt } = this.#context
     const given = decodeTransferHistory(history)
     if (given === undefined || !this.#term.fits(given.log.isDurable)) return undefined
     const { log } = given
@@ -207,7 +209,9 @@ export class TransferReceiver {
     // Keep the local log if it outranks the received one. This replica's next status report then triggers a new
     // election.
     const logs = [reportedLog(own), reportedLog(log)] as const
-    if (memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
+    const merge = lineage.mergeWith(log, this.#term.historyRoot)
+    if (merge === 'keep') return undefined
+    if (merge !== 'yield' && memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
     const reason = this.#haltReason(log, given.holders)
     if (reason !== undefined) {
       if (reason === 'diverged' || reason === 'ahead') this.#refuseDiverged(reason, log, given.holders)
@@ -216,7 +220,7 @@ export class TransferReceiver {
       return undefined
     }
     // rule: longer-history-is-kept
-    if (this.#winsMerge(log)) {
+    if (merge !== 'yield' && this.#winsMerge(log)) {
       if (this.#context.isCertain) this.#context.electAgain()
       return undefined
     }

@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { decidePrimary, type NodeReport } from '../../../../../src/library/replication/primary/decision.js'
-import { emptyRecord, type PrimaryRecord } from '../../../../../src/library/replication/primary/records.js'
+import { decidePrimary } from '../../../../../src/library/replication/primary/decision.js'
+import {
+  emptyRecord,
+  type NodeReport,
+  type PrimaryRecord,
+} from '../../../../../src/library/replication/primary/records.js'
 
 function report(nodeId: number, record: Partial<PrimaryRecord> = {}, more: Partial<NodeReport> = {}): NodeReport {
   const flags = {

@@ -1,19 +1,21 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
+import { formerFolderOf, moveFolder } from '../../../../../../src/library/coordination/replica/disk/moved-folder.js'
 import {
   findOtherFolders,
   otherFoldersText,
 } from '../../../../../../src/library/coordination/replica/disk/other-folders.js'
-import { PrimaryFile } from '../../../../../../src/library/coordination/replica/disk/primary-file.js'
+import { PrimaryFile, prepareFolder } from '../../../../../../src/library/coordination/replica/disk/primary-file.js'
 
 it('stores the primary component for one process at a time, and gives a damaged record a new id', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(folder, { recursive: true }))
   const damages: string[] = []
-  const open = async () => (await PrimaryFile.open(folder, message => damages.push(message)))!
+  const open = async () =>
+    (await PrimaryFile.open(folder, await prepareFolder(folder, 1), message => damages.push(message)))!
   const first = await open()
   assert.equal(await open(), undefined)
   const members = Array.from({ length: 16 }, (_, nodeId) => ({ nodeId, recordId: nodeId }))
@@ -22,8 +24,8 @@ it('stores the primary component for one process at a time, and gives a damaged 
     ...first.found,
     history: { root: 1, era: 0, peak: 16, founders: members, last: session, ambiguous: Array(count).fill(session) },
   })
-  await first.write(withAttempts(25))
-  await assert.rejects(first.write(withAttempts(30)), RangeError)
+  await first.write(withAttempts(25), first.details)
+  await assert.rejects(first.write(withAttempts(30), first.details), RangeError)
   await first.close()
 
   const second = await open()
@@ -53,7 +55,7 @@ it('finds every other folder that may have a decision', async t => {
     ['backup', /name it/],
     ['services-a-1/services-b-1', /name it/],
   ] as const) {
-    await (await PrimaryFile.open(join(parent, name), assert.fail))!.close()
+    await (await PrimaryFile.open(join(parent, name), await prepareFolder(join(parent, name), 1), assert.fail))!.close()
     assert.match(otherFoldersText(folder, await findOtherFolders(folder), 1), remedy)
     rmSync(join(parent, name), { recursive: true })
   }
@@ -62,4 +64,57 @@ it('finds every other folder that may have a decision', async t => {
   symlinkSync(links[1]!, links[1]!)
   assert.deepEqual(await findOtherFolders(folder), links)
   await assert.rejects(findOtherFolders(join(links[1]!, 'services-a-1')), { code: 'ELOOP' })
+})
+
+it('takes a folder of release 0.3.0 to a new node id under a new identity, and back', async t => {
+  const parent = mkdtempSync(join(tmpdir(), 'primary-'))
+  t.after(() => rmSync(parent, { recursive: true }))
+  const folderOf = (nodeId: number) => join(parent, `services-a-${nodeId}`)
+  const open = async (nodeId: number) => {
+    const file = (await PrimaryFile.open(folderOf(nodeId), await prepareFolder(folderOf(nodeId), nodeId), assert.fail))!
+    t.after(() => file.close())
+    return file
+  }
+  const first = await open(1)
+  const members = [{ nodeId: 1, recordId: first.found.id }]
+  const history = { root: 7, era: 0, peak: 1, founders: members, last: { number: 1, members }, ambiguous: [] }
+  await first.write({ ...first.found, history }, first.details)
+  await first.close()
+  rmSync(join(folderOf(1), 'primary/profile'))
+  const decision = readFileSync(join(folderOf(1), 'primary/decision'))
+
+  assert.deepEqual(
+    [await moveFolder(folderOf(1), folderOf(2)), await moveFolder(folderOf(1), folderOf(2))],
+    [true, false],
+  )
+  const moved = await open(2)
+  const { identities, profile } = moved.details
+  assert.deepEqual([identities.map(({ nodeId }) => nodeId), moved.found.id === first.found.id], [[1, 2], false])
+  assert.deepEqual([profile!.root, profile!.isOfOlderRelease, profile!.hasData], [7, true, false])
+  assert.deepEqual(readFileSync(join(folderOf(2), 'primary/decision')), decision)
+  await moved.write(moved.found, { identities, profile: { ...profile!, ageMs: 5000 } })
+  await moved.close()
+
+  await moveFolder(folderOf(2), folderOf(1))
+  const back = await open(1)
+  assert.deepEqual([back.found.id, back.details.profile!.ageMs], [first.found.id, 5000])
+  await back.close()
+  writeFileSync(join(folderOf(1), 'primary/profile'), new Uint8Array(8192))
+  assert.equal((await open(1)).details.profile!.isOfOlderRelease, false)
+})
+
+it('takes no folder that may belong to another daemon of the host', () => {
+  const [own, old] = [0x0a000002, 0x0a000001]
+  const former = (nodeId: number, names: readonly string[], ...addresses: readonly string[]) =>
+    formerFolderOf(
+      `/s/services-a-${nodeId}`,
+      nodeId,
+      names.map(name => `/s/services-${name}`),
+      ['127.0.0.1', ...addresses],
+    )
+  assert.equal(former(own, [`a-${old}`], '10.0.0.2'), `/s/services-a-${old}`)
+  assert.equal(former(own, [`a-${old}`], '10.0.0.2', '10.0.0.1'), undefined)
+  assert.equal(former(0x7f000003, [`a-${0x7f000002}`]), undefined)
+  for (const names of [[`b-${old}`], [`a-${old}.old`], [`a-${old}`, 'a-9']])
+    assert.equal(former(own, names, '10.0.0.2'), undefined)
 })

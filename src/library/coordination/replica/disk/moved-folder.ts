@@ -1,0 +1,61 @@
+// Finds the folder of a node whose id is derived from its address, after that address has changed. In: the node's
+// folder, the other folders with a decision, and the addresses of the host. Out: the folder to rename, if any.
+
+import { networkInterfaces } from 'node:os'
+import { basename, dirname, join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { hostDisk } from '../../../../base/sys/disk.js'
+import { renameFile, syncDirectory } from '../../../../base/sys/durable-files.js'
+import { generateNodeId } from '../../../../engine/config/addresses.js'
+import { isLocked } from '../../../replication/storage/lock.js'
+import { isAbsence } from './host-marker.js'
+import { BUSY_MS, BUSY_RETRY_MS, PRIMARY_DIRECTORY } from './primary-file.js'
+
+const LOOPBACK_BYTE = 127
+
+export function interfaceAddresses(): readonly string[] {
+  return Object.values(networkInterfaces()).flatMap(each => each?.map(({ address }) => address) ?? [])
+}
+
+/** The only other folder, if it differs only in its node id, and cannot be that of another daemon of this host. */
+export function formerFolderOf(
+  folder: string,
+  nodeId: number,
+  others: readonly string[],
+  addresses: readonly string[],
+): string | undefined {
+  const prefix = folder.slice(0, -String(nodeId).length)
+  const [other = ''] = others
+  if (others.length !== 1 || !other.startsWith(prefix) || !/^\d+$/.test(other.slice(prefix.length))) return undefined
+  const isOneOf = (id: number, some: readonly string[]): boolean => some.some(address => idsOf(address).includes(id))
+  // A host has all loopback addresses, but lists only one. It lists none of an interface without a link.
+  const external = addresses.filter(address => !address.startsWith(`${LOOPBACK_BYTE}.`))
+  const isLoopback = !isOneOf(nodeId, external) && [nodeId >>> 24, nodeId & 0xff].includes(LOOPBACK_BYTE)
+  // rule: neighbour-keeps-its-folder
+  const isOfThisHost = isLoopback || isOneOf(Number(other.slice(prefix.length)), addresses)
+  return isOfThisHost ? undefined : other
+}
+
+/** The id depends on the wire format and on `clear_node_high_bit`. */
+function idsOf(address: string): readonly (number | undefined)[] {
+  return (['big-endian', 'little-endian'] as const).flatMap(rule =>
+    [false, true].map(clearsHighBit => generateNodeId(address, rule, clearsHighBit)),
+  )
+}
+
+/** Resolves with false if another process of this node has done it. A process of the old id may still be exiting. */
+export async function moveFolder(from: string, to: string): Promise<boolean> {
+  try {
+    const until = performance.now() + BUSY_MS
+    while (await isLocked(await hostDisk.realpath(join(from, PRIMARY_DIRECTORY)), hostDisk)) {
+      if (performance.now() >= until) throw new Error(`another process uses ${basename(from)}`)
+      await pause(BUSY_RETRY_MS)
+    }
+    await renameFile(from, to, hostDisk)
+  } catch (error) {
+    if (isAbsence(error)) return false
+    throw error
+  }
+  await syncDirectory(dirname(to), hostDisk)
+  return true
+}

@@ -1,0 +1,114 @@
+// The file beside a node's decision that release 0.3.0 does not know: the identities of its disk, and the profile of
+// its history. In: the node's folder and id. Out: what the node has stored, completed from an older or damaged folder.
+// Every process of the node reads it at its start. Only the holder of the lock of its directory writes it.
+
+import { randomInt } from 'node:crypto'
+import { join } from 'node:path'
+import { REPLICATED_SERVICES, traitsOf } from '../../../../base/service-traits.js'
+import { type Decoded, listOf, optional, recordOf, U53 } from '../../../codecs/codecs.js'
+import { FIRST_WITNESS } from '../../../replication/consensus/replica-id.js'
+import { decodeHistory } from '../../../replication/consensus/stored-history.js'
+import { identitiesAt } from '../../../replication/primary/identities.js'
+import { newProfile } from '../../../replication/primary/ranking.js'
+import { HISTORY_PROFILE, NODE_IDENTITY, type PrimaryRecord } from '../../../replication/primary/records.js'
+import { BlockKind } from '../../../replication/storage/blocks.js'
+import { Damage } from '../../../replication/storage/damage.js'
+import { DirectoryFiles, type StorageFiles } from '../../../replication/storage/files.js'
+import { MirroredRecord } from '../../../replication/storage/mirrored-record.js'
+import type { RecordCodec } from '../../../replication/storage/records.js'
+import { isAbsence, mayHoldLog } from './host-marker.js'
+import { serviceFolderName } from './service-directories.js'
+
+export const PROFILE_FILE = 'profile'
+
+const NODE_PROFILE = recordOf({
+  /** The current one is last. */
+  identities: listOf(NODE_IDENTITY),
+  /** The history of the logs that have no label. */
+  firstRoot: optional(U53),
+  /** It is written before the decision, so it has the profiles of the stored history and of the next. */
+  profiles: listOf(HISTORY_PROFILE),
+})
+const CODEC = { ...NODE_PROFILE, kind: BlockKind.PROFILE }
+
+export type NodeProfile = Decoded<typeof NODE_PROFILE>
+
+/** Locks and the availability manager describe running processes, and hold no data that a merge could lose. */
+export function holdsApplicationData(service: string): boolean {
+  const { isTransient, kind } = traitsOf(service)
+  return !isTransient && kind !== 'availability'
+}
+
+/** Reads a file without its lock, which is safe because one copy is always intact. */
+export async function peek<T>(
+  files: StorageFiles,
+  name: string,
+  codec: RecordCodec<T>,
+): Promise<T | 'missing' | 'damaged'> {
+  try {
+    if (!(await files.list()).includes(name)) return 'missing'
+    return (await MirroredRecord.read(files, name, codec)).found
+  } catch (error) {
+    if (error instanceof Damage) return 'damaged'
+    if (isAbsence(error)) return 'missing'
+    throw error
+  }
+}
+
+/** `record` is the stored decision, and must have been read before. The current identity may have another node id. */
+export async function readProfile(
+  files: StorageFiles,
+  nodeId: number,
+  record: PrimaryRecord | undefined,
+): Promise<NodeProfile> {
+  const stored = await peek(files, PROFILE_FILE, CODEC)
+  const history = record?.history
+  const sessions = [history?.last ?? [], history?.ambiguous ?? []].flat().flatMap(({ members }) => members)
+  const self = [...sessions, ...(history?.founders ?? [])].find(({ recordId }) => recordId === record?.id)
+  const first = { identities: [{ nodeId: self?.nodeId ?? nodeId, salt: 0 }], firstRoot: history?.root, profiles: [] }
+  const found: NodeProfile = typeof stored === 'string' || stored.identities.length === 0 ? first : stored
+  if (history === undefined || found.profiles.some(({ root }) => root === history.root)) return found
+  // Damage must not make a new node older than its cluster. The other members still know the age.
+  return { ...found, profiles: [newProfile(history.root, stored !== 'damaged')] }
+}
+
+export function movedTo(nodeId: number, profile: NodeProfile, record: PrimaryRecord): NodeProfile {
+  const next = { nodeId, salt: randomInt(1, FIRST_WITNESS) }
+  return { ...profile, identities: identitiesAt(next, profile.identities, record) }
+}
+
+/** Needs free space only for a new or damaged file. */
+export async function writeProfile(files: StorageFiles, profile: NodeProfile): Promise<void> {
+  if (typeof (await peek(files, PROFILE_FILE, CODEC)) === 'string')
+    return createDurably(files, PROFILE_FILE, CODEC, profile)
+  await (await MirroredRecord.read(files, PROFILE_FILE, CODEC)).write(profile)
+}
+
+export async function createDurably<T>(
+  files: StorageFiles,
+  name: string,
+  codec: RecordCodec<T>,
+  value: T,
+): Promise<void> {
+  await MirroredRecord.create(files, `${name}.new`, codec, value)
+  await files.rename(`${name}.new`, name)
+  await files.syncNames()
+}
+
+/** The first vote may precede the start of the logs, and a power cut may follow their first write at once. */
+export async function mayHoldData(folder: string): Promise<boolean> {
+  for (const service of REPLICATED_SERVICES.filter(holdsApplicationData)) {
+    const path = join(folder, serviceFolderName(service))
+    if ((await mayHoldLog(path)) && (await hasWrites(path).catch(() => true))) return true
+  }
+  return false
+}
+
+async function hasWrites(directory: string): Promise<boolean> {
+  const { readFiles } = await import('../../../replication/storage/read-files.js')
+  const { image, entries, isDamaged } = (await readFiles(new DirectoryFiles(directory), 0)).saved
+  if (image === undefined) return isDamaged === true
+  const log = decodeHistory(image.history)
+  for (const { entry } of entries) log.append(entry)
+  return log.hasWrites
+}

@@ -1,0 +1,47 @@
+// Lets a log continue whose voters have moved to other node ids, so that too few are left to record the moves. A moved
+// directory looks like a clone, so it votes only if the directories of all voters are present. In: the status reports,
+// and the former ids of their directories. Out: the same reports, with the voters under their new ids.
+//
+// Each disk keeps its votes, so every majority of the renamed voters is a majority of the old ones.
+
+import type { PrimaryView } from '../context.js'
+import { NO_REPLICA, type ReplicaId, sameReplica } from '../replica-id.js'
+import { compareLogs } from '../term.js'
+import { majorityOf } from '../voters.js'
+import { type ChoiceInput, hasDirectory, type ReplicaStatus } from './choice.js'
+
+type Statuses = ChoiceInput['statuses']
+
+export function withMovedDirectories(statuses: Statuses, primary: PrimaryView): Statuses {
+  // Of two clones, the one with the better log stands in.
+  const present = [...statuses.values()]
+    .map(({ report }) => report)
+    .filter(hasDirectory)
+    .sort((a, b) => compareLogs(b.point, a.point))
+    .map(({ directoryId }) => directoryId)
+  const currentIdOf = (recorded: ReplicaId): ReplicaId | undefined =>
+    present.find(id => sameReplica(id, recorded)) ??
+    present.find(id => primary.formerIdsOf(id).some(former => sameReplica(former, recorded)))
+  return new Map([...statuses].map(([key, status]) => [key, renamed(status, currentIdOf)]))
+}
+
+function renamed(status: ReplicaStatus, currentIdOf: (recorded: ReplicaId) => ReplicaId | undefined): ReplicaStatus {
+  const { voters, directoryIds, remembers } = status.report
+  const recorded = directoryIds.filter(({ nodeId }) => voters.includes(nodeId))
+  const current = new Map(recorded.map(id => [id.nodeId, currentIdOf(id)]))
+  const unmoved = voters.filter(node =>
+    recorded.some(id => id.nodeId === node && sameReplica(id, current.get(node) ?? NO_REPLICA)),
+  )
+  if (!remembers || recorded.length === 0 || unmoved.length >= majorityOf(voters)) return status
+  // rule: moved-directory-needs-all-voters
+  if ([...current.values()].includes(undefined)) return status
+  const moved = [...new Set(current.values())].filter(id => id !== undefined)
+  // A voter whose directory is being replaced has no vote, and must not get that of the disk that now has its id.
+  const isFree = (node: number): boolean => !moved.some(({ nodeId }) => nodeId === node)
+  const spare = [...current.keys()].filter(isFree)
+  const names = new Map(
+    [...new Set(voters)].map(node => [node, current.get(node)?.nodeId ?? (isFree(node) ? node : spare.pop()!)]),
+  )
+  const newVoters = voters.map(node => names.get(node)!).sort((a, b) => a - b)
+  return { ...status, hasMoved: true, report: { ...status.report, voters: newVoters, directoryIds: moved } }
+}

@@ -1,0 +1,102 @@
+// The history of the primary component to which each log belongs: the one under which its last term has opened. In: the
+// announcements of the members, and the decision of this node. Out: announcements, and whether a log has lost a merge.
+// Without a primary component, it does nothing.
+
+import type { PrimaryView, ReplicaContext } from '../context.js'
+import type { ReplicaLog } from '../log.js'
+import { type AnyGroupMessage, GroupMessage, type HistoryMessage, type StatusReport } from '../messages.js'
+import { addressKey, type ReplicaAddress } from '../replica-id.js'
+import { sameFingerprint } from '../term.js'
+
+/** Announced for a log whose history is unknown. */
+const NO_ROOT = 0
+
+export class PrimaryLineage {
+  readonly #context: ReplicaContext
+  readonly #announced = new Map<string, number>()
+  #root: number | undefined
+  #isUnstored = false
+  #isDefeatTaken = false
+
+  constructor(context: ReplicaContext) {
+    this.#context = context
+    this.#root = context.options.service?.primaryLabel?.root
+  }
+
+  /** Undefined below the feature level that has a primary component. */
+  get #primary(): PrimaryView | undefined {
+    const { service } = this.#context.options
+    return service?.primary === undefined || service.followsQuorum ? undefined : service.primary
+  }
+
+  isOfLoser(root: number | undefined): boolean {
+    return root !== undefined && this.#primary?.relationTo(root) === 'defeated'
+  }
+
+  get isDefeated(): boolean {
+    return this.isOfLoser(this.#root) && this.#context.memory.log.point.length > 0
+  }
+
+  /** True once for each defeat. */
+  takeDefeat(): boolean {
+    const wasTaken = this.#isDefeatTaken
+    this.#isDefeatTaken = this.isDefeated
+    return this.#isDefeatTaken && !wasTaken
+  }
+
+  /** The message that must precede this one, if any. */
+  announcementOf({ type, incarnation, term }: AnyGroupMessage): HistoryMessage | undefined {
+    const primary = this.#context.options.service?.primary
+    const { STATUS, OPEN, MARKER, CATCH_UP, HISTORY } = GroupMessage
+    if (primary === undefined || (type !== STATUS && type !== OPEN && type !== MARKER && type !== CATCH_UP))
+      return undefined
+    const root = type === OPEN ? (primary.root ?? this.#root) : this.#root
+    return { type: HISTORY, incarnation, term, root: root ?? NO_ROOT }
+  }
+
+  hear(sender: ReplicaAddress, root: number): void {
+    this.#announced.set(addressKey(sender), root)
+  }
+
+  membersLeft(left: readonly ReplicaAddress[]): void {
+    for (const member of left) this.#announced.delete(addressKey(member))
+  }
+
+  /** Undefined if the member has announced none. */
+  rootOf(member: ReplicaAddress): number | undefined {
+    return this.#announced.get(addressKey(member)) || undefined
+  }
+
+  withRoot(sender: ReplicaAddress, report: StatusReport): StatusReport {
+    const historyRoot = this.#announced.get(addressKey(sender))
+    return historyRoot === undefined ? report : { ...report, historyRoot }
+  }
+
+  /** This replica has the log of a term. Release 0.3.0 announces no root for its terms. */
+  follow(announced: number | undefined): void {
+    const root = announced ?? this.#context.options.service?.primary?.root
+    this.#isUnstored ||= root !== this.#root
+    this.#root = root
+    this.#isDefeatTaken = false
+  }
+
+  /** The label follows the log to the disk, or a crash would leave a defeated log with the root of the winner. */
+  stored(): void {
+    const { journal, memory, options } = this.#context
+    // rule: label-follows-log
+    if (!this.#isUnstored || journal.storedLength < memory.log.openedAt) return
+    this.#isUnstored = false
+    if (this.#root !== undefined) options.service?.primaryLabel?.storeRoot(this.#root)
+  }
+
+  /** Whether this replica replaces its log with a received one. Undefined if the primary component does not decide. */
+  mergeWith(given: ReplicaLog, root: number | undefined): 'keep' | 'yield' | undefined {
+    const primary = this.#primary
+    const { log, remembers } = this.#context.memory
+    if (primary === undefined || !remembers || sameFingerprint(log.stateId, given.stateId)) return undefined
+    // The replica asks again after a timeout, when its node has usually heard of the other history.
+    // rule: log-yields-only-to-own-history
+    if (root !== undefined && root !== this.#root && primary.relationTo(root) !== 'own') return 'keep'
+    return this.isDefeated ? 'yield' : undefined
+  }
+}

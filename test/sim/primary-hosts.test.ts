@@ -1,0 +1,192 @@
+// New hosts, cloned disks and changed addresses under a primary component. The campaign runs random sequences of them.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { PrimaryCluster } from '../support/primary/cluster.js'
+import { runHostChanges } from '../support/primary/hosts.js'
+
+const MINUTE_MS = 60_000
+
+/** Writes to both logs of a node. Returns how many writes are acknowledged. */
+function write(cluster: PrimaryCluster, nodeId: number, text: string, count = 1): number {
+  let acknowledged = 0
+  for (const { replica } of cluster.nodes.get(nodeId)!.logs)
+    for (let i = 0; i < count; i++)
+      replica.submit(
+        Buffer.from(text),
+        () => acknowledged++,
+        () => {},
+      )
+  cluster.settle(0)
+  return acknowledged
+}
+
+/** The words in each log of each node, if they are the same everywhere. */
+function wordsOf(cluster: PrimaryCluster): string {
+  const logs = [...cluster.nodes.values()].flatMap(({ logs }) => logs)
+  const words = logs.map(({ state }) => [...new Set(state)].filter(each => /^(old|new)/.test(each)).join(' '))
+  return [...new Set(words)].join(' | ')
+}
+
+function oldCluster(nodes: string, seed = 1, hasData = true): PrimaryCluster {
+  const cluster = new PrimaryCluster(nodes, { seed }).settle().age(MINUTE_MS)
+  cluster.isChecked = false
+  if (hasData) write(cluster, Number(nodes[0]), 'old')
+  return cluster
+}
+
+/** New nodes found a primary beside the cluster. */
+function addNew(cluster: PrimaryCluster, nodes: string, writes = 40): PrimaryCluster {
+  const sides = `${[...cluster.nodes.keys()].join('')}|${nodes}`
+  for (const id of nodes) cluster.start(Number(id))
+  assert.equal(write(cluster.partition(sides).settle(), Number(nodes[0]), 'new', writes), 2 * writes)
+  return cluster
+}
+
+function merged(cluster: PrimaryCluster): string {
+  const all = [...cluster.nodes.keys()].sort().join('')
+  assert.equal(cluster.partition(all).serving(4), all)
+  return wordsOf(cluster)
+}
+
+describe('a merge of separately founded primaries', () => {
+  it('keeps three old, quiet nodes beside a new, busy one', () => {
+    assert.equal(merged(addNew(oldCluster('234'), '1')), 'old')
+  })
+
+  it('keeps one old node with data beside two new ones', () => {
+    assert.equal(merged(addNew(oldCluster('3'), '12')), 'old')
+  })
+
+  it('keeps a new node with data beside an old cluster without', () => {
+    assert.equal(merged(addNew(oldCluster('123', 1, false), '4', 1)), 'new')
+  })
+
+  it('counts the running time before a power cut', () => {
+    const cluster = oldCluster('23')
+    cluster
+      .kill(2)
+      .kill(3)
+      .start(1)
+      .partition('1')
+      .settle()
+      .age(MINUTE_MS / 2)
+    write(cluster, 1, 'new', 40)
+    assert.match(merged(cluster.start(2).start(3)), /^old$/)
+  })
+
+  it('waits for a quorum of the older one, and erases nothing', () => {
+    const cluster = addNew(oldCluster('123').kill(1).kill(2), '4')
+    assert.equal(cluster.partition('34').serving(4), '')
+    assert.deepEqual(cluster.nodes.get(4)!.voting.missing, [1, 2])
+    assert.equal(merged(cluster.start(1)), 'old')
+  })
+
+  it('replaces the logs of the loser even if they join, or restart, before those of the winner', () => {
+    const cluster = addNew(oldCluster('23'), '1')
+    cluster.kill(2).kill(3).start(2, true, [0]).start(3, true, [0]).partition('123').settle(4)
+    assert.equal(write(cluster, 1, 'newer'), 0)
+    assert.equal(write(cluster.restart(1).settle(4), 1, 'newest'), 0)
+    cluster.join(2, [1, 2]).join(3, [1, 2])
+    assert.doesNotMatch(merged(cluster), /new\b/)
+    assert(cluster.nodes.get(1)!.logs[0]!.state.includes('old'))
+  })
+
+  it('ends the open term of the loser when the winner appears in the same ring', () => {
+    const cluster = addNew(oldCluster('23'), '1')
+    cluster.kill(2).kill(3).start(2, true, []).start(3, true, []).partition('123').settle(4)
+    cluster.join(2, [0]).join(3, [0]).settle(4)
+    assert.equal(write(cluster, 1, 'newer'), 0)
+    assert.deepEqual(cluster.nodes.get(1)!.logs[0]!.replica.established, [])
+  })
+
+  it('keeps the log of the winner when it meets the other before the nodes have voted', () => {
+    const cluster = addNew(oldCluster('23'), '1')
+    cluster.kill(2).kill(3).start(2, true, []).start(3, true, []).partition('123').settle(4)
+    cluster.join(2, [1, 2]).join(3, [1, 2]).settle(8).join(2, [0]).join(3, [0])
+    assert.equal(merged(cluster), 'old')
+  })
+
+  it('labels a log only once it is stored', () => {
+    const cluster = addNew(oldCluster('23'), '1')
+    const disks = cluster.disks.get(1)!
+    const before = [...disks.labels]
+    disks.logs[0]!.setFault('hung')
+    cluster.partition('123').settle(4)
+    assert.deepEqual([disks.labels[0] === before[0], disks.labels[1] === before[1]], [true, false])
+  })
+})
+
+describe('disks at new addresses', () => {
+  it('vote once a primary has recorded them', () => {
+    const cluster = oldCluster('123').move([[3, 5]])
+    assert.deepEqual([cluster.partition('1|25').serving(4), merged(cluster)], ['', 'old'])
+    assert.equal(cluster.partition('1|25').serving(), '25')
+  })
+
+  it('vote when all members are present, even after an exchange', () => {
+    for (const to of ['132', '231', '456']) {
+      const cluster = oldCluster('123').move([1, 2, 3].map(id => [id, Number(to[id - 1])]))
+      assert.equal(cluster.partition(`${to.slice(0, 2)}|${to[2]}`).serving(4), '')
+      assert.equal(merged(cluster), 'old')
+    }
+  })
+
+  it('vote again at the old address if no primary has admitted them elsewhere', () => {
+    const cluster = oldCluster('123')
+      .kill(1)
+      .move([[3, 5]])
+    assert.equal(cluster.partition('25').serving(), '')
+    assert.equal(
+      cluster
+        .move([[5, 3]])
+        .partition('23')
+        .serving(),
+      '23',
+    )
+  })
+
+  it('do not stand in for a voter of a log that has later writes', () => {
+    const cluster = oldCluster('123').clone(2, 5).partition('123').settle()
+    cluster.disks.get(3)!.logs[0]!.setFault('hung')
+    write(cluster, 1, 'old2')
+    cluster.kill(2).start(5).stalledGroups = [1, 2]
+    cluster.partition('135').settle().kill(1).kill(3).disks.get(3)!.logs[0]!.setFault(undefined)
+    cluster.start(3).partition('35').stalledGroups = []
+    assert.deepEqual([cluster.serving(4), cluster.nodes.get(3)!.voting.isPrimary()], ['', true])
+  })
+
+  it('do not stand in for an original that they have met', () => {
+    const cluster = oldCluster('1').clone(1, 5).start(5)
+    assert.equal(merged(cluster), 'old')
+    assert.equal(cluster.stop(5).start(5).partition('1|5').serving(4), '1')
+    assert.equal(cluster.start(2).partition('12|5').serving(), '12')
+    assert.equal(cluster.partition('1|25').serving(4), '1')
+  })
+
+  it('lose the merge with the original, if they were a whole primary', () => {
+    const cluster = oldCluster('1').clone(1, 5).start(2).partition('12').settle().age(MINUTE_MS)
+    write(cluster, 1, 'old2')
+    assert.equal(write(cluster.start(5).partition('12|5').settle(), 5, 'new', 40), 80)
+    assert.equal(merged(cluster), 'old old2')
+  })
+
+  it('continue beside a node that the primary had left behind', () => {
+    const cluster = oldCluster('123').partition('12|3').settle()
+    const { details } = cluster.disks.get(3)!
+    cluster.disks.get(3)!.details = { ...details, profile: { ...details.profile!, ageMs: 2 * MINUTE_MS } }
+    cluster
+      .kill(3)
+      .move([
+        [1, 4],
+        [2, 5],
+      ])
+      .partition('45')
+      .settle()
+    assert.equal(merged(cluster.start(3)), 'old')
+  })
+})
+
+it('a sample of random changes of hosts is safe and available', () => {
+  for (let seed = 0; seed < 10; seed++) runHostChanges(seed)
+})

@@ -1,0 +1,62 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { bestHistory, newProfile } from '../../../../../src/library/replication/primary/ranking.js'
+import type { HistoryProfile, NodeReport } from '../../../../../src/library/replication/primary/records.js'
+
+const FLAGS = {
+  isDurable: true,
+  hasDirectory: true,
+  mayHaveRecord: false,
+  hasOtherFolder: false,
+  canStore: true,
+  isLeaving: false,
+  forcesRecovery: false,
+}
+
+/** The reports of a primary whose root is its lowest id. Without a profile, its nodes run release 0.3.0. */
+function primary(nodes: readonly number[], profile?: Partial<HistoryProfile>, era = 0): readonly NodeReport[] {
+  const root = nodes[0]!
+  const members = nodes.map(nodeId => ({ nodeId, recordId: nodeId }))
+  const history = { root, era, peak: nodes.length, founders: members, last: { number: 1, members }, ambiguous: [] }
+  const details = profile && { identities: [], profile: { ...newProfile(root), hasData: true, ...profile } }
+  return nodes.map(nodeId => ({ ...FLAGS, nodeId, record: { id: nodeId, history, abandoned: [] }, details }))
+}
+
+/** The winner and the histories whose logs it replaces, which must not depend on the order of the reports. */
+function outcome(...primaries: readonly (readonly NodeReport[])[]): readonly number[] {
+  const [first, second] = [primaries, primaries.toReversed()].map(each => bestHistory(each.flat())!.profile)
+  assert.deepEqual(first, second)
+  return [first!.root, ...first!.defeated]
+}
+
+describe('the ranking of primary components', () => {
+  it('counts one that release 0.3.0 has stored as older than any later one', () => {
+    const stored = primary([1], { isOfOlderRelease: true })
+    assert.deepEqual(outcome(stored, primary([2, 3], { ageMs: 1e12 })), [1, 2])
+    assert.deepEqual(outcome(stored, primary([2, 3], { isOfOlderRelease: true })), [2, 1])
+  })
+
+  it('prefers data even to one that release 0.3.0 has stored', () => {
+    assert.deepEqual(outcome(primary([1, 2], { isOfOlderRelease: true, hasData: false }), primary([3], {})), [3, 1])
+  })
+
+  it('lets a forced recovery win over the history that it continues, but not over an older cluster', () => {
+    const forced = primary([3], { origin: 1, ageMs: 10, ancestors: [{ root: 1, number: 1 }] }, 1)
+    assert.deepEqual(outcome(primary([1, 2], { ageMs: 99 }), forced), [3])
+    assert.deepEqual(outcome(primary([5], { ageMs: 99 }), forced), [5, 1, 3])
+  })
+
+  it('keeps a defeat that only the loser knows of', () => {
+    const forced = primary([3], { origin: 1, ancestors: [{ root: 1, number: 1 }] }, 1)
+    assert.deepEqual(outcome(primary([1, 2], { defeated: [9] }), forced), [3, 9])
+  })
+
+  it('is that of release 0.3.0 beside such a node, and then replaces no log that the later rule would keep', () => {
+    assert.deepEqual(outcome(primary([1], { ageMs: 99 }), primary([2, 3], {}), primary([4]).map(withoutHistory)), [2])
+    assert.deepEqual(outcome(primary([1, 2, 3]), primary([4], { ageMs: 99 })), [1, 4])
+  })
+})
+
+function withoutHistory(report: NodeReport): NodeReport {
+  return { ...report, record: { ...report.record, history: undefined } }
+}
