@@ -102,6 +102,10 @@ export class Connectivity {
     return [...this.#joins].flatMap(([sender, { notes }]) => (notes === undefined && this.#hears(sender) ? sender : []))
   }
 
+  get involvesCDaemon(): boolean {
+    return this.#withoutNotes().size > 0
+  }
+
   heardAmong(processors: readonly Processor[]): Processor[] {
     return processors.filter(processor => this.#hears(processor))
   }
@@ -173,6 +177,18 @@ export class Connectivity {
   #votes(alive: readonly Processor[]): Votes | undefined {
     // Processor ids can serve as node ids here: join notes exist only in the 3.x protocol, where the two are the same.
     return alive.some(processor => this.#ignoringVotes.has(processor)) ? undefined : this.#environment.quorumRules()
+  }
+
+  /**
+   * Whether a member of a proposed ring, given in ring order, reports that it does not hear its predecessor. The commit
+   * token would be lost there, and the nodes before it would be silent for a token timeout, and count as failed. A ring
+   * with a C daemon is tried anyway, because that daemon sends no such reports and expects the attempt.
+   */
+  breaksRing(members: readonly Processor[]): boolean {
+    const isDeaf = ([member, { unheard }]: readonly [Processor, JoinNotes, unknown]): boolean =>
+      members.includes(member) && unheard?.includes(members.at(members.indexOf(member) - 1) as Processor) === true
+    // rule: no-commit-across-broken-path
+    return [...this.#currentNotes()].some(isDeaf) && !this.involvesCDaemon
   }
 
   /** Returns the nodes whose path to or from `processor` is broken. */

@@ -35,7 +35,7 @@ export type Grounds =
 export interface Arbiter {
   /** Returns the largest fully connected set of nodes, or an empty list if that should not decide this join. */
   largestSet(): readonly Processor[]
-  /** Whether votes are unequal, and the processor is known to be alive at one end of a broken path. */
+  /** Whether the processor is alive at one end of a broken path, and is a non-member or votes are unequal. */
   mayBeOutvoted(processor: Processor): boolean
   /** Whether the two nodes list each other as failed, and `first` did so first. */
   accusedFirst(first: Processor, second: Processor): boolean

@@ -352,7 +352,8 @@ export class Membership {
     if (isRemoved && this.expects(join.systemFrom) && this.withdraw(join.systemFrom, 'slowNode')) return
     this.features.joinCame(join)
     if (this.#restarts.rejects(join)) return
-    if (this.#sets.proc.has(join.systemFrom)) {
+    const isKnown = this.#sets.proc.has(join.systemFrom)
+    if (isKnown) {
       this.#accusations.joinCame(join)
       this.#connectivity.joinCame(join)
       if (this.#state !== 'recovery') this.#staleCounters.joinCame(join)
@@ -367,13 +368,19 @@ export class Membership {
       case 'commit':
       case 'recovery':
         if (!this.#newMembers.includes(join.systemFrom)) return
-        if (join.ringSeq < this.ring.seq && !this.#leftBeforeCommit(join)) return
+        if (join.ringSeq < this.ring.seq && !this.#leftBeforeCommit(join)) {
+          if (this.#state === 'commit' && this.#connectivity.breaksRing(this.#newMembers))
+            this.enterGather('joinInCommit')
+          return
+        }
         if (this.#awaitsLastToken(join)) return
         this.#noteLeave(join)
         if (this.#sets.hasRoomFor(join)) this.#verdicts.absorb(join)
         this.enterGather(this.#state === 'recovery' ? 'joinInRecovery' : 'joinInCommit')
         break
     }
+    // The sender may enter COMMIT without another join.
+    if (!isKnown && join.notes !== undefined && this.#sets.proc.has(join.systemFrom)) this.#connectivity.joinCame(join)
   }
 
   /** Whether a member has left after it agreed to the new ring, but before it received the commit token. */
@@ -430,7 +437,11 @@ export class Membership {
         this.#proposeRing()
         return
       }
-      if (this.#isLowestCandidate() && !this.#connectivity.isYielding) {
+      if (
+        this.#isLowestCandidate() &&
+        !this.#connectivity.isYielding &&
+        !this.#connectivity.breaksRing(this.#proposed)
+      ) {
         this.#proposeRing()
         return
       }
@@ -583,9 +594,14 @@ export class Membership {
 
   // ---- COMMIT -------------------------------------------------------------------------------------------------------
 
+  /** The candidates, in ring order. */
+  get #proposed(): Processor[] {
+    return this.#sets.candidates().sort((a, b) => this.#environment.wire.compare(a, b))
+  }
+
   #proposeRing(): void {
     const { wire } = this.#environment
-    const members = this.#sets.candidates().sort((a, b) => wire.compare(a, b))
+    const members = this.#proposed
     proposeRing(this.#proposal, members, wire.repOf(this.#self), /* rule: highest-ring-sequence */ this.#ringSeq.next)
     this.#enterCommit(this.#proposal)
   }

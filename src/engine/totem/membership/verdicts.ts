@@ -79,7 +79,8 @@ export class Verdicts {
     const effect = sets.absorb(join, members(), ignoresRefusal, {
       largestSet: () => this.#largestSetAgainst(join),
       mayBeOutvoted: processor =>
-        connectivity.votesDecide(sets.proc) && connectivity.partedFrom(processor, sets.proc).length > 0,
+        (connectivity.votesDecide(sets.proc) || this.#isBetweenOutsiders(processor)) &&
+        connectivity.partedFrom(processor, sets.proc).length > 0,
       accusedFirst: (first, second) => accusations.accusedFirst(first, second),
       isMajorityVerdict: processor =>
         join.procList.includes(self) &&
@@ -103,6 +104,17 @@ export class Verdicts {
     }
     if (added.length > 0) connectivity.blame(sets.proc)
     return effect
+  }
+
+  /**
+   * Whether this node must settle a non-member's claim about another non-member. Example: 3 starts, and hears 1 and 2,
+   * which do not hear each other. Each ranks its own ring first and declares the other failed. If 3 accepted neither
+   * claim, it would agree with no node, and the same round would repeat.
+   */
+  #isBetweenOutsiders(accused: Processor): boolean {
+    const { connectivity, members } = this.#parts
+    // rule: third-node-chooses-outsider
+    return !members().includes(accused) && !connectivity.involvesCDaemon
   }
 
   /**
