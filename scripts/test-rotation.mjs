@@ -129,7 +129,7 @@ const SLOW_FILES = {
   'sim/library/replication/consensus/hostile': 7,
   'sim/library/replication/majority/configured-histories': 7,
   'sim/library/replication/majority/steps': 7,
-  'sim/membership': 7,
+  'sim/membership': 10,
   'sim/operator': 7,
   'sim/partial-connectivity': 7,
   'sim/primary-component': 7,

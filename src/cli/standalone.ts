@@ -60,7 +60,7 @@ async function runLocked(options: StandaloneOptions, terminal: Terminal): Promis
 
 function failureText(error: Error): string {
   // The checks that are shared with `corosync-services serve` name that program.
-  if (!(error instanceof NotAMemberError)) return error.message.replace(/^corosync-\w+: /, '')
+  if (!(error instanceof NotAMemberError) || error.isSuperseded) return error.message.replace(/^corosync-\w+: /, '')
   const fact = error.wasRemoved
     ? 'was removed from the cluster'
     : 'is not in the stored node list, which wins over --nodes'

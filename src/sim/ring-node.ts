@@ -36,7 +36,7 @@ export class RingNode implements SimNode {
   #delivered = 0
   #safe = 0
 
-  constructor(config: SimNodeConfig, services: HostServices, options: RingNodeOptions = {}) {
+  constructor(config: SimNodeConfig, services: Omit<HostServices, 'links'>, options: RingNodeOptions = {}) {
     const { output } = services
     this.#packs = config.wire.behaviour.hasTrailingBytes
     this.#littleEndian = config.wire.littleEndian

@@ -7,7 +7,7 @@ import { countHistory, createReplicaCounts, HISTORY_KINDS } from '../../src/sim/
 import { runMembershipHistory } from '../../src/sim/replicas/membership/run.js'
 import { MEMBERSHIP_SCRIPTS, playMembershipScript } from '../support/replication/membership-scripts.js'
 
-const HISTORIES = 12
+const HISTORIES = 8
 
 describe('a cluster whose node list changes', () => {
   it('loses no write, and converges by itself', async () => {

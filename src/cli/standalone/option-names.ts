@@ -7,6 +7,8 @@ const SERVICES = 'corosync-services'
 export const OPTION_PHRASES: readonly (readonly [phrase: string, replacement: string])[] = [
   ['a release with joinCluster', 'a release with --join'],
   [' A higher totem.config_version would override it.', ` '${SERVICES} node' shows and changes it.`],
+  ['as a new node with joinCluster', 'as a new node with --join'],
+  ['alone and call forceRecovery', `alone and run '${SERVICES} --force-recovery' on it`],
   ['setNodeAddress changes', `'${SERVICES} node set-address' changes`],
   ['a member must call addNode first', `run '${SERVICES} node add' first`],
   ['Check its address, its clusterName and its state directory', 'Check its address and its --state-dir'],

@@ -53,6 +53,8 @@ export class ClusterNode {
   /** The votequorum service, if quorum.provider selects it. */
   readonly votequorum: VotequorumService | undefined
   readonly #loopback = new Loopback()
+  readonly #output: RingOutput
+  readonly #whileIsolated: (() => void) | undefined
   readonly #readyCallbacks: (() => void)[] = []
   readonly #membershipCallbacks: ((membership: NodeMembership) => void)[] = []
   readonly #received: (buf: Uint8Array, len: number) => void
@@ -71,6 +73,9 @@ export class ClusterNode {
     this.nodeId = config.nodeId
     this.map = options.map ?? new LiveMap()
     this.#received = (buf, len) => this.#receive(buf, 0, len, 'myself')
+    this.#output = new RingOutput(config.nodeId, output, this.#loopback)
+    this.#output.isIsolated = options.whileIsolated !== undefined
+    this.#whileIsolated = options.whileIsolated
     const exited = new ExitedNodes()
     const totemLog = new TotemLog(output.log, options.addressesOf)
     // Logs packets from other protocol versions. Only version 3 needs this: the 1.4 and 2.4 transports filter such
@@ -84,7 +89,7 @@ export class ClusterNode {
           nodeId: config.nodeId,
           wire,
           parameters: config.totem,
-          lower: new RingOutput(config.nodeId, output, this.#loopback),
+          lower: this.#output,
           upper,
           quorumRules: () => this.#quorumRules,
           servicesHaveMajority: nodeIds => this.#servicesMajority.remainsWith(nodeIds),
@@ -204,7 +209,15 @@ export class ClusterNode {
    */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
     this.#now = now
-    this.#receive(buf, off, len, from)
+    if (this.#output.isIsolated) this.#whileIsolated?.()
+    else this.#receive(buf, off, len, from)
+  }
+
+  /** Ends the isolation of a node that has started with `whileIsolated`. */
+  connect(now: number): void {
+    this.#now = now
+    this.#output.isIsolated = false
+    this.ring.announce(now)
   }
 
   /** Reports that a node's host rejected a datagram because its port is closed. */

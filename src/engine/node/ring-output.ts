@@ -7,6 +7,8 @@ import type { NodeNetwork, NodeOutput } from './types.js'
 
 export class RingOutput implements TotemLower {
   readonly forward: TotemLower['forward']
+  /** While true, nothing is sent to other nodes. The owner must then drop what arrives from them. */
+  isIsolated = false
   readonly #nodeId: number
   readonly #network: NodeNetwork
   readonly #loopback: Loopback
@@ -22,12 +24,12 @@ export class RingOutput implements TotemLower {
 
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): void {
     if (nodeId === this.#nodeId) this.#loopback.push(buf, off, len)
-    else this.#network.unicast(nodeId, buf, off, len, isRepeat)
+    else if (!this.isIsolated) this.#network.unicast(nodeId, buf, off, len, isRepeat)
   }
 
   multicast(buf: Uint8Array, off: number, len: number, loopback: boolean): void {
     if (loopback) this.#loopback.push(buf, off, len)
-    this.#network.multicast(buf, off, len)
+    if (!this.isIsolated) this.#network.multicast(buf, off, len)
   }
 
   discardInput(): number {

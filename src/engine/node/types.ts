@@ -69,6 +69,8 @@ export interface NodeOptions {
   readonly random: () => number
   /** The configuration map, which services read and publish their state to. Defaults to an empty map. */
   readonly map?: LiveMap
+  /** If set, the node exchanges no packet with others until `connect`. It is called for each one that is dropped. */
+  readonly whileIsolated?: (() => void) | undefined
   /** This node's host report (base/wire/host-report.ts). If omitted, it reports nothing. */
   readonly hostReport?: string | undefined
   /** Executes administrative commands. If omitted, they are only logged. */

@@ -212,6 +212,13 @@ export class SingleRing {
     this.#event({ kind: 'deathNoticeRejected', nodeId })
   }
 
+  /** Announces the ring to the other nodes now, instead of at the next merge timeout. */
+  announce(now: number): void {
+    this.#timers.now = now
+    const { state, messages, ring } = this.#membership
+    if (this.#running && state === 'operational') messages.sendMergeDetect(ring, 0)
+  }
+
   /** Forms the ring again, as if the token had been lost. */
   forceGather(now: number): void {
     if (!this.#running) return

@@ -35,6 +35,12 @@ export interface PeerControl {
   hint(nodeId: number, address: string): void
   /** Exchanges no ring traffic with these nodes. They stay listed, keep their addresses, and get side datagrams. */
   block(nodeIds: readonly number[]): void
+  /** Lets a node that has started isolated exchange ring traffic. */
+  connect(): void
+  /** Lets the node connect by itself, `ms` after this call or after the first datagram of any node. */
+  limitIsolation(ms: number): void
+  /** Resolves when ring traffic of another node has arrived during the isolation. */
+  readonly ringTraffic: Promise<void>
   /** Looks up the name of a listed peer without waiting for the backoff. */
   lookUpNow(nodeId: number): void
 }

@@ -75,6 +75,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
       driver.transport.tune?.(tuning)
       node.setTotemParameters(driver.now(), tuning.totem)
     },
+    connect: () => node.connect(driver.now()),
     run,
     wake: () => driver.wake(),
   })
@@ -84,6 +85,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     output: driver.output,
     random: Math.random,
     hostReport: setup.hostReport,
+    whileIsolated: peers.whileIsolated,
     observer: driver.observer,
     totemEvent: driver.totemEvent,
     tokenReceived: driver.tokenReceived,

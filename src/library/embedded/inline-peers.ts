@@ -21,13 +21,14 @@ export interface InlinePeersOptions {
   readonly lookUp: (name: string) => void
   /** Called when the node list has changed the timers. */
   readonly tuned: (tuning: TransportTuning) => void
+  readonly connect: () => void
   /** Runs work inside the node, unless it has stopped. */
   readonly run: (work: () => void) => void
   readonly wake: () => void
 }
 
 export function createInlinePeers(options: InlinePeersOptions): { peers: Peers; control: LocalPeers } {
-  const { setup, map, transport, log, now, lookUp, tuned, run, wake } = options
+  const { setup, map, transport, log, now, lookUp, tuned, connect, run, wake } = options
   const control = new LocalPeers(setup, message => queueMicrotask(() => run(() => peers.take(message))))
   const peers = new Peers({
     setup,
@@ -37,6 +38,7 @@ export function createInlinePeers(options: InlinePeersOptions): { peers: Peers; 
     log,
     lookUp,
     tell: message => queueMicrotask(() => control.take(message)),
+    connect,
     wake,
   })
   map.track(RELOAD_TOTEM_KEY, ({ after }) => {

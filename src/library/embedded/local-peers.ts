@@ -21,6 +21,10 @@ export class LocalPeers implements PeerControl {
   readonly #pending: { resolve(): void; reject(error: Error): void }[] = []
   #members: readonly TransportMember[]
   #hasEnded = false
+  #reportTraffic = (): void => {}
+  readonly ringTraffic = new Promise<void>(resolve => {
+    this.#reportTraffic = resolve
+  })
 
   constructor(setup: ExecutiveSetup, post: (message: ToPeers) => void) {
     this.fixedReason = fixedListReason(setup)
@@ -71,6 +75,14 @@ export class LocalPeers implements PeerControl {
     this.#post({ kind: 'block', nodeIds })
   }
 
+  connect(): void {
+    this.#post({ kind: 'connect' })
+  }
+
+  limitIsolation(ms: number): void {
+    this.#post({ kind: 'limitIsolation', ms })
+  }
+
   lookUpNow(nodeId: number): void {
     this.#post({ kind: 'lookUpNow', nodeId })
   }
@@ -79,6 +91,9 @@ export class LocalPeers implements PeerControl {
     switch (message.kind) {
       case 'listed':
         this.#members = message.members
+        break
+      case 'ringTraffic':
+        this.#reportTraffic()
         break
       case 'datagram':
         for (const listener of this.#listeners) listener(message.bytes, message.address, message.port)

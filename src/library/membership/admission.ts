@@ -73,9 +73,24 @@ export class Admission {
 
   /** Finds the node by its id or, if the request has none, by its address. */
   #find(list: NodeList, { nodeId, address }: JoinRequest): NodeEntry | undefined {
-    const { gossip, peers } = this.#parts
-    if (nodeId !== 0) return findNode(list, nodeId)
-    return list.nodes.find(node => gossip.addressFor(node) === address || peers.addressOf(node.nodeId) === address)
+    return nodeId !== 0 ? findNode(list, nodeId) : list.nodes.find(node => this.#isAt(node, address))
+  }
+
+  /** A node that has been followed to another host no longer has the numeric address under which it is listed. */
+  #isAt(node: NodeEntry, address: string): boolean {
+    const { gossip, editor, peers } = this.#parts
+    const current = peers.addressOf(node.nodeId)
+    if (current !== undefined && editor.isNumeric(address)) return current === address
+    return gossip.addressFor(node) === address
+  }
+
+  /** Stores where a node runs now, if the list still has it at this address. That frees the address. */
+  async #recordMoveFrom(address: string): Promise<void> {
+    const { gossip, editor, peers } = this.#parts
+    const nodeId = gossip.list.nodes.find(node => node.address === address && !this.#isAt(node, address))?.nodeId ?? 0
+    const current = peers.addressOf(nodeId)
+    if (current !== undefined && editor.isNumeric(address))
+      await editor.change(() => ({ kind: 'move', nodeId, address: current, isRunning: true }))
   }
 
   #answerListed(source: string, join: JoinRequest, node: NodeEntry): JoinReply {
@@ -86,9 +101,14 @@ export class Admission {
     if (!isAuthenticated && current !== source) {
       return wait(join, `node ${nodeId} is listed at ${listed}, but this request comes from ${source}`)
     }
-    if (this.#cluster.members.includes(nodeId) && join.address !== listed && join.address !== current) {
+    if (this.#cluster.members.includes(nodeId) && !this.#isAt(node, join.address)) {
       // After a crash, the ring soon loses that node.
-      return { ...wait(join, `node ${nodeId} is already running at ${current}`), version: gossip.list.id.version }
+      const advice =
+        'If that host has replaced this one, the disk of this one is superseded, and must not be used again'
+      return {
+        ...wait(join, `node ${nodeId} is already running at ${current}. ${advice}`),
+        version: gossip.list.id.version,
+      }
     }
     if (nodeId === this.#cluster.nodeId) return refused(join, `node ${nodeId} is already running at ${current}`)
     // Pass on the addresses that this node uses, because those that it was given win over the stored ones.
@@ -108,6 +128,7 @@ export class Admission {
       return (error instanceof ClusterError ? wait : refused)(join, (error as Error).message)
     }
     try {
+      await this.#recordMoveFrom(address)
       await editor.change(list => {
         const nodeId = join.nodeId || (this.#find(list, join)?.nodeId ?? unusedNodeId(list, editor.limits.nodeIdMax))
         const isRemoved = list.removed.includes(nodeId) || findNode(list, nodeId)?.isLeaving === true

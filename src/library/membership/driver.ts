@@ -3,15 +3,18 @@
 // admission.ts answers nodes that join.
 
 import { Disk } from '../../base/sys/disk.js'
+import { mapsOf } from '../coordination/maps/replica.js'
 import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import type { PeerControl } from '../core/peer-control.js'
 import type { Timer } from '../core/timers.js'
+import { settledWithin } from '../core/validation/wait-options.js'
 import { Admission } from './admission.js'
 import { MembershipDatagrams } from './datagrams.js'
 import { editorHostOf } from './editor-host.js'
-import { NotAMemberError } from './errors.js'
+import { NotAMemberError, supersededError } from './errors.js'
+import { REPLIES_MS } from './first-contact.js'
 import { describeList, type GossipOutput, type KnownList, ListGossip } from './gossip.js'
 import { ListEditor } from './list-editor.js'
 import { writeListFile } from './list-file.js'
@@ -28,6 +31,10 @@ import type { ClusterSettings } from './settings.js'
  */
 const CONTACT_MS = { given: 50, stored: 300, removed: 3000 } as const
 const CONTACT_POLL_MS = 5
+/** A node whose disk takes longer to read enters the ring without having it checked first. */
+const OPEN_MS = 30_000
+/** The engine waits this long for the gossip, which runs on the application's event loop. */
+const BUSY_LOOP_MS = 2000
 /** The interval of `ListEditor.review` while it has work. */
 const REVIEW_MS = 50
 
@@ -107,6 +114,10 @@ export class MembershipDriver {
       this.gossip.ringChanged(this.#now, members)
       this.#schedule()
     })
+    peers.ringTraffic.then(() => {
+      this.gossip.ringTrafficSeen(this.#now)
+      this.#schedule()
+    })
     if (hasJoined && stored !== undefined) this.#writer?.store(stored)
     if (hasJoined || this.gossip.list.id.version > 0) this.#apply()
     await this.#applied
@@ -124,6 +135,38 @@ export class MembershipDriver {
       leavingVoters: () => leavingVoters(this.gossip.list),
     }
     this.#tick()
+  }
+
+  /** Lets the node enter the ring, after it has asked its peers. Call it when the log of the maps has been read. */
+  opened(): void {
+    if (this.#isClosed) return
+    this.#setup.peers.limitIsolation(BUSY_LOOP_MS)
+    this.gossip.opened(this.#now)
+    this.#tick()
+  }
+
+  /**
+   * Calls `opened` when the services have been `loaded`, and the maps have been read. Resolves when the peers that run
+   * have replied, or at once if reading takes long, because a refusal also ends a running node.
+   */
+  async enterRing(loaded: Promise<void>): Promise<void> {
+    const { timers } = this.#cluster.context
+    const open = async (): Promise<void> => {
+      await loaded.catch(() => {})
+      const { replica } = mapsOf(this.#cluster)
+      if (replica.isHeld) await replica.hold()
+    }
+    const limit = timers.after(OPEN_MS, () => this.opened()).unref()
+    const opening = open().then(() => {
+      limit.cancel()
+      this.opened()
+    })
+    await settledWithin(CONTACT_POLL_MS, opening)
+    const { gossip } = this
+    const until = this.#now + REPLIES_MS
+    const isWaiting = (): boolean => gossip.isConnecting || (gossip.isIsolated && gossip.hasHeard && this.#now < until)
+    while (this.#exclusion === undefined && !this.#isClosed && isWaiting()) await timers.pause(CONTACT_POLL_MS)
+    if (this.#exclusion !== undefined) throw this.#exclusion
   }
 
   /** Waits briefly for news from a peer. Rejects with NotAMemberError if the cluster does not list this node. */
@@ -176,6 +219,10 @@ export class MembershipDriver {
       hint: (nodeId, address) => this.#isUsable(nodeId, address) && peers.hint(nodeId, address),
       lookUp: nodeId => peers.lookUpNow(nodeId),
       block: nodeIds => peers.block(nodeIds),
+      connect: () => {
+        this.#applied.then(() => this.#isClosed || peers.connect())
+      },
+      directories: () => mapsOf(this.#cluster).replica.driver?.status.directories,
       nodesChanged: () => this.#apply(),
       catchUp: done => {
         this.editor.catchUp().then(isCurrent => done(isCurrent && !this.#isClosed))
@@ -188,6 +235,11 @@ export class MembershipDriver {
           this.editor.excluded()
           stop(exclusion)
         })
+      },
+      superseded: by => {
+        this.#exclusion = supersededError(this.#cluster.nodeId, by, this.#setup.folder)
+        this.#cluster.context.departure.handOverMs = 0
+        stop(this.#exclusion)
       },
       log: (level, message) => this.#cluster.context[level === 'error' ? 'alert' : 'log'](level, message),
     }

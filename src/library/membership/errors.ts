@@ -1,13 +1,15 @@
-// The error of a node that is not in its cluster's node list.
+// The error of a node that is not in its cluster's node list, or whose disk has been replaced.
 
 import { CsError } from '../../base/cs-errors.js'
 import { ClusterError, keepErrorNames } from '../core/errors.js'
 
-/** This node was removed from its cluster, or was never added to it. */
+/** This node was removed from its cluster, was never added to it, or has a disk that another one has replaced. */
 export class NotAMemberError extends ClusterError {
   readonly nodeId: number
-  /** False if the node was never a member. */
+  /** False if the node was never a member, or if it is superseded. */
   readonly wasRemoved: boolean
+  /** True if the node is listed, but the cluster has recorded another disk for it. */
+  readonly isSuperseded: boolean = false
 
   constructor(nodeId: number, wasRemoved: boolean) {
     super(
@@ -21,3 +23,16 @@ export class NotAMemberError extends ClusterError {
   }
 }
 keepErrorNames({ NotAMemberError })
+
+export function supersededError(nodeId: number, by: number, folder: string | undefined): NotAMemberError {
+  const message =
+    `the disk of this host is superseded: node ${by} reports that another disk has replaced it as node ${nodeId}, ` +
+    `so the state in ${folder} is outdated. To use this host again, move that folder away, and add it ` +
+    'as a new node with joinCluster. Only if all other nodes are lost, start it alone and call forceRecovery'
+  const error = new NotAMemberError(nodeId, false)
+  return Object.assign(error, {
+    message,
+    isSuperseded: true,
+    stack: error.stack?.replace(error.message, () => message),
+  })
+}

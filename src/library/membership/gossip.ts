@@ -4,6 +4,9 @@
 
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
+import type { RecordedDirectories } from '../replication/machine/types.js'
+import { type DiskReport, diskReportOf, isSuperseded, recordedDisk, reportEntry, reportIn } from './disks.js'
+import { FirstContact } from './first-contact.js'
 import type { MessageOfKind } from './messages.js'
 import {
   areForeign,
@@ -28,6 +31,8 @@ const HEARD_MS = 2 * HELLO_MAX_MS + 1000
 export const PARTING_MS = 3000
 /** A member of the ring that reports no list for this long is taken to run an older release. */
 const SILENT_MS = 5000
+/** For this long after a ring has formed, members whose disks have not been compared with this one are greeted. */
+const COMPARE_MS = 1000
 
 export type GossipMessage = MessageOfKind<'hello' | 'excluded'>
 
@@ -51,6 +56,10 @@ export interface GossipOutput {
   lookUp(nodeId: number): void
   /** The addresses of these nodes belong to another cluster now, so the engine must not form a ring with them. */
   block(nodeIds: readonly number[]): void
+  /** Ends the isolation of the engine, once it has the `nodes` of all earlier calls of `nodesChanged`. */
+  connect(): void
+  /** The directories that the local replica of the maps has recorded, if it has any. */
+  directories(): RecordedDirectories | undefined
   /** `nodes` has changed. */
   nodesChanged(): void
   /**
@@ -62,6 +71,8 @@ export interface GossipOutput {
   store(known: KnownList): void
   /** This node is not a member, and must stop. */
   excluded(wasRemoved: boolean): void
+  /** The log of node `by` shows that another disk has replaced that of this node, which must stop. */
+  superseded(by: number): void
   log(level: 'notice' | 'warning' | 'error', message: string): void
 }
 
@@ -91,6 +102,9 @@ export class ListGossip {
   readonly #foreign = new Set<number>()
   /** When each blocked node last showed the id of another cluster. */
   readonly #blocked = new Map<number, number>()
+  /** The last superseded disk of each node that has been logged. */
+  readonly #refused = new Map<number, number>()
+  readonly #contact = new FirstContact()
   #intervalMs = HELLO_MIN_MS
   #helloAt = Number.NEGATIVE_INFINITY
   #greetedAt = Number.NEGATIVE_INFINITY
@@ -126,6 +140,15 @@ export class ListGossip {
   /** True once any peer has sent a greeting. */
   get hasHeard(): boolean {
     return this.#peers.size > 0
+  }
+
+  get isIsolated(): boolean {
+    return this.#contact.state !== 'connected'
+  }
+
+  /** True while the engine is isolated, but will be connected within a second. */
+  get isConnecting(): boolean {
+    return this.#contact.dueAt < Number.POSITIVE_INFINITY
   }
 
   /** The nodes for the engine. A leaving node has no vote. */
@@ -170,6 +193,31 @@ export class ListGossip {
     })
   }
 
+  /** The node has read its disk, or has none. It now announces itself, and enters the ring unless a peer objects. */
+  opened(now: number): void {
+    if (this.#contact.state !== 'opening') return
+    this.#contact.opened(now, this.#report !== undefined)
+    this.#ask(now)
+    this.#connect(now)
+  }
+
+  /** Ring traffic has arrived while the engine is isolated. */
+  ringTrafficSeen(now: number): void {
+    this.#contact.peerSeen(now)
+    if (this.#contact.state === 'asking') this.#ask(now)
+  }
+
+  #ask(now: number): void {
+    this.#intervalMs = HELLO_MIN_MS
+    this.#helloAt = now
+  }
+
+  #connect(now: number): void {
+    const { nodeId: self, output } = this.#options
+    const peers = this.#list.nodes.flatMap(({ nodeId }) => (nodeId === self ? [] : nodeId))
+    if (this.#contact.completes(now, peers) && !this.#hasStopped) output.connect()
+  }
+
   /** The start is complete. Later changes of address win over the given addresses. */
   started(): void {
     for (const given of this.#addresses.values()) given.version = Math.min(given.version, this.#list.id.version)
@@ -207,12 +255,13 @@ export class ListGossip {
   }
 
   get nextDeadline(): number {
-    return Math.min(this.#helloAt, ...this.#parting.map(({ until }) => until))
+    return Math.min(this.#helloAt, this.#contact.dueAt, ...this.#parting.map(({ until }) => until))
   }
 
   expire(now: number): void {
     this.#part(now)
     for (const [nodeId, at] of this.#blocked) if (now - at >= HEARD_MS) this.#unblock(nodeId)
+    this.#connect(now)
     if (now < this.#helloAt) return
     this.#helloAt = now + this.#intervalMs
     this.#intervalMs = Math.min(2 * this.#intervalMs, HELLO_MAX_MS)
@@ -222,7 +271,12 @@ export class ListGossip {
     const mustAsk = this.#hasHeardOfChange && this.#list.id.version === 0
     const isBehind = (nodeId: number): boolean => mustAsk || (this.#list.id.version > 0 && !this.#hasList(nodeId))
     const needsAddress = (nodeId: number): boolean => this.#hasNewAddress && this.#peers.has(nodeId)
-    this.#greet(now, nodeId => !this.#present.includes(nodeId) || isBehind(nodeId) || needsAddress(nodeId))
+    // A host that was partitioned when it was replaced is not isolated when it returns.
+    const report = now - this.#ringChangedAt < COMPARE_MS ? this.#report : undefined
+    const isUncompared = (nodeId: number): boolean =>
+      !this.#peers.has(nodeId) && recordedDisk(report, nodeId) !== undefined
+    const reasons = [isBehind, needsAddress, isUncompared]
+    this.#greet(now, nodeId => !this.#present.includes(nodeId) || reasons.some(applies => applies(nodeId)))
     // All nodes may have moved while the cluster was down.
     if (!this.#hasMajority) this.#greetSeeds(now)
     this.#hasNewAddress = false
@@ -244,6 +298,8 @@ export class ListGossip {
     if (isAtAddress && message.clusterName === clusterName) this.#followRestore(id)
     // rule: ignore-other-cluster
     if (areForeign(id, this.#list.id) || message.clusterName !== clusterName) {
+      // Two isolated nodes that ignore each other's greetings would otherwise wait for ever.
+      if (isListed) this.#contact.peerSeen(now)
       if (isAtAddress) this.#reportForeign(nodeId, source)
       if (isAtAddress && areForeign(id, this.#list.id)) this.#block(now, nodeId)
       return
@@ -256,6 +312,8 @@ export class ListGossip {
       if (message.target === self && (isAtAddress || isOfCluster)) this.#hearExclusion(message)
       return
     }
+    // rule: superseded-disk-is-refused
+    if (isListed && this.#refusesDisk(now, source, message)) return
     // Before its first change a cluster has no id. If it works, it takes no list from a host that it does not know.
     const mayAdopt = isAtAddress || isOfCluster || (isTrusted && !this.#hasMajority)
     if (message.list !== undefined && mayAdopt && this.#isNews(message.list.id)) {
@@ -263,6 +321,35 @@ export class ListGossip {
     }
     if (findNode(this.#list, nodeId) === undefined) this.#answerUnlisted(now, source, message, isTrusted)
     else if (isTrusted) this.#answerPeer(now, source, message, isAtAddress || isAuthenticated)
+    else this.#contact.peerSeen(now)
+  }
+
+  /**
+   * Compares the disks of this node and a listed sender, and returns true if one of them is superseded. A report counts
+   * from any address, because only a holder of the same state knows its origin.
+   */
+  #refusesDisk(now: number, source: string, hello: MessageOfKind<'hello'>): boolean {
+    const { nodeId: self, output } = this.#options
+    const { nodeId } = hello
+    const [own, other] = [this.#report, reportIn(hello)]
+    if (isSuperseded(self, own, other)) {
+      this.#hasStopped = true
+      output.superseded(nodeId)
+      return true
+    }
+    if (other === undefined || !isSuperseded(nodeId, other, own)) return false
+    if (this.#refused.get(nodeId) !== other.disk) {
+      const advice = 'Stop that host, or empty its state directory.'
+      output.log('warning', `Node ${nodeId} at ${source} is refused: another disk has replaced its own. ${advice}`)
+    }
+    this.#refused.set(nodeId, other.disk)
+    output.send(source, this.#hello(now, true))
+    return true
+  }
+
+  get #report(): DiskReport | undefined {
+    const directories = this.#options.output.directories()
+    return directories && diskReportOf(directories, nodeId => findNode(this.#list, nodeId) !== undefined)
   }
 
   /**
@@ -281,9 +368,12 @@ export class ListGossip {
   #answerPeer(now: number, source: string, hello: MessageOfKind<'hello'>, hasAddresses: boolean): void {
     const { nodeId, id, isReply } = hello
     this.#peers.set(nodeId, id)
+    // A peer announces its own address only when it has read its disk.
+    if (hello.addresses.some(each => each.nodeId === nodeId)) this.#contact.peerReplied(now, nodeId)
     if (hasAddresses) this.#hearAddresses(now, hello)
     const list = this.#listFor(id)
     if (!isReply || list !== undefined) this.#options.output.send(source, { ...this.#hello(now, true), list })
+    this.#connect(now)
   }
 
   #answerUnlisted(now: number, source: string, hello: MessageOfKind<'hello'>, isTrusted: boolean): void {
@@ -365,7 +455,7 @@ export class ListGossip {
     const isFree = ({ nodeId, address }: NodeEntry): boolean =>
       !list.nodes.some(node => node.nodeId === nodeId || node.address === address)
     this.#parting = parting.filter(({ node }) => this.#present.includes(node.nodeId) && isFree(node))
-    for (const { nodeId } of gone) for (const map of [this.#peers, this.#heard]) map.delete(nodeId)
+    for (const { nodeId } of gone) for (const map of [this.#peers, this.#heard, this.#refused]) map.delete(nodeId)
     for (const { nodeId, movedAt } of list.nodes) if (movedAt > this.#list.id.version) this.#heard.delete(nodeId)
     this.#list = list
     this.#removedAt = undefined
@@ -450,11 +540,15 @@ export class ListGossip {
   #hello(now: number, isReply: boolean): MessageOfKind<'hello'> {
     const { nodeId: self, clusterName, output } = this.#options
     const addresses = this.#list.nodes.flatMap(({ nodeId }) => {
+      // The peers would follow this node before they could check its disk.
+      if (nodeId === self && this.#contact.state === 'opening') return []
       const heard = this.#heard.get(nodeId)
       const inUse = nodeId === self || this.#present.includes(nodeId) ? output.addressOf(nodeId) : undefined
       const address = heard !== undefined && now - heard.at < HEARD_MS ? heard.address : inUse
       return address === undefined ? [] : [{ nodeId, address }]
     })
+    const report = this.#report
+    if (report !== undefined) addresses.push(reportEntry(report))
     return { kind: 'hello', clusterName, nodeId: self, id: this.#list.id, isReply, addresses, list: undefined }
   }
 }

@@ -17,7 +17,7 @@ export const MEMBERSHIP_MESSAGE = variantOf({
     recordOf({
       ...SENDER,
       isReply: FLAG,
-      /** The numeric addresses of the sender, and of the nodes that it is in contact with. */
+      /** The numeric addresses of the sender, and of the nodes that it is in contact with. See also disks.ts. */
       addresses: listOf(recordOf({ nodeId: U32, address: TEXT })),
       /** Present if the receiver is known to have an older list. */
       list: optional(LIST_RECORD),

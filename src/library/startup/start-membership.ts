@@ -13,6 +13,7 @@ import { readListFile } from '../membership/list-file.js'
 import { KNET_NODE_ID_MAX, normalAddress } from '../membership/member-checks.js'
 import { type ClusterMember, givenList, isProvisional } from '../membership/node-list.js'
 import { settingsOf } from '../membership/settings.js'
+import { servicesLoaded } from '../operations/services.js'
 
 /** The node list from `joinCluster`. */
 export interface JoinedList extends KnownList {
@@ -26,6 +27,13 @@ export interface MembershipStart {
   /** The node's folder, if it has one. */
   readonly folder: string | undefined
   readonly joined: JoinedList | undefined
+  /** False if the node is known to have no state on disk. */
+  readonly hasStoredState: boolean
+}
+
+/** True if `withMembership` manages the list of a node from a description. Its engine must then start isolated. */
+export function hasChangingList({ transport, legacyWire }: Configuration): boolean {
+  return legacyWire === undefined && (transport === 'udpu' || transport === 'knet')
 }
 
 export function describedNodes({ nodes }: NodeDescription): readonly ClusterMember[] {
@@ -43,15 +51,13 @@ export function describedNodes({ nodes }: NodeDescription): readonly ClusterMemb
  */
 export async function withMembership(
   cluster: ClusterHandle,
-  { description, configuration, folder, joined }: MembershipStart,
+  { description, configuration, folder, joined, hasStoredState }: MembershipStart,
   startServices: () => Promise<void>,
 ): Promise<void> {
   const control = engineControlOf(cluster)
   const { peers } = control
-  const { transport, legacyWire, crypto, configVersion, clusterName = '' } = configuration
-  if (peers === undefined || legacyWire !== undefined || (transport !== 'udpu' && transport !== 'knet')) {
-    return startServices()
-  }
+  const { transport, crypto, configVersion, clusterName = '' } = configuration
+  if (peers === undefined || !hasChangingList(configuration)) return startServices()
   const nodes = describedNodes(description)
   const version = Math.min(Number(configVersion), Number.MAX_SAFE_INTEGER)
   const given = givenList(nodes, joined?.list.id.configVersion ?? version)
@@ -97,9 +103,14 @@ export async function withMembership(
     stop(error)
   }
   await membership.start()
-  // A node that knows of its removal touches no replica, unless a peer has added it again.
-  if (membership.gossip.isRemoved) await membership.confirm().then(startServices)
-  else await Promise.all([startServices(), membership.confirm()])
+  const enter = async (): Promise<void> => {
+    if (!hasStoredState) membership.opened()
+    await startServices()
+    await membership.enterRing(servicesLoaded(cluster))
+  }
+  // A node that knows of its removal touches no replica and no ring, unless a peer has added it again.
+  if (membership.gossip.isRemoved) await membership.confirm().then(enter)
+  else await Promise.all([enter(), membership.confirm()])
   if (refusal !== undefined) throw refusal
   hasStarted = true
 }

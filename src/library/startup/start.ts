@@ -76,7 +76,7 @@ import { healthSourceOf } from '../health/cluster-source.js'
 import { setStartCheck } from '../health/start-checks.js'
 import { checkStatusOptions, type StatusOptions, statusSection } from '../health/status-options.js'
 import { holdServicesOnVoter, preloadServices } from '../operations/services.js'
-import { type JoinedList, withMembership } from './start-membership.js'
+import { hasChangingList, type JoinedList, withMembership } from './start-membership.js'
 
 export interface StartOptions {
   /** The path of a corosync.conf, or a description of the cluster. */
@@ -157,7 +157,8 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
   const folder = servicesFolder(configuration, options)
   const warn = (message: string): void => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   const marker = folder === undefined ? undefined : await awaitFolderAtStart(folder, readMarker(folder), warn)
-  const setup = { ...setupOf(configuration, options), hostReport: hostReportOf(marker) }
+  const startsIsolated = typeof options.config !== 'string' && hasChangingList(configuration)
+  const setup = { ...setupOf(configuration, options), hostReport: hostReportOf(marker), startsIsolated }
   const start: Start = { setup, log, record: options.record }
   const starting = startEngine(start, options)
   preloadServices()
@@ -190,8 +191,10 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
     const choosing = chooseStorage(cluster, options, folder, marker)
     await (folder === undefined ? choosing : awaitFolderAtStart(folder, choosing, warn))
     if (typeof config === 'string') await startServices()
-    else
-      await withMembership(cluster, { description: config, configuration, folder: storage.path, joined }, startServices)
+    else {
+      const stored = { folder: storage.path, hasStoredState: storage.path !== undefined && marker !== undefined }
+      await withMembership(cluster, { description: config, configuration, joined, ...stored }, startServices)
+    }
   } catch (error) {
     context.departure.handOverMs = 0
     await cluster.close()

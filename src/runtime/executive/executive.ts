@@ -250,6 +250,7 @@ export class Executive {
       log: this.#log.log,
       lookUp: name => this.#main.tell({ type: 'lookUp', name }),
       tell: message => this.#main.tellPeers(message),
+      connect: () => this.#node.connect(this.#loop.clock()),
       removed: nodeId => this.#explanations.ordered({ kind: 'removed', nodeId }),
     })
   }
@@ -300,6 +301,7 @@ export class Executive {
       output: { ...this.#loop.output, deathNotice },
       random: Math.random,
       hostReport,
+      whileIsolated: this.#peers.whileIsolated,
       observer: recording === undefined ? undefined : new EngineRecorder(recording, steadyTimeOfDay),
       totemEvent: (now, event) => {
         this.#explanations.take(now, event)

@@ -22,6 +22,7 @@ import type { PeerListener, PeerTransport } from '../net/peer-transport.js'
 import { SideLimit } from '../net/side-limit.js'
 import type { TransportMember } from '../net/transport.js'
 import { unresolvedKey } from '../observe/keys.js'
+import { Isolation } from './isolation.js'
 import type { ExecutiveSetup } from './setup.js'
 
 /**
@@ -35,6 +36,8 @@ export type ToPeers =
   | { readonly kind: 'send'; readonly address: string; readonly port: number; readonly bytes: Uint8Array }
   | { readonly kind: 'hint'; readonly nodeId: number; readonly address: string }
   | { readonly kind: 'block'; readonly nodeIds: readonly number[] }
+  | { readonly kind: 'connect' }
+  | { readonly kind: 'limitIsolation'; readonly ms: number }
   | { readonly kind: 'lookUpNow'; readonly nodeId: number }
   /** The result of a lookup; empty if it has failed. */
   | {
@@ -48,6 +51,8 @@ export type FromPeers =
   /** The result of the oldest `setNodes` that has none yet. */
   | { readonly kind: 'nodesSet'; readonly problem: string | undefined }
   | { readonly kind: 'listed'; readonly members: readonly TransportMember[] }
+  /** The first packet of another node has arrived while this one is isolated. */
+  | { readonly kind: 'ringTraffic' }
   | { readonly kind: 'datagram'; readonly bytes: Uint8Array; readonly address: string; readonly port: number }
 
 export interface PeersOptions {
@@ -60,6 +65,8 @@ export interface PeersOptions {
   /** Starts a lookup, whose result must come back as an `answer`. */
   readonly lookUp: (name: string) => void
   readonly tell: (message: FromPeers) => void
+  /** Ends the isolation of the node. */
+  readonly connect: () => void
   /** Called for each node that `setNodes` removes. */
   readonly removed?: (nodeId: number) => void
   /** Called when a packet has changed `nextDeadline`. A loop that asks for it at every turn omits this. */
@@ -80,6 +87,7 @@ export class Peers implements PeerListener {
   readonly checksSenders: boolean
   readonly #options: PeersOptions
   readonly #names: LiveNames
+  readonly #isolation: Isolation
   readonly #sideLimit = new SideLimit()
   #list: readonly NamedMember[] = []
   #ringMembers: readonly number[] = []
@@ -100,6 +108,10 @@ export class Peers implements PeerListener {
     this.nodeId = setup.nodeId
     this.checksSenders = setup.hasLiveNames
     this.#connected = JSON.stringify(setup.transport.members)
+    this.#isolation = new Isolation(setup.startsIsolated === true, {
+      ringTraffic: () => options.tell({ kind: 'ringTraffic' }),
+      connect: options.connect,
+    })
     const changed = (): void => this.#changed()
     this.#names = new LiveNames({ nodeId: setup.nodeId, isLive: setup.hasLiveNames, log, lookUp, changed })
   }
@@ -153,6 +165,12 @@ export class Peers implements PeerListener {
         this.#blocked = message.nodeIds
         this.#changed()
         break
+      case 'connect':
+        this.#isolation.end()
+        break
+      case 'limitIsolation':
+        this.#isolation.limit(clock(), message.ms)
+        break
       case 'lookUpNow':
         this.#names.lookUpNow(clock(), message.nodeId)
         break
@@ -161,8 +179,15 @@ export class Peers implements PeerListener {
     }
   }
 
+  /** The option `whileIsolated` of the node. */
+  get whileIsolated(): (() => void) | undefined {
+    if (this.#options.setup.startsIsolated !== true) return undefined
+    return () => this.#isolation.packetDropped(this.#options.clock())
+  }
+
   sideDatagram(now: number, bytes: Uint8Array, address: string, port: number): void {
     if (!this.#sideLimit.admits(now, address)) return
+    this.#isolation.signCame(now)
     this.#options.tell({ kind: 'datagram', bytes: new Uint8Array(bytes), address, port })
   }
 
@@ -173,11 +198,12 @@ export class Peers implements PeerListener {
 
   nextDeadline(): number {
     if (this.#areVotesStale) return Number.NEGATIVE_INFINITY
-    return earlier(this.#names.nextDeadline(), this.#leavingUntil)
+    return earlier(earlier(this.#names.nextDeadline(), this.#leavingUntil), this.#isolation.deadline)
   }
 
   work(now: number): boolean {
     if (now < this.nextDeadline()) return false
+    if (now >= this.#isolation.deadline) this.#isolation.end()
     if (now >= this.#leavingUntil || this.#areVotesStale) this.#setLeaving([])
     // Votequorum lowers the expected votes by itself only while it has quorum, which one node of two has lost by now.
     if (this.#areVotesStale) this.#reload(() => {})

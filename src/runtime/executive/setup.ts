@@ -42,6 +42,8 @@ export interface ExecutiveSetup {
   readonly ringSequenceMin?: number | undefined
   /** The text of base/wire/host-report.ts at the start. */
   readonly hostReport?: string
+  /** If true, the node forms a ring of its own, and meets other nodes only after `connect` (peers.ts). */
+  readonly startsIsolated?: boolean
   readonly logFilter: LogFilterState
   /** Daemon only: realtime scheduling and locked memory. The embedded library leaves the thread unchanged. */
   readonly scheduling?: SchedulingConfiguration

@@ -4,6 +4,7 @@ import { type Change, force, rewrite, set, skip, unfiltered } from '../../suppor
 import type { BrokenRule } from './rules.js'
 
 const GROWN = 'a single node grows, and restarts with its first list'
+const REPLACED = 'a replaced host returns'
 
 const TABLE: readonly (readonly [words: string, script: string, change: Change])[] = [
   ['the given list wins over the stored one', GROWN, force('stored-list-wins', false)],
@@ -46,6 +47,8 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change])
       'this.#isCatchingUp = false; this.#sendExclusion(source, hello.nodeId, true)',
     ),
   ],
+  ['a superseded disk is admitted', REPLACED, skip('superseded-disk-is-refused')],
+  ['a node enters the ring before it has asked its peers', REPLACED, skip('ask-before-ring')],
   ['a late exclusion stops a member', 'an exclusion arrives after a newer list', skip('stale-list-excludes-no-node')],
   [
     'the list of another cluster is adopted',

@@ -14,6 +14,7 @@ import { PRIMARY_MUTATIONS } from './primary-rules.js'
 import { REMOVAL_MUTATIONS } from './removal-rules.js'
 import { REPEAT_MUTATIONS } from './repeat-rules.js'
 import { RESTART_MUTATIONS } from './restart-rules.js'
+import { RETIRED_HOST_MUTATIONS } from './retired-host-rules.js'
 import { SICK_NODE_MUTATIONS } from './sick-node-rules.js'
 
 export type CampaignMutation = TestedMutation | BrokenRule
@@ -28,6 +29,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...JOB_MUTATIONS,
   ...CLIENT_MUTATIONS,
   ...SICK_NODE_MUTATIONS,
+  ...RETIRED_HOST_MUTATIONS,
   ...RESTART_MUTATIONS,
   ...REMOVAL_MUTATIONS,
   ...PRIMARY_MUTATIONS,

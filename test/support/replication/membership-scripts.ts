@@ -4,6 +4,7 @@ import type { ListChange } from '../../../src/library/membership/changes.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { Administrator } from '../../../src/sim/replicas/membership/administrator.js'
 import type { MemberHost, MembershipPlan } from '../../../src/sim/replicas/membership/cluster.js'
+import { restartBesideRemovedNodes, returnReplacedHost } from '../../../src/sim/replicas/membership/retired-hosts.js'
 import { runMembershipHistory } from '../../../src/sim/replicas/membership/run.js'
 import type { Turns } from '../../../src/sim/replicas/operator/operator.js'
 import { TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'
@@ -151,6 +152,40 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
       yield* expectResult(administrator, one, remove(three))
       yield* administrator.operator.pause()
       yield* expectResult(administrator, two, add(three))
+    },
+  },
+
+  'a replaced host returns': { plan: { isAuthenticated: true }, play: returnReplacedHost },
+
+  'members restart while a removed node keeps starting': { play: restartBesideRemovedNodes },
+
+  'two replaced hosts boot together, partitioned from the rest': {
+    *play(administrator, [one, two, three]) {
+      const { cluster, operator } = administrator
+      const old = []
+      for (const host of [two, three]) {
+        cluster.crash(host, true)
+        old.push({ ...cluster.machineOf(host), isSuperseded: true })
+        cluster.replaceDisk(host)
+        yield* administrator.recover()
+        yield* operator.wait(TURNS_PER_SECOND / 2)
+      }
+      cluster.network.hasFaults = false
+      cluster.partition([one])
+      for (const host of [two, three]) cluster.crash(host, false)
+      const current = [two, three].map(host => cluster.machineOf(host))
+      yield* operator.wait(TURNS_PER_SECOND)
+      for (const [i, host] of [two, three].entries()) {
+        cluster.install(host, old[i]!)
+        cluster.start(host, cluster.firstList)
+      }
+      // The old disk of 3 has recorded the replacement of 2.
+      yield* operator.expect('the old host of 2 stops', () => two.process === undefined)
+      yield* operator.wait(3 * TURNS_PER_SECOND)
+      if (three.replicas[0]!.process?.replica.state === 'active') throw new CommitViolation('the old host of 3 serves')
+      cluster.partition()
+      yield* operator.expect('the old host of 3 stops', () => three.process === undefined)
+      for (const [i, host] of [two, three].entries()) cluster.install(host, current[i]!)
     },
   },
 

@@ -9,6 +9,7 @@ import type { PrimaryView, WriteLoss } from '../consensus/context.js'
 import type { HandoverState } from '../consensus/core.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import type { TransferPhase } from '../consensus/open-term.js'
+import type { ReplicaId } from '../consensus/replica-id.js'
 import type { Term } from '../consensus/term.js'
 import type { ReplicaObstacle } from './blocking-reason.js'
 import type { AppliedCommand } from './history.js'
@@ -119,6 +120,17 @@ export interface ReplicaOutput {
   refusedOlder?(member: Member, version: string): void
 }
 
+/** The directory of a replica, and those that its log records for the nodes. */
+export interface RecordedDirectories {
+  readonly own: ReplicaId
+  readonly recorded: readonly ReplicaId[]
+  /** Equal for all logs that continue one state. A restore starts another. */
+  readonly origin: string
+  /** The last term of the log, and the index of the last change of `recorded`. */
+  readonly term: Term
+  readonly index: number
+}
+
 export interface ReplicaHealth {
   /** True if this replica holds the state, commands are committed, and its directory has a vote if it needs one. */
   readonly isReady: boolean
@@ -141,6 +153,8 @@ export interface ReplicaHealth {
   readonly hasDurableWrites: boolean
   /** The era of the log, which a forced recovery raises. */
   readonly era: number
+  /** Set if this replica has a directory and a durable log. */
+  readonly directories?: RecordedDirectories | undefined
 }
 
 export interface NodeVersion {

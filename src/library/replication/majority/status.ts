@@ -6,7 +6,7 @@ import { hasDurableWrites } from '../consensus/election/status.js'
 import { RULE_LEVELS } from '../consensus/feature-rules.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import { directoryIdsOf, nodesWithoutDirectory } from '../consensus/upgrade.js'
-import type { ReplicaHealth } from '../machine/types.js'
+import type { RecordedDirectories, ReplicaHealth } from '../machine/types.js'
 
 export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHealth {
   const { group, memory, options } = core
@@ -31,6 +31,19 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
     settledVoters: isHolder && !log.votersMayChange && core.securedLength >= log.votersAt ? log.voters : undefined,
     hasDurableWrites: hasDurableWrites(memory),
     era: log.point.term.era,
+    directories: recordedDirectories(core),
+  }
+}
+
+function recordedDirectories({ memory: { log }, options }: ConsensusCore): RecordedDirectories | undefined {
+  if (options.directoryId === undefined || !log.isDurable) return undefined
+  const { root, restoredAt } = log.features
+  return {
+    own: options.directoryId,
+    recorded: log.directoryIds,
+    origin: `${restoredAt}.${root.join('.')}`,
+    term: log.point.term,
+    index: log.directoryIdsAt,
   }
 }
 

@@ -23,6 +23,8 @@ export const MEMBERSHIP_SIGHTS = [
   'conflict of two changes',
   'change refused',
   'removed node refused',
+  'removed node restarts',
+  'replaced host returns',
   'second service',
 ] as const
 export type MembershipSight = (typeof MEMBERSHIP_SIGHTS)[number]
@@ -94,6 +96,17 @@ export class MembershipChecker {
     const committed = this.#versions.get(versionOf(list))
     if (list.id.version === 0 || (committed !== undefined && describeList(committed) === describeList(list))) return
     this.#checker.violated(`node ${nodeId} stores a version ${versionOf(list)} that was not committed`)
+  }
+
+  /** A node has stopped, because it takes its disk to be superseded. */
+  superseded(nodeId: number, isSuperseded: boolean): void {
+    if (!isSuperseded) this.#checker.violated(`node ${nodeId} stops, although its disk has not been replaced`)
+  }
+
+  /** `superseded` are the members whose disks have been replaced. */
+  ringFormed(members: readonly number[], superseded: readonly number[]): void {
+    if (members.length > 1 && superseded.length > 0)
+      this.#checker.violated(`the superseded disk of node ${superseded[0]} is in the ring of ${members.join(' ')}`)
   }
 
   /** A node has stopped as a non-member. What it has heard was sent after the turn `since`. */

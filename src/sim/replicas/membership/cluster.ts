@@ -1,6 +1,6 @@
 // Hosts for embedded nodes whose list changes. Each service is a cluster of the operator histories, and all services
-// get the same rings and faults. In: what an operator or a fault does to a host, and turns. A ring forms only among
-// nodes that have each other's current address.
+// get the same rings and faults. In: what an operator or a fault does to a host, and turns. The real ring
+// (ring.ts) decides the membership. Its packets pass only between nodes that have each other's current address.
 
 import type { GossipMessage, KnownList } from '../../../library/membership/gossip.js'
 import { findNode, givenList, type NodeList } from '../../../library/membership/node-list.js'
@@ -8,13 +8,14 @@ import { Prng } from '../../prng.js'
 import { OperatedCluster, type OperatedNode } from '../operator/cluster.js'
 import { modelDisk } from '../operator/node-disk.js'
 import type { ClusterPlan } from '../operator/plan.js'
+import { MS_PER_TURN } from '../operator/process.js'
 import { MembershipChecker } from './checker.js'
 import { DatagramNetwork } from './datagrams.js'
 import { MemberProcess } from './member.js'
 
 const HOST_IDS = [1, 2, 3, 4, 5, 6] as const
-/** The probability that the rings follow a change of the network in a turn. */
-const REFORM_RATE = 0.3
+/** A packet of the ring takes this part of a turn. */
+const HOPS_PER_TURN = 5
 const LOAD = 0.3
 
 export interface MembershipPlan {
@@ -37,7 +38,22 @@ export interface MemberHost {
   /** Hosts on one side of a partition have the same number. */
   side: number
   stored: KnownList | undefined
+  /** True while a host whose disk has been replaced has this id. */
+  isSuperseded: boolean
+  ringSeq: number
   process: MemberProcess | undefined
+}
+
+/** The address and disks that a host keeps when another one gets its id. */
+export interface Machine extends Pick<MemberHost, 'address' | 'stored' | 'isSuperseded'> {
+  readonly disks: readonly Pick<OperatedNode, 'disk' | 'marker'>[]
+}
+
+interface RingPacket {
+  readonly from: MemberHost
+  readonly source: string
+  readonly target: string
+  readonly bytes: Uint8Array
 }
 
 /** A service whose rings are decided outside. */
@@ -54,7 +70,9 @@ export class MembershipCluster {
   readonly checker: MembershipChecker
   readonly network: DatagramNetwork
   turns = 0
-  #mustReform = false
+  /** The time of the rings, which advances within a turn. */
+  ringNow = 0
+  #packets: RingPacket[] = []
 
   constructor(plan: MembershipPlan, seed: number, tell: (line: string) => void) {
     this.plan = plan
@@ -66,7 +84,8 @@ export class MembershipCluster {
     )
     this.hosts = HOST_IDS.map((id, i) => {
       const replicas = this.services.map(({ nodes }) => nodes[i]!)
-      return { id, replicas, address: `10.0.0.${id}`, side: 0, stored: undefined, process: undefined }
+      const machine = { address: `10.0.0.${id}`, stored: undefined, isSuperseded: false }
+      return { id, replicas, ...machine, side: 0, ringSeq: 0, process: undefined }
     })
     this.checker = new MembershipChecker(this.firstList, this.services[0]!.checker, tell)
   }
@@ -125,7 +144,6 @@ export class MembershipCluster {
     if (host.process === undefined) return
     this.#inServices(host, (service, node) => (isPowerCut ? service.cutPower(node) : service.kill(node)))
     host.process = undefined
-    this.networkChanged()
   }
 
   /** Gives a stopped node an empty disk. */
@@ -136,6 +154,29 @@ export class MembershipCluster {
       service.replaceDisk(node)
       node.host.ringSeq = 1
     })
+  }
+
+  /** Locks are committed in memory, so crashes may lose them until the nodes next agree. */
+  excuseLostLocks(): void {
+    for (const { plan, checker } of this.services)
+      if (plan.commitsInMemory && plan.onDisk.length > 0) checker.excuse('locks')
+  }
+
+  /** Gives a stopped node a new address. */
+  move(host: MemberHost): void {
+    host.address = `10.${1 + (this.turns >> 8)}.${this.turns & 255}.${host.id}`
+    this.checker.sights.add('new address')
+  }
+
+  machineOf({ address, stored, isSuperseded, replicas }: MemberHost): Machine {
+    return { address, stored, isSuperseded, disks: replicas.map(({ disk, marker }) => ({ disk, marker })) }
+  }
+
+  /** Lets another machine run as a stopped node. */
+  install(host: MemberHost, { disks, ...machine }: Machine): void {
+    this.tell(`node ${host.id} is now the ${machine.isSuperseded ? 'old' : 'new'} host at ${machine.address}`)
+    Object.assign(host, machine)
+    for (const [i, replica] of host.replicas.entries()) Object.assign(replica, disks[i])
   }
 
   /** Blocks the event loop of a node. Its engine keeps running. */
@@ -151,11 +192,10 @@ export class MembershipCluster {
   partition(...sides: readonly (readonly MemberHost[])[]): void {
     for (const host of this.hosts) host.side = 1 + sides.findIndex(side => side.includes(host))
     this.tell(`the sides of the network are ${this.hosts.map(({ side }) => side).join(' ')}`)
-    this.networkChanged()
   }
 
-  networkChanged(): void {
-    this.#mustReform = true
+  sendPacket(from: MemberHost, target: string, bytes: Uint8Array): void {
+    this.#packets.push({ from, source: from.address, target, bytes })
   }
 
   send(from: MemberHost, target: string, message: GossipMessage): void {
@@ -165,7 +205,8 @@ export class MembershipCluster {
 
   turn(): void {
     this.turns++
-    if (this.#mustReform && this.prng.chance(REFORM_RATE)) this.#reform()
+    for (let hop = 0; hop < HOPS_PER_TURN; hop++) this.#runRings()
+    for (const host of this.hosts) this.#followRing(host)
     for (const service of this.services) service.turn()
     for (const datagram of this.network.turn()) {
       this.hosts.find(({ address }) => address === datagram.target)?.process?.inbox.push(datagram)
@@ -176,8 +217,8 @@ export class MembershipCluster {
       if (state !== undefined) this.checker.entryIn(state, this.turns)
       host.process.turn()
       if (host.replicas.some(node => node.host.isUp)) continue
+      host.process.ring.leave(this.ringNow)
       host.process = undefined
-      this.networkChanged()
     }
   }
 
@@ -185,34 +226,41 @@ export class MembershipCluster {
     for (const [i, service] of this.services.entries()) act(service, replicas[i]!)
   }
 
-  /** Groups the nodes so that all in a group reach each other. Well-connected nodes choose first. */
-  #reform(): void {
-    this.#mustReform = false
-    const running = this.hosts.filter(({ process }) => process !== undefined)
-    const linksOf = (host: MemberHost): number => running.filter(other => areConnected(host, other)).length
-    const groups: MemberHost[][] = []
-    for (const host of running.toSorted((a, b) => linksOf(b) - linksOf(a))) {
-      const group = groups.find(others => others.every(other => areConnected(host, other)))
-      if (group === undefined) groups.push([host])
-      else group.push(host)
+  #runRings(): void {
+    this.ringNow += MS_PER_TURN / HOPS_PER_TURN
+    const packets = this.#packets
+    if (packets.length > 0) this.#packets = []
+    for (const { from, source, target, bytes } of packets) {
+      const process = this.hosts.find(({ address, side }) => address === target && side === from.side)?.process
+      if (process?.ringAddressOf(from.id) === source) process.ring.receive(this.ringNow, bytes, source)
     }
-    for (const group of groups) this.#formRing(group.sort((a, b) => a.id - b.id))
+    for (const { process } of this.hosts) process?.ring.expire(this.ringNow)
+  }
+
+  /** The services get a ring once all its members have installed it, and make no progress while it is broken. */
+  #followRing({ process, side, replicas }: MemberHost): void {
+    if (process === undefined) return
+    const { installed } = process.ring
+    const group = installed?.members.map(id => this.host(id)) ?? []
+    const isNew = installed !== undefined && installed.id !== process.serviceRing
+    if (isNew && group.every(other => other.process?.ring.installed?.id === installed.id)) this.#formRing(group)
+    const isBroken = installed?.id !== process.serviceRing || group.some(other => other.side !== side)
+    for (const replica of replicas) replica.isPaused = isBroken
   }
 
   #formRing(group: readonly MemberHost[]): void {
     for (const [i, service] of this.services.entries()) {
       const hosts = group.map(({ replicas }) => replicas[i]!.host).filter(({ isUp }) => isUp)
-      if (hosts.every(({ ring }) => ring === hosts[0]!.ring && ring?.hosts.length === hosts.length)) continue
-      service.formRings([hosts])
+      if (hosts.length > 0) service.formRings([hosts])
     }
     const ids = group.map(({ id }) => id)
-    for (const { process } of group)
-      if (`${process!.nextRing ?? process!.present}` !== `${ids}`) process!.nextRing = ids
+    const superseded = ids.filter(id => this.host(id).isSuperseded)
+    this.checker.ringFormed(ids, superseded)
+    for (const { process } of group) {
+      process!.serviceRing = process!.ring.installed?.id
+      process!.nextRing = ids
+    }
   }
-}
-
-function areConnected(a: MemberHost, b: MemberHost): boolean {
-  return a.side === b.side && a.process?.addressOf(b.id) === b.address && b.process?.addressOf(a.id) === a.address
 }
 
 function servicePlan({ hasDisks }: MembershipPlan, name: MembershipPlan['services'][number]): ClusterPlan {

@@ -72,7 +72,7 @@ export class SimEditorHost implements EditorHost {
   /** The voters of all simulated replicas follow the list. */
   replicaThatNeeds(): undefined {}
 
-  /** The simulated ring has no token timeout. */
+  /** The simulated ring notices a stop within the editor's own margin. */
   async detectionMs(): Promise<number> {
     return 0
   }

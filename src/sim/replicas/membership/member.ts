@@ -1,16 +1,17 @@
 // The process of an embedded node, without its replicas. It runs the real gossip and editor, as membership/driver.ts
-// does, and a model of the engine's peers. Input: datagrams, rings and turns. Output: datagrams, the stored list, and
-// the lists that the engine and the services use, each with a delay.
+// does, the real ring, and a model of its peers. Input: datagrams, rings and turns. Output: datagrams, the stored list,
+// and the lists that the engine and the services use, each with a delay.
 
 import { type GossipMessage, type GossipOutput, ListGossip } from '../../../library/membership/gossip.js'
 import { ListEditor } from '../../../library/membership/list-editor.js'
 import { KNET_NODE_ID_MAX } from '../../../library/membership/member-checks.js'
-import { type ClusterMember, leavingVoters, type NodeList } from '../../../library/membership/node-list.js'
+import { type ClusterMember, leavingVoters, memberOf, type NodeList } from '../../../library/membership/node-list.js'
 import type { OperatedNode } from '../operator/cluster.js'
 import { MS_PER_TURN, TURNS_PER_SECOND } from '../operator/process.js'
 import type { MemberHost, MembershipCluster } from './cluster.js'
 import { DELAY_MAX_TURNS, type GossipDatagram } from './datagrams.js'
 import { SimEditorHost } from './editor-host.js'
+import { MemberRing } from './ring.js'
 
 /** How long a node that knows of its removal waits for a newer list. */
 const CONTACT_TURNS = 3 * TURNS_PER_SECOND
@@ -29,6 +30,9 @@ interface Peer {
 export class MemberProcess {
   readonly host: MemberHost
   readonly gossip: ListGossip
+  readonly ring: MemberRing
+  /** The id of the ring on which the services run. */
+  serviceRing: string | undefined
   readonly inbox: GossipDatagram[] = []
   /** The nodes of the ring, as this process has last heard. */
   present: readonly number[] = []
@@ -45,6 +49,9 @@ export class MemberProcess {
   /** Changes that have yet to reach the engine or a service, in order. */
   #pending: { readonly at: number; readonly apply: () => void }[] = []
   #isConfirmed = false
+  #blocked: readonly number[] = []
+  #ringTraffic: 'none' | 'dropped' | 'reported' = 'none'
+  readonly #hasStoredState: boolean
 
   constructor(cluster: MembershipCluster, host: MemberHost, given: NodeList) {
     this.host = host
@@ -65,7 +72,23 @@ export class MemberProcess {
       limits: { nodeIdMax: KNET_NODE_ID_MAX, ownAddress: host.address },
       changed: async () => {},
     })
-    this.#setPeers(this.gossip.nodes)
+    this.#hasStoredState = host.replicas[0]!.marker !== undefined
+    this.ring = new MemberRing(cluster.ringNow, given.nodes.length, {
+      nodeId: host.id,
+      file: host,
+      random: cluster.prng.float,
+      peers: () => [...this.#peers.keys()].filter(nodeId => nodeId !== host.id),
+      send: (nodeId, bytes) => {
+        const target = this.ringAddressOf(nodeId)
+        if (target !== undefined) cluster.sendPacket(host, target, bytes)
+      },
+      dropped: () => {
+        if (this.#ringTraffic === 'none') this.#ringTraffic = 'dropped'
+      },
+    })
+    // The engine starts with the given list.
+    this.#setPeers(given.nodes.map(memberOf))
+    this.#later(APPLY_TURNS, () => this.#setPeers(this.gossip.nodes))
     for (const replica of host.replicas) {
       configure(replica, this.gossip.nodes)
       replica.changing = {
@@ -83,6 +106,10 @@ export class MemberProcess {
     return nodeId === this.host.id ? this.host.address : this.#peers.get(nodeId)?.address
   }
 
+  ringAddressOf(nodeId: number): string | undefined {
+    return this.#blocked.includes(nodeId) ? undefined : this.addressOf(nodeId)
+  }
+
   /** Makes a call in the next turn of this process. It never settles if the process exits meanwhile. */
   async edit(call: (editor: ListEditor) => Promise<void>): Promise<void> {
     await this.#editorHost.timers.pause(0)
@@ -92,17 +119,21 @@ export class MemberProcess {
   turn(): void {
     const { gossip, now } = this
     const { turns } = this.#cluster
-    for (const [nodeId, { until }] of this.#peers) {
-      if (until > turns) continue
-      this.#peers.delete(nodeId)
-      this.#cluster.networkChanged()
-    }
+    for (const [nodeId, { until }] of this.#peers) if (until <= turns) this.#peers.delete(nodeId)
     if (this.stalledUntil > turns || this.isExcluded) return
     while (this.#pending.length > 0 && this.#pending[0]!.at <= turns) this.#pending.shift()!.apply()
     if (this.nextRing !== undefined) {
       this.present = this.nextRing
       this.nextRing = undefined
       gossip.ringChanged(now, this.present)
+    }
+    // The driver starts the gossip when the engine has the stored list.
+    if (turns < this.#startedAt + APPLY_TURNS) return
+    const isRead = !this.#hasStoredState || this.host.replicas[0]!.process !== undefined
+    if (isRead && !gossip.isRemoved) gossip.opened(now)
+    if (this.#ringTraffic === 'dropped') {
+      this.#ringTraffic = 'reported'
+      gossip.ringTrafficSeen(now)
     }
     if (this.inbox.length > 0) for (const each of this.inbox.splice(0)) gossip.receive(now, each.source, each.message)
     if (!this.#isConfirmed) this.#confirm()
@@ -138,10 +169,13 @@ export class MemberProcess {
       hint: (nodeId, address) => {
         const peer = this.#peers.get(nodeId)
         if (peer !== undefined) peer.address = address
-        cluster.networkChanged()
       },
       lookUp: () => {},
-      block: () => {},
+      block: nodeIds => {
+        this.#blocked = nodeIds
+      },
+      connect: () => this.#later(1, () => this.ring.connect(cluster.ringNow)),
+      directories: () => host.replicas[0]!.process?.replica.status.directories,
       nodesChanged: () => this.#apply(),
       catchUp: done => {
         this.#editor.catchUp().then(done)
@@ -155,20 +189,26 @@ export class MemberProcess {
         this.#editor.excluded()
         this.#stop()
       },
+      superseded: () => {
+        cluster.checker.superseded(host.id, host.isSuperseded)
+        this.#stop()
+      },
       log: (_, message) => cluster.tell(`  node ${host.id}: ${message}`),
     }
   }
 
   #apply(): void {
-    const { turns, prng, plan } = this.#cluster
+    const { plan } = this.#cluster
     const { nodes } = this.gossip
-    const later = (delay: number, apply: () => void): void => {
-      this.#pending.push({ at: turns + prng.int(delay), apply })
-    }
-    later(APPLY_TURNS, () => this.#setPeers(nodes))
+    this.#later(APPLY_TURNS, () => this.#setPeers(nodes))
     for (const [i, replica] of this.host.replicas.entries()) {
-      later(i === 0 ? APPLY_TURNS : plan.lagTurns, () => configure(replica, nodes))
+      this.#later(i === 0 ? APPLY_TURNS : plan.lagTurns, () => configure(replica, nodes))
     }
+  }
+
+  #later(turnsMax: number, apply: () => void): void {
+    const { turns, prng } = this.#cluster
+    this.#pending.push({ at: turns + prng.int(turnsMax), apply })
   }
 
   #setPeers(nodes: readonly ClusterMember[]): void {
@@ -183,7 +223,7 @@ export class MemberProcess {
       const address = known?.listed === listed ? known.address : listed
       this.#peers.set(nodeId, { listed, address, until: Number.POSITIVE_INFINITY })
     }
-    this.#cluster.networkChanged()
+    this.ring.listChanged(this.#cluster.ringNow, nodes.length)
   }
 }
 

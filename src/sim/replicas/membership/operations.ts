@@ -33,8 +33,7 @@ export class ChangeRound {
 
   *play(): Turns {
     const { cluster, prng, operator } = this.#administrator
-    for (const { plan, checker } of cluster.services)
-      if (plan.commitsInMemory && plan.onDisk.length > 0) checker.excuse('locks')
+    cluster.excuseLostLocks()
     const faultRate = prng.pick(FAULT_RATES)
     for (let steps = 2 + prng.int(10); steps > 0; steps--) {
       if (prng.chance(faultRate)) this.#fault()
@@ -110,8 +109,7 @@ export class ChangeRound {
     if (!this.#mayMove || !cluster.plan.isAuthenticated) return
     this.#mayMove = false
     cluster.crash(host, false)
-    host.address = `10.${1 + (cluster.turns >> 8)}.${cluster.turns & 255}.${host.id}`
-    cluster.checker.sights.add('new address')
+    cluster.move(host)
     const { id, address } = host
     if (prng.chance(0.5))
       administrator.call(caller, `move ${id} to ${address}`, editor => editor.setAddress(id, address))

@@ -10,8 +10,8 @@ import type { Turns } from '../operator/operator.js'
 import { Administrator } from './administrator.js'
 import { MembershipCluster, type MembershipPlan } from './cluster.js'
 import { ChangeRound } from './operations.js'
+import { restartBesideRemovedNodes, returnReplacedHost } from './retired-hosts.js'
 
-const ROUNDS_PER_HISTORY = 2
 const NODE_COUNTS = [1, 2, 3, 3, 3, 4, 5] as const
 const SERVICES: readonly MembershipPlan['services'][] = [['maps'], ['maps'], ['maps', 'queues'], ['maps', 'locks']]
 const LAGS_TURNS = [3, 20, 100] as const
@@ -66,9 +66,11 @@ function planCluster(prng: Prng): MembershipPlan {
 }
 
 function* operate(administrator: Administrator, script: MembershipOptions['script']): Turns {
+  const change = (): Turns => new ChangeRound(administrator).play()
+  const retired = administrator.prng.pick([restartBesideRemovedNodes, returnReplacedHost])
   yield* administrator.recover()
-  for (let rounds = script === undefined ? ROUNDS_PER_HISTORY : 1; rounds > 0; rounds--) {
-    yield* script?.(administrator) ?? new ChangeRound(administrator).play()
+  for (const round of script === undefined ? administrator.prng.shuffled([change, change, retired]) : [script]) {
+    yield* round(administrator)
     yield* administrator.recover()
   }
 }

@@ -1,0 +1,66 @@
+// Hosts that return after they have been replaced, on real nodes.
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { describe, it, type TestContext } from 'node:test'
+import type { Cluster } from '../../../../src/index.js'
+import { addressed, changingCluster, KEY, untilVoters } from '../../../support/library/changing-cluster.js'
+import { unless } from '../../../support/requirements.js'
+
+const ALL = [1, 2, 3]
+const FIRST_LIST = addressed(...ALL)
+const SUPERSEDED = {
+  name: 'NotAMemberError',
+  isSuperseded: true,
+  wasRemoved: false,
+  message: /another disk has replaced/,
+}
+
+/** A node is refused during its start, or stops soon after. */
+const refusalOf = (starting: Promise<Cluster>) =>
+  starting.then(async node => Promise.reject((await once(node, 'end'))[0]))
+
+/** Node 3 is replaced by a host with the volume 'new'. */
+async function replaced(t: TestContext, address: string, encryption: { key: string } | false) {
+  const site = await changingCluster(t, { engine: 'dgram', encryption, handOverMs: 0 })
+  const [one, two, old] = await site.found(...ALL)
+  await old.close()
+  const startNew = () => site.startIn('new', 3, [...addressed(1, 2), { nodeId: 3, address }])
+  const three = await startNew()
+  await untilVoters(ALL, one, two, three)
+  await three.map('orders').set('first', 2)
+  return { site, one, two, three, startNew }
+}
+
+describe('a host whose disk has been replaced', { skip: unless('loopback network'), timeout: 180_000 }, () => {
+  it('is refused whether its replacement runs or not, and returns as a new node', async t => {
+    const { site, one, two, three, startNew } = await replaced(t, '127.0.0.33', { key: KEY })
+    await assert.rejects(refusalOf(site.start(3, FIRST_LIST)), SUPERSEDED)
+    await three.close()
+    await assert.rejects(refusalOf(site.start(3, FIRST_LIST)), SUPERSEDED)
+    await assert.rejects(refusalOf(site.join(3, { nodeId: 3 })), SUPERSEDED)
+    assert.equal(site.lines.filter(line => line.startsWith('1: Node 3 at 127.0.0.3 is refused')).length, 1)
+    const back = await startNew()
+    await untilVoters(ALL, one, two, back)
+
+    site.wipe(3)
+    const four = await site.join(3)
+    await untilVoters([...ALL, 4], one, two, back, four)
+    assert.equal(await four.map('orders').get('first'), 2)
+  })
+
+  it('is refused at the same address after all nodes have stopped, and continues alone only by force', async t => {
+    const { site, one, two, three } = await replaced(t, '127.0.0.3', false)
+    await Promise.all([one, two, three].map(node => node.close()))
+    const refused = assert.rejects(refusalOf(site.start(3, FIRST_LIST)), SUPERSEDED)
+    const member = await site.start(1, FIRST_LIST)
+    await refused
+    await member.close()
+
+    const alone = await site.start(3, FIRST_LIST)
+    await alone.forceRecovery()
+    assert.equal(await alone.map('orders').get('first'), 1)
+    site.wipe(1)
+    assert.equal(await (await site.join(1, { member: '127.0.0.3' })).map('orders').get('first'), 1)
+  })
+})
