@@ -91,6 +91,7 @@ it('admits the group of the socket and uidgid, and only uidgid to the manager', 
   const address = await until('the port', WAIT_MS, () => /clients at (\S+)\. tls=on/.exec(server.stderr)?.[1])
   const remote = new NetworkClient(address, ca, tokenHandshake(app.token))
   await remote.call('session.open', { service: 'maps', leaseMs: 5000 })
+  await until('its own address', WAIT_MS, () => JSON.stringify(remote.servers)?.includes(address) || undefined)
   server.kill('SIGTERM')
   await remote.next('closing')
 })

@@ -238,7 +238,7 @@ export class ClientListener {
   #keepDirectory(network: Network, advertiser: Advertiser): void {
     const { timers, departure } = this.#cluster.context
     if (this.#closing !== undefined || departure.isClosed) return
-    network.exchange.join()
+    network.exchange.review()
     advertiser.review(network.files.certificate?.content)
     network.guard.announceServers()
     this.#directoryTimer = timers.after(DIRECTORY_MS, () => this.#keepDirectory(network, advertiser)).unref()

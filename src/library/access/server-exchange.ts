@@ -29,6 +29,7 @@ export class ServerExchange {
   #configured: ConfiguredNodes | undefined
   #group: Group | undefined
   #isJoining = false
+  #isUnsent = false
   #isClosed = false
   #latest: { readonly json: string; readonly directories: Directories } | undefined
 
@@ -56,8 +57,9 @@ export class ServerExchange {
     this.#send()
   }
 
-  /** Call it periodically: it joins again after a failure. */
-  async join(): Promise<void> {
+  /** Call it periodically: it joins, and repeats a join or a message that has failed. */
+  async review(): Promise<void> {
+    if (this.#isUnsent) this.#send()
     if (this.#group !== undefined || this.#isJoining || this.#isClosed) return
     this.#isJoining = true
     const onEnd = (): void => {
@@ -100,7 +102,10 @@ export class ServerExchange {
   }
 
   #send(): void {
-    // After a failure, the group is joined again, and that repeats the message.
-    if (this.#own !== undefined) this.#group?.send(Buffer.from(this.#own)).catch(() => {})
+    this.#isUnsent = false
+    if (this.#own === undefined) return
+    this.#group?.send(Buffer.from(this.#own)).catch(() => {
+      this.#isUnsent = true
+    })
   }
 }

@@ -27,7 +27,7 @@ const RETRY_MAX_MS = 1000
 /** A connection that ends sooner counts as a failed attempt. */
 const STABLE_MS = 1000
 /**
- * After more than this many connections in a row that have ended within this time, the client no longer returns to the
+ * After more than this many connections in a row that have closed within this time, the client no longer returns to the
  * start of its list. The first servers may accept it without a majority.
  */
 const BRIEF_CONNECTIONS = 2
