@@ -38,7 +38,7 @@ const LOOKS_PER_THRESHOLD = 4
 const ENDING_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1'] as const
 const SIGNAL_LINE = 'Node was shut down by a signal'
 
-/** What depends on the node's address and id. */
+/** The parts that depend on the node's address and id. */
 export interface NodeParts {
   /** Reloads the configuration file and changes the log settings at run time. */
   readonly live: Pick<LiveConfiguration, 'read' | 'changeLogging' | 'reopenLogFiles'>

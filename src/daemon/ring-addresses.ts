@@ -106,7 +106,7 @@ export class RingAddresses {
     }
   }
 
-  /** What a ring without an address waits for. */
+  /** The awaited address of a ring, as text. */
   describe(ring: number): string {
     return `an address that matches bindnetaddr ${this.#choices.get(ring)?.bindnetaddr} on ring ${ring}`
   }

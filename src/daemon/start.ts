@@ -151,7 +151,8 @@ export async function start({
     pidFile,
     serveStatus: await statusServer(configuration, logger, nodes),
     nextNode: async () => {
-      if (recording !== undefined) log('notice', 'MAIN', `The recording in ${recordFile} has ended with the old node.`)
+      if (recording !== undefined)
+        log('notice', 'MAIN', `The recording in ${recordFile} is closed: it covers one address.`)
       addresses.poll()
       return nodes.prepare(await withAddresses(await loadAgain(), waiting))
     },
