@@ -9,6 +9,7 @@ import { disk } from '../../base/sys/disk.js'
 import { syncDirectory } from '../../base/sys/durable-files.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { nodeDirectoryPath } from '../../library/coordination/replica/disk/service-directories.js'
+import { WaitTimeoutError } from '../../library/core/errors.js'
 import { normalAddress } from '../../library/membership/member-checks.js'
 import type { ClusterMember } from '../../library/membership/node-list.js'
 import { PRIVATE_CLUSTER_NAME } from '../../library/membership/settings.js'
@@ -24,6 +25,7 @@ const CLUSTER_NAME = 'corosync-ts'
 /** Nodes of 0.2.0 lack token parking, and all members of a ring need the same number of idle rotations. */
 const TOTEM = { seqno_unchanged_const: 4 }
 const LOOPBACK = '127.0.0.1'
+const NODE_FOLDER = /^services-[^.]*-(\d+)$/
 const PRIVATE_FOLDER = { recursive: true, mode: 0o700 } as const
 
 /** Creates the directory if necessary. */
@@ -34,7 +36,7 @@ export async function lockStateDirectory({ ring, node: { stateDir } }: Standalon
     const lock = await DirectoryLock.acquire(await disk.realpath(stateDir), disk)
     if (lock === undefined)
       throw new Error('another node is running on it. Stop that node, or pass another --state-dir')
-    const other = (await disk.readdir(stateDir)).find(name => /^services-[^.]*-\d+$/.test(name) && !isOwn(name, ring))
+    const other = (await disk.readdir(stateDir)).find(name => NODE_FOLDER.test(name) && !isOwn(name, ring))
     if (other === undefined) return lock
     await lock.release()
     const advice = "Pass that node's options, or another --state-dir. To move data, use a backup and --restore"
@@ -84,7 +86,14 @@ export async function launchStandalone(
   await disk.mkdir(dirname(socket), PRIVATE_FOLDER).catch(() => {})
   if (ring.kind !== 'joined') return startNode({ ...(await startOptionsOf(options)), log })
   const { kind: _, ...joining } = ring
-  return joinCluster({ ...node, ...joining, log, signal })
+  // Until its list changes, a node that was started with --nodes has its id only in the name of its folder.
+  const [storedId] = (await disk.readdir(node.stateDir)).flatMap(name => NODE_FOLDER.exec(name)?.[1] ?? [])
+  const nodeId = joining.nodeId ?? (storedId === undefined ? undefined : Number(storedId))
+  return joinCluster({ ...node, ...joining, ...(nodeId && { nodeId }), log, signal }).catch(error => {
+    if (error instanceof WaitTimeoutError && storedId !== undefined)
+      error.message += '. If no node runs, start one with --nodes and the present address of every node'
+    throw error
+  })
 }
 
 /** Resolves with the text for the user. */

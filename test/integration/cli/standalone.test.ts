@@ -76,6 +76,21 @@ describe('corosync-node', () => {
     assert.doesNotMatch(await site.run(`node ${options} ${current} --state-dir c --restore b`), /warning/)
   })
 
+  it('keeps the id of its disk when a founder joins from another address', {
+    skip: unless('loopback network'),
+  }, async t => {
+    const site = new StandaloneSite()
+    t.after(() => site.end())
+    await site.run('services init s --host 127.0.0.1')
+    const common = `--secrets-dir s/node --listen 127.0.0.1:0 --ring-port ${await freePort()} --max-lease 1`
+    const found = (id: number) =>
+      site.startNode(`${common} --state-dir d${id} --node-id ${id} --nodes 127.0.0.1,127.0.0.2`)
+    const [, second] = await Promise.all([found(1), found(2)])
+    await second.stop()
+    const moved = await site.startNode(`${common} --state-dir d2 --join 127.0.0.1 --address 127.0.0.12`)
+    assert.match(moved.stdout, /^ready: node 2 /)
+  })
+
   it('takes each option from the environment, and reports variables without an effect', () => {
     const warnings: string[] = []
     const parse = (values: Record<string, string>, ...args: string[]) => {
