@@ -100,5 +100,7 @@ if (isMainThread) {
     }
     process.send!({ threads: await readThreads(collectsGarbage), malloc: readMalloc() } satisfies ProbeReading)
   })
+  // The benchmark may be killed.
+  process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
   process.channel!.unref()
 }

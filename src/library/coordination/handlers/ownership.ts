@@ -17,7 +17,7 @@ import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
 import { calledReplica } from './services.js'
 
 export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTicket> {
-  /** Of several locks, the last. */
+  /** The claim, or the last one if there are several locks. */
   readonly claim: Claim<Request, Held>
   readonly #held: ClaimSet<Request, Held>
   readonly #service: ExpiringClaims<Request, Held>

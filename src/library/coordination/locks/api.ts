@@ -40,7 +40,7 @@ export type WhileHeld<Held, Result> = (held: Held) => Result | PromiseLike<Resul
 
 /** A granted lock or leadership, valid until it is released or lost. */
 class Ownership extends Holder {
-  /** Of several locks, the first name in their order. */
+  /** The name, or the first one if there are several locks. */
   readonly name: string
   readonly #service: LockService
   readonly #held: LockSet
