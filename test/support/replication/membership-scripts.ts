@@ -89,12 +89,15 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
       const { cluster, operator } = administrator
       yield* expectResult(administrator, one, add(four))
       yield* administrator.recover()
+      cluster.crash(four, false)
+      yield* operator.wait(3 * TURNS_PER_SECOND)
       // The first greetings of node 3 are lost, and no ring forms without it.
+      cluster.network.isDown = true
       cluster.crash(three, true)
       cluster.replaceDisk(three)
       cluster.start(three, cluster.firstList)
-      three.process!.nextRing = [one.id, two.id, three.id]
-      yield* operator.wait(TURNS_PER_SECOND / 2)
+      yield* operator.wait(2 * TURNS_PER_SECOND)
+      cluster.network.isDown = false
     },
   },
 

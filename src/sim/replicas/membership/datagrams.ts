@@ -24,6 +24,8 @@ export class DatagramNetwork {
   #turn = 0
   /** If false, no datagram is lost or late. */
   hasFaults = true
+  /** If true, every datagram is lost. */
+  isDown = false
 
   constructor(prng: Prng) {
     this.#prng = prng
@@ -31,6 +33,7 @@ export class DatagramNetwork {
   }
 
   send(datagram: GossipDatagram): void {
+    if (this.isDown) return
     const isHit = (): boolean => this.hasFaults && this.#prng.chance(this.#faultRate)
     for (let copies = isHit() ? 2 : 1; copies > 0; copies--) {
       if (isHit()) continue
