@@ -18,13 +18,15 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
     'delays all packets': [['delayed reports count', skip('isolated-node-abstains')]],
     'sends bulk data over a slow link': [['a busy sender counts as slow', skip('keep-backlogged-node')]],
   }),
+  ...caughtIn('unit/engine/totem/membership/connectivity', {
+    'like the next ring': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
+  }),
   ...caughtIn('sim/readmission', {
     'repeated partitions': [['every failure causes a wait', set('only-repeated-restarts-wait', 'true')]],
     'while another node joins': [['it is removed', skip('no-restart-verdict-in-merge')]],
     'with its whole ring': [['only the invited node responds', set('readmit-whole-ring', 'false')]],
     'waits longer after each restart': [['the wait is constant', set('probation-grows', '1')]],
     'gives up its quorum on time': [['it waits for lost joins', set('yielding-node-gives-up-quorum', 'false')]],
-    'no more than a crashed node': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
     'in the same round': [['the second node yields a round later', skip('yield-before-round-restarts')]],
     'a link of libknet': [['quick pings shorten the wait', set('readmit-no-sooner-than-libknet', '0')]],
     'stalls the ring only once': [['the first restart is admitted', set('late-restart-waits', 'false')]],

@@ -152,3 +152,15 @@ describe('a C daemon outside that refuses the ring at every attempt', () => {
     assert.deepEqual(pausesOf([1, 2], ring), [0, 0, 2, 4, 8, 8])
   })
 })
+
+describe('a node that yields', () => {
+  it('numbers its joins like the next ring, so that older releases and C daemons leave COMMIT', () => {
+    const { network, members } = form([...ALL, 4])
+    const traffic = new Traffic(network, (from, to) => to !== 4 || from === 2 || from === 4)
+    network.run(FAST.tokenTimeoutMs + 2 * FAST.consensusMs)
+    const first = traffic.joins.findIndex(({ message }) => message.notes?.yieldsTo.length)
+    const before = Math.max(...traffic.joins.slice(0, first).map(({ message }) => message.ringSeq))
+    assert.deepEqual([traffic.joins[first]?.from, traffic.joins[first]?.message.ringSeq], [4, before + 4])
+    assert.deepEqual(members[0]!.ring.members, ALL)
+  })
+})
