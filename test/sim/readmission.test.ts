@@ -112,7 +112,7 @@ describe('a failed node', () => {
 
   it('causes no loss of quorum if it restarts while another node joins', () => {
     const seen = watch({ nodes: 4, links: 1 }, [crash(1, 9600), at(5250, crash(3, 7600))], 20_000)
-    assert.deepEqual([seen.lostQuorum, seen.rings.get(1)], [[], [1, 2, 3, 4]])
+    assert.deepEqual([seen.lostQuorum, seen.rings.get(1), seen.changes], [[], [1, 2, 3, 4], 3])
   })
 
   it('is back within a second when a cut from one peer ends', () => {
