@@ -32,7 +32,7 @@ import type { ClusterSettings } from './settings.js'
 const CONTACT_MS = { given: 50, stored: 300, removed: 3000 } as const
 const CONTACT_POLL_MS = 5
 /** A node whose disk takes longer to read enters the ring without having it checked first. */
-const OPEN_MS = 30_000
+const OPEN_MS = 10_000
 /** The engine waits this long for the gossip, which runs on the application's event loop. */
 const BUSY_LOOP_MS = 2000
 /** The interval of `ListEditor.review` while it has work. */
@@ -114,6 +114,7 @@ export class MembershipDriver {
       this.gossip.ringChanged(this.#now, members)
       this.#schedule()
     })
+    peers.limitIsolation(OPEN_MS)
     peers.ringTraffic.then(() => {
       this.gossip.ringTrafficSeen(this.#now)
       this.#schedule()
@@ -156,7 +157,13 @@ export class MembershipDriver {
       const { replica } = mapsOf(this.#cluster)
       if (replica.isHeld) await replica.hold()
     }
-    const limit = timers.after(OPEN_MS, () => this.opened()).unref()
+    const giveUp = (): void => {
+      if (this.#isClosed || !this.gossip.isIsolated) return
+      const effect = 'It enters the ring before the other nodes have checked its disk'
+      this.#cluster.context.log('warning', `This node has not read its maps within ${OPEN_MS / 1000} s. ${effect}.`)
+      this.opened()
+    }
+    const limit = timers.after(OPEN_MS, giveUp).unref()
     const opening = open().then(() => {
       limit.cancel()
       this.opened()

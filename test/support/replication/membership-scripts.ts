@@ -85,7 +85,7 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'a node loses its list unnoticed, and a node that it does not know is needed': {
     plan: { isAuthenticated: false },
-    *play(administrator, [one, two, three, four]) {
+    *play(administrator, [one, , three, four]) {
       const { cluster, operator } = administrator
       yield* expectResult(administrator, one, add(four))
       yield* administrator.recover()
