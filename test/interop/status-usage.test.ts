@@ -140,6 +140,8 @@ describe('the data on the status page', { skip: unless('chromium') }, () => {
     await browser.shows(/Names are hidden.*No lock is held.*Connections to this node: \d/s)
     server.kill('SIGSTOP')
     await browser.shows(/^(?!.*does not answer).*may be stale: the coordination server did not reply/s)
+    await browser.shows(/Do not restart a node now: the coordination server did not reply/)
+    assert.equal(await browser.evaluate(`document.getElementById('verdict').className`), 'half')
     server.kill('SIGKILL')
     await browser.shows(/may be stale: the coordination server is not running/)
     await fits('daemon')

@@ -8,9 +8,9 @@ export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integratio
   'names a frozen voter of three': [
     ['an old report counts', set('probe-needs-new-entry', '0')],
     ['a bare majority is enough', set('probe-needs-spare-voter', 'true')],
-    ['a silent holder counts', set('probe-needs-checksum', 'true')],
   ],
-  'until a change of the nodes is complete': [
+  'of a state in memory': [['a silent holder counts', set('probe-needs-checksum', 'true')]],
+  'during a change of the voters': [
     ['an addition is ignored', skip('restart-waits-for-added-voter')],
     ['a removal is ignored', skip('restart-waits-for-removal')],
   ],

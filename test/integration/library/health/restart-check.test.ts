@@ -12,6 +12,8 @@ import { type Cluster, type StartOptions, startNode } from '../../../../src/inde
 import { ClientListener, LISTENER_CALLS } from '../../../../src/library/access/listener.js'
 import { loadedReplicas } from '../../../../src/library/coordination/lifecycle/service-replica.js'
 import { RestartSummary } from '../../../../src/library/health/restart-summary.js'
+import { probeVoters } from '../../../../src/library/health/voter-probe.js'
+import type { ReplicaDriver } from '../../../../src/library/replication/driver.js'
 import { createTestCluster } from '../../../../src/testing.js'
 import { makeSecrets } from '../../../support/access/secrets.js'
 import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.js'
@@ -58,7 +60,7 @@ async function site(t: TestContext, count: number) {
 const reasonsOf = async (node: Cluster): Promise<string> => (await node.health.checkRestart()).reasons.join('; ')
 const passes = (node: Cluster) => eventually('a passed check', async () => (await node.health.checkRestart()).isOk)
 
-describe('the check before a restart, in an idle cluster without disks', () => {
+describe('the check before a restart, in an idle cluster', () => {
   async function checkWithFrozen(t: TestContext, nodes: number, frozen: readonly number[]) {
     const cluster = await createTestCluster({ nodes })
     t.after(() => cluster.close())
@@ -78,7 +80,21 @@ describe('the check before a restart, in an idle cluster without disks', () => {
   })
 })
 
-describe('the check before a restart, on disk', { skip: unless('loopback network') }, () => {
+describe('the check of one service', () => {
+  it('fails during a change of the voters', async () => {
+    const reason = (settledVoters: number[] | undefined, voters: number[], leaving: number[] = []) => {
+      const driver = { algorithm: { control: { status: { settledVoters } } } } as unknown as ReplicaDriver<unknown>
+      return probeVoters(driver, () => ({ lists: { nodes: voters, voters }, leaving }), false)
+    }
+    assert.equal(await reason([1, 2, 3], [1, 2, 3]), undefined)
+    assert.match(`${await reason(undefined, [1, 2, 3])}`, /not committed/)
+    assert.match(`${await reason([1, 2, 3], [1, 2, 3, 4])}`, /addition of node 4/)
+    assert.match(`${await reason([1, 2, 3], [1, 2])}`, /removal of node 3/)
+    assert.match(`${await reason([1, 2], [1, 2], [3])}`, /removal of node 3/)
+  })
+})
+
+describe('the check before a restart, on real nodes', { skip: unless('loopback network') }, () => {
   it('fails beside a frozen replica, and until a change of the nodes is complete, unlike readiness', async t => {
     const { start, ready, secrets } = await site(t, 3)
     const [one, , three] = await Promise.all([start(1, { listen: secrets.listen }), start(2), start(3)])
@@ -105,6 +121,14 @@ describe('the check before a restart, on disk', { skip: unless('loopback network
     t.mock.getter(algorithm.control!, 'status', () => ({ ...status, settledVoters: voters }))
     await assert.rejects(one.removeNode(3, { waitMs: 0 }), /still being removed/)
     await eventually('the removal', async () => /removal of node 3 is incomplete/.test(await reasonsOf(one)))
+  })
+
+  it('names a frozen voter of a state in memory', async t => {
+    const { start } = await site(t, 3)
+    const [one, , three] = await Promise.all([1, 2, 3].map(nodeId => start(nodeId, { memoryOnly: true })))
+    await passes(one!)
+    freeze(t, three!)
+    assert.match(await reasonsOf(one!), /^all services: node 3 did not confirm a write/)
   })
 
   it('names each file that would fail the next start, also on the status page', async t => {
