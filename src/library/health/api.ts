@@ -55,7 +55,7 @@ export interface HealthSource {
   readonly listenerProblem?: string | undefined
   ring(): Promise<RingStanding>
   replicas(): Promise<readonly ReplicaReading[]>
-  /** What the files of this node and the voters of its services have against a restart. */
+  /** The reasons against a restart, from the files of this node and the voters of its services. */
   restartProblems?(mayWrite: boolean): Promise<readonly string[]>
   /** Undefined if this node manages no services. Never rejects. */
   availability?(): Promise<AvailabilityReading | undefined>
