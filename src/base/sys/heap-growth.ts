@@ -6,9 +6,9 @@
 import { setV8Flags } from './jit.js'
 import { isNodeJs } from './runtime.js'
 
-/** A larger young generation saves time only if there are this many minor collections within BUSY_MS. */
+/** A larger young generation saves time only if there are this many minor collections within BUSY_WINDOW_MS. */
 export const BUSY_COLLECTIONS = 8
-export const BUSY_MS = 1000
+export const BUSY_WINDOW_MS = 1000
 
 export const FRUGAL_FLAGS = ['--heap-growing-percent=30', '--semi-space-growth-factor=1']
 const DEFAULT_FLAGS = ['--heap-growing-percent=0', '--semi-space-growth-factor=2']
@@ -27,7 +27,7 @@ export class HeapGrowth {
   collected(atMs: number): void {
     const times = this.#times
     if (times.push(atMs) > BUSY_COLLECTIONS) times.shift()
-    const isBusy = times.length === BUSY_COLLECTIONS && atMs - times[0]! <= BUSY_MS
+    const isBusy = times.length === BUSY_COLLECTIONS && atMs - times[0]! <= BUSY_WINDOW_MS
     if (isBusy !== this.#isBusy) this.#setFlags(isBusy ? DEFAULT_FLAGS : FRUGAL_FLAGS)
     this.#isBusy = isBusy
   }

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { BUSY_COLLECTIONS, BUSY_MS, FRUGAL_FLAGS, HeapGrowth } from '../../../../src/base/sys/heap-growth.js'
+import { BUSY_COLLECTIONS, BUSY_WINDOW_MS, FRUGAL_FLAGS, HeapGrowth } from '../../../../src/base/sys/heap-growth.js'
 
 describe('the growth of the heap', () => {
   it('is permitted only while minor collections are frequent', () => {
@@ -16,12 +16,12 @@ describe('the growth of the heap', () => {
       }
     }
     collect(BUSY_COLLECTIONS - 1, 1)
-    collect(100, BUSY_MS)
+    collect(100, BUSY_WINDOW_MS)
     collect(BUSY_COLLECTIONS - 2, 1)
     assert.deepEqual(areFrugal, [true])
-    collect(100, BUSY_MS / BUSY_COLLECTIONS)
+    collect(100, BUSY_WINDOW_MS / BUSY_COLLECTIONS)
     assert.deepEqual(areFrugal, [true, false])
-    collect(1, BUSY_MS)
+    collect(1, BUSY_WINDOW_MS)
     assert.deepEqual(areFrugal, [true, false, true])
   })
 })
