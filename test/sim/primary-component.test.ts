@@ -164,18 +164,6 @@ describe('a primary component', () => {
     }
   })
 
-  it('is not needed for nodes without the key to keep the longer history of a frozen node', () => {
-    const cluster = new PrimaryCluster('1|2', { hasKey: false }).settle()
-    cluster.isChecked = false
-    const { replica } = cluster.nodes.get(2)!.logs[0]!
-    for (let i = 0; i < 30; i++) replica.submit(Buffer.from('kept'), () => {}, assert.ifError)
-    cluster.serving()
-    cluster.frozenNodes = [2]
-    cluster.partition('12').settle(10).frozenNodes = []
-    assert.equal(cluster.serving(8), '12')
-    assert(cluster.nodes.get(1)!.logs[0]!.state.includes('kept'))
-  })
-
   it('keeps its writes when an idle node without the key returns', () => {
     const cluster = new PrimaryCluster('3', { hasKey: false }).settle().start(1).start(2).partition('123').settle(4)
     const log = cluster.partition('12|3').settle(4).nodes.get(1)!.logs[0]!

@@ -120,7 +120,8 @@ describe('a merge of separately founded primaries', () => {
 describe('disks at new addresses', () => {
   it('vote once a primary has recorded them', () => {
     const cluster = oldCluster('123').move([[3, 5]])
-    assert.deepEqual([cluster.partition('1|25').serving(4), merged(cluster)], ['', 'old'])
+    assert.equal(cluster.partition('1|25').settle(4).nodes.get(2)!.voting.isPrimary(), false)
+    assert.equal(merged(cluster), 'old')
     assert.equal(cluster.partition('1|25').serving(), '25')
   })
 
@@ -153,7 +154,8 @@ describe('disks at new addresses', () => {
     cluster.kill(2).start(5).stalledGroups = [1, 2]
     cluster.partition('135').settle().kill(1).kill(3).disks.get(3)!.logs[0]!.setFault(undefined)
     cluster.start(3).partition('35').stalledGroups = []
-    assert.deepEqual([cluster.serving(4), cluster.nodes.get(3)!.voting.isPrimary()], ['', true])
+    assert.equal(cluster.settle(4).nodes.get(3)!.voting.isPrimary(), true)
+    assert.deepEqual(cluster.nodes.get(3)!.logs[0]!.replica.blockingReason?.nodes, [1, 2])
   })
 
   it('do not stand in for an original that they have met', () => {

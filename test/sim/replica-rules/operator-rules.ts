@@ -286,6 +286,11 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     force('late-writer-keeps-its-log', false),
   ],
   [
+    'a late replica gives up the log that wins the merge',
+    'the side that has written is busy at the merge',
+    skip('longer-history-is-kept'),
+  ],
+  [
     'terms decide a merge',
     'one side writes, and the other only opens handles',
     rewrite('later-write-wins', 'return false'),

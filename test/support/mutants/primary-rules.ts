@@ -2,7 +2,7 @@
 // `npm run campaign mutations` runs them.
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
-import { force, set, skip } from './edits.js'
+import { force, rewrite, set, skip } from './edits.js'
 
 export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('sim/primary-component', {
@@ -18,7 +18,6 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
       ['a silent node gives up its record', skip('unheard-history-is-kept')],
       ['an emptied voter gets a second vote', force('step-needs-recorded-directories', true)],
     ],
-    'of a frozen node': [['a late replica gives up the longer history', skip('longer-history-is-kept')]],
     'in memory are frozen': [['a frozen replica counts as empty', set('new-state-needs-frozen-replicas', '[]')]],
     'a change of port': [
       ['a node uses a second folder', skip('node-has-one-folder')],
@@ -40,12 +39,18 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
     'no empty state': [['a later member creates a state', force('new-state-needs-founders', false)]],
   }),
   ...caughtIn('sim/primary-hosts', {
-    'three old, quiet': [['the longer log wins a merge', set('primary-chooses-for-all-logs', 'input.statuses')]],
-    'one old node': [['the larger primary wins', set('older-history-wins', '0')]],
     'an old cluster without': [['an unused primary wins', set('data-beats-unused-history', 'true')]],
     'before a power cut': [['a power cut resets the age', skip('age-is-stored')]],
-    'before those of the winner': [['a defeated log continues alone', set('defeated-log-waits-for-founders', '[]')]],
-    'once it is stored': [['a label precedes its log', force('label-follows-log', false)]],
+    'before those of the winner': [
+      ['a defeated log is chosen', set('primary-chooses-for-all-logs', 'input.statuses')],
+      ['a defeated log continues alone', set('defeated-log-waits-for-founders', '[]')],
+    ],
+    'once it is stored': [
+      [
+        'a label precedes its log',
+        rewrite('label-follows-log', '$it; this.#context.options.service?.primaryLabel?.storeRoot(root)'),
+      ],
+    ],
     'in the same ring': [['a defeated log stays in its term', skip('defeat-ends-term')]],
     'before the nodes have voted': [['a log yields to an unknown history', skip('log-yields-only-to-own-history')]],
     'once a primary has recorded': [['a moved disk completes a majority', set('moved-disk-needs-all-members', '[]')]],
@@ -55,6 +60,7 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('unit/library/replication/primary/ranking', {
     'older than any later': [['an upgraded cluster counts as new', set('older-release-is-older', '0')]],
+    'not over an older cluster': [['a forced recovery beats an older cluster', set('older-history-wins', '0')]],
     'only the loser knows': [['an interrupted merge is forgotten', set('defeat-outlasts-merge', '[]')]],
     'beside such a node': [['the releases rank differently', set('older-release-ranks-alike', 'true')]],
   }),

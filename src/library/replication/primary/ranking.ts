@@ -106,13 +106,14 @@ function sizeRank({ history, isViable, isQuorate }: Candidate): readonly number[
 function rankOf(candidate: Candidate, all: readonly Candidate[]): readonly number[] {
   const family = all.filter(({ profile }) => profile.origin === candidate.profile.origin)
   const highest = (value: (each: Candidate) => number | boolean): number => Math.max(...family.map(value).map(Number))
+  // rule: older-release-is-older
   const isOfOlderRelease = highest(({ profile }) => profile.isOfOlderRelease)
   const { history, profile, isViable, isContinued } = candidate
   return [
     highest(each => each.isViable),
     highest(each => /* rule: data-beats-unused-history */ each.mayHaveData),
     highest(each => each.history.founders.length > 0),
-    /* rule: older-release-is-older */ isOfOlderRelease,
+    isOfOlderRelease,
     // The running time before an upgrade is unknown.
     isOfOlderRelease ? highest(each => each.history.era) : 0,
     isOfOlderRelease ? highest(each => each.history.peak) : 0,

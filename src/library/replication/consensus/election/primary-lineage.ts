@@ -76,6 +76,7 @@ export class PrimaryLineage {
   follow(announced: number | undefined): void {
     const root = announced ?? this.#context.options.service?.primary?.root
     this.#isUnstored ||= root !== this.#root
+    // rule: label-follows-log
     this.#root = root
     this.#isDefeatTaken = false
   }
@@ -83,7 +84,6 @@ export class PrimaryLineage {
   /** The label follows the log to the disk, or a crash would leave a defeated log with the root of the winner. */
   stored(): void {
     const { journal, memory, options } = this.#context
-    // rule: label-follows-log
     if (!this.#isUnstored || journal.storedLength < memory.log.openedAt) return
     this.#isUnstored = false
     if (this.#root !== undefined) options.service?.primaryLabel?.storeRoot(this.#root)
