@@ -61,6 +61,7 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/library/replication/primary/ranking', {
     'older than any later': [['an upgraded cluster counts as new', set('older-release-is-older', '0')]],
     'not over an older cluster': [['a forced recovery beats an older cluster', set('older-history-wins', '0')]],
+    'a restored cluster': [['an old node blocks a restored cluster', set('restored-history-wins', '0')]],
     'only the loser knows': [['an interrupted merge is forgotten', set('defeat-outlasts-merge', '[]')]],
     'beside such a node': [['the releases rank differently', set('older-release-ranks-alike', 'true')]],
   }),

@@ -73,11 +73,10 @@ export class PrimaryComponent implements Leaver {
       store: (record, details) => this.#store(record, details),
       changed: () => this.#changed(),
       newRound: () => randomInt(1, ROUND_LIMIT),
-      hasData: () =>
-        [...this.#drivers].some(
-          ({ name, algorithm }) =>
-            algorithm.control?.hasWrites && holdsApplicationData(name.slice(SHARED_GROUP_PREFIX.length)),
-        ),
+      logs: () =>
+        [...this.#drivers]
+          .filter(({ name }) => holdsApplicationData(name.slice(SHARED_GROUP_PREFIX.length)))
+          .flatMap(({ algorithm }) => algorithm.control?.contents ?? []),
     })
   }
 

@@ -84,6 +84,12 @@ export interface LogBeginning {
   readonly level?: number | undefined
 }
 
+export interface LogContents {
+  /** A command stores data, even an uncommitted one, or the log comes from a backup. */
+  readonly hasData: boolean
+  readonly restoredAt: number
+}
+
 /** A committed entry with its log index. */
 export interface CommittedEntry {
   readonly entry: LogEntry
@@ -148,9 +154,9 @@ export class ReplicaLog {
     return this.#written
   }
 
-  /** True if a command stores data, even an uncommitted one, or the log comes from a backup. */
-  get hasWrites(): boolean {
-    return compareTerms(this.#written, NO_TERM) !== 0 || this.features.restoredAt > 0
+  get contents(): LogContents {
+    const { restoredAt } = this.features
+    return { hasData: compareTerms(this.#written, NO_TERM) !== 0 || restoredAt > 0, restoredAt }
   }
 
   get writtenAt(): number {

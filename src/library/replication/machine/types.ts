@@ -7,6 +7,7 @@ import type { Member, MemberChange } from '../../core/events.js'
 import type { Bytes } from '../../core/validation/arguments.js'
 import type { PrimaryView, WriteLoss } from '../consensus/context.js'
 import type { HandoverState } from '../consensus/core.js'
+import type { LogContents } from '../consensus/log.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import type { TransferPhase } from '../consensus/open-term.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
@@ -194,8 +195,7 @@ export interface MajorityControl {
   readonly quorateRing: QuorateRing | undefined
   /** Defined while the state follows a primary component. */
   readonly primary: PrimaryView | undefined
-  /** The log has a command that stores data, or comes from a backup. */
-  readonly hasWrites: boolean
+  readonly contents: LogContents
   /** Tells the algorithm that this replica has missed events of its process group, and is about to rejoin it. */
   missedEvents(): void
   /** Tells the algorithm that `hosts` or `primary` of its service options has changed. */

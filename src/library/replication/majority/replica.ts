@@ -239,8 +239,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return service?.followsQuorum ? undefined : service?.primary
   }
 
-  get hasWrites(): boolean {
-    return this.#core.memory.log.hasWrites
+  get contents(): MajorityControl['contents'] {
+    return this.#core.memory.log.contents
   }
 
   /** This replica has no state, and has not seen one start. */

@@ -1,6 +1,7 @@
 // Chooses among the histories that meet in a round, once for all services. In: the reports. Out: the winner, and its
 // profile, which names the histories whose logs it replaces. The functions are pure, and use no wall clock.
 
+import type { LogContents } from '../consensus/log.js'
 import { highestNumber, isViable, merged, missingNodes } from './histories.js'
 import type { HistoryProfile, NodeReport, PrimaryHistory } from './records.js'
 
@@ -22,13 +23,17 @@ interface Candidate extends RankedHistory {
 }
 
 export function newProfile(root: number, isOfOlderRelease = false): HistoryProfile {
-  return { root, origin: root, ageMs: 0, hasData: false, isOfOlderRelease, ancestors: [], defeated: [] }
+  return { root, origin: root, ageMs: 0, hasData: false, restoredAt: 0, isOfOlderRelease, ancestors: [], defeated: [] }
 }
 
 /** The profile of the history `root`, which continues another after a forced recovery or a move. */
 export function descendantProfile({ history, profile }: RankedHistory, root: number): HistoryProfile {
   const ancestors = [...profile.ancestors, { root: history.root, number: highestNumber(history) }]
   return { ...profile, root, ancestors: ancestors.slice(-ROOTS_MAX) }
+}
+
+export function mergedContents(all: readonly LogContents[]): LogContents {
+  return { hasData: all.some(each => each.hasData), restoredAt: Math.max(0, ...all.map(each => each.restoredAt)) }
 }
 
 /** All that these profiles know about one history. */
@@ -40,7 +45,7 @@ export function mergedProfile(profiles: readonly HistoryProfile[]): HistoryProfi
     root: first.root,
     origin: first.origin,
     ageMs: Math.max(...profiles.map(({ ageMs }) => ageMs)),
-    hasData: profiles.some(({ hasData }) => hasData),
+    ...mergedContents(profiles),
     isOfOlderRelease: profiles.some(({ isOfOlderRelease }) => isOfOlderRelease),
     ancestors: [...ancestors.values()].filter(({ root }) => !defeated.includes(root)).slice(-ROOTS_MAX),
     defeated,
@@ -111,6 +116,8 @@ function rankOf(candidate: Candidate, all: readonly Candidate[]): readonly numbe
   const { history, profile, isViable, isContinued } = candidate
   return [
     highest(each => each.isViable),
+    // The logs of a restored cluster never give way to the old one.
+    highest(each => /* rule: restored-history-wins */ each.profile.restoredAt),
     highest(each => /* rule: data-beats-unused-history */ each.mayHaveData),
     highest(each => each.history.founders.length > 0),
     isOfOlderRelease,

@@ -40,6 +40,8 @@ export const HISTORY_PROFILE = recordOf({
   ageMs: U53,
   /** An application has written to one of its logs. */
   hasData: FLAG,
+  /** The id that a restore has given to its logs, or 0. */
+  restoredAt: U53,
   /** Release 0.3.0 has stored it, so its age is unknown. */
   isOfOlderRelease: FLAG,
   /** The histories whose logs it may continue, each with the session at which it has left them, or 0 after a merge. */

@@ -3,11 +3,12 @@
 // It does no I/O, and must not know the services.
 
 import type { HistoryRelation, PrimaryView } from '../consensus/context.js'
+import type { LogContents } from '../consensus/log.js'
 import { addressKey, compareAddresses, type ReplicaAddress, type ReplicaId } from '../consensus/replica-id.js'
 import { decidePrimary, type PrimaryDecision, recordAfter } from './decision.js'
 import { absentNodes, asMembersOf, merged } from './histories.js'
 import { formerDirectoryIds, formerSelves } from './identities.js'
-import { mergedProfile } from './ranking.js'
+import { mergedContents, mergedProfile } from './ranking.js'
 import type { NodeReport, PrimaryMessage, PrimaryRecord, PrimaryReport, RecordDetails } from './records.js'
 
 export const PRIMARY_TICK_MS = 250
@@ -31,8 +32,8 @@ export interface VotingOutput {
   changed(): void
   /** A number that no other round has. */
   newRound(): number
-  /** True if a log of this process has a write of an application. */
-  hasData?(): boolean
+  /** The logs of this process that may have the data of applications. */
+  logs?(): readonly LogContents[]
 }
 
 export type RecordSource = Pick<
@@ -259,8 +260,8 @@ export class PrimaryVoting implements PrimaryView {
   get #currentDetails(): RecordDetails {
     const { profile, identities } = this.details
     if (profile === undefined) return this.details
-    const hasData = profile.hasData || this.#output.hasData?.() === true
-    return { identities, profile: { ...profile, hasData, ageMs: profile.ageMs + this.#uncountedMs } }
+    const contents = mergedContents([profile, ...(this.#output.logs?.() ?? [])])
+    return { identities, profile: { ...profile, ...contents, ageMs: profile.ageMs + this.#uncountedMs } }
   }
 
   #age(elapsedMs: number): void {
@@ -331,7 +332,7 @@ export class PrimaryVoting implements PrimaryView {
     if (profile === undefined || profile.root !== history?.root) return own
     if (own?.root !== profile.root) return isQuorate ? profile : { ...profile, defeated: [] }
     // Only a quorum of the winner ends a merge.
-    return mergedProfile([own, isQuorate ? profile : { ...own, ageMs: profile.ageMs, hasData: profile.hasData }])
+    return mergedProfile([own, isQuorate ? profile : { ...own, ageMs: profile.ageMs, ...mergedContents([profile]) }])
   }
 
   /** A disk that meets one of its former identities is a clone, and never stands in for that one again. */

@@ -5,6 +5,7 @@ import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { saltedId } from '../../../replication/primary/identities.js'
+import { mergedContents } from '../../../replication/primary/ranking.js'
 import {
   emptyRecord,
   PRIMARY_RECORD,
@@ -17,10 +18,10 @@ import { DirectoryFiles, isOutOfSpace } from '../../../replication/storage/files
 import { MirroredRecord } from '../../../replication/storage/mirrored-record.js'
 import {
   createDurably,
-  mayHoldData,
   movedTo,
   type NodeProfile,
   peek,
+  readContents,
   readProfile,
   writeProfile,
 } from './profile-file.js'
@@ -49,8 +50,8 @@ export async function prepareFolder(folder: string, nodeId: number): Promise<Nod
       const profile = await readProfile(files, nodeId, record)
       if (profile.identities.at(-1)!.nodeId === nodeId) {
         const own = profile.profiles.find(({ root }) => root === record?.history?.root)
-        const hasData = own !== undefined && (own.hasData || (await mayHoldData(folder)))
-        return { ...profile, profiles: own === undefined ? [] : [{ ...own, hasData }] }
+        if (own === undefined) return profile
+        return { ...profile, profiles: [own.hasData ? own : { ...own, ...(await readContents(folder)) }] }
       }
       if (isLocked) await writeProfile(files, movedTo(nodeId, profile, record ?? newRecord()))
       else isLocked = await files.lock()
@@ -99,7 +100,7 @@ export class PrimaryFile {
       const profile = await readProfile(files, prepared.identities.at(-1)!.nodeId, record.found)
       const profiles = profile.profiles.map(each => ({
         ...each,
-        hasData: each.hasData || prepared.profiles.some(({ root, hasData }) => hasData && root === each.root),
+        ...mergedContents([each, ...prepared.profiles.filter(({ root }) => root === each.root)]),
       }))
       return new PrimaryFile(files, record, { ...profile, profiles }, (await files.list()).includes(DAMAGED_FILE))
     } catch (error) {

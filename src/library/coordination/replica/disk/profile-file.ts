@@ -6,6 +6,7 @@ import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 import { REPLICATED_SERVICES, traitsOf } from '../../../../base/service-traits.js'
 import { type Decoded, listOf, optional, recordOf, U53 } from '../../../codecs/codecs.js'
+import type { LogContents } from '../../../replication/consensus/log.js'
 import { FIRST_WITNESS } from '../../../replication/consensus/replica-id.js'
 import { decodeHistory } from '../../../replication/consensus/stored-history.js'
 import { identitiesAt } from '../../../replication/primary/identities.js'
@@ -30,6 +31,8 @@ const NODE_PROFILE = recordOf({
   profiles: listOf(HISTORY_PROFILE),
 })
 const CODEC = { ...NODE_PROFILE, kind: BlockKind.PROFILE }
+const UNUSED: LogContents = { hasData: false, restoredAt: 0 }
+const UNREAD: LogContents = { ...UNUSED, hasData: true }
 
 export type NodeProfile = Decoded<typeof NODE_PROFILE>
 
@@ -96,19 +99,20 @@ export async function createDurably<T>(
 }
 
 /** The first vote may precede the start of the logs, and a power cut may follow their first write at once. */
-export async function mayHoldData(folder: string): Promise<boolean> {
+export async function readContents(folder: string): Promise<LogContents> {
   for (const service of REPLICATED_SERVICES.filter(holdsApplicationData)) {
     const path = join(folder, serviceFolderName(service))
-    if ((await mayHoldLog(path)) && (await hasWrites(path).catch(() => true))) return true
+    const contents = (await mayHoldLog(path)) ? await contentsOf(path).catch(() => UNREAD) : UNUSED
+    if (contents.hasData) return contents
   }
-  return false
+  return UNUSED
 }
 
-async function hasWrites(directory: string): Promise<boolean> {
+async function contentsOf(directory: string): Promise<LogContents> {
   const { readFiles } = await import('../../../replication/storage/read-files.js')
   const { image, entries, isDamaged } = (await readFiles(new DirectoryFiles(directory), 0)).saved
-  if (image === undefined) return isDamaged === true
+  if (image === undefined) return isDamaged ? UNREAD : UNUSED
   const log = decodeHistory(image.history)
   for (const { entry } of entries) log.append(entry)
-  return log.hasWrites
+  return log.contents
 }

@@ -46,6 +46,10 @@ describe('the ranking of primary components', () => {
     assert.deepEqual(outcome(primary([5], { ageMs: 99 }), forced), [5, 1, 3])
   })
 
+  it('prefers a restored cluster to the old one', () => {
+    assert.deepEqual(outcome(primary([1, 2], { ageMs: 99 }), primary([3], { restoredAt: 5 })), [3, 1])
+  })
+
   it('keeps a defeat that only the loser knows of', () => {
     const forced = primary([3], { origin: 1, ancestors: [{ root: 1, number: 1 }] }, 1)
     assert.deepEqual(outcome(primary([1, 2], { defeated: [9] }), forced), [3, 9])
