@@ -107,6 +107,13 @@ describe('a merge of separately founded primaries', () => {
     assert.equal(merged(cluster), 'old')
   })
 
+  it('refuses a forced recovery on a node whose data it would replace', () => {
+    const cluster = addNew(oldCluster('123').kill(1).kill(2), '45').partition('345').settle(4)
+    for (const { replica } of cluster.nodes.get(4)!.logs) replica.forceRecovery()
+    assert.equal(cluster.serving(4), '')
+    assert.equal(merged(cluster.kill(3)), 'new')
+  })
+
   it('labels a log only once it is stored', () => {
     const cluster = addNew(oldCluster('23'), '1')
     const disks = cluster.disks.get(1)!

@@ -45,6 +45,7 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
       ['a defeated log is chosen', set('primary-chooses-for-all-logs', 'input.statuses')],
       ['a defeated log continues alone', set('defeated-log-waits-for-founders', '[]')],
     ],
+    'it would replace': [['a recovery replaces the data of its node', set('recovery-keeps-own-data', 'false')]],
     'once it is stored': [
       [
         'a label precedes its log',
@@ -62,6 +63,7 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
     'older than any later': [['an upgraded cluster counts as new', set('older-release-is-older', '0')]],
     'not over an older cluster': [['a forced recovery beats an older cluster', set('older-history-wins', '0')]],
     'a restored cluster': [['an old node blocks a restored cluster', set('restored-history-wins', '0')]],
+    'has never formed': [['an interrupted move defeats its ancestor', set('unformed-descendant-ranks-last', 'false')]],
     'only the loser knows': [['an interrupted merge is forgotten', set('defeat-outlasts-merge', '[]')]],
     'beside such a node': [['the releases rank differently', set('older-release-ranks-alike', 'true')]],
   }),

@@ -202,7 +202,7 @@ export class PrimaryNode implements Part {
       store: (record, details) => {
         this.#writing = { record, details }
       },
-      logs: () => [this.logs[0]!.replica.contents],
+      logs: () => [this.logs[0]!.replica.contents ?? []].flat(),
       changed: () => this.logs.map(({ replica }) => replica.hostsChanged()),
       newRound: () => 1 + prng.int(2 ** 30),
     })

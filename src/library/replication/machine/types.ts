@@ -195,7 +195,8 @@ export interface MajorityControl {
   readonly quorateRing: QuorateRing | undefined
   /** Defined while the state follows a primary component. */
   readonly primary: PrimaryView | undefined
-  readonly contents: LogContents
+  /** Undefined if the log belongs to another primary component than this node. */
+  readonly contents: LogContents | undefined
   /** Tells the algorithm that this replica has missed events of its process group, and is about to rejoin it. */
   missedEvents(): void
   /** Tells the algorithm that `hosts` or `primary` of its service options has changed. */

@@ -240,7 +240,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   get contents(): MajorityControl['contents'] {
-    return this.#core.memory.log.contents
+    const { lineage, memory } = this.#core
+    return lineage.isForeign ? undefined : memory.log.contents
   }
 
   /** This replica has no state, and has not seen one start. */

@@ -44,7 +44,10 @@ export function decidePrimary(reports: readonly NodeReport[], root: number): Pri
   // A new history would run beside the one in that folder, as soon as its node starts from there.
   // rule: other-folder-allows-no-new-history
   if (reports.some(({ hasOtherFolder }) => hasOtherFolder)) return refusal
-  const isForced = reports.some(({ forcesRecovery }) => forcesRecovery)
+  // A recovery continues the winner, so it would replace the data of the node that asks for it.
+  const wouldLoseData = ({ details }: NodeReport): boolean =>
+    /* rule: recovery-keeps-own-data */ details?.profile?.hasData === true && details.profile.origin !== profile?.origin
+  const isForced = reports.some(report => report.forcesRecovery && !wouldLoseData(report))
   const hasLostRecord = reports.some(({ isDurable, mayHaveRecord }) => isDurable && mayHaveRecord)
   // rule: restarted-node-founds-nothing
   const mayFound = known === undefined && !hasLostRecord && storing.some(({ mayHaveRecord }) => !mayHaveRecord)

@@ -69,7 +69,7 @@ export function asMembersOf(members: Members, reports: readonly NodeReport[]): r
   })
 }
 
-/** False if so many members have given up the history that it can never have a quorum again. */
+/** False if the members that have not given up the history are no quorum. */
 export function isViable(history: PrimaryHistory, reports: readonly NodeReport[]): boolean {
   return sessionsOf(history).every(session => hasQuorum(session, formerMembers(history, session, reports)))
 }

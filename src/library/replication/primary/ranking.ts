@@ -114,6 +114,16 @@ function rankOf(candidate: Candidate, all: readonly Candidate[]): readonly numbe
   // rule: older-release-is-older
   const isOfOlderRelease = highest(({ profile }) => profile.isOfOlderRelease)
   const { history, profile, isViable, isContinued } = candidate
+  // The attempt after a move has failed, and the disks have continued at their old ids.
+  // rule: unformed-descendant-ranks-last
+  const isVoid = profile.ancestors.some(
+    ({ root, number }) =>
+      history.last !== undefined &&
+      history.last.number <= number &&
+      family.some(
+        each => each.history.root === root && each.history.era === history.era && each.isViable && !each.isContinued,
+      ),
+  )
   return [
     highest(each => each.isViable),
     // The logs of a restored cluster never give way to the old one.
@@ -126,7 +136,7 @@ function rankOf(candidate: Candidate, all: readonly Candidate[]): readonly numbe
     isOfOlderRelease ? highest(each => each.history.peak) : 0,
     highest(each => /* rule: older-history-wins */ each.profile.ageMs),
     history.era,
-    Number(isViable && /* rule: continued-history-ranks-last */ !isContinued),
+    Number(isViable && !isVoid && /* rule: continued-history-ranks-last */ !isContinued),
     profile.ageMs,
     ...sizeRank(candidate),
   ]

@@ -6,8 +6,7 @@ import { hostDisk } from '../../../../base/sys/disk.js'
 import { replaceDurably } from '../../../../base/sys/durable-files.js'
 import type { PrimaryLabel } from '../../../replication/consensus/context.js'
 import { PRIMARY_DIRECTORY } from './primary-file.js'
-import type { NodeProfile } from './profile-file.js'
-import { serviceFolderName } from './service-directories.js'
+import { labelPath, type NodeProfile, readLabel } from './profile-file.js'
 
 export class LogLabels {
   readonly #directory: string
@@ -24,10 +23,9 @@ export class LogLabels {
 
   /** The caller must hold the directory of the service. */
   async read(service: string): Promise<PrimaryLabel> {
-    const path = join(this.#directory, `label-${serviceFolderName(service)}`)
-    const text = await hostDisk.readFile(path, 'utf8').catch(() => '')
+    const path = labelPath(this.#directory, service)
     const label = {
-      root: /^\d+\n$/.test(text) ? Number(text) : this.#profile.firstRoot,
+      root: (await readLabel(this.#directory, service)) ?? this.#profile.firstRoot,
       identity: this.#profile.identities.at(-1),
       storeRoot: (root: number): void => {
         label.root = root

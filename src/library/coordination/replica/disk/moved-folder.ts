@@ -9,7 +9,7 @@ import { renameFile, syncDirectory } from '../../../../base/sys/durable-files.js
 import { generateNodeId } from '../../../../engine/config/addresses.js'
 import { isLocked } from '../../../replication/storage/lock.js'
 import { isAbsence } from './host-marker.js'
-import { BUSY_MS, BUSY_RETRY_MS, PRIMARY_DIRECTORY } from './primary-file.js'
+import { BUSY_RETRY_MS, HANDOVER_WAIT_MS, PRIMARY_DIRECTORY } from './primary-file.js'
 
 const LOOPBACK_BYTE = 127
 
@@ -46,7 +46,7 @@ function idsOf(address: string): readonly (number | undefined)[] {
 /** Resolves with false if another process of this node has done it. A process of the old id may still be exiting. */
 export async function moveFolder(from: string, to: string): Promise<boolean> {
   try {
-    const until = performance.now() + BUSY_MS
+    const until = performance.now() + HANDOVER_WAIT_MS
     while (await isLocked(await hostDisk.realpath(join(from, PRIMARY_DIRECTORY)), hostDisk)) {
       if (performance.now() >= until) throw new Error(`another process uses ${basename(from)}`)
       await pause(BUSY_RETRY_MS)

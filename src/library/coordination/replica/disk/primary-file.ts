@@ -29,7 +29,7 @@ import {
 export const PRIMARY_DIRECTORY = 'primary'
 export const DECISION_FILE = 'decision'
 /** How long to wait for a directory that another process of this host may hold during a handover. */
-export const BUSY_MS = 15_000
+export const HANDOVER_WAIT_MS = 15_000
 export const BUSY_RETRY_MS = 50
 const DAMAGED_FILE = `${DECISION_FILE}.damaged`
 const CODEC = { ...PRIMARY_RECORD, kind: BlockKind.PRIMARY }
@@ -41,7 +41,7 @@ export function newRecord(): PrimaryRecord {
 /** Call this before any directory of the folder is opened. It stores a new identity if the node id has changed. */
 export async function prepareFolder(folder: string, nodeId: number): Promise<NodeProfile> {
   const files = new DirectoryFiles(join(folder, PRIMARY_DIRECTORY))
-  const until = performance.now() + BUSY_MS
+  const until = performance.now() + HANDOVER_WAIT_MS
   let isLocked = false
   try {
     for (;;) {
@@ -51,7 +51,10 @@ export async function prepareFolder(folder: string, nodeId: number): Promise<Nod
       if (profile.identities.at(-1)!.nodeId === nodeId) {
         const own = profile.profiles.find(({ root }) => root === record?.history?.root)
         if (own === undefined) return profile
-        return { ...profile, profiles: [own.hasData ? own : { ...own, ...(await readContents(folder)) }] }
+        return {
+          ...profile,
+          profiles: [own.hasData ? own : { ...own, ...(await readContents(folder, files.path, own)) }],
+        }
       }
       if (isLocked) await writeProfile(files, movedTo(nodeId, profile, record ?? newRecord()))
       else isLocked = await files.lock()

@@ -5,13 +5,19 @@
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 import { REPLICATED_SERVICES, traitsOf } from '../../../../base/service-traits.js'
+import { hostDisk } from '../../../../base/sys/disk.js'
 import { type Decoded, listOf, optional, recordOf, U53 } from '../../../codecs/codecs.js'
 import type { LogContents } from '../../../replication/consensus/log.js'
 import { FIRST_WITNESS } from '../../../replication/consensus/replica-id.js'
 import { decodeHistory } from '../../../replication/consensus/stored-history.js'
 import { identitiesAt } from '../../../replication/primary/identities.js'
 import { newProfile } from '../../../replication/primary/ranking.js'
-import { HISTORY_PROFILE, NODE_IDENTITY, type PrimaryRecord } from '../../../replication/primary/records.js'
+import {
+  HISTORY_PROFILE,
+  type HistoryProfile,
+  NODE_IDENTITY,
+  type PrimaryRecord,
+} from '../../../replication/primary/records.js'
 import { BlockKind } from '../../../replication/storage/blocks.js'
 import { Damage } from '../../../replication/storage/damage.js'
 import { DirectoryFiles, type StorageFiles } from '../../../replication/storage/files.js'
@@ -98,10 +104,26 @@ export async function createDurably<T>(
   await files.syncNames()
 }
 
+export function labelPath(primaryDirectory: string, service: string): string {
+  return join(primaryDirectory, `label-${serviceFolderName(service)}`)
+}
+
+export async function readLabel(primaryDirectory: string, service: string): Promise<number | undefined> {
+  const text = await hostDisk.readFile(labelPath(primaryDirectory, service), 'utf8').catch(() => '')
+  return /^\d+\n$/.test(text) ? Number(text) : undefined
+}
+
 /** The first vote may precede the start of the logs, and a power cut may follow their first write at once. */
-export async function readContents(folder: string): Promise<LogContents> {
+export async function readContents(
+  folder: string,
+  primaryDirectory: string,
+  profile: HistoryProfile,
+): Promise<LogContents> {
   for (const service of REPLICATED_SERVICES.filter(holdsApplicationData)) {
     const path = join(folder, serviceFolderName(service))
+    const root = (await readLabel(primaryDirectory, service)) ?? profile.root
+    // A crash in a merge may leave the winner's data beside the loser's decision.
+    if (root !== profile.root && !profile.ancestors.some(each => each.root === root)) continue
     const contents = (await mayHoldLog(path)) ? await contentsOf(path).catch(() => UNREAD) : UNUSED
     if (contents.hasData) return contents
   }

@@ -17,7 +17,7 @@ import { openServiceDirectory } from '../../../replication/storage/open.js'
 import { VolumeFiles } from '../../../replication/storage/volume-files.js'
 import { isAbsence } from './host-marker.js'
 import { HostStorage } from './host-storage.js'
-import { BUSY_MS, BUSY_RETRY_MS } from './primary-file.js'
+import { BUSY_RETRY_MS, HANDOVER_WAIT_MS } from './primary-file.js'
 import { serviceFolderName } from './service-directories.js'
 import { spaceOf } from './service-space.js'
 
@@ -210,7 +210,7 @@ export class ServiceStorage {
     mayHaveMoved: boolean,
   ): Promise<ReplicaDirectory> {
     const cluster = this.#cluster
-    const until = performance.now() + (cluster.engine === 'daemon' ? BUSY_MS : 0)
+    const until = performance.now() + (cluster.engine === 'daemon' ? HANDOVER_WAIT_MS : 0)
     for (;;) {
       try {
         return await openServiceDirectory(cluster, group, path, {

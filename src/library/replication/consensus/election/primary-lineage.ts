@@ -37,6 +37,11 @@ export class PrimaryLineage {
     return this.isOfLoser(this.#root) && this.#context.memory.log.point.length > 0
   }
 
+  /** The log is of another history than the node's record, as after a crash in a merge. */
+  get isForeign(): boolean {
+    return this.#root !== undefined && this.#context.options.service?.primary?.relationTo(this.#root) !== 'own'
+  }
+
   /** True once for each defeat. */
   takeDefeat(): boolean {
     const wasTaken = this.#isDefeatTaken

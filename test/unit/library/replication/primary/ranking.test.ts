@@ -50,6 +50,11 @@ describe('the ranking of primary components', () => {
     assert.deepEqual(outcome(primary([1, 2], { ageMs: 99 }), primary([3], { restoredAt: 5 })), [3, 1])
   })
 
+  it('prefers a history that has continued to a descendant that has never formed', () => {
+    const attempted = primary([3], { origin: 1, ageMs: 99, ancestors: [{ root: 1, number: 1 }] })
+    assert.deepEqual(outcome(primary([1, 2], {}), attempted), [1, 3])
+  })
+
   it('keeps a defeat that only the loser knows of', () => {
     const forced = primary([3], { origin: 1, ancestors: [{ root: 1, number: 1 }] }, 1)
     assert.deepEqual(outcome(primary([1, 2], { defeated: [9] }), forced), [3, 9])
