@@ -8,6 +8,7 @@ const COSTS = {
   // Their clients must keep their leases during restarts under load, which other files can starve for longer.
   'upgrade-daemons': [240, 2],
   upgrade: [95, 2],
+  'operate-node': [45, 2],
   tools: [239, 0.4],
   'upgrade-files': [120, 0.6],
   'upgrade-diverged': [20, 1.3],

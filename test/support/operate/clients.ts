@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { until } from '../processes/eventually.js'
 import type { HostProcess } from '../testbed/testbed.js'
-import { type Ledger, monotonicMs } from './ledger.js'
+import type { Ledger } from './ledger.js'
 import { type Machine, ROOT } from './site.js'
 
 const CREDENTIAL_FILE = '/etc/shop/app.json'
@@ -25,7 +25,7 @@ export class Clients {
     this.#ledger = ledger
     this.processes = new Map([
       ['plain', start(process.execPath, NODE_CLIENT, 'plain', 'blocking', CREDENTIAL_FILE, '0')],
-      ['blocking', start(process.execPath, NODE_CLIENT, 'blocking', 'python', CREDENTIAL_FILE, `${1.1 * leaseMs}`)],
+      ['blocking', start(process.execPath, NODE_CLIENT, 'blocking', 'python', CREDENTIAL_FILE, `${leaseMs + 1000}`)],
       ['python', start('python3', '-B', PYTHON_CLIENT, 'python', 'plain', CREDENTIAL_FILE)],
     ])
     for (const [name, { child }] of this.processes)
@@ -33,7 +33,7 @@ export class Clients {
   }
 
   /** Resolves when each client has written under its lock, and has had a turn, both after `since`. */
-  async progress(since = monotonicMs()): Promise<void> {
+  async progress(since: number): Promise<void> {
     const idle = (): string[] => [...this.processes.keys()].filter(name => !this.#ledger.hasWorkedSince(name, since))
     const look = (): true | undefined => {
       for (const [name, { running, stderr }] of this.processes) assert.ok(running, `${name} has exited: ${stderr}`)

@@ -41,17 +41,19 @@ export async function playHistory(options: HistoryOptions): Promise<void> {
   try {
     await operator.deploy(previousBuild === undefined ? BUILDS.current : BUILDS.previous)
     clients = new Clients(site.clientMachine, ledger, leaseMs)
-    await clients.progress()
+    let endedAt = monotonicMs()
+    await clients.progress(endedAt)
     for (const step of stepsOf(options, operator)) {
       const isOutage = OUTAGES.includes(step)
       // A lock that the previous step has cost must not pass for a loss in this one.
-      if (isOutage) await clients.progress()
+      if (isOutage) await clients.progress(endedAt)
       const startedAt = monotonicMs()
       if (isOutage) ledger.beginOutage(startedAt)
       done.push(step)
       site.transcript += `\n=== step ${done.length}: ${step} on ${operator.description}\n`
       const variant = await withRetiredHosts(operator, boots, () => operator.perform(step))
-      await clients.progress(isOutage ? monotonicMs() : startedAt)
+      endedAt = monotonicMs()
+      await clients.progress(isOutage ? endedAt : startedAt)
       ledger.endOutage(monotonicMs())
       await operator.checkMembers()
       await checkLedger(site, ledger)
@@ -59,7 +61,7 @@ export async function playHistory(options: HistoryOptions): Promise<void> {
       const booted = operator.retired.filter(({ hasPower }) => hasPower).length
       options.log(`${done.length}. ${`${step} ${variant}`.trim()} (${seconds} s, ${booted} retired hosts up)`)
     }
-    await clients.progress()
+    await clients.progress(endedAt)
     await checkLedger(site, ledger)
     options.log(`seed ${seed}: ${done.length} steps passed; ${ledger.summary}`)
   } catch (cause) {

@@ -1,0 +1,16 @@
+// The scripts of docs/how-to/operate-node.md, in one short sequence. `npm run campaign operate` runs them all.
+
+import { describe, it } from 'node:test'
+import { playHistory } from '../support/operate/history.js'
+import { interopSkip } from '../support/testbed/testbed.js'
+
+describe('the guide to corosync-node', { skip: interopSkip() }, () => {
+  // With this seed, the node that is renumbered is the replacement, so the old host finds its id absent.
+  it('keeps its promises while a replaced host boots again', t =>
+    playHistory({
+      seed: 6,
+      steps: ['replace', 'renumber', 'backup', 'restore'],
+      leaseMs: 6000,
+      log: line => t.diagnostic(line),
+    }))
+})
