@@ -45,8 +45,10 @@ export function decidePrimary(reports: readonly NodeReport[], root: number): Pri
   // rule: other-folder-allows-no-new-history
   if (reports.some(({ hasOtherFolder }) => hasOtherFolder)) return refusal
   // A recovery continues the winner, so it would replace the data of the node that asks for it.
-  const wouldLoseData = ({ details }: NodeReport): boolean =>
-    /* rule: recovery-keeps-own-data */ details?.profile?.hasData === true && details.profile.origin !== profile?.origin
+  const wouldLoseData = ({ record, details }: NodeReport): boolean =>
+    record.history !== undefined &&
+    /* rule: recovery-keeps-own-data */ details?.profile?.hasData === true &&
+    details.profile.origin !== profile?.origin
   const isForced = reports.some(report => report.forcesRecovery && !wouldLoseData(report))
   const hasLostRecord = reports.some(({ isDurable, mayHaveRecord }) => isDurable && mayHaveRecord)
   // rule: restarted-node-founds-nothing
