@@ -111,7 +111,22 @@ describe('a merge of separately founded primaries', () => {
     const cluster = addNew(oldCluster('123').kill(1).kill(2), '45').partition('345').settle(4)
     for (const { replica } of cluster.nodes.get(4)!.logs) replica.forceRecovery()
     assert.equal(cluster.serving(4), '')
+    assert.match(
+      cluster.nodes.get(4)!.logs[0]!.replica.blockingReason!.text,
+      /lacks nodes 1 2: .* stop or empty node 3/,
+    )
     assert.equal(merged(cluster.kill(3)), 'new')
+  })
+
+  it('gives an unused loser no data before it has stored the decision', () => {
+    const cluster = addNew(oldCluster('3', 1, false), '12')
+    const disks = cluster.disks.get(3)!
+    disks.fault = 'hung'
+    cluster.partition('123').settle(4)
+    assert.equal(write(cluster, 1, 'newer'), 2)
+    assert.doesNotMatch(`${cluster.nodes.get(3)!.logs.map(({ state }) => state)}`, /new/)
+    disks.fault = undefined
+    assert.equal(merged(cluster.restart(3)), 'new newer')
   })
 
   it('labels a log only once it is stored', () => {

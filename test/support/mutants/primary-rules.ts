@@ -46,6 +46,9 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
       ['a defeated log continues alone', set('defeated-log-waits-for-founders', '[]')],
     ],
     'it would replace': [['a recovery replaces the data of its node', set('recovery-keeps-own-data', 'false')]],
+    'before it has stored the decision': [
+      ["an unused loser is credited with the winner's data", set('decision-precedes-other-log', 'true')],
+    ],
     'once it is stored': [
       [
         'a label precedes its log',

@@ -117,7 +117,7 @@ export interface RingHosts {
 /** `own` includes the ancestors of this node's history. The logs of a `defeated` one are replaced. */
 export type HistoryRelation = 'own' | 'defeated' | 'unknown'
 
-/** What a node has stored beside the directory of one log. */
+/** The facts that a node has stored beside the directory of one log. */
 export interface PrimaryLabel {
   /** The root of the history under which the stored log had its last term. */
   readonly root: number | undefined
@@ -133,6 +133,10 @@ export interface PrimaryView {
   /** The root of the history, while this ring is its primary. */
   readonly root: number | undefined
   relationTo(root: number): HistoryRelation
+  /** False while the node's disk has another history, to which a restart would credit the data of that one. */
+  mayStoreLogOf(root: number | undefined): boolean
+  /** The nodes of this ring whose history ranks above this node's data, but lacks a quorum. */
+  readonly outrankedBy: readonly number[]
   /** The ids that a directory had before its node has moved. */
   formerIdsOf(directoryId: ReplicaId): readonly ReplicaId[]
   /** The nodes of the last primary, in ascending order. It is the same array until they change. */

@@ -222,7 +222,8 @@ export class OpenTerm {
     // rule: late-follower-was-member
     const wasThere = message.members.some(member => sameReplica(member, self))
     const isLate = !isHolder && hasLog && isCertain && wasThere && this.#continued !== undefined
-    if (isNamed || isLate) {
+    const historyRoot = this.#context.lineage.rootOf(sender)
+    if ((isNamed || isLate) && this.#context.lineage.mayStore(historyRoot)) {
       if (isNew) {
         memory.found(message)
         options.output.founded()
@@ -239,7 +240,7 @@ export class OpenTerm {
         members,
       }
       memory.follow(opening, this.#observedNodes)
-      this.#begin(this.#context.lineage.rootOf(sender))
+      this.#begin(historyRoot)
       this.commit()
       if (isLate) send({ type: GroupMessage.READY, incarnation: self.incarnation, term: this.id })
     } else if (isNew && !isHolder && !this.#mustKeepLog) memory.seeBeginning(message)

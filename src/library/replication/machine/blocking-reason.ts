@@ -49,6 +49,7 @@ interface BlockingAdvice {
   /** This replica holds a backup that has yet to start. */
   readonly isRestored?: boolean
   readonly hasPrimary?: boolean
+  readonly outrankedBy?: readonly number[] | undefined
   readonly withOtherFolder?: readonly number[] | undefined
 }
 
@@ -137,6 +138,10 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
       return `a backup was restored, but ${list} still ${has} the state of the old cluster: move the old directories away`
     case 'quorum':
       if (!advice.hasPrimary) return 'the cluster has no quorum'
+      if (advice.outrankedBy?.length) {
+        const rivals = nodesInWords(advice.outrankedBy)
+        return `the separately founded primary component of ${rivals} ranks above this node's, and lacks ${list}: to keep this node's state, stop or empty ${rivals}; to replace it, start ${list}`
+      }
       if (nodes.length === 0)
         return `a stored primary component ${BLOCKING_PHRASES.unread}: check that the coordination servers run, and see their logs`
       return `this node is not in the primary component, which may have continued on ${list}: ${absent.length > 0 ? `${remedy}; after a permanent loss, ${recoveryHint}` : `the stored decision is missing there; ${remedy}`}`

@@ -65,7 +65,10 @@ export function bestHistory(reports: readonly NodeReport[]): RankedHistory | und
   // The eras and terms of the logs decide within one line of descent, unless it has forked.
   const isRival = (loser: Candidate): boolean =>
     loser.profile.origin !== profile.origin || (loser.history.era === history.era && !loser.isContinued)
-  const defeated = losers.filter(loser => isRival(loser) && isBetter(winner!, loser) < 0)
+  // Release 0.3.0 does not report whether it has data. Between two of its histories, the logs keep deciding.
+  const isWinnerUnknown = !reports.some(({ details }) => details?.profile?.root === history.root)
+  const isSpared = ({ profile }: Candidate): boolean => isWinnerUnknown && profile.isOfOlderRelease && profile.hasData
+  const defeated = losers.filter(loser => isRival(loser) && !isSpared(loser) && isBetter(winner!, loser) < 0)
   const isShared = (root: number): boolean =>
     root === history.root || profile.ancestors.some(each => each.root === root)
   const rootsOf = ({ profile }: Candidate): readonly number[] => [

@@ -31,7 +31,7 @@ export const PRIMARY_RECORD = recordOf({
   abandoned: listOf(recordOf({ root: U53, number: U53 })),
 })
 
-/** The facts that rank a history in a merge. They are apart from the record, which release 0.3.0 must be able to read. */
+/** The facts that rank a history in a merge. They are not in the record, which release 0.3.0 must be able to read. */
 export const HISTORY_PROFILE = recordOf({
   root: U53,
   /** The root of the first history in its line of descent. */

@@ -104,6 +104,21 @@ export class PrimaryVoting implements PrimaryView {
     return profile?.root === root || profile?.ancestors.some(each => each.root === root) ? 'own' : 'unknown'
   }
 
+  mayStoreLogOf(root: number | undefined): boolean {
+    const stored = this.#stored.details?.profile
+    if (!this.#source.isDurable || stored === undefined || stored.hasData || root === stored.root) return true
+    return this.details.profile?.origin === stored.origin && (root === undefined || this.relationTo(root) === 'own')
+  }
+
+  get outrankedBy(): readonly number[] {
+    const [own, best] = [this.details.profile, this.#round?.decision?.profile]
+    if (!own?.hasData || best === undefined || best.origin === own.origin) return []
+    const rivals = this.#decidedReports.filter(({ record, details }) =>
+      details?.profile ? details.profile.origin === best.origin : record.history?.root === best.root,
+    )
+    return [...new Set(rivals.map(({ nodeId }) => nodeId))].sort((a, b) => a - b)
+  }
+
   formerIdsOf(directoryId: ReplicaId): readonly ReplicaId[] {
     const report = this.#decidedReports.find(({ nodeId, isDurable }) => isDurable && nodeId === directoryId.nodeId)
     return formerDirectoryIds(directoryId, report?.details?.identities ?? [])

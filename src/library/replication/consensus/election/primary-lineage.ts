@@ -94,10 +94,17 @@ export class PrimaryLineage {
     if (this.#root !== undefined) options.service?.primaryLabel?.storeRoot(this.#root)
   }
 
+  /** If false, the replica asks for that log again after a timeout. */
+  mayStore(root: number | undefined): boolean {
+    // rule: decision-precedes-other-log
+    return this.#primary?.mayStoreLogOf(root) ?? true
+  }
+
   /** Whether this replica replaces its log with a received one. Undefined if the primary component does not decide. */
   mergeWith(given: ReplicaLog, root: number | undefined): 'keep' | 'yield' | undefined {
     const primary = this.#primary
     const { log, remembers } = this.#context.memory
+    if (!this.mayStore(root)) return 'keep'
     if (primary === undefined || !remembers || sameFingerprint(log.stateId, given.stateId)) return undefined
     // The replica asks again after a timeout, when its node has usually heard of the other history.
     // rule: log-yields-only-to-own-history

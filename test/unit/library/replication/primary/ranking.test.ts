@@ -63,6 +63,7 @@ describe('the ranking of primary components', () => {
   it('is that of release 0.3.0 beside such a node, and then replaces no log that the later rule would keep', () => {
     assert.deepEqual(outcome(primary([1], { ageMs: 99 }), primary([2, 3], {}), primary([4]).map(withoutHistory)), [2])
     assert.deepEqual(outcome(primary([1, 2, 3]), primary([4], { ageMs: 99 })), [1, 4])
+    assert.deepEqual(outcome(primary([1, 2, 3]), primary([4], { isOfOlderRelease: true })), [1])
   })
 })
 
