@@ -43,6 +43,12 @@ function addNew(cluster: PrimaryCluster, nodes: string, writes = 40): PrimaryClu
   return cluster
 }
 
+/** The clone 5 has the MAC address of node 1, so it looks like that host. */
+function withSameHardware(cluster: PrimaryCluster): PrimaryCluster {
+  cluster.disks.get(5)!.hardware = cluster.disks.get(1)!.hardware
+  return cluster
+}
+
 function merged(cluster: PrimaryCluster): string {
   const all = [...cluster.nodes.keys()].sort().join('')
   assert.equal(cluster.partition(all).serving(4), all)
@@ -180,8 +186,32 @@ describe('disks at new addresses', () => {
     assert.deepEqual(cluster.nodes.get(3)!.logs[0]!.replica.blockingReason?.nodes, [1, 2])
   })
 
+  it('vote on their own host, even if one of them is a quorum', () => {
+    for (const nodes of ['1', '12']) assert.equal(merged(oldCluster(nodes).move([[1, 5]])), 'old')
+  })
+
+  it('do not stand in for an original that can be the primary alone, until a forced recovery', () => {
+    assert.equal(oldCluster('1').clone(1, 5).start(5).partition('1|5').serving(4), '1')
+    const cluster = oldCluster('12').partition('12').clone(1, 5).partition('12').settle(4)
+    assert.equal(cluster.start(5).partition('1|25').serving(4), '1')
+    assert.equal(cluster.nodes.get(2)!.voting.isPrimary(), false)
+    for (const { replica } of cluster.kill(1).partition('25').settle(4).nodes.get(2)!.logs) replica.forceRecovery()
+    assert.equal(merged(cluster.settle(4)), 'old')
+  })
+
+  it('do not stand in for a voter that can commit alone', () => {
+    const cluster = oldCluster('12').clone(1, 5).partition('12').settle(4)
+    cluster.disks.get(2)!.logs[0]!.setFault('hung')
+    write(cluster, 1, 'old2')
+    cluster.stalledGroups = [1, 2]
+    cluster.start(3).partition('123').settle().kill(1).kill(2).disks.get(2)!.logs[0]!.setFault(undefined)
+    cluster.start(2).start(5).partition('235').stalledGroups = []
+    assert.equal(cluster.settle(4).nodes.get(2)!.voting.isPrimary(), true)
+    assert.equal(cluster.nodes.get(2)!.logs[0]!.replica.blockingReason?.nodes.includes(1), true)
+  })
+
   it('do not stand in for an original that they have met', () => {
-    const cluster = oldCluster('1').clone(1, 5).start(5)
+    const cluster = withSameHardware(oldCluster('1').clone(1, 5)).start(5)
     assert.equal(merged(cluster), 'old')
     assert.equal(cluster.stop(5).start(5).partition('1|5').serving(4), '1')
     assert.equal(cluster.start(2).partition('12|5').serving(), '12')
@@ -189,7 +219,7 @@ describe('disks at new addresses', () => {
   })
 
   it('lose the merge with the original, if they were a whole primary', () => {
-    const cluster = oldCluster('1').clone(1, 5).start(2).partition('12').settle().age(MINUTE_MS)
+    const cluster = withSameHardware(oldCluster('1').clone(1, 5)).start(2).partition('12').settle().age(MINUTE_MS)
     write(cluster, 1, 'old2')
     assert.equal(write(cluster.start(5).partition('12|5').settle(), 5, 'new', 40), 80)
     assert.equal(merged(cluster), 'old old2')

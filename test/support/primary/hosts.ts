@@ -2,7 +2,7 @@
 // it throws on two primaries of the first cluster or the loss of one of its writes (safe), or if a ring serves other
 // than the manual says (available).
 //
-// As in the manual, a clone that has never met its original is never with all other members of a primary.
+// As in the manual, there is one clone at a time.
 
 import assert from 'node:assert/strict'
 import { Prng } from '../../../src/sim/prng.js'
@@ -45,6 +45,7 @@ class HostRun {
 
   run(): void {
     const events = [this.#partition, this.#partition, this.#move, this.#move, this.#addHost, this.#copy, this.#restart]
+    events.push(this.#retire)
     for (let i = 0; i < EVENTS_PER_RUN; i++) {
       this.#prng.pick(events).call(this)
       this.#connect()
@@ -77,6 +78,16 @@ class HostRun {
     const id = this.#prng.pick(this.#running)
     this.story.push(`restart ${id}`)
     this.#cluster.kill(id).start(id)
+  }
+
+  /** A host fails for good, so that in time no founder is left. */
+  #retire(): void {
+    this.#heal()
+    if (this.#running.length < 3) return
+    const id = this.#prng.pick(this.#running)
+    this.story.push(`retire ${id}`)
+    this.#cluster.kill(id)
+    this.#heal()
   }
 
   /** One node, several or all restart, each at any address that is then free. */
@@ -116,31 +127,12 @@ class HostRun {
     this.#partition()
   }
 
-  /** Forms the rings. The clone stays switched off where it would violate the assumption. */
   #connect(): void {
     const cluster = this.#cluster
-    if (this.#clone !== undefined) {
-      const { nodeId, original } = this.#clone
-      const ring = this.#sides.find(side => side.includes(nodeId)) ?? []
-      const standsIn = (members: readonly number[]): boolean =>
-        members.includes(original) && members.every(id => id === original || ring.includes(id))
-      if (!cluster.nodes.has(nodeId)) cluster.start(nodeId)
-      if (!ring.includes(original) && this.#memberLists.some(standsIn)) cluster.kill(nodeId)
-    }
+    if (this.#clone !== undefined && !cluster.nodes.has(this.#clone.nodeId)) cluster.start(this.#clone.nodeId)
     const sides = this.#sides.map(side => side.filter(id => cluster.nodes.has(id)).join('')).filter(Boolean)
     this.story.push(sides.join('|'))
     cluster.partition(sides.join('|'))
-  }
-
-  /** The members of each session and log that any node knows, or is about to. */
-  get #memberLists(): Rings {
-    const known = [...this.#cluster.nodes.values()].flatMap(({ voting: { record }, logs }) => [
-      ...[record.history?.last ?? [], record.history?.ambiguous ?? []]
-        .flat()
-        .map(each => each.members.map(({ nodeId }) => nodeId)),
-      ...logs.map(({ replica }) => replica.voters),
-    ])
-    return [...known, ...this.#cluster.rings]
   }
 
   #heal(): void {

@@ -20,18 +20,22 @@ import { modelDisk, type NodeDisk } from '../../../src/sim/replicas/operator/nod
 
 /** Gives the disks an identity for this node id, as the start of a node does. */
 function moveTo(nodeId: number, disks: NodeDisks, prng: Prng): void {
-  const { record, details } = disks
-  const before = details.identities.length > 0 ? details.identities : [{ nodeId, salt: 0 }]
+  const { record, details, hardware } = disks
+  const before = details.identities.length > 0 ? details.identities : [{ nodeId, salt: 0, hardware }]
   const stored = { ...record, id: saltedId(record.id, before.at(-1)!) }
-  const identities = identitiesAt({ nodeId, salt: 1 + prng.int(2 ** 30) }, before, stored)
+  const identities = identitiesAt({ nodeId, salt: 1 + prng.int(2 ** 30), hardware }, before, stored)
   disks.details = { ...details, identities }
   disks.record = { ...record, id: saltedId(stored.id, identities.at(-1)!) }
 }
+
+let lastHardware = 0
 
 export class NodeDisks {
   /** With the id of its current identity. */
   record: PrimaryRecord
   details: RecordDetails = { profile: undefined, identities: [] }
+  /** The host that they are in. A copy is in another. */
+  hardware = ++lastHardware
   firstRoot: number | undefined
   /** The history of each log. */
   labels: (number | undefined)[] = []

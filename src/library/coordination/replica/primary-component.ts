@@ -22,8 +22,9 @@ import {
   type RecordDetails,
 } from '../../replication/primary/records.js'
 import { PRIMARY_TICK_MS, PrimaryVoting, type RecordSource } from '../../replication/primary/voting.js'
+import { interfaceAddresses } from './disk/host-addresses.js'
 import { LogLabels } from './disk/log-labels.js'
-import { formerFolderOf, interfaceAddresses, moveFolder } from './disk/moved-folder.js'
+import { formerFolderOf, moveFolder } from './disk/moved-folder.js'
 import { findOtherFolders, otherFoldersText } from './disk/other-folders.js'
 import { newRecord, PrimaryFile, prepareFolder } from './disk/primary-file.js'
 import { holdsApplicationData, type NodeProfile } from './disk/profile-file.js'

@@ -138,7 +138,7 @@ export interface PrimaryView {
   /** The nodes of this ring whose history ranks above this node's data, but lacks a quorum. */
   readonly outrankedBy: readonly number[]
   /** The ids that a directory had before its node has moved. */
-  formerIdsOf(directoryId: ReplicaId): readonly ReplicaId[]
+  formerIdsOf(directoryId: ReplicaId, hosts: 'any host' | 'same host'): readonly ReplicaId[]
   /** The nodes of the last primary, in ascending order. It is the same array until they change. */
   readonly members: readonly number[]
   /** The voters of a new state. Empty if no node has a directory. */

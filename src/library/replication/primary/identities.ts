@@ -17,6 +17,12 @@ export function saltedDirectoryId(stored: ReplicaId, identity: NodeIdentity): Re
   return { nodeId: identity.nodeId, pid: stored.pid, incarnation: saltedId(stored.incarnation, identity) }
 }
 
+/** Without those that the disk had in another host. Its original may still run there. */
+export function onSameHardware(identities: readonly NodeIdentity[]): readonly NodeIdentity[] {
+  const current = identities.at(-1)
+  return identities.filter(each => each === current || (each.hardware !== 0 && each.hardware === current?.hardware))
+}
+
 /** The members that a record has been under its earlier identities, the latest first. */
 export function formerSelves(recordId: number, identities: readonly NodeIdentity[]): PrimarySession['members'] {
   return identities

@@ -51,7 +51,12 @@ export const HISTORY_PROFILE = recordOf({
 })
 
 /** `salt` is 0 until the disk has moved; see identities.ts. */
-export const NODE_IDENTITY = recordOf({ nodeId: U32, salt: U32 })
+export const NODE_IDENTITY = recordOf({
+  nodeId: U32,
+  salt: U32,
+  /** The MAC address of the interface that has given the id; 0 if it is unknown. */
+  hardware: U53,
+})
 
 const DETAILS = recordOf({
   /** That of the record's history. */

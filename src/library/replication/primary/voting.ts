@@ -7,7 +7,7 @@ import type { LogContents } from '../consensus/log.js'
 import { addressKey, compareAddresses, type ReplicaAddress, type ReplicaId } from '../consensus/replica-id.js'
 import { decidePrimary, type PrimaryDecision, recordAfter } from './decision.js'
 import { absentNodes, asMembersOf, merged } from './histories.js'
-import { formerDirectoryIds, formerSelves } from './identities.js'
+import { formerDirectoryIds, formerSelves, onSameHardware } from './identities.js'
 import { mergedContents, mergedProfile } from './ranking.js'
 import type { NodeReport, PrimaryMessage, PrimaryRecord, PrimaryReport, RecordDetails } from './records.js'
 
@@ -119,9 +119,10 @@ export class PrimaryVoting implements PrimaryView {
     return [...new Set(rivals.map(({ nodeId }) => nodeId))].sort((a, b) => a - b)
   }
 
-  formerIdsOf(directoryId: ReplicaId): readonly ReplicaId[] {
+  formerIdsOf(directoryId: ReplicaId, hosts: 'any host' | 'same host'): readonly ReplicaId[] {
     const report = this.#decidedReports.find(({ nodeId, isDurable }) => isDurable && nodeId === directoryId.nodeId)
-    return formerDirectoryIds(directoryId, report?.details?.identities ?? [])
+    const identities = report?.details?.identities ?? []
+    return formerDirectoryIds(directoryId, hosts === 'any host' ? identities : onSameHardware(identities))
   }
 
   get members(): readonly number[] {

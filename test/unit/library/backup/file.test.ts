@@ -100,7 +100,7 @@ describe('a restore', () => {
     const { restore, stateDir } = await withBackup(t)
     const { directory } = await restore()
     assert.deepEqual(RESTORED_SERVICES.toSorted(), SERVICE_NAMES.toSorted())
-    assert.equal(fs.readdirSync(directory).length, SERVICE_NAMES.length)
+    assert.equal(fs.readdirSync(directory).filter(name => name !== 'nodes.json').length, SERVICE_NAMES.length)
     assert.equal(fs.statSync(directory).mode & 0o777, 0o700)
     assert.equal(dirname(directory), stateDir)
   })

@@ -1,21 +1,16 @@
 // Finds the folder of a node whose id is derived from its address, after that address has changed. In: the node's
 // folder, the other folders with a decision, and the addresses of the host. Out: the folder to rename, if any.
 
-import { networkInterfaces } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { hostDisk } from '../../../../base/sys/disk.js'
 import { renameFile, syncDirectory } from '../../../../base/sys/durable-files.js'
-import { generateNodeId } from '../../../../engine/config/addresses.js'
 import { isLocked } from '../../../replication/storage/lock.js'
+import { idsOf } from './host-addresses.js'
 import { isAbsence } from './host-marker.js'
 import { BUSY_RETRY_MS, HANDOVER_WAIT_MS, PRIMARY_DIRECTORY } from './primary-file.js'
 
 const LOOPBACK_BYTE = 127
-
-export function interfaceAddresses(): readonly string[] {
-  return Object.values(networkInterfaces()).flatMap(each => each?.map(({ address }) => address) ?? [])
-}
 
 /** The only other folder, if it differs only in its node id, and cannot be that of another daemon of this host. */
 export function formerFolderOf(
@@ -34,13 +29,6 @@ export function formerFolderOf(
   // rule: neighbour-keeps-its-folder
   const isOfThisHost = isLoopback || isOneOf(Number(other.slice(prefix.length)), addresses)
   return isOfThisHost ? undefined : other
-}
-
-/** The id depends on the wire format and on `clear_node_high_bit`. */
-function idsOf(address: string): readonly (number | undefined)[] {
-  return (['big-endian', 'little-endian'] as const).flatMap(rule =>
-    [false, true].map(clearsHighBit => generateNodeId(address, rule, clearsHighBit)),
-  )
 }
 
 /** Resolves with false if another process of this node has done it. A process of the old id may still be exiting. */

@@ -23,6 +23,7 @@ import { Damage } from '../../../replication/storage/damage.js'
 import { DirectoryFiles, type StorageFiles } from '../../../replication/storage/files.js'
 import { MirroredRecord } from '../../../replication/storage/mirrored-record.js'
 import type { RecordCodec } from '../../../replication/storage/records.js'
+import { hardwareOf } from './host-addresses.js'
 import { isAbsence, mayHoldLog } from './host-marker.js'
 import { serviceFolderName } from './service-directories.js'
 
@@ -74,15 +75,23 @@ export async function readProfile(
   const history = record?.history
   const sessions = [history?.last ?? [], history?.ambiguous ?? []].flat().flatMap(({ members }) => members)
   const self = [...sessions, ...(history?.founders ?? [])].find(({ recordId }) => recordId === record?.id)
-  const first = { identities: [{ nodeId: self?.nodeId ?? nodeId, salt: 0 }], firstRoot: history?.root, profiles: [] }
-  const found: NodeProfile = typeof stored === 'string' || stored.identities.length === 0 ? first : stored
+  const first = {
+    identities: [{ nodeId: self?.nodeId ?? nodeId, salt: 0, hardware: 0 }],
+    firstRoot: history?.root,
+    profiles: [],
+  }
+  const read: NodeProfile = typeof stored === 'string' || stored.identities.length === 0 ? first : stored
+  const current = read.identities.at(-1)!
+  // An interface may have had no link at an earlier start, or may have been replaced.
+  const hardware = (current.nodeId === nodeId && hardwareOf(nodeId)) || current.hardware
+  const found = { ...read, identities: read.identities.with(-1, { ...current, hardware }) }
   if (history === undefined || found.profiles.some(({ root }) => root === history.root)) return found
   // Damage must not make a new node older than its cluster. The other members still know the age.
   return { ...found, profiles: [newProfile(history.root, stored !== 'damaged')] }
 }
 
 export function movedTo(nodeId: number, profile: NodeProfile, record: PrimaryRecord): NodeProfile {
-  const next = { nodeId, salt: randomInt(1, FIRST_WITNESS) }
+  const next = { nodeId, salt: randomInt(1, FIRST_WITNESS), hardware: hardwareOf(nodeId) }
   return { ...profile, identities: identitiesAt(next, profile.identities, record) }
 }
 

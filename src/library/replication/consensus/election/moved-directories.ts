@@ -7,10 +7,12 @@
 import type { PrimaryView } from '../context.js'
 import { NO_REPLICA, type ReplicaId, sameReplica } from '../replica-id.js'
 import { compareLogs } from '../term.js'
-import { majorityOf } from '../voters.js'
+import { countVoters, majorityOf } from '../voters.js'
 import { type ChoiceInput, hasDirectory, type ReplicaStatus } from './choice.js'
 
 type Statuses = ChoiceInput['statuses']
+type Hosts = Parameters<PrimaryView['formerIdsOf']>[1]
+type CurrentIdOf = (recorded: ReplicaId, hosts: Hosts) => ReplicaId | undefined
 
 export function withMovedDirectories(statuses: Statuses, primary: PrimaryView): Statuses {
   // Of two clones, the one with the better log stands in.
@@ -19,22 +21,27 @@ export function withMovedDirectories(statuses: Statuses, primary: PrimaryView): 
     .filter(hasDirectory)
     .sort((a, b) => compareLogs(b.point, a.point))
     .map(({ directoryId }) => directoryId)
-  const currentIdOf = (recorded: ReplicaId): ReplicaId | undefined =>
-    present.find(id => sameReplica(id, recorded)) ??
-    present.find(id => primary.formerIdsOf(id).some(former => sameReplica(former, recorded)))
+  const findOn = (recorded: ReplicaId, hosts: Hosts): ReplicaId | undefined =>
+    present.find(id => primary.formerIdsOf(id, hosts).some(former => sameReplica(former, recorded)))
+  const currentIdOf: CurrentIdOf = (recorded, hosts) =>
+    present.find(id => sameReplica(id, recorded)) ?? findOn(recorded, 'same host') ?? findOn(recorded, hosts)
   return new Map([...statuses].map(([key, status]) => [key, renamed(status, currentIdOf)]))
 }
 
-function renamed(status: ReplicaStatus, currentIdOf: (recorded: ReplicaId) => ReplicaId | undefined): ReplicaStatus {
+function renamed(status: ReplicaStatus, currentIdOf: CurrentIdOf): ReplicaStatus {
   const { voters, directoryIds, remembers } = status.report
   const recorded = directoryIds.filter(({ nodeId }) => voters.includes(nodeId))
-  const current = new Map(recorded.map(id => [id.nodeId, currentIdOf(id)]))
+  const current = new Map(recorded.map(id => [id.nodeId, currentIdOf(id, 'any host')]))
   const unmoved = voters.filter(node =>
     recorded.some(id => id.nodeId === node && sameReplica(id, current.get(node) ?? NO_REPLICA)),
   )
   if (!remembers || recorded.length === 0 || unmoved.length >= majorityOf(voters)) return status
   // rule: moved-directory-needs-all-voters
   if ([...current.values()].includes(undefined)) return status
+  const copied = new Set(recorded.filter(id => currentIdOf(id, 'same host') === undefined).map(({ nodeId }) => nodeId))
+  // The original of one clone may have committed alone.
+  // rule: one-clone-continues-no-log
+  if (copied.size === 1 && countVoters(voters, copied) >= majorityOf(voters)) return status
   const moved = [...new Set(current.values())].filter(id => id !== undefined)
   // A voter whose directory is being replaced has no vote, and must not get that of the disk that now has its id.
   const isFree = (node: number): boolean => !moved.some(({ nodeId }) => nodeId === node)
