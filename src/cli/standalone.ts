@@ -64,7 +64,8 @@ function failureText(error: Error): string {
   const fact = error.wasRemoved
     ? 'was removed from the cluster'
     : 'is not in the stored node list, which wins over --nodes'
-  return `node ${error.nodeId} ${fact}. To add it, run 'corosync-services node add ${error.nodeId} HOST', and start it again`
+  const keepId = `to keep its id, run 'corosync-services node add ${error.nodeId} HOST', and start it again`
+  return `node ${error.nodeId} ${fact}. To use this host again, start it with --join and an empty --state-dir; ${keepId}`
 }
 
 async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): Promise<void> {

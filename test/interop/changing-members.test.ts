@@ -204,9 +204,11 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     await untilVoters([1, 2], one, two)
     await assert.rejects(site.join(3, { nodeId: 2, waitMs: 2000 }), /node 2 is already running at 127.0.0.2/)
 
-    await foreign.addNode({ nodeId: 7, address: '127.0.0.7' })
     await two.close()
     const stateDir = site.volume(2)
+    await assert.rejects(other.join(2, { stateDir }), /its state directory belongs to another cluster/)
+    assert.deepEqual(idsOf(foreign), [1])
+    await foreign.addNode({ nodeId: 7, address: '127.0.0.7' })
     await assert.rejects(other.join(2, { stateDir }), /its state directory belongs to another cluster/)
     assert.deepEqual(idsOf(foreign), [1, 7])
   })

@@ -40,7 +40,11 @@ export function connectToDaemon(): Promise<Cluster> {
     if (!isDaemonAbsent(error.cause?.errno)) throw error
     const own = standaloneSocket()
     const other = own === undefined ? OTHER_NODE_ADVICE : `use your corosync-node with --server ${own}`
-    throw servicesFailure(meansDaemon() ? `the corosync daemon is not running; start it, or ${other}` : NO_SERVER)
+    throw servicesFailure(
+      meansDaemon()
+        ? `the corosync daemon is not running, or still waits for its address; start it, or ${other}`
+        : NO_SERVER,
+    )
   })
 }
 

@@ -78,7 +78,7 @@ function removalNotice(ids: readonly number[], nodes: readonly MemberStatus[]): 
   const waiting = `waiting until a majority in every service has removed ${nodesInWords(ids)} from its voters`
   const absent = nodes.filter(node => !node.isRunning && !ids.includes(node.nodeId)).map(({ nodeId }) => nodeId)
   if (absent.length === 0)
-    return `${waiting}; after a forced recovery over the network, repeat that with --server SOCKET`
+    return `${waiting}; if you have forced a recovery over the network, repeat that with --server SOCKET`
   return `${waiting}. Start ${nodesInWords(absent)}, or remove all lost nodes together: node remove ${[...ids, ...absent]}`
 }
 

@@ -16,6 +16,7 @@ import type { ClusterSettings } from './settings.js'
 
 /** A member adds at most this many nodes at a time. Further requests get `wait`. */
 const ADDING_MAX = 8
+const OTHER_CLUSTER = 'its state directory belongs to another cluster'
 
 type JoinRequest = MessageOfKind<'join'>
 export type JoinReply = MessageOfKind<'welcome' | 'wait' | 'refused'>
@@ -57,7 +58,7 @@ export class Admission {
     const { gossip, editor, isAuthenticated } = this.#parts
     const { list } = gossip
     if (join.clusterId !== '' && list.id.clusterId !== '' && join.clusterId !== list.id.clusterId) {
-      return refused(join, 'its state directory belongs to another cluster')
+      return refused(join, OTHER_CLUSTER)
     }
     const known = this.#find(list, join)
     if (known !== undefined) return this.#answerListed(source, join, known)
@@ -130,6 +131,8 @@ export class Admission {
     try {
       await this.#recordMoveFrom(address)
       await editor.change(list => {
+        // The committed list also shows that a cluster without an id has never changed, and so never had this node.
+        if (join.clusterId !== '' && join.clusterId !== list.id.clusterId) throw new Error(OTHER_CLUSTER)
         const nodeId = join.nodeId || (this.#find(list, join)?.nodeId ?? unusedNodeId(list, editor.limits.nodeIdMax))
         const isRemoved = list.removed.includes(nodeId) || findNode(list, nodeId)?.isLeaving === true
         if (isRemoved && !rejoin) throw new NotAMemberError(nodeId, true)

@@ -316,7 +316,12 @@ export class PrimaryComponent implements Leaver {
     const { profile } = this.voting.details
     const before = this.#lastProfile
     this.#lastProfile = profile
-    if (before === undefined || !profile?.defeated.includes(before.root)) return
+    if (before === undefined || profile === undefined) return
+    if (before.root === profile.root && profile.defeated.at(-1) !== before.defeated.at(-1)) {
+      const effect = 'Its nodes take the state of this one, and keep their old files.'
+      this.#cluster.context.log('notice', `This primary component has won a merge with another. ${effect}`)
+    }
+    if (!profile.defeated.includes(before.root)) return
     const facts = [before, profile].map(({ ageMs, hasData, isOfOlderRelease }) => {
       const age = isOfOlderRelease ? 'stored by release 0.3.0' : `running for ${Math.floor(ageMs / 1000)} s`
       return `${age}, ${hasData ? 'with' : 'without'} data`
