@@ -88,10 +88,12 @@ describe('traps', () => {
   const complaints: string[] = []
   const log = new NotifydLog(line => complaints.push(line))
 
-  async function traps(community: string, host: string, events: readonly ClusterEvent[]): Promise<void> {
+  async function traps(community: string, host: string, events: readonly ClusterEvent[], awaited = 0): Promise<void> {
     received.length = 0
     const way = new SnmpTraps({ host, port: manager.address().port }, community, log)
     for (const event of events) way.send(event)
+    // The close gives up a slow lookup.
+    await arrived(awaited)
     await way.close()
   }
 
@@ -116,8 +118,7 @@ describe('traps', () => {
   })
 
   it('have an empty community when none is given, and are not sent for programs', async () => {
-    await traps('', 'localhost', [program, quorum('quorate')])
-    await arrived(1)
+    await traps('', 'localhost', [program, quorum('quorate')], 1)
     assert.equal(comparable(received[0]!)[0], '0201010400a7')
   })
 
