@@ -157,6 +157,8 @@ describe('disks at new addresses', () => {
     for (const to of ['132', '231', '456']) {
       const cluster = oldCluster('123').move([1, 2, 3].map(id => [id, Number(to[id - 1])]))
       assert.equal(cluster.partition(`${to.slice(0, 2)}|${to[2]}`).serving(4), '')
+      const { text } = cluster.nodes.get(Number(to[0]))!.logs[0]!.replica.blockingReason!
+      assert.match(text, /vote only when all members .* the host that was node 3,/)
       assert.equal(merged(cluster), 'old')
     }
   })

@@ -106,8 +106,8 @@ export async function restoreStandalone(file: string, options: StandaloneOptions
   const [given, saved] = [ring.nodes, nodes ?? ring.nodes].map(nodesOption)
   if (given === saved) return next
   return (
-    `${next}\nwarning: the cluster starts only when all of --nodes ${given} run, but the backup is from other nodes. ` +
-    `If those still exist, start every node with --nodes ${saved} instead`
+    `${next}\nwarning: the cluster starts only when all of --nodes ${given} run. ` +
+    `If that list is outdated, empty the state directory, and restore and start with the present one. The backup has --nodes ${saved}`
   )
 }
 

@@ -72,7 +72,7 @@ describe('corosync-node', () => {
     await site.run(`services --server ${site.socket} backup b`)
     const current = '--nodes 1=127.0.0.1,4=127.0.0.4'
     const outdated = await site.run(`node ${options} --nodes 127.0.0.1,127.0.0.2 --state-dir a --restore b`)
-    assert(outdated.includes(`start every node with ${current} instead`), outdated)
+    assert(outdated.includes(`The backup has ${current}`), outdated)
     assert.doesNotMatch(await site.run(`node ${options} ${current} --state-dir c --restore b`), /warning/)
   })
 

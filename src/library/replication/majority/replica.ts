@@ -297,6 +297,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       isConfigurable: this.isBlank && configuration?.() !== undefined && this.primary === undefined,
       isRestored: memory.log.features.restoredAt > 0 && memory.log.voters.length === 0,
       hasPrimary: this.primary !== undefined,
+      hasMovedDisk: this.primary?.hasMovedDisk,
       outrankedBy: this.primary?.outrankedBy,
       withOtherFolder: this.primary?.withOtherFolder,
       isOutOfSync: followsQuorum && !memory.isInSync,

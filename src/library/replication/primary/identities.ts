@@ -9,11 +9,11 @@ import type { NodeIdentity, PrimaryRecord, PrimarySession } from './records.js'
 const IDENTITIES_MAX = 16
 
 /** The same function also recovers the stored id. */
-export function saltedId(id: number, { salt }: NodeIdentity): number {
+export function saltedId(id: number, { salt }: Pick<NodeIdentity, 'salt'>): number {
   return (id ^ salt) >>> 0
 }
 
-export function saltedDirectoryId(stored: ReplicaId, identity: NodeIdentity): ReplicaId {
+export function saltedDirectoryId(stored: ReplicaId, identity: Omit<NodeIdentity, 'hardware'>): ReplicaId {
   return { nodeId: identity.nodeId, pid: stored.pid, incarnation: saltedId(stored.incarnation, identity) }
 }
 

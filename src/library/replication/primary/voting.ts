@@ -119,6 +119,12 @@ export class PrimaryVoting implements PrimaryView {
     return [...new Set(rivals.map(({ nodeId }) => nodeId))].sort((a, b) => a - b)
   }
 
+  get hasMovedDisk(): boolean {
+    const members = this.record.history?.last?.members ?? []
+    const reports = this.#decidedReports
+    return absentNodes(members, asMembersOf(members, reports)).length < absentNodes(members, reports).length
+  }
+
   formerIdsOf(directoryId: ReplicaId, hosts: 'any host' | 'same host'): readonly ReplicaId[] {
     const report = this.#decidedReports.find(({ nodeId, isDurable }) => isDurable && nodeId === directoryId.nodeId)
     const identities = report?.details?.identities ?? []
