@@ -144,7 +144,7 @@ describe('the clock of a test cluster', () => {
   it('is not bypassed by the code of the services', () => {
     const real = /performance\.now|Date\.now|(?<![\w.])set(Timeout|Interval)\b|startTimer\(|(?<!#)\bclock\(\)/
     // Timers for real disks, backups and the coordination server keep real time.
-    const withIo = /storage|backup-|server|served-clients/
+    const withIo = /storage|backup-|server|served-clients|moved-folder|primary-file/
     const files = ['coordination', 'replication'].flatMap(folder =>
       readdirSync(`${ROOT}src/library/${folder}`, { recursive: true, encoding: 'utf8' }).map(
         name => `src/library/${folder}/${name}`,
