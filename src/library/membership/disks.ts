@@ -20,7 +20,7 @@ import type { MessageOfKind } from './messages.js'
 
 const TERM: FieldCodec<Term> = { minBytes: 20, write: writeTerm, read: readTerm }
 const REPORT = recordOf({
-  /** Equal for logs with a common beginning. The positions of other logs are not comparable. */
+  /** The time of the last restore, a dot, and the root of the log. Only logs of one origin are comparable. */
   origin: TEXT,
   /** The last term of the log, and the index of its last change of directories. */
   term: TERM,
@@ -48,6 +48,11 @@ export function diskReportOf(
     disk: replicaNumber(own),
     recorded: listed.map(id => ({ nodeId: id.nodeId, disk: replicaNumber(id) })),
   }
+}
+
+/** When the state was restored from a backup; 0 if it never was. */
+export function restoreTimeOf({ origin }: DiskReport): number {
+  return Number.parseInt(origin, 10)
 }
 
 export function recordedDisk(report: DiskReport | undefined, nodeId: number): number | undefined {

@@ -5,7 +5,15 @@
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import type { RecordedDirectories } from '../replication/machine/types.js'
-import { type DiskReport, diskReportOf, isSuperseded, recordedDisk, reportEntry, reportIn } from './disks.js'
+import {
+  type DiskReport,
+  diskReportOf,
+  isSuperseded,
+  recordedDisk,
+  reportEntry,
+  reportIn,
+  restoreTimeOf,
+} from './disks.js'
 import { FirstContact } from './first-contact.js'
 import type { MessageOfKind } from './messages.js'
 import {
@@ -20,6 +28,7 @@ import {
   memberOf,
   type NodeEntry,
   type NodeList,
+  restoredClusterId,
 } from './node-list.js'
 
 /** The interval between greetings doubles from the first to the second value, and restarts at every change. */
@@ -27,6 +36,8 @@ const HELLO_MIN_MS = 100
 const HELLO_MAX_MS = 2000
 /** For this long, the address that a node has announced itself wins over what other nodes report. */
 const HEARD_MS = 2 * HELLO_MAX_MS + 1000
+/** An empty node waits this long for its listed peers before it trusts a host with a state at another address. */
+const RESTORE_NEWS_MS = HELLO_MAX_MS + 500
 /** A removed node stays reachable this long, so that it can leave the ring without causing a token timeout. */
 export const PARTING_MS = 3000
 /** A member of the ring that reports no list for this long is taken to run an older release. */
@@ -113,6 +124,7 @@ export class ListGossip {
   #hasHeardOfChange = false
   #hasStopped = false
   #isCatchingUp = false
+  #doubtsUntil: number | undefined
 
   constructor(options: GossipOptions) {
     const { given, stored } = options
@@ -305,6 +317,8 @@ export class ListGossip {
       return
     }
     this.#hasHeardOfChange ||= id.version > 0
+    // rule: restored-cluster-ignores-retired-host
+    if (!isAtAddress && message.kind === 'hello' && this.#mayBeRetired(now, message)) return
     const isOfCluster = id.clusterId !== '' && id.clusterId === this.#list.id.clusterId
     const isTrusted = isAtAddress || isAuthenticated || isOfCluster
     if (isTrusted) this.#unblock(nodeId)
@@ -363,6 +377,19 @@ export class ListGossip {
     if (!isLater && !(isProvisional(own) && id.version > 0)) return
     this.#list = { ...this.#list, id: { ...own, clusterId: id.clusterId } }
     this.#options.output.store({ list: this.#list, removedAt: this.#removedAt })
+  }
+
+  /**
+   * Whether a sender at another address has the state from before this cluster's restore. A node without a state cannot
+   * know of a restore until its listed peers have replied, so it waits briefly for them.
+   */
+  #mayBeRetired(now: number, hello: MessageOfKind<'hello'>): boolean {
+    const { id, nodes } = this.#list
+    const report = reportIn(hello)
+    if (isProvisional(id)) return report !== undefined && restoredClusterId(restoreTimeOf(report)) < id.clusterId
+    if (id.version > 0 || this.#report !== undefined || (report === undefined && hello.id.version === 0)) return false
+    this.#doubtsUntil ??= now + RESTORE_NEWS_MS
+    return now < this.#doubtsUntil && nodes.some(({ nodeId }) => this.listOf(nodeId) === undefined)
   }
 
   #answerPeer(now: number, source: string, hello: MessageOfKind<'hello'>, hasAddresses: boolean): void {

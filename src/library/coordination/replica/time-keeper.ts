@@ -265,7 +265,7 @@ export class TimeKeeper implements MachineObserver {
       const cause = downtime === undefined ? 'no second wall clock confirms a longer time' : `the wall clocks ${fault}`
       this.#warn(
         `The replicas '${this.#driver.name}' count ${seconds(downtime ?? 0)} since their last command, and deadlines ` +
-          `may be late: ${cause} (${list.join(', ')}).`,
+          `may be late: ${cause}${list.length > 0 ? ` (${list.join(', ')})` : ''}.`,
       )
     }
     const command = controlCommand({ kind: 'estimate', micros: time.micros })

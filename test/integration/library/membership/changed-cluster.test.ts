@@ -36,6 +36,22 @@ describe('a cluster whose node list has changed', { skip: unless('loopback netwo
     await eventually('the list has the new addresses', () => `${addressesOf(two)}` === `${expected}`)
   })
 
+  it('is restored beside a replaced host that has the id of the restored node', async t => {
+    const site = await changingCluster(t, { engine: 'dgram', encryption: { key: KEY }, handOverMs: 0 })
+    const old = await site.found(1, 2, 3)
+    const backup = join(site.volume('backups'), 'nightly')
+    await old[0].backup(backup)
+    await Promise.all(old.map(node => node.close()))
+    for (const host of [2, 3]) site.wipe(host)
+    const current = [{ nodeId: 1, address: '127.0.0.11' }, ...addressed(2, 3)]
+    await restoreBackup(backup, { ...site.describe(1, current), stateDir: site.volume('new') })
+    await site.start(1, addressed(1, 2, 3))
+    const nodes = [await site.startIn('new', 1, current), await site.start(2, current), await site.start(3, current)]
+    await untilVoters([1, 2, 3], ...nodes)
+    assert.deepEqual(nodes.map(addressesOf), Array(3).fill(current.map(({ address }) => address)))
+    assert.equal(await nodes[2]!.map('orders').get('first'), 1)
+  })
+
   it('is restored on the given nodes, and takes no list from a host that was removed', async t => {
     const { site, one, stopAll } = await changedCluster(t)
     const backup = join(site.volume('backups'), 'nightly')
