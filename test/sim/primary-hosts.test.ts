@@ -188,6 +188,17 @@ describe('disks at new addresses', () => {
     assert.deepEqual(cluster.nodes.get(3)!.logs[0]!.replica.blockingReason?.nodes, [1, 2])
   })
 
+  it('name the absent member whose id one of them has taken', () => {
+    const cluster = oldCluster('12')
+      .stop(2)
+      .settle(4)
+      .kill(1)
+      .start(2)
+      .move([[2, 1]])
+    assert.equal(cluster.partition('1').serving(4), '')
+    assert.match(cluster.nodes.get(1)!.logs[0]!.replica.blockingReason!.text, /the host that was node 1,/)
+  })
+
   it('vote on their own host, even if one of them is a quorum', () => {
     for (const nodes of ['1', '12']) assert.equal(merged(oldCluster(nodes).move([[1, 5]])), 'old')
   })

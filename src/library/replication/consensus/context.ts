@@ -137,7 +137,7 @@ export interface PrimaryView {
   mayStoreLogOf(root: number | undefined): boolean
   /** The nodes of this ring whose history ranks above this node's data, but lacks a quorum. */
   readonly outrankedBy: readonly number[]
-  /** True if a disk of this ring is at a new node id, at which no primary has admitted it. */
+  /** True if a member of the last primary is here at a new node id, or a moved disk has the id of an absent one. */
   readonly hasMovedDisk: boolean
   /** The ids that a directory had before its node has moved. */
   formerIdsOf(directoryId: ReplicaId, hosts: 'any host' | 'same host'): readonly ReplicaId[]

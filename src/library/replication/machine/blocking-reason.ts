@@ -144,7 +144,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
         return `the separately founded primary component of ${rivals} ranks above this node's, and lacks ${list}: to keep this node's state, stop or empty ${rivals}; to replace it, start ${list}`
       }
       if (advice.hasMovedDisk && nodes.length > 0) {
-        return `nodes at new addresses vote only when all members of the last primary component are present: start or restart the host that was ${list}, at any address but with the same MAC address; after a permanent loss, ${recoveryHint}`
+        return `nodes at new addresses vote only when all members of the last primary component are present: start or restart the host that was ${list}, at any address but with the same MAC address; only if it is off for good, ${recoveryHint}`
       }
       if (nodes.length === 0)
         return `a stored primary component ${BLOCKING_PHRASES.unread}: check that the coordination servers run, and see their logs`

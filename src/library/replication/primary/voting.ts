@@ -122,7 +122,10 @@ export class PrimaryVoting implements PrimaryView {
   get hasMovedDisk(): boolean {
     const members = this.record.history?.last?.members ?? []
     const reports = this.#decidedReports
-    return absentNodes(members, asMembersOf(members, reports)).length < absentNodes(members, reports).length
+    const absent = absentNodes(members, reports)
+    const hasIdOfAbsent = ({ nodeId, details }: NodeReport): boolean =>
+      absent.includes(nodeId) && (details?.identities.length ?? 0) > 1
+    return reports.some(hasIdOfAbsent) || absentNodes(members, asMembersOf(members, reports)).length < absent.length
   }
 
   formerIdsOf(directoryId: ReplicaId, hosts: 'any host' | 'same host'): readonly ReplicaId[] {
