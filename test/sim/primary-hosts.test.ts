@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { V0_3_LEVEL } from '../../src/library/replication/consensus/feature-rules.js'
 import { PrimaryCluster } from '../support/primary/cluster.js'
 import { runHostChanges } from '../support/primary/hosts.js'
 
@@ -133,6 +134,23 @@ describe('a merge of separately founded primaries', () => {
     assert.doesNotMatch(`${cluster.nodes.get(3)!.logs.map(({ state }) => state)}`, /new/)
     disks.fault = undefined
     assert.equal(merged(cluster.restart(3)), 'new newer')
+  })
+
+  it('keeps an upgraded log beside a longer one whose node has lost the merge under release 0.3.0', () => {
+    for (const isLate of [false, true]) {
+      const cluster = oldCluster('23')
+      cluster.maxLevel = V0_3_LEVEL
+      addNew(cluster, '1').kill(1).kill(2).kill(3)
+      const [loser, ...winners] = [1, 2, 3].map(id => cluster.disks.get(id)!)
+      const profile = { ...winners[0]!.details.profile!, isOfOlderRelease: true }
+      for (const disks of [loser!, ...winners]) disks.details = { ...disks.details, profile }
+      loser!.record = { ...loser!.record, history: winners[0]!.record.history }
+      loser!.labels = [profile.root, profile.root]
+      for (const id of [1, 2, 3]) cluster.start(id, true, isLate && id > 1 ? [0] : [0, 1, 2])
+      if (isLate) cluster.partition('123').settle(4).join(2, [1, 2]).join(3, [1, 2])
+      merged(cluster)
+      for (const { logs } of cluster.nodes.values()) assert.deepEqual(logs[0]!.state.slice(0, 1), ['old'])
+    }
   })
 
   it('labels a log only once it is stored', () => {

@@ -55,6 +55,7 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
         rewrite('label-follows-log', '$it; this.#context.options.service?.primaryLabel?.storeRoot(root)'),
       ],
     ],
+    'under release 0.3.0': [['a longer log of release 0.3.0 wins', set('upgraded-log-defeats-older-one', 'false')]],
     'in the same ring': [['a defeated log stays in its term', skip('defeat-ends-term')]],
     'before the nodes have voted': [['a log yields to an unknown history', skip('log-yields-only-to-own-history')]],
     'once a primary has recorded': [['a moved disk completes a majority', set('moved-disk-needs-all-members', '[]')]],

@@ -14,6 +14,8 @@ export type PrimaryRequest =
   | { readonly kind: 'check'; readonly receipt: Receipt }
   | { readonly kind: 'level'; readonly level: number }
   | { readonly kind: 'finalize' }
+  | { readonly kind: 'count'; readonly times: number }
+  | { readonly kind: 'stopped' }
 
 const [build, config, stateDir] = process.argv.slice(2) as [string, string, string]
 const release = await loadRelease(build)
@@ -33,6 +35,15 @@ async function serve(request: PrimaryRequest): Promise<unknown> {
     case 'level':
       return eventually(`feature level ${request.level}`, async () =>
         (await cluster.upgradeStatus()).every(({ featureLevel }) => featureLevel === request.level),
+      )
+    case 'count':
+      for (let i = 0; i < request.times; i++) await cluster.map('counter').increment('count')
+      return cluster.map('counter').get('count')
+    case 'stopped':
+      return eventually('the refusal of the maps', async () =>
+        (await cluster.serviceStatus()).some(
+          each => each.service === 'maps' && /later release/.test(`${each.notReadyReason}`),
+        ),
       )
     case 'finalize':
       return cluster.finalizeUpgrade()

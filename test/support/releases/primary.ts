@@ -54,6 +54,12 @@ class PrimarySite {
 
   /** Resolves when all running nodes are ready. */
   async start(nodeIds: readonly number[], build: string, heldLevel?: number): Promise<void> {
+    this.spawn(nodeIds, build, heldLevel)
+    const members = this.#running.size
+    await Promise.all([...this.#running.keys()].map(nodeId => this.call(nodeId, { kind: 'ready', members })))
+  }
+
+  spawn(nodeIds: readonly number[], build: string, heldLevel?: number): void {
     for (const nodeId of nodeIds) {
       const host = this.testbed.host(nodeId)
       const stateDir = join(this.folder, `${nodeId}`)
@@ -62,8 +68,6 @@ class PrimarySite {
       const env = { ...process.env, COROSYNC_MAX_FEATURE_LEVEL: `${heldLevel ?? ''}` }
       this.#running.set(nodeId, host.spawn(process.execPath, [PROGRAM, build, config, stateDir], env))
     }
-    const members = this.#running.size
-    await Promise.all([...this.#running.keys()].map(nodeId => this.call(nodeId, { kind: 'ready', members })))
   }
 
   async call<Result>(nodeId: number, request: PrimaryRequest): Promise<Result> {
@@ -178,5 +182,30 @@ export function testPrimaryUpgrade(version: ReleasedVersion): void {
     await site.start(NODES, THIS_BUILD)
     for (const receipt of receipts) await site.call(2, { kind: 'check', receipt })
     assertNothingDamaged(site.folder)
+  })
+
+  it(`an upgraded primary component keeps its data beside a new, busy host that runs ${version}`, async t => {
+    const previous = previousBuild(version)
+    const site = new PrimarySite(await Testbed.create({ hosts: NODES.length }))
+    t.after(() => site.testbed.down())
+    const count = (nodeId: number, times = 0): Promise<number> => site.call(nodeId, { kind: 'count', times })
+    await site.start([2, 3], previous)
+    await count(2, 1)
+    await site.killAll()
+    await site.start([2, 3], THIS_BUILD)
+    await site.call(2, { kind: 'level', level: FEATURE_LEVEL })
+
+    site.testbed.host(1).cut()
+    site.spawn([1], previous)
+    await site.call(1, { kind: 'ready', members: 1 })
+    assert.equal(await count(1, 200), 200)
+    site.testbed.host(1).heal()
+    await site.call(1, { kind: 'stopped' })
+    await site.call(2, { kind: 'ready', members: 3 })
+    assert.equal(await count(2, 1), 2)
+
+    await site.stop(1)
+    await site.start([1], THIS_BUILD)
+    assert.deepEqual([await count(1), await count(3)], [2, 2])
   })
 }

@@ -57,6 +57,8 @@ export class PrimaryComponent implements Leaver {
   /** Undefined until a search has succeeded. It is not repeated, because an operator may be moving the folders. */
   #otherFolders: readonly string[] | undefined
   #checking: Promise<void> | undefined
+  /** The node id in the name of the folder, before it was renamed. */
+  #formerId: number | undefined
   #profile: NodeProfile | undefined
   #labels: LogLabels | undefined
   #lastProfile: RecordDetails['profile']
@@ -106,7 +108,7 @@ export class PrimaryComponent implements Leaver {
   async #claimFolder(folder: string): Promise<void> {
     this.#otherFolders ??= await this.#moveOrFindFolders(folder)
     if (this.hasOtherFolder) return this.voting.adopt(this.#inMemory(true))
-    this.#profile = await prepareFolder(folder, this.#cluster.nodeId)
+    this.#profile = await prepareFolder(folder, this.#cluster.nodeId, this.#formerId)
     this.#labels = new LogLabels(folder, this.#profile, ({ message }) =>
       this.#log('label', 'warning', `Cannot store to which primary component a log belongs: ${message}.`),
     )
@@ -118,6 +120,7 @@ export class PrimaryComponent implements Leaver {
     const others = await findOtherFolders(folder)
     const former = others.length === 0 ? undefined : formerFolderOf(folder, nodeId, others, interfaceAddresses())
     if (former === undefined || (await cmap.get('totem.nodeid')) !== undefined) return others
+    this.#formerId = Number(former.slice(former.lastIndexOf('-') + 1))
     const cause = `This node has a new address, and with it the id ${nodeId}.`
     try {
       if (await moveFolder(former, folder)) {

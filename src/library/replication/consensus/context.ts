@@ -133,6 +133,8 @@ export interface PrimaryView {
   /** The root of the history, while this ring is its primary. */
   readonly root: number | undefined
   relationTo(root: number): HistoryRelation
+  /** True if release 0.3.0 has stored this history, and no merge has left the choice of a state to the logs. */
+  readonly outranksOlderRelease: boolean
   /** False while the node's disk has another history, to which a restart would credit the data of that one. */
   mayStoreLogOf(root: number | undefined): boolean
   /** The nodes of this ring whose history ranks above this node's data, but lacks a quorum. */

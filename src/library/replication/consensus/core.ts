@@ -733,7 +733,7 @@ export class ConsensusCore implements ReplicaContext {
   #outranksLog(sender: ReplicaId, report: StatusReport): boolean {
     const { log } = this.memory
     if (!report.remembers) return isBackup(report) && log.isUnused && !report.inTerm
-    if (this.lineage.isOfLoser(report.historyRoot) && restoredAtOf(report) === log.features.restoredAt) return false
+    if (this.lineage.hasLost(report) && restoredAtOf(report) === log.features.restoredAt) return false
     const own = reportedLog(log)
     if (outlasts(report, own) || isOfLaterEra(report, own)) return true
     const mayMerge = this.followsQuorum || (this.options.service?.primary !== undefined && !isOnePrimary(report, own))

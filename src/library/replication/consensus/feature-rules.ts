@@ -43,6 +43,8 @@ export const RULE_LEVELS = {
   primaryComponent: V0_3_LEVEL,
   /** The side with the later write wins a merge even if it has missed the election. */
   lateWriters: V0_3_LEVEL,
+  /** All voters store to which history of the primary component the log belongs. */
+  historyLabels: V0_4_LEVEL,
 
   // All coordination services
 

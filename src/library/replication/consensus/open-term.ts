@@ -574,6 +574,7 @@ export class OpenTerm {
       historyRoot,
       fits: isStateDurable => this.#fits(isStateDurable),
       refuseOtherCluster: () => this.#refuseOtherCluster(),
+      refuseDonor: () => this.#refuseDonor(sender),
       apply: entries => this.#apply(entries),
       begin: () => this.#begin(historyRoot),
       ended: follows => {
@@ -617,6 +618,14 @@ export class OpenTerm {
     // rule: halt-after-full-election
     if (this.#hasLostElection) halt('other cluster')
     else context.electAgain()
+  }
+
+  /** A donor of release 0.3.0 would open the next term too. It stops, because it lacks the level of this log. */
+  #refuseDonor(donor: ReplicaId): void {
+    const context = this.#context
+    if (!context.isCertain) return
+    if (context.lineage.rootOf(donor) === undefined) this.#giving.refuse(donor)
+    context.electAgain()
   }
 
   get #hasBusyVoters(): boolean {

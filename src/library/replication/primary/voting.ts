@@ -104,6 +104,11 @@ export class PrimaryVoting implements PrimaryView {
     return profile?.root === root || profile?.ancestors.some(each => each.root === root) ? 'own' : 'unknown'
   }
 
+  get outranksOlderRelease(): boolean {
+    const { profile } = this.details
+    return profile?.isOfOlderRelease === true && profile.ancestors.every(({ number }) => number > 0)
+  }
+
   mayStoreLogOf(root: number | undefined): boolean {
     const stored = this.#stored.details?.profile
     if (!this.#source.isDurable || stored === undefined || stored.hasData || root === stored.root) return true

@@ -39,7 +39,7 @@ export function newRecord(): PrimaryRecord {
 }
 
 /** Call this before any directory of the folder is opened. It stores a new identity if the node id has changed. */
-export async function prepareFolder(folder: string, nodeId: number): Promise<NodeProfile> {
+export async function prepareFolder(folder: string, nodeId: number, formerId?: number): Promise<NodeProfile> {
   const files = new DirectoryFiles(join(folder, PRIMARY_DIRECTORY))
   const until = performance.now() + HANDOVER_WAIT_MS
   let isLocked = false
@@ -47,7 +47,7 @@ export async function prepareFolder(folder: string, nodeId: number): Promise<Nod
     for (;;) {
       const found = await peek(files, DECISION_FILE, CODEC)
       const record = typeof found === 'string' ? undefined : found
-      const profile = await readProfile(files, nodeId, record)
+      const profile = await readProfile(files, nodeId, record, formerId)
       if (profile.identities.at(-1)!.nodeId === nodeId) {
         const own = profile.profiles.find(({ root }) => root === record?.history?.root)
         if (own === undefined) return profile

@@ -65,18 +65,22 @@ export async function peek<T>(
   }
 }
 
-/** `record` is the stored decision, and must have been read before. The current identity may have another node id. */
+/**
+ * `record` is the stored decision, and must have been read before. The current identity may have another node id.
+ * `formerId` comes from the name of a renamed folder: release 0.3.0 has stored it nowhere else if the node had resigned.
+ */
 export async function readProfile(
   files: StorageFiles,
   nodeId: number,
   record: PrimaryRecord | undefined,
+  formerId = nodeId,
 ): Promise<NodeProfile> {
   const stored = await peek(files, PROFILE_FILE, CODEC)
   const history = record?.history
   const sessions = [history?.last ?? [], history?.ambiguous ?? []].flat().flatMap(({ members }) => members)
   const self = [...sessions, ...(history?.founders ?? [])].find(({ recordId }) => recordId === record?.id)
   const first = {
-    identities: [{ nodeId: self?.nodeId ?? nodeId, salt: 0, hardware: 0 }],
+    identities: [{ nodeId: self?.nodeId ?? formerId, salt: 0, hardware: 0 }],
     firstRoot: history?.root,
     profiles: [],
   }

@@ -2,17 +2,31 @@
 // status reports. Out: the same reports, in which the logs of a defeated history count as empty.
 
 import type { PrimaryView } from '../context.js'
+import { BASE_LEVEL, hasRule } from '../feature-rules.js'
 import type { StatusReport } from '../messages.js'
 import { NO_FINGERPRINT, NO_TERM, sameFingerprint } from '../term.js'
 import type { ChoiceInput } from './choice.js'
 import { restoredAtOf } from './precedence.js'
+import { areUnrelated, mayHaveWrites } from './unrelated.js'
 
 type Statuses = ChoiceInput['statuses']
+export type LabelledLog = Pick<StatusReport, 'stateId' | 'isUnused' | 'details' | 'root' | 'historyRoot'>
 
 const EMPTY: Partial<StatusReport> = {
   remembers: false,
   sure: false,
   point: { term: NO_TERM, length: 0, fingerprint: NO_FINGERPRINT },
+}
+
+/**
+ * True if `b` was founded separately under release 0.3.0, and has lost against the upgraded log `a`. That release stores
+ * no labels, so `b` has none, or has received the winner's at its upgrade.
+ */
+export function defeatsOlderLog(primary: PrimaryView, a: LabelledLog, b: LabelledLog): boolean {
+  const hasLabel = ({ details }: LabelledLog): boolean => hasRule(details?.level ?? BASE_LEVEL, 'historyLabels')
+  if (!hasLabel(a) || hasLabel(b) || !areUnrelated(a, b) || restoredAtOf(a) !== restoredAtOf(b)) return false
+  // rule: upgraded-log-defeats-older-one
+  return primary.outranksOlderRelease && primary.relationTo(a.historyRoot ?? 0) === 'own' && mayHaveWrites(a)
 }
 
 /** Returns its argument if no log is defeated. */
@@ -27,13 +41,15 @@ export function withoutDefeated(statuses: Statuses, primary: PrimaryView): Statu
   const defeated = logs.filter(
     report => relationOf(report) === 'defeated' && !own.some(({ stateId }) => sameFingerprint(stateId, report.stateId)),
   )
-  if (defeated.length === 0) return statuses
+  const older = logs.filter(report => own.some(winner => defeatsOlderLog(primary, winner, report)))
+  if (defeated.length + older.length === 0) return statuses
   // A replica of release 0.3.0 must find the same winner, from what a defeated replica reports to it.
-  const change = reports.every(({ historyRoot }) => historyRoot !== undefined) ? EMPTY : { isUnused: true }
+  const isShared = older.length === 0 && reports.some(({ historyRoot }) => historyRoot === undefined)
+  const change = isShared ? { isUnused: true } : EMPTY
   return new Map(
     [...statuses].map(([key, status]) => [
       key,
-      defeated.includes(status.report) ? { ...status, report: { ...status.report, ...change } } : status,
+      [...defeated, ...older].includes(status.report) ? { ...status, report: { ...status.report, ...change } } : status,
     ]),
   )
 }

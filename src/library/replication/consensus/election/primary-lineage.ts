@@ -7,6 +7,8 @@ import type { ReplicaLog } from '../log.js'
 import { type AnyGroupMessage, GroupMessage, type HistoryMessage, type StatusReport } from '../messages.js'
 import { addressKey, type ReplicaAddress } from '../replica-id.js'
 import { sameFingerprint } from '../term.js'
+import { defeatsOlderLog, type LabelledLog } from './defeated-logs.js'
+import { reportedLog } from './status.js'
 
 /** Announced for a log whose history is unknown. */
 const NO_ROOT = 0
@@ -29,12 +31,23 @@ export class PrimaryLineage {
     return service?.primary === undefined || service.followsQuorum ? undefined : service.primary
   }
 
-  isOfLoser(root: number | undefined): boolean {
+  #isOfLoser(root: number | undefined): boolean {
     return root !== undefined && this.#primary?.relationTo(root) === 'defeated'
   }
 
+  get #ownLog(): LabelledLog {
+    return { ...reportedLog(this.#context.memory.log), historyRoot: this.#root }
+  }
+
+  hasLost(other: LabelledLog): boolean {
+    const primary = this.#primary
+    return (
+      this.#isOfLoser(other.historyRoot) || (primary !== undefined && defeatsOlderLog(primary, this.#ownLog, other))
+    )
+  }
+
   get isDefeated(): boolean {
-    return this.isOfLoser(this.#root) && this.#context.memory.log.point.length > 0
+    return this.#isOfLoser(this.#root) && this.#context.memory.log.point.length > 0
   }
 
   /** The log is of another history than the node's record, as after a crash in a merge. */
@@ -100,8 +113,11 @@ export class PrimaryLineage {
     return this.#primary?.mayStoreLogOf(root) ?? true
   }
 
-  /** Whether this replica replaces its log with a received one. Undefined if the primary component does not decide. */
-  mergeWith(given: ReplicaLog, root: number | undefined): 'keep' | 'yield' | undefined {
+  /**
+   * Whether this replica replaces its log with a received one. Undefined if the primary component does not decide.
+   * With `refuse`, the donor does not know that it has lost.
+   */
+  mergeWith(given: ReplicaLog, root: number | undefined): 'keep' | 'refuse' | 'yield' | undefined {
     const primary = this.#primary
     const { log, remembers } = this.#context.memory
     if (!this.mayStore(root)) return 'keep'
@@ -109,6 +125,9 @@ export class PrimaryLineage {
     // The replica asks again after a timeout, when its node has usually heard of the other history.
     // rule: log-yields-only-to-own-history
     if (root !== undefined && root !== this.#root && primary.relationTo(root) !== 'own') return 'keep'
-    return this.isDefeated ? 'yield' : undefined
+    const other = { ...reportedLog(given), historyRoot: root }
+    if (defeatsOlderLog(primary, this.#ownLog, other))
+      return primary.root === undefined || primary.isChanging ? 'keep' : 'refuse'
+    return this.isDefeated || defeatsOlderLog(primary, other, this.#ownLog) ? 'yield' : undefined
   }
 }

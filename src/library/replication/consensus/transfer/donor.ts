@@ -140,7 +140,7 @@ export class Donor {
     const { log } = memory
     const { level } = log.features
     // rule: refuse-older-replicas
-    for (const status of group.takeOutdated(level)) this.#refuse(status)
+    for (const { replica } of group.takeOutdated(level)) this.refuse(replica)
     const nextTransfer = group.nextTransfer(level)
     if (this.#isGiving || nextTransfer === undefined) return
     this.#isGiving = true
@@ -169,7 +169,7 @@ export class Donor {
   }
 
   /** A replica that predates feature levels understands no refusal, so it gets a snapshot that it cannot restore. */
-  #refuse({ replica }: ReplicaStatus): void {
+  refuse(replica: ReplicaId): void {
     const { memory, options, send } = this.#context
     const { log } = memory
     const counter = MarkerFlag.REFUSAL + log.features.level

@@ -32,6 +32,8 @@ export interface ReceivingTerm {
   readonly historyRoot: number | undefined
   fits(isStateDurable: boolean): boolean
   refuseOtherCluster(): void
+  /** Ends the term of a log that has lost a merge. */
+  refuseDonor(): void
   apply(entries: readonly CommittedEntry[]): void
   /** The replica has the log up to the marker. */
   begin(): void
@@ -210,7 +212,8 @@ export class TransferReceiver {
     // election.
     const logs = [reportedLog(own), reportedLog(log)] as const
     const merge = lineage.mergeWith(log, this.#term.historyRoot)
-    if (merge === 'keep') return undefined
+    if (merge === 'refuse') this.#term.refuseDonor()
+    if (merge === 'keep' || merge === 'refuse') return undefined
     if (merge !== 'yield' && memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
     const reason = this.#haltReason(log, given.holders)
     if (reason !== undefined) {

@@ -103,6 +103,22 @@ it('takes a folder of release 0.3.0 to a new node id under a new identity, and b
   assert.equal((await open(1)).details.profile!.isOfOlderRelease, false)
 })
 
+it('takes the former id of a node that had resigned under release 0.3.0 from the name of its folder', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'primary-'))
+  t.after(() => rmSync(folder, { recursive: true }))
+  const file = (await PrimaryFile.open(folder, await prepareFolder(folder, 1), assert.fail))!
+  const members = [{ nodeId: 3, recordId: file.found.id + 1 }]
+  const history = { root: 7, era: 0, peak: 2, founders: members, last: { number: 2, members }, ambiguous: [] }
+  await file.write({ ...file.found, history }, file.details)
+  await file.close()
+  rmSync(join(folder, 'primary/profile'))
+  const { identities } = await prepareFolder(folder, 2, 1)
+  assert.deepEqual(
+    identities.map(({ nodeId }) => nodeId),
+    [1, 2],
+  )
+})
+
 it('takes no folder that may belong to another daemon of the host', () => {
   const [own, old] = [0x0a000002, 0x0a000001]
   const former = (nodeId: number, names: readonly string[], ...addresses: readonly string[]) =>
