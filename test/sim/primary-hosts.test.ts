@@ -122,6 +122,7 @@ describe('a merge of separately founded primaries', () => {
       cluster.nodes.get(4)!.logs[0]!.replica.blockingReason!.text,
       /lacks nodes 1 2: .* stop or empty node 3/,
     )
+    assert.match(cluster.nodes.get(3)!.logs[0]!.replica.blockingReason!.text, /state of nodes 4 5, stop or empty this/)
     assert.equal(merged(cluster.kill(3)), 'new')
   })
 
@@ -228,6 +229,43 @@ describe('disks at new addresses', () => {
     assert.equal(cluster.nodes.get(2)!.voting.isPrimary(), false)
     for (const { replica } of cluster.kill(1).partition('25').settle(4).nodes.get(2)!.logs) replica.forceRecovery()
     assert.equal(merged(cluster.settle(4)), 'old')
+  })
+
+  it('do not count as a second move while their MAC address is unknown', () => {
+    const cluster = oldCluster('12').clone(1, 5).partition('12').settle(4).partition('1|2').settle(4)
+    const disks = cluster.disks.get(2)!
+    const { hardware } = disks
+    disks.hardware = 0
+    assert.equal(
+      cluster
+        .move([[2, 4]])
+        .start(5)
+        .partition('1|45')
+        .serving(4),
+      '1',
+    )
+    cluster.nodes.get(4)!.voting.setHardware(hardware)
+    assert.equal(cluster.settle(4).nodes.get(4)!.voting.isPrimary(), false)
+  })
+
+  it('vote when a late link shows that they are in their own host', () => {
+    const cluster = oldCluster('1')
+    const disks = cluster.disks.get(1)!
+    const { hardware } = disks
+    disks.hardware = 0
+    assert.equal(
+      cluster
+        .move([[1, 5]])
+        .partition('5')
+        .serving(4),
+      '',
+    )
+    cluster.nodes.get(5)!.voting.setHardware(hardware)
+    assert.equal(merged(cluster), 'old')
+  })
+
+  it('are recorded after a change of voters that began before they moved', () => {
+    for (const seed of [2019, 4810]) runHostChanges(seed)
   })
 
   it('do not stand in for a voter that can commit alone', () => {

@@ -61,6 +61,8 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
     'once a primary has recorded': [['a moved disk completes a majority', set('moved-disk-needs-all-members', '[]')]],
     'has later writes': [['a moved directory completes a majority', skip('moved-directory-needs-all-voters')]],
     'can be the primary alone': [['one clone makes a second primary', skip('one-clone-makes-no-second-primary')]],
+    'MAC address is unknown': [['an unknown host counts as another', skip('unknown-host-proves-nothing')]],
+    'before they moved': [['moved voters stay unrecorded', skip('late-moves-restart-election')]],
     'can commit alone': [['one clone continues a log', skip('one-clone-continues-no-log')]],
     'that they have met': [['a clone stands in for its original', set('clone-forgets-its-original', '-1')]],
     'had left behind': [['a continued history wins', force('continued-history-ranks-last', true)]],

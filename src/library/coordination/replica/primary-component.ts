@@ -22,7 +22,7 @@ import {
   type RecordDetails,
 } from '../../replication/primary/records.js'
 import { PRIMARY_TICK_MS, PrimaryVoting, type RecordSource } from '../../replication/primary/voting.js'
-import { interfaceAddresses } from './disk/host-addresses.js'
+import { hardwareOf, interfaceAddresses } from './disk/host-addresses.js'
 import { LogLabels } from './disk/log-labels.js'
 import { formerFolderOf, moveFolder } from './disk/moved-folder.js'
 import { findOtherFolders, otherFoldersText } from './disk/other-folders.js'
@@ -38,6 +38,8 @@ const DISK_MS = 2000
 const POLL_MS = 5
 /** A longer gap between two ticks is a pause of the process, and no running time. */
 const TICK_GAP_MAX_MS = 5000
+/** An interface shows its MAC address only once it has a link, which may be long after the start. */
+const HARDWARE_TICKS = 8
 const DAMAGED_TEXT =
   'This node starts no new primary component, because its stored decision was damaged. ' +
   'Start the other nodes, or force a recovery if they are lost.'
@@ -63,6 +65,7 @@ export class PrimaryComponent implements Leaver {
   #labels: LogLabels | undefined
   #lastProfile: RecordDetails['profile']
   #tickedAt: number | undefined
+  #ticks = 0
   #isClosed = false
 
   static of(cluster: ClusterHandle): PrimaryComponent {
@@ -203,6 +206,7 @@ export class PrimaryComponent implements Leaver {
       elapsedMs,
     )
     if (this.voting.lacksDurableRecord) this.#openFile()
+    if (++this.#ticks % HARDWARE_TICKS === 0) this.voting.setHardware(hardwareOf(this.#cluster.nodeId))
     this.#report()
   }
 

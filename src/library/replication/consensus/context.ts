@@ -116,6 +116,8 @@ export interface RingHosts {
 
 /** `own` includes the ancestors of this node's history. The logs of a `defeated` one are replaced. */
 export type HistoryRelation = 'own' | 'defeated' | 'unknown'
+/** Where a moved disk has been, compared with its host. The MAC address of an interface without a link is unknown. */
+export type FormerHosts = 'any host' | 'same or unknown host' | 'same host'
 
 /** The facts that a node has stored beside the directory of one log. */
 export interface PrimaryLabel {
@@ -139,10 +141,12 @@ export interface PrimaryView {
   mayStoreLogOf(root: number | undefined): boolean
   /** The nodes of this ring whose history ranks above this node's data, but lacks a quorum. */
   readonly outrankedBy: readonly number[]
+  /** The nodes of this ring whose data ranks below this node's history. */
+  readonly outranked: readonly number[]
   /** True if a member of the last primary is here at a new node id, or a moved disk has the id of an absent one. */
   readonly hasMovedDisk: boolean
   /** The ids that a directory had before its node has moved. */
-  formerIdsOf(directoryId: ReplicaId, hosts: 'any host' | 'same host'): readonly ReplicaId[]
+  formerIdsOf(directoryId: ReplicaId, hosts: FormerHosts): readonly ReplicaId[]
   /** The nodes of the last primary, in ascending order. It is the same array until they change. */
   readonly members: readonly number[]
   /** The voters of a new state. Empty if no node has a directory. */

@@ -51,6 +51,9 @@ interface BlockingAdvice {
   readonly hasPrimary?: boolean
   readonly hasMovedDisk?: boolean | undefined
   readonly outrankedBy?: readonly number[] | undefined
+  readonly outranked?: readonly number[] | undefined
+  /** This replica's log has lost a merge of primary components. */
+  readonly isDefeated?: boolean
   readonly withOtherFolder?: readonly number[] | undefined
 }
 
@@ -113,6 +116,9 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
       if (advice.isRestored) {
         return `a restored backup starts only when all listed nodes run, and ${list} ${nodes.length === 1 ? 'does' : 'do'} not: ${remedy}, or restart the others with a node list without ${them}`
       }
+      if (advice.isDefeated) {
+        return `this node's state has lost a merge, and ${list} may have the winner's: ${remedy}${absent.length > 0 ? `; to continue with this state instead, ${recoveryHint}` : ''}`
+      }
       return `no replica here has a state (normal at a first start), and ${list} may have one: ${remedy}${isConfigurable ? `, or take ${them} out of the nodelist` : ''}`
     case 'unread':
       return (
@@ -142,6 +148,10 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
       if (advice.outrankedBy?.length) {
         const rivals = nodesInWords(advice.outrankedBy)
         return `the separately founded primary component of ${rivals} ranks above this node's, and lacks ${list}: to keep this node's state, stop or empty ${rivals}; to replace it, start ${list}`
+      }
+      if (advice.outranked?.length && nodes.length > 0) {
+        const rivals = nodesInWords(advice.outranked)
+        return `this node's primary component lacks ${list}, and ranks above the separately founded one of ${rivals}: to keep the state of ${rivals}, stop or empty this node; to replace it, start ${list} or ${recoveryHint}`
       }
       if (advice.hasMovedDisk && nodes.length > 0) {
         return `nodes at new addresses vote only when all members of the last primary component are present: start or restart the host that was ${list}, at any address but with the same MAC address; only if it is off for good, ${recoveryHint}`

@@ -4,6 +4,7 @@
 
 import type { PrimaryView, ServiceOptions } from '../consensus/context.js'
 import type { ConsensusCore } from '../consensus/core.js'
+import { needsElectionForMoves } from '../consensus/election/moved-directories.js'
 import { hasRule } from '../consensus/feature-rules.js'
 import type { ReplicaMemory } from '../consensus/memory.js'
 import {
@@ -68,6 +69,9 @@ export class PrimaryVoters {
     const { members } = this.#primary
     const { holders } = core.group
     if (this.#done.members === members && this.#done.voters === voters && this.#done.holders === holders) return
+    const lacksDisks = core.follows && core.isCertain && !this.#canStore(voters)
+    // rule: late-moves-restart-election
+    if (lacksDisks && needsElectionForMoves(core, this.#primary)) return void core.electAgain()
     if (voters.join() === votesOf(members).join() && this.#wanted.length === members.length)
       this.#done = { members, voters, holders }
     const term = core.committingTerm

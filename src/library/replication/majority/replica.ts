@@ -299,6 +299,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       hasPrimary: this.primary !== undefined,
       hasMovedDisk: this.primary?.hasMovedDisk,
       outrankedBy: this.primary?.outrankedBy,
+      outranked: this.primary?.outranked,
+      isDefeated: this.#core.lineage.isDefeated,
       withOtherFolder: this.primary?.withOtherFolder,
       isOutOfSync: followsQuorum && !memory.isInSync,
     })

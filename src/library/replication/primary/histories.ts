@@ -1,7 +1,8 @@
 // What the reports of one round know about each history, and which of its sessions they have a quorum of. The functions
 // are pure.
 
-import { formerSelves, onSameHardware } from './identities.js'
+import type { FormerHosts } from '../consensus/context.js'
+import { formerSelves, identitiesIn } from './identities.js'
 import type { NodeReport, PrimaryHistory, PrimarySession } from './records.js'
 
 type Members = PrimarySession['members']
@@ -54,17 +55,22 @@ export function missingBesideMoves(history: PrimaryHistory, reports: readonly No
       lackingNodes(history, session, asMembersOf(session.members, some))
     // rule: moved-disk-needs-all-members
     const absent = lackingAmong(reports)
-    const copied = lackingAmong(reports.map(withoutOtherHosts))
-    const others = session.members.map(({ nodeId }) => nodeId).filter(node => !copied.includes(node))
+    const othersOf = (node: number): readonly number[] =>
+      session.members.map(({ nodeId }) => nodeId).filter(other => other !== node)
+    const copied = lackingAmong(onlyFrom('same host', reports)).filter(node => hasQuorum(session, othersOf(node)))
+    const inNewHosts = lackingAmong(onlyFrom('same or unknown host', reports))
     // rule: one-clone-makes-no-second-primary
-    if (copied.length === 1 && hasQuorum(session, others)) return copied
+    if (copied.length > 0 && inNewHosts.every(node => copied.includes(node))) return copied
     return absent.length > 0 || hasQuorum(session, lackingAmong(storing)) ? absent : lackingAmong(storing)
   })
   return [...new Set(missing)].sort((a, b) => a - b)
 }
 
-function withoutOtherHosts({ details, ...report }: NodeReport): NodeReport {
-  return { ...report, details: details && { ...details, identities: onSameHardware(details.identities) } }
+function onlyFrom(hosts: FormerHosts, reports: readonly NodeReport[]): readonly NodeReport[] {
+  return reports.map(({ details, ...report }) => ({
+    ...report,
+    details: details && { ...details, identities: identitiesIn(hosts, details.identities) },
+  }))
 }
 
 /** Each report under the latest of its identities that is one of these members. A disk stands for one member only. */

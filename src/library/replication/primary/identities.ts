@@ -2,6 +2,7 @@
 // identity there: its record and its directories get ids that no session or log knows yet. In: stored ids, and
 // identities. Out: the ids that the other nodes see.
 
+import type { FormerHosts } from '../consensus/context.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import type { NodeIdentity, PrimaryRecord, PrimarySession } from './records.js'
 
@@ -17,10 +18,15 @@ export function saltedDirectoryId(stored: ReplicaId, identity: Omit<NodeIdentity
   return { nodeId: identity.nodeId, pid: stored.pid, incarnation: saltedId(stored.incarnation, identity) }
 }
 
-/** Without those that the disk had in another host. Its original may still run there. */
-export function onSameHardware(identities: readonly NodeIdentity[]): readonly NodeIdentity[] {
+/** The identities that the disk had in those hosts. In another host, its original may still run. */
+export function identitiesIn(hosts: FormerHosts, identities: readonly NodeIdentity[]): readonly NodeIdentity[] {
   const current = identities.at(-1)
-  return identities.filter(each => each === current || (each.hardware !== 0 && each.hardware === current?.hardware))
+  return identities.filter(each => {
+    if (each === current || hosts === 'any host') return true
+    // rule: unknown-host-proves-nothing
+    if (each.hardware === 0 || current!.hardware === 0) return hosts === 'same or unknown host'
+    return each.hardware === current!.hardware
+  })
 }
 
 /** The members that a record has been under its earlier identities, the latest first. */

@@ -2,12 +2,12 @@
 // process group, ticks, and completed writes. Out: messages, records to store, and the decision for the current ring.
 // It does no I/O, and must not know the services.
 
-import type { HistoryRelation, PrimaryView } from '../consensus/context.js'
+import type { FormerHosts, HistoryRelation, PrimaryView } from '../consensus/context.js'
 import type { LogContents } from '../consensus/log.js'
 import { addressKey, compareAddresses, type ReplicaAddress, type ReplicaId } from '../consensus/replica-id.js'
 import { decidePrimary, type PrimaryDecision, recordAfter } from './decision.js'
 import { absentNodes, asMembersOf, merged } from './histories.js'
-import { formerDirectoryIds, formerSelves, onSameHardware } from './identities.js'
+import { formerDirectoryIds, formerSelves, identitiesIn } from './identities.js'
 import { mergedContents, mergedProfile } from './ranking.js'
 import type { NodeReport, PrimaryMessage, PrimaryRecord, PrimaryReport, RecordDetails } from './records.js'
 
@@ -73,6 +73,7 @@ export class PrimaryVoting implements PrimaryView {
   #verdict: { readonly root?: number; readonly missing: readonly number[] } | undefined
   #members: readonly number[] = []
   #decidedReports: readonly NodeReport[] = []
+  #decidedProfile: RecordDetails['profile']
   #isLeaving = false
   /** The processes of this node that have resigned for it. */
   readonly #leavers = new Set<string>()
@@ -116,12 +117,20 @@ export class PrimaryVoting implements PrimaryView {
   }
 
   get outrankedBy(): readonly number[] {
-    const [own, best] = [this.details.profile, this.#round?.decision?.profile]
+    const [own, best] = [this.details.profile, this.#decidedProfile]
     if (!own?.hasData || best === undefined || best.origin === own.origin) return []
     const rivals = this.#decidedReports.filter(({ record, details }) =>
       details?.profile ? details.profile.origin === best.origin : record.history?.root === best.root,
     )
     return [...new Set(rivals.map(({ nodeId }) => nodeId))].sort((a, b) => a - b)
+  }
+
+  get outranked(): readonly number[] {
+    const origin = this.#decidedProfile?.origin
+    const losers = this.#decidedReports.filter(
+      ({ details }) => details?.profile?.hasData && details.profile.origin !== origin,
+    )
+    return [...new Set(losers.map(({ nodeId }) => nodeId))].sort((a, b) => a - b)
   }
 
   get hasMovedDisk(): boolean {
@@ -133,10 +142,9 @@ export class PrimaryVoting implements PrimaryView {
     return reports.some(hasIdOfAbsent) || absentNodes(members, asMembersOf(members, reports)).length < absent.length
   }
 
-  formerIdsOf(directoryId: ReplicaId, hosts: 'any host' | 'same host'): readonly ReplicaId[] {
+  formerIdsOf(directoryId: ReplicaId, hosts: FormerHosts): readonly ReplicaId[] {
     const report = this.#decidedReports.find(({ nodeId, isDurable }) => isDurable && nodeId === directoryId.nodeId)
-    const identities = report?.details?.identities ?? []
-    return formerDirectoryIds(directoryId, hosts === 'any host' ? identities : onSameHardware(identities))
+    return formerDirectoryIds(directoryId, identitiesIn(hosts, report?.details?.identities ?? []))
   }
 
   get members(): readonly number[] {
@@ -195,6 +203,15 @@ export class PrimaryVoting implements PrimaryView {
     this.#stored = source
     this.#uncountedMs = 0
     this.#round = undefined
+    this.#start()
+  }
+
+  /** The MAC address of the ring's interface, or 0 while it has no link. */
+  setHardware(hardware: number): void {
+    const { identities } = this.details
+    const current = identities.at(-1)
+    if (current === undefined || hardware === 0 || hardware === current.hardware) return
+    this.#update(this.record, { ...this.details, identities: identities.with(-1, { ...current, hardware }) })
     this.#start()
   }
 
@@ -338,6 +355,7 @@ export class PrimaryVoting implements PrimaryView {
       return
     }
     round.decision = decision
+    this.#decidedProfile = decision.profile
     for (const [key, { canStore }] of round.reports) if (canStore && attempt !== undefined) round.awaited.add(key)
     round.isAttemptDue = round.awaited.has(addressKey(this.#self))
     if (own === undefined) this.#start()
