@@ -325,8 +325,8 @@ export class PrimaryComponent implements Leaver {
     this.#lastProfile = profile
     if (before === undefined || profile === undefined) return
     if (before.root === profile.root && profile.defeated.at(-1) !== before.defeated.at(-1)) {
-      const effect = 'Its nodes take the state of this one, and keep their old files.'
-      this.#cluster.context.log('notice', `This primary component has won a merge with another. ${effect}`)
+      const effect = 'The nodes of the loser take the state of the winner, and keep their old files.'
+      this.#cluster.context.log('notice', `Two primary components have merged. ${effect}`)
     }
     if (!profile.defeated.includes(before.root)) return
     const facts = [before, profile].map(({ ageMs, hasData, isOfOlderRelease }) => {

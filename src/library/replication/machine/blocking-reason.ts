@@ -154,7 +154,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
         return `this node's primary component lacks ${list}, and ranks above the separately founded one of ${rivals}: to keep the state of ${rivals}, stop or empty this node; to replace it, start ${list} or ${recoveryHint}`
       }
       if (advice.hasMovedDisk && nodes.length > 0) {
-        return `nodes at new addresses vote only when all members of the last primary component are present: start or restart the host that was ${list}, at any address but with the same MAC address; only if it is off for good, ${recoveryHint}`
+        return `nodes at new addresses vote only when all members of the last primary component are present: start or restart the host that was ${list}, at its old address, or with its old MAC address if it has run release 0.4.0 there; only if it is off for good, ${recoveryHint}`
       }
       if (nodes.length === 0)
         return `a stored primary component ${BLOCKING_PHRASES.unread}: check that the coordination servers run, and see their logs`

@@ -67,7 +67,7 @@ export async function peek<T>(
 
 /**
  * `record` is the stored decision, and must have been read before. The current identity may have another node id.
- * `formerId` comes from the name of a renamed folder: release 0.3.0 has stored it nowhere else if the node had resigned.
+ * `formerId` comes from the name of a renamed folder: release 0.3.0 stores it nowhere else after a resignation.
  */
 export async function readProfile(
   files: StorageFiles,

@@ -19,8 +19,8 @@ const EMPTY: Partial<StatusReport> = {
 }
 
 /**
- * True if `b` was founded separately under release 0.3.0, and has lost against the upgraded log `a`. That release stores
- * no labels, so `b` has none, or has received the winner's at its upgrade.
+ * True if `b` was founded separately under release 0.3.0, and has lost against the upgraded log `a`. That release
+ * stores no labels, so `b` has none, or has received the winner's at its upgrade.
  */
 export function defeatsOlderLog(primary: PrimaryView, a: LabelledLog, b: LabelledLog): boolean {
   const hasLabel = ({ details }: LabelledLog): boolean => hasRule(details?.level ?? BASE_LEVEL, 'historyLabels')
