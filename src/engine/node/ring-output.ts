@@ -64,6 +64,10 @@ export class RingOutput implements TotemLower {
     this.#network.joinReceived?.(nodeId)
   }
 
+  outsiderReceived(nodeId: number): void {
+    this.#network.outsiderReceived?.(nodeId)
+  }
+
   persistRingSequence(seq: number): void {
     this.#output.persistRingSequence(seq)
   }

@@ -47,6 +47,8 @@ export interface NodeNetwork {
   readonly cutsAreMutual?: boolean
   /** Called when the current datagram is a join message from this node id, or with 0 for a leave message. */
   joinReceived?(nodeId: number): void
+  /** Called when the current datagram is a merge detect or probe from this non-member. */
+  outsiderReceived?(nodeId: number): void
 }
 
 export interface NodeOutput {

@@ -12,6 +12,7 @@ import {
   createOrfToken,
   createTokenHoldCancel,
   FRAME_SIZE_MAX,
+  type MergeDetect,
   MessageType,
   type OrfToken,
   sameRingId,
@@ -371,11 +372,8 @@ export class SingleRing {
         } else this.#reject('mcast', from)
         break
       case MessageType.mergeDetect:
-        if (!wire.readMergeDetect(buf, off, len, this.#mergeDetect)) this.#reject('memb_merge_detect', from)
-        else if (this.#mergeDetect.probe === undefined) {
-          this.#membership.duplicates.mergeDetectCame(this.#mergeDetect, from)
-          this.#membership.otherRings.receiveMergeDetect(this.#mergeDetect)
-        } else this.#detector.receiveProbe(this.#mergeDetect)
+        if (wire.readMergeDetect(buf, off, len, this.#mergeDetect)) this.#receiveMergeDetect(this.#mergeDetect, from)
+        else this.#reject('memb_merge_detect', from)
         break
       case MessageType.join:
         if (wire.readJoin(buf, off, len, this.#join)) {
@@ -397,6 +395,17 @@ export class SingleRing {
         this.#drop()
         this.#event({ kind: 'headerRejected', reject: type, from, length: len })
     }
+  }
+
+  #receiveMergeDetect(message: MergeDetect, from: string): void {
+    const membership = this.#membership
+    const { systemFrom, nodeId } = message
+    const isOutsider = !membership.expects(systemFrom) && this.#wire.nodeIdOf(systemFrom) === nodeId
+    if (isOutsider) this.#lower.outsiderReceived?.(nodeId)
+    if (message.probe === undefined) {
+      membership.duplicates.mergeDetectCame(message, from)
+      membership.otherRings.receiveMergeDetect(message)
+    } else this.#detector.receiveProbe(message)
   }
 
   #reject(message: string, from: string): void {

@@ -111,6 +111,8 @@ export interface TotemLower {
    * the ring processes the join, so that the reply can use an address learned from its source.
    */
   joinReceived?(nodeId: number): void
+  /** Likewise for a merge detect or probe from a non-member. No join passes between a ring and a node on probation. */
+  outsiderReceived?(nodeId: number): void
 }
 
 /** The layer above. Deliveries and configuration changes come in the order of the ring. */

@@ -1,5 +1,5 @@
 // The address book: maps node ids to socket addresses for sending, and source addresses to members for receiving. With
-// open membership (no nodelist), addresses are learned from join messages. Pure.
+// open membership (no nodelist), addresses are learned from the sources of datagrams. Pure.
 
 import { encodeSockaddr, SOCKADDR_SIZE, sockaddrAddressOffset } from '../../base/sys/sockaddr.js'
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
@@ -78,7 +78,7 @@ export class AddressBook {
   }
 
   /**
-   * Learns the address of `nodeId` from the source of its join message. A full address book evicts the oldest learned
+   * Learns the address of `nodeId` from the source of its datagram. A full address book evicts the oldest learned
    * node, so that forged node ids cannot keep real nodes out permanently.
    */
   learn(nodeId: number, sockaddr: Uint8Array, off: number): void {

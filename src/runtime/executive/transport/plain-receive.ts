@@ -50,7 +50,7 @@ export interface ReceiverOptions {
   readonly nodeId: number
   /** Source addresses must be members' (udpu with block_unlisted_ips). */
   readonly blockUnlisted: boolean
-  /** Addresses are learned from join messages (udp without a nodelist). */
+  /** Addresses are learned from the sources of datagrams (udp without a nodelist). */
   readonly learn: boolean
   readonly stats: TransportStats
   /** Records rejected packets, which explain why a node does not join. */
@@ -199,17 +199,23 @@ export class Receiver {
     const batch = this.#handing
     if (batch === undefined || nodeId === 0) return
     const { learn, book, nodeId: own, refusals, host } = this.#options
-    const sources = batch.sources.bytes
-    const off = batch.sourceOffset(this.#message)
     if (learn) {
-      if (nodeId !== own) book.learn(nodeId, sources, off)
+      this.learnSender(nodeId)
       return
     }
     // A node that joins with another node's id disrupts the ring. Its packets are accepted, as by the C daemon, but
     // recorded.
-    const listed = book.bySource(sources, off)
+    const listed = book.bySource(batch.sources.bytes, batch.sourceOffset(this.#message))
     if (listed === undefined || listed.nodeId === nodeId) return
     refusals.note(host.clock(), nodeId === own ? 'own id' : 'address', listed.address.text, nodeId)
+  }
+
+  /** Without a nodelist, takes the source of the current datagram as the address of `nodeId`. */
+  learnSender(nodeId: number): void {
+    const { learn, book, nodeId: own } = this.#options
+    const batch = this.#handing
+    if (!learn || batch === undefined || nodeId === 0 || nodeId === own) return
+    book.learn(nodeId, batch.sources.bytes, batch.sourceOffset(this.#message))
   }
 
   #drop(fd: number): number {

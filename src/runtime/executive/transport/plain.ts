@@ -125,6 +125,10 @@ export class PlainTransport implements RingTransport {
     this.#link.receiver.joinReceived(nodeId)
   }
 
+  outsiderReceived(nodeId: number): void {
+    this.#link.receiver.learnSender(nodeId)
+  }
+
   flush(): void {
     this.#link.transmitter.flush()
   }
