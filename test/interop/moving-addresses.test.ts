@@ -15,6 +15,11 @@ import {
 } from '../support/testbed/moving-hosts.js'
 import { interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 
+/** ARP entries are not verified for an hour, and can be replaced at once. */
+const NEVER_EXPIRE = ['base_reachable_time_ms=3600000', 'delay_first_probe_time=3600', 'locktime=0'].map(
+  setting => `net.ipv4.neigh.eth0.${setting}`,
+)
+
 describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, () => {
   it('waits for its address, and follows a new one with a new id, but no floating one', async t => {
     const testbed = await Testbed.create({ hosts: 2 })
@@ -46,6 +51,28 @@ describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, (
     assert.equal((await host.run('corosync-cfgtool', ['-R'])).code, 0)
     assert.equal(await host.daemon!.stop('SIGTERM'), 0)
   })
+
+  for (const [name, wire, engine] of [
+    ['wire 1.4', '1.4', 'native'],
+    ['wire 3 on the portable engine', '3', 'portable'],
+  ])
+    it(`rejoins after a crash, with another MAC address, while its peers have cached the old one: ${name}`, async t => {
+      const testbed = await Testbed.create({ hosts: 3 })
+      t.after(() => testbed.down())
+      useNetworkFile(testbed, host => `wire: ${wire}\ntransport: udp\nnodeid: ${host.index}`)
+      const [peer, host] = [testbed.host(1), testbed.host(3)]
+      const command = ['env', `COROSYNC_ENGINE=${engine}`, DAEMON]
+      for (const each of testbed.hosts) {
+        each.network('sysctl', ['-qw', ...NEVER_EXPIRE])
+        each.start(each === host ? command : [DAEMON])
+      }
+      await hasMembers(peer, '1 2 3')
+      await host.daemon!.stop('SIGKILL')
+      await hasMembers(peer, '1 2')
+      host.network('ip', ['link', 'set', 'eth0', 'address', '02:00:00:00:00:99'])
+      host.start(command)
+      await hasMembers(peer, '1 2 3')
+    })
 
   it('uses a late second ring without a restart, and stops when another host has its first address', async t => {
     const testbed = await Testbed.create({ hosts: 3, links: 2 })

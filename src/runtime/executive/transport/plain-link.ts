@@ -14,6 +14,7 @@ import { LinkState } from '../../net/link-state.js'
 import { ADDRESS_PLACES, AddressBook, GROUP_PLACE } from '../../net/members.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { PlainTransportConfig, TransportMember } from '../../net/transport.js'
+import { refreshNeighbours } from './neighbour-refresh.js'
 import { PlainErrors } from './plain-errors.js'
 import { type DatagramTaker, Receiver } from './plain-receive.js'
 import { closeRingSockets, openRingSockets, type RingSockets } from './plain-sockets.js'
@@ -29,7 +30,7 @@ export interface PlainLinkOptions {
   readonly refusals: Refusals
   /** The node may start although the interface is missing. */
   readonly mayStartDown: boolean
-  /** Addresses are learned from join messages. */
+  /** Addresses are learned from the sources of datagrams. */
   readonly learn: boolean
   /** If true, `errors` collects the hosts that refuse datagrams. */
   readonly keepsErrors: boolean
@@ -48,6 +49,7 @@ export class PlainLink {
   readonly #config: PlainTransportConfig
   readonly #host: TransportEnvironment
   #sockets: RingSockets | undefined
+  #taker: DatagramTaker | undefined
   #sideSender: SideSender | undefined
   #failure: TransportError | undefined
 
@@ -101,6 +103,7 @@ export class PlainLink {
 
   /** Sets the receiver of incoming packets. */
   attach(taker: DatagramTaker): void {
+    this.#taker = taker
     this.receiver.attach(taker)
   }
 
@@ -165,6 +168,11 @@ export class PlainLink {
       return `cannot listen to the sockets of the ring: ${error.message}`
     }
     this.transmitter.use(opened.sender.fd, this.#multicastPlaces())
+    if (opened.group !== undefined && this.#taker !== undefined) {
+      // Every daemon sends from the port below the ring's, and ignores what arrives there.
+      const send = (address: string): void => this.sendSide(address, this.#config.port - 1, new Uint8Array())
+      refreshNeighbours(this.receiver, this.#taker, at.family, send)
+    }
     return undefined
   }
 
