@@ -38,6 +38,7 @@ symbols_evs := COROSYNC_EVS_2.0 { global: evs_*; local: *; };
 # Later functions have their own versions, so that a program that needs them does not start with an older library.
 symbols_ckpt += OPENAIS_CKPT_B.02.02 { global: saCkptSectionIdFree; saCkptIOVectorElementDataFree; };
 symbols_evt += OPENAIS_EVT_B.03.01 { global: saEvtEventPatternFree; saEvtLimitGet; };
+symbols_amf += OPENAIS_AMF_A.01.01 { global: sa_amf_a01_*; };
 
 # Arguments of soname and file_name: the name and the major version. Of link_flags: the soname and the file of exports.
 # dlclose must not unmap the reader thread or the fork handlers. macOS never unloads code with thread-local variables.
