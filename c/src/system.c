@@ -25,6 +25,13 @@
 #endif
 
 #define BACKLOG_RETRY_MS 5
+/* With a full backlog, Linux returns EAGAIN. macOS and the BSDs return ECONNREFUSED, as they do for the socket of a
+ * server that has died, so these retries must be brief. */
+#ifdef USE_LINUX_CALLS
+#define REFUSED_RETRIES 0
+#else
+#define REFUSED_RETRIES 40
+#endif
 
 void hint(const char *text)
 {
@@ -197,10 +204,12 @@ int connect_until(int fd, const char *path, int64_t deadline_ms)
 	if (strlen(path) >= sizeof(address.sun_path))
 		return ENAMETOOLONG;
 	strcpy(address.sun_path, path);
-	while (poll_timeout(deadline_ms) != 0) {
+	for (int retries = REFUSED_RETRIES; poll_timeout(deadline_ms) != 0;) {
 		if (connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0 || errno == EISCONN)
 			return 0;
-		if (errno != EINTR && errno != EAGAIN && errno != EINPROGRESS && errno != EALREADY)
+		if (errno == ECONNREFUSED && retries > 0)
+			retries--;
+		else if (errno != EINTR && errno != EAGAIN && errno != EINPROGRESS && errno != EALREADY)
 			return errno;
 		poll(NULL, 0, BACKLOG_RETRY_MS);
 	}
