@@ -17,10 +17,12 @@ TARGET := $(shell $(CC) $(CFLAGS) -dumpmachine)
 
 # The distribution's packages have libraries and headers with the names of ours, which therefore get their own folders.
 PRIVATE := corosync-ts
-IPC_LIBRARIES := cpg quorum votequorum confdb sam
+IPC_LIBRARIES := cpg quorum votequorum confdb sam cfg
 IPC_HEADERS := $(wildcard include/$(PRIVATE)/corosync/*.h)
 IPC_COMMON := $(patsubst %,$(BUILD)/src/%.o,system ipc/client ipc/events ipc/handshake ipc/requests)
 uses_sam := quorum
+# The folder of the libraries that have the distribution's names too, for bindings that look functions up by name.
+STANDARD := $(PRIVATE)/standard
 
 HEADERS := $(wildcard include/corosync/*.h)
 COMMON := $(patsubst %,$(BUILD)/src/%.o,system wakeup message pushed call transport connection lease fencing service)
@@ -50,26 +52,37 @@ exports = printf '%s\n' $(patsubst %;,'_%',$(filter-out *; };,$(filter %;,$1)))
 # The linker of zig, which calls the target macos, takes no list. Mach-O binds each symbol to its library anyway.
 link_flags = -dynamiclib -Wl,-install_name,@rpath/$1 $(if $(findstring darwin,$(TARGET)),-exported_symbols_list $2)
 SA_RUN_PATH := -Wl,-rpath,$${libdir}
+STANDARD_RUN_PATH := -Wl,-rpath,@loader_path/..
 else
 SUFFIX := so
 soname = lib$1.so.$2
 file_name = lib$1.so.$2.0.0
 exports = echo '$1'
 link_flags = -shared -Wl,-z,nodelete,-soname,$1,--version-script,$2
+STANDARD_RUN_PATH := -Wl,-z,origin,-rpath,'$$ORIGIN/..'
 endif
 LDLIBS += $(if $(findstring linux,$(TARGET)),-ldl)
 
-.PHONY: all sa ipc install install-sa install-ipc clean
+.PHONY: all sa ipc standard install install-sa install-ipc clean
 .DELETE_ON_ERROR:
 all: sa ipc
+ipc: standard
 install: install-sa install-ipc
+
+COMPILE = $(CC) -std=gnu11 -D_GNU_SOURCE -fPIC -pthread -Iinclude -Iinclude/$(PRIVATE) -Isrc -Igenerated \
+	$(WARNINGS) $(CPPFLAGS) $(CFLAGS) -c -o $@
 
 $(BUILD)/%.o: %.c $(HEADERS) $(IPC_HEADERS) $(wildcard src/*.h src/ipc/*.h generated/*.h)
 	@mkdir -p $(@D)
-	$(CC) -std=gnu11 -D_GNU_SOURCE -fPIC -pthread -Iinclude -Iinclude/$(PRIVATE) -Isrc -Igenerated \
-		$(WARNINGS) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
+	$(COMPILE) $<
 
-# Arguments: sa or ipc; the folder; the name; the major version; the names for -l; the objects; the exported symbols.
+$(BUILD)/standard/%.o: include/$(PRIVATE)/corosync/%.h standard-names.awk $(IPC_HEADERS)
+	@mkdir -p $(@D)
+	awk -f standard-names.awk $< > $(@:.o=.c)
+	$(COMPILE) $(@:.o=.c)
+
+# Arguments: sa, ipc or standard; the folder; the name; the major version; the names for -l; the objects; the exported
+# symbols; more flags for the linker.
 define shared_object
 $1: $2/$(call file_name,$3,$4)
 FILES_$1 += $2/$(call file_name,$3,$4)
@@ -78,7 +91,7 @@ $2/$(call file_name,$3,$4): $6
 	@mkdir -p $$(@D)
 	@$(call exports,$7) > $(BUILD)/lib$3.map
 	$$(CC) -pthread $$(CFLAGS) $$(LDFLAGS) $(call link_flags,$(call soname,$3,$4),$(BUILD)/lib$3.map) \
-		-o $$@ $$^ $$(LDLIBS)
+		$8 -o $$@ $$^ $$(LDLIBS)
 	@for link in $(call soname,$3,$4) $(5:%=lib%.$(SUFFIX)); do ln -sf $$(@F) $$(@D)/$$$$link; done
 endef
 
@@ -106,6 +119,18 @@ $(foreach name,$(IPC_LIBRARIES),$(eval $(call shared_object,ipc,$(BUILD)/lib/$(P
 	$(name) $(PRIVATE)-$(name),$(call objects,$(addprefix ipc/,$(name) $(uses_$(name)))) $(IPC_COMMON),\
 	COROSYNC_TS_1 { global: corosync_ts_$(name)_*; local: *; };)))
 
+# Arguments: the name; the major and the symbol version of the C corosync whose interface ours has; the functions.
+standard_library = $(call shared_object,standard,$(BUILD)/lib/$(STANDARD),$1,$2,$1,\
+	$(BUILD)/standard/$1.o $(BUILD)/lib/$(PRIVATE)/$(call file_name,$(PRIVATE)-$1,1),\
+	$3 { global: $4; local: *; };,$$(STANDARD_RUN_PATH))
+
+$(eval $(call standard_library,cpg,4,COROSYNC_CPG_1.0,cpg_*))
+$(eval $(call standard_library,quorum,4,COROSYNC_QUORUM_1.0,quorum_*))
+$(eval $(call standard_library,votequorum,4,COROSYNC_VOTEQUORUM_1.0,votequorum_*))
+$(eval $(call standard_library,confdb,4,COROSYNC_CONFDB_1.0,confdb_*))
+$(eval $(call standard_library,sam,4,COROSYNC_SAM_1.0,sam_*))
+$(eval $(call standard_library,cfg,7,COROSYNC_CFG_0.82,corosync_cfg_*))
+
 FILL_IN = sed -e 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(LIBDIR)|; s|@INCLUDEDIR@|$(INCLUDEDIR)|'
 
 install-sa: sa
@@ -120,18 +145,21 @@ install-sa: sa
 	done
 
 install-ipc: ipc
-	install -d "$(DESTDIR)$(LIBDIR)/pkgconfig" "$(DESTDIR)$(LIBDIR)/$(PRIVATE)"
+	install -d "$(DESTDIR)$(LIBDIR)/pkgconfig" "$(DESTDIR)$(LIBDIR)/$(PRIVATE)" "$(DESTDIR)$(LIBDIR)/$(STANDARD)"
 	install -d "$(DESTDIR)$(INCLUDEDIR)/$(PRIVATE)/corosync"
 	install -m 755 $(FILES_ipc) "$(DESTDIR)$(LIBDIR)/$(PRIVATE)"
 	cp -RPf $(LINKS_ipc) "$(DESTDIR)$(LIBDIR)/$(PRIVATE)"
+	install -m 755 $(FILES_standard) "$(DESTDIR)$(LIBDIR)/$(STANDARD)"
+	cp -RPf $(LINKS_standard) "$(DESTDIR)$(LIBDIR)/$(STANDARD)"
 	install -m 644 $(IPC_HEADERS) "$(DESTDIR)$(INCLUDEDIR)/$(PRIVATE)/corosync"
 	install -d "$(DESTDIR)$(MANDIR)/man3"
 	install -m 644 $(IPC_LIBRARIES:%=../man/$(PRIVATE)-%.3) "$(DESTDIR)$(MANDIR)/man3"
 	umask 022; for name in $(IPC_LIBRARIES); do \
-		$(FILL_IN) -e "s|@NAME@|$$name|" \
+		case $$name in cfg) version=3.1.10;; *) version=1.4.10;; esac; \
+		$(FILL_IN) -e "s|@NAME@|$$name|; s|@VERSION@|$$version|" \
 		    ipc-library.pc.in > "$(DESTDIR)$(LIBDIR)/pkgconfig/$(PRIVATE)-$$name.pc" || exit; \
 	done
 
 clean:
-	rm -f $(BUILD)/src/*.o $(BUILD)/src/ipc/*.o $(BUILD)/generated/*.o $(BUILD)/lib*.map
-	rm -f $(FILES_sa) $(LINKS_sa) $(FILES_ipc) $(LINKS_ipc)
+	rm -f $(BUILD)/src/*.o $(BUILD)/src/ipc/*.o $(BUILD)/generated/*.o $(BUILD)/standard/*.[co] $(BUILD)/lib*.map
+	rm -f $(FILES_sa) $(LINKS_sa) $(FILES_ipc) $(LINKS_ipc) $(FILES_standard) $(LINKS_standard)

@@ -56,14 +56,16 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
     return stdout
   }
 
-  it("export the functions of their headers, with no symbol or soname of the distribution's", async () => {
+  it("export the functions of their headers, with the distribution's names only in the folder standard", async () => {
+    const exportsOf = async (path: string) => (await run('nm', ['-D', path])).stdout.match(/(?<= [TDBR] )\w+/g)!.sort()
     const directory = join(folder, 'asan/lib/corosync-ts')
     for (const file of readdirSync(directory).filter(name => /\.so\.\d+$/.test(name))) {
       const [, name] = /^libcorosync-ts-(\w+)/.exec(file)!
       const header = readFileSync(join(INCLUDE, `corosync-ts/corosync/${name}.h`), 'utf8')
-      const { stdout } = await run('nm', ['-D', join(directory, file)])
-      const declared = header.match(/(?<=^cs_error_t )\w+/gm)!.map(each => `corosync_ts_${each}`)
-      assert.deepEqual(stdout.match(/(?<= [TDBR] )\w+/g)!.sort(), declared.sort())
+      const declared = header.match(/(?<=^cs_error_t )\w+/gm)!.sort()
+      const renamed = declared.map(each => each.replace(/^(corosync_)?/, 'corosync_ts_'))
+      assert.deepEqual(await exportsOf(join(directory, file)), renamed)
+      assert.deepEqual(await exportsOf(join(directory, `standard/lib${name}.so`)), declared)
     }
   })
 

@@ -1,4 +1,4 @@
-/* Error codes and flags that the CPG, quorum, confdb and SAM libraries share. */
+/* Error codes and flags that the CPG, quorum, cfg, confdb and SAM libraries share. */
 #ifndef COROTYPES_H_DEFINED
 #define COROTYPES_H_DEFINED
 
