@@ -1,6 +1,6 @@
-// The memory that the ring thread shares with the encryption thread: a circular queue of batches of packets. Only the
-// ring thread writes the input area, and only the encryption thread writes the output area. The ring thread can
-// therefore take over any batch, and a late encryption thread damages nothing that is still in use.
+// The memory that the ring thread shares with the encryption threads: a circular queue of batches of packets. Only the
+// ring thread writes the input area, and each encryption thread writes only an output area of its own. The ring thread
+// can therefore take over any batch, and a late encryption thread damages nothing that is still in use.
 
 import { DATAGRAM_SIZE_MAX } from '../../base/sys/datagrams.js'
 import { addressOf, viewMemory } from '../../base/sys/native.js'
@@ -18,17 +18,15 @@ export const SLOT_BYTES = BATCH_BYTES + DATAGRAM_SIZE_MAX
 export const SealWord = {
   /** The number of the first incomplete batch. */
   PUBLISHED: 0,
-  /** The number of the first batch that neither thread has claimed. */
+  /** The number of the first batch that no thread has claimed. */
   CLAIMED: 1,
-  /** How many keys have been posted to the encryption thread. */
+  /** How many keys have been posted to each encryption thread. */
   KEYS: 2,
-  /** 1 while the encryption thread sleeps, or is about to. */
-  ASLEEP: 3,
-  STOP: 4,
-  STOPPED: 5,
+  STOP: 3,
 } as const
 const WORDS = 16
-const TABLES_BYTES = 4 * (WORDS + 3 * BATCHES + 2 * BATCHES * BATCH_PACKETS)
+const TABLES_BYTES = 4 * (WORDS + 2 * BATCHES + 2 * BATCHES * BATCH_PACKETS)
+const THREAD_TABLES_BYTES = 4 * (BATCHES + 2)
 const AREA_BYTES = BATCHES * SLOT_BYTES
 
 export type Sealing = Pick<PacketSecurity, 'headroom' | 'block' | 'digest' | 'seal'>
@@ -40,30 +38,49 @@ export function slotOf(batch: number): number {
 export class SealMemory {
   readonly buffer: SharedArrayBuffer
   readonly words: Int32Array
-  /** By slot: the number of the batch in the output area; the packets and bytes in the input area. */
-  readonly finished: Int32Array
+  /** By slot: the packets and bytes in the input area. */
   readonly counts: Int32Array
   readonly sizes: Int32Array
-  /** By packet, BATCH_PACKETS per slot: its offset in both areas, and the length of its plaintext. */
+  /** By packet, BATCH_PACKETS per slot: its offset in all areas, and the length of its plaintext. */
   readonly offsets: Int32Array
   readonly lengths: Int32Array
   readonly input: Uint8Array
-  readonly output: Uint8Array
+  /** By encryption thread: 1 while it sleeps, or is about to; 1 once it has stopped. */
+  readonly asleep: Int32Array
+  readonly stopped: Int32Array
+  readonly #outputs: readonly Uint8Array[]
+  /** By slot, one entry for each encryption thread: the number of the batch in its output area. */
+  readonly #finished: Int32Array
 
-  constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(2 * AREA_BYTES + TABLES_BYTES)) {
+  constructor(
+    threads: number,
+    buffer: SharedArrayBuffer = new SharedArrayBuffer(
+      AREA_BYTES + TABLES_BYTES + threads * (AREA_BYTES + THREAD_TABLES_BYTES),
+    ),
+  ) {
     this.buffer = buffer
     // V8 copies unaligned ranges of a SharedArrayBuffer byte by byte; through an ordinary view it uses memcpy.
-    const areas = viewMemory(BigInt(addressOf(new Uint8Array(buffer))), 2 * AREA_BYTES)
+    const areas = viewMemory(BigInt(addressOf(new Uint8Array(buffer))), (1 + threads) * AREA_BYTES)
     this.input = new Uint8Array(areas, 0, AREA_BYTES)
-    this.output = new Uint8Array(areas, AREA_BYTES)
+    this.#outputs = Array.from({ length: threads }, (_, i) => new Uint8Array(areas, (1 + i) * AREA_BYTES, AREA_BYTES))
     const after = (table: Int32Array, length: number): Int32Array =>
       new Int32Array(buffer, table.byteOffset + table.byteLength, length)
-    this.words = new Int32Array(buffer, 2 * AREA_BYTES, WORDS)
-    this.finished = after(this.words, BATCHES)
-    this.counts = after(this.finished, BATCHES)
+    this.words = new Int32Array(buffer, areas.byteLength, WORDS)
+    this.asleep = after(this.words, threads)
+    this.stopped = after(this.asleep, threads)
+    this.#finished = after(this.stopped, BATCHES * threads)
+    this.counts = after(this.#finished, BATCHES)
     this.sizes = after(this.counts, BATCHES)
     this.offsets = after(this.sizes, BATCHES * BATCH_PACKETS)
     this.lengths = after(this.offsets, BATCHES * BATCH_PACKETS)
+  }
+
+  /** Lets the threads claim the batch, whose packets are in its slot. */
+  publish(batch: number): void {
+    const threads = this.#outputs.length
+    // The slot may hold this batch's number from the start, or from before the numbers wrapped.
+    for (let i = 0; i < threads; i++) Atomics.store(this.#finished, slotOf(batch) * threads + i, batch - 1)
+    Atomics.store(this.words, SealWord.PUBLISHED, batch + 1)
   }
 
   /** Claims the oldest unclaimed batch for the calling thread. Returns its number, or undefined if there is none. */
@@ -76,22 +93,37 @@ export class SealMemory {
     }
   }
 
-  /** Encrypts the packets of a slot in place, in one of the two areas. */
+  /** Encrypts the packets of a slot in place, in one of the areas. */
   seal(area: Uint8Array, slot: number, security: Sealing): void {
     const end = slot * BATCH_PACKETS + this.counts[slot]!
     for (let i = slot * BATCH_PACKETS; i < end; i++) security.seal(area, this.offsets[i]!, this.lengths[i]!)
   }
 
-  /** Encrypts a claimed batch into the output area. After a takeover the result is garbage, and is never read. */
-  sealCopy(batch: number, security: Sealing): void {
+  /** Encrypts a claimed batch into a thread's area. After a takeover the result is garbage, and is never read. */
+  sealCopy(thread: number, batch: number, security: Sealing): void {
     const slot = slotOf(batch)
     const start = slot * SLOT_BYTES
-    this.output.set(this.input.subarray(start, start + this.sizes[slot]!), start)
-    this.seal(this.output, slot, security)
-    Atomics.store(this.finished, slot, batch)
+    const output = this.#outputs[thread]!
+    output.set(this.input.subarray(start, start + this.sizes[slot]!), start)
+    this.seal(output, slot, security)
+    Atomics.store(this.#finished, slot * this.#outputs.length + thread, batch)
   }
 
-  wake(): void {
-    if (Atomics.exchange(this.words, SealWord.ASLEEP, 0) === 1) Atomics.notify(this.words, SealWord.ASLEEP)
+  /** The output area that has the encrypted batch. Undefined if no encryption thread has finished it. */
+  outputOf(batch: number): Uint8Array | undefined {
+    const threads = this.#outputs.length
+    for (let i = 0; i < threads; i++) {
+      if (Atomics.load(this.#finished, slotOf(batch) * threads + i) === batch) return this.#outputs[i]
+    }
+    return undefined
+  }
+
+  /** Wakes at most `count` sleeping threads. It prefers the first ones, whose code and caches are warm. */
+  wake(count: number): void {
+    for (let i = 0, woken = 0; i < this.asleep.length && woken < count; i++) {
+      if (Atomics.exchange(this.asleep, i, 0) === 0) continue
+      Atomics.notify(this.asleep, i)
+      woken++
+    }
   }
 }

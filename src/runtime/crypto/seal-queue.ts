@@ -1,5 +1,5 @@
 // The ring thread's side of parallel encryption. In: plaintext packets with their destinations. Out: the encrypted
-// packets, in the same order. It never waits for the encryption thread: if the oldest batch is not ready, it encrypts
+// packets, in the same order. It never waits for an encryption thread: if the oldest batch is not ready, it encrypts
 // unclaimed batches, and then that batch itself.
 
 import { DATAGRAM_SIZE_MAX } from '../../base/sys/datagrams.js'
@@ -15,7 +15,7 @@ import {
   slotOf,
 } from './seal-memory.js'
 
-/** With fewer batches queued, waking the encryption thread costs as much time as it saves. */
+/** With fewer batches queued, waking a thread costs as much time as it saves. Each further batch wakes one. */
 export const WAKE_BATCHES = 4
 
 /** Takes an encrypted packet, which is valid only during the call. It must not use the queue. */
@@ -63,7 +63,7 @@ export class SealQueue<To> {
     if (this.#size < BATCH_BYTES && this.#count < BATCH_PACKETS) return sealed
     this.#publish()
     const queued = (this.#tail - this.#head) | 0
-    if (queued >= WAKE_BATCHES) this.#memory.wake()
+    if (queued >= WAKE_BATCHES) this.#memory.wake(1)
     if (queued === BATCHES) this.#passOldest()
     return sealed
   }
@@ -85,24 +85,22 @@ export class SealQueue<To> {
     const slot = slotOf(this.#tail)
     memory.counts[slot] = this.#count
     memory.sizes[slot] = this.#size
-    // The slot may hold this batch's number from the start, or from before the numbers wrapped.
-    Atomics.store(memory.finished, slot, this.#tail - 1)
     this.#sealedHere[slot] = 0
     this.#count = 0
     this.#size = 0
+    memory.publish(this.#tail)
     this.#tail = (this.#tail + 1) | 0
-    Atomics.store(memory.words, SealWord.PUBLISHED, this.#tail)
   }
 
   #passOldest(): void {
     const memory = this.#memory
     const slot = slotOf(this.#head)
-    while (this.#sealedHere[slot] === 0 && Atomics.load(memory.finished, slot) !== this.#head) {
+    while (this.#sealedHere[slot] === 0 && memory.outputOf(this.#head) === undefined) {
       const taken = slotOf(memory.claim() ?? this.#head)
       memory.seal(memory.input, taken, this.#security)
       this.#sealedHere[taken] = 1
     }
-    const area = this.#sealedHere[slot] === 1 ? memory.input : memory.output
+    const area = this.#sealedHere[slot] === 1 ? memory.input : memory.outputOf(this.#head)!
     const end = slot * BATCH_PACKETS + memory.counts[slot]!
     for (let i = slot * BATCH_PACKETS; i < end; i++) {
       this.#sink(area, memory.offsets[i]!, sealedLength(memory.lengths[i]!, this.#security), this.#destinations[i]!)
