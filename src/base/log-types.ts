@@ -5,6 +5,21 @@
 export const LOG_LEVELS = ['emerg', 'alert', 'crit', 'error', 'warning', 'notice', 'info', 'debug', 'trace'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
 
+/** The values of `logging.tags`. Those from trace5 select nothing. */
+export const TRACE_TAGS = [
+  'enter',
+  'leave',
+  'trace1',
+  'trace2',
+  'trace3',
+  'trace4',
+  'trace5',
+  'trace6',
+  'trace7',
+  'trace8',
+] as const
+export type TraceTag = (typeof TRACE_TAGS)[number]
+
 /** The tags of the SA Forum services and EVS, which run outside the daemon. */
 export const SA_SUBSYSTEMS = ['AMF', 'CKPT', 'CLM', 'EVS', 'EVT', 'LCK', 'MSG', 'TMR'] as const
 
@@ -17,6 +32,7 @@ export type Subsystem =
   | 'SERV'
   | 'CFG'
   | 'CMAP'
+  | 'CONFDB'
   | 'CPG'
   | 'QUORUM'
   | 'VOTEQ'

@@ -59,10 +59,14 @@ export class ServerLog {
     else this.#write({ ...record, subsystem })
   }
 
-  readonly call = (name: string, pid: number, rc: number): void => {
+  readonly call = (name: string, pid: number, rc?: number): void => {
     const subsystem = SA_SUBSYSTEMS.find(tag => name.replace(/^sa/, '').toUpperCase().startsWith(tag))
-    if (subsystem !== undefined && this.#filter.enabled('debug', subsystem))
-      this.#write({ timeMs: Date.now(), level: 'debug', subsystem, message: `${name} returned ${rc}. pid=${pid}` })
+    if (subsystem === undefined || !this.#filter.enabled('debug', subsystem)) return
+    const write = (text: string): void =>
+      this.#write({ timeMs: Date.now(), level: 'debug', subsystem, message: `${text}. pid=${pid}` })
+    const traces = this.#filter.traces(rc === undefined ? 'enter' : 'leave', subsystem)
+    if (rc !== undefined) write(traces ? `LEAVING request ${name}, which returned ${rc}` : `${name} returned ${rc}`)
+    else if (traces) write(`ENTERING request ${name}`)
   }
 
   #write(record: LogRecord): void {

@@ -1,7 +1,7 @@
 // Reads the logging configuration (spec: config 7 and 16.2). Values are validated in the same order as in the C engine,
 // and inherited values are filled in, so the logger only has to look them up. The caller's hook opens log files.
 
-import type { LogLevel } from '../../base/log-types.js'
+import { type LogLevel, TRACE_TAGS, type TraceTag } from '../../base/log-types.js'
 import { errorNumber, errorText } from './errors.js'
 import { ExitCode } from './exit-codes.js'
 import { schemaOf } from './keys.js'
@@ -28,6 +28,7 @@ interface Level {
   toFile?: boolean
   logFile?: string
   debug?: Debug
+  tags?: readonly TraceTag[]
   facility?: string
   toStderr?: boolean
   toSyslog?: boolean
@@ -84,6 +85,7 @@ export function noteLogging(settings: Settings, logging: LoggingConfiguration): 
   settings.note('logging.syslog_priority', logging.global.syslogLevel)
   settings.note('logging.logfile_priority', logging.global.fileLevel)
   settings.note('logging.debug', logging.global.debug)
+  if (logging.global.tags !== undefined) settings.note('logging.tags', logging.global.tags.join('|'))
   settings.note('logging.timestamp', logging.timestamp)
   for (const name of ['fileline', 'function_name', 'blackbox']) {
     settings.note(`logging.${name}`, settings.text(`logging.${name}`))
@@ -135,9 +137,21 @@ function readLevel(settings: Settings, prefix: string, openLogFile?: (path: stri
       case 'debug':
         level.debug = text as Debug
         break
+      case 'tags':
+        level.tags = readTags(settings, key, text)
+        break
     }
   }
   return level
+}
+
+/** An unknown tag is no error, because corosync 2 and 3 ignore the key. */
+function readTags(settings: Settings, key: string, text: string): TraceTag[] {
+  const words = text.split('|').flatMap(word => word.trim().toLowerCase() || [])
+  const unknown = words.filter(word => !TRACE_TAGS.some(tag => tag === word))
+  if (unknown.length > 0)
+    settings.warn(`${key}: ignoring ${unknown.join(', ')}; use enter, leave and trace1 to trace8, separated by |.`, key)
+  return TRACE_TAGS.filter(tag => words.includes(tag))
 }
 
 /**
@@ -150,6 +164,7 @@ function inherited(top: Level, global: SubsystemLogging): SubsystemLogging {
     syslogLevel: top.syslogPriority ?? 'info',
     fileLevel: top.filePriority ?? 'info',
     debug: 'off',
+    tags: top.tags ?? [],
   }
 }
 
@@ -157,12 +172,14 @@ function merge(own: Level, from: SubsystemLogging): SubsystemLogging {
   const debug = own.debug ?? 'off'
   const forced: LogLevel | undefined = debug === 'trace' ? 'trace' : debug === 'on' ? 'debug' : undefined
   const logFile = own.logFile ?? from.logFile
+  const tags = debug === 'off' ? [] : (own.tags ?? from.tags ?? [])
   return {
     syslogLevel: forced ?? own.syslogPriority ?? from.syslogLevel,
     fileLevel: forced ?? own.filePriority ?? from.fileLevel,
     toFile: own.toFile ?? from.toFile,
     ...(logFile === undefined ? {} : { logFile }),
     debug,
+    ...(tags.length === 0 ? {} : { tags }),
   }
 }
 

@@ -286,9 +286,9 @@ export const SCHEMA: readonly KeySchema[] = [
   key('logging.to_logfile', 'str', '1 2 3', 'no', 'live', 'honour', 'Log to the file named by logfile.', { words: targetWords('to_logfile') }),
   key('logging.logfile_priority', 'str', '1 2 3', 'info', 'live', 'honour', 'Least severe level that goes to the file, and to standard error.', { words: priorityWords('logfile priority') }),
   key('logging.debug', 'str', '1 2 3', 'off', 'live', 'honour', 'on also logs debug messages, trace also trace messages.', { words: loggingWords('unknown value for debug', 'on', 'off', 'trace') }),
-  key('logging.tags', 'str', '1 2 3', '', 'live', 'silent', 'Trace filter of 1.x.'),
+  key('logging.tags', 'str', '1 2 3', '', 'live', 'honour', 'What is traced while debug is on, separated by |: enter and leave (requests of clients), trace1 (messages delivered to a service), trace2 (tokens), trace3 (packets), trace4 (safe and released packets).'),
   key('logging.logger_subsys.subsys', 'str', '1 2 3', '(required)', 'live', 'honour', 'Name of the subsystem that this section configures, at most 63 characters. The SA Forum services and EVS are AMF, CKPT, CLM, EVS, EVT, LCK, MSG and TMR.', { cmap: 'logging.logger_subsys.<subsys>.subsys' }),
-  key('logging.logger_subsys.*', 'str', '1 2 3', '(as above)', 'live', 'honour', 'Levels, log file and debug setting of one subsystem, as above. to_stderr and to_syslog have no effect here.', { cmap: 'logging.logger_subsys.<subsys>.*' }),
+  key('logging.logger_subsys.*', 'str', '1 2 3', '(as above)', 'live', 'honour', 'Levels, log file, debug setting and tags of one subsystem, as above. to_stderr and to_syslog have no effect here.', { cmap: 'logging.logger_subsys.<subsys>.*' }),
   key('logging.logging_daemon.name', 'str', '3', '(required)', 'live', 'later', 'Name of the program that this section configures: qdevice, or corosync for this daemon.', { cmap: 'logging.logging_daemon.<name>.name' }),
   key('logging.logging_daemon.*', 'str', '3', '(as above)', 'live', 'later', 'Logging settings of that program; with subsys, of one of its subsystems.', { cmap: 'logging.logging_daemon.<name>.*' }),
   // --- access control

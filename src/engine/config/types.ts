@@ -1,7 +1,7 @@
 // The types of a loaded configuration, and of the problems in a file. Plain data without behaviour, so that tests can
 // write a configuration by hand.
 
-import type { LogLevel } from '../../base/log-types.js'
+import type { LogLevel, TraceTag } from '../../base/log-types.js'
 import type { TotemParameters } from '../totem/parameters.js'
 import type { ConfigMap } from './map.js'
 import type { RepeatedItem } from './repeated-sections.js'
@@ -178,6 +178,8 @@ export interface SubsystemLogging {
   readonly toFile: boolean
   readonly logFile?: string
   readonly debug: Debug
+  /** What is traced. Absent without tags, or if `debug` is off. */
+  readonly tags?: readonly TraceTag[]
 }
 
 export interface LoggingConfiguration {

@@ -33,7 +33,11 @@ export interface GatePort {
  */
 export type GateResult = 'handled' | 'later' | 'invalid'
 
+/** Called before and after the handler of a request. */
+export type RequestTracer = (tag: 'enter' | 'leave', library: string, request: string, pid: number) => void
+
 export class LibraryGate {
+  tracer: RequestTracer | undefined
   readonly #port: GatePort
   readonly #refusal = new Uint8Array(RESPONSE_HEADER_LENGTH)
 
@@ -52,7 +56,9 @@ export class LibraryGate {
       return 'invalid'
     }
     if (this.#port.crowded || (request.flowControl && !this.#port.canSend(len + MESSAGE_GROWTH))) return 'later'
+    this.tracer?.('enter', library.name, request.name, client.pid)
     request.handle(client, buf, off, len)
+    this.tracer?.('leave', library.name, request.name, client.pid)
     return 'handled'
   }
 }

@@ -25,7 +25,11 @@ export interface TableStats {
   short: number
 }
 
+/** Called before the handler of a message. */
+export type MessageTracer = (serviceId: number, message: string, origin: number, bytes: number) => void
+
 export class ServiceTable {
+  tracer: MessageTracer | undefined
   readonly stats: TableStats = { malformed: 0, unknownService: 0, unknownFunction: 0, short: 0 }
   /** The services that have timers. */
   readonly #timed: Service[] = []
@@ -87,6 +91,7 @@ export class ServiceTable {
       return
     }
     entry.received[fn]!++
+    this.tracer?.(entry.service.id, handler.name, origin, len)
     handler.receive(buf, off, len, origin, little)
   }
 

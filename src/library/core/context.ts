@@ -18,8 +18,8 @@ export class FeatureKey<Feature extends object> {
 export class ClusterContext {
   /** The `log` option of `startNode` or `connect`. */
   logger: ((record: LogRecord) => void) | undefined
-  /** Set while the coordination server logs the SA Forum calls of its clients. */
-  logSaCall: ((name: string, pid: number, rc: number) => void) | undefined
+  /** Set while the coordination server logs the SA Forum calls of its clients. A call starts without `rc`. */
+  logSaCall: ((name: string, pid: number, rc?: number) => void) | undefined
   /** The `strict` option of `startNode` or `connect`. */
   isStrict = false
   /** True if the user chose to keep the built-in services in memory only. This suppresses the warning about it. */

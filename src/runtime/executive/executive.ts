@@ -44,6 +44,7 @@ import { RingIdReserve } from './ring-id-reserve.js'
 import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore, ringsPartsOf } from './setup.js'
 import { sleepMaxMs } from './stall-watch.js'
 import { TokenPacer } from './token-pacer.js'
+import { Tracer } from './tracer.js'
 
 /**
  * How long a graceful shutdown waits for the services' final messages to be sent. A ring that has lost its token never
@@ -79,6 +80,7 @@ export class Executive {
   readonly #pacer: TokenPacer
   readonly #programs: LibraryServer | undefined
   readonly #local: LocalPrograms
+  readonly #tracer: Tracer
   /** The deadline of a graceful shutdown; undefined until one is requested. */
   #drainUntil: number | undefined
   /** The position from which the ring counts as in use; undefined while it is not synchronised. */
@@ -109,7 +111,8 @@ export class Executive {
       prober: new MtuEcho(this.#loop),
       log: log.log,
     })
-    this.#node = this.#createNode(config, map, recording, setup)
+    this.#tracer = new Tracer(log.trace, recording && new EngineRecorder(recording, steadyTimeOfDay))
+    this.#node = this.#createNode(config, map, setup)
     this.#node.confdb.setRepeatedItems(setup.repeatedItems)
     const { stateDir } = setup
     if (stateDir) this.#node.cmap.stats.defineUnlisted(STATE_DIR_KEY, () => ({ type: 'str', value: stateDir }))
@@ -161,6 +164,7 @@ export class Executive {
       tellTime: () => this.#node.advance(this.#loop.clock()),
       tell: message => main.tellProgram(message),
     })
+    this.#selectTraces()
     this.#node.onReady(() => this.#resumeRequests())
     this.#node.onMembership(membership => this.#membershipChanged(membership))
     if (this.#loop instanceof PortableLoop) main.onMessage(this.#loop.addSignal(() => this.#rung()))
@@ -287,7 +291,6 @@ export class Executive {
   #createNode(
     config: NodeConfig,
     map: ReturnType<typeof liveMap>,
-    recording: SharedArrayBuffer | undefined,
     { hostReport, stateDir }: WorkerData['setup'],
   ): ClusterNode {
     const { transport } = this.#loop
@@ -302,7 +305,7 @@ export class Executive {
       random: Math.random,
       hostReport,
       whileIsolated: this.#peers.whileIsolated,
-      observer: recording === undefined ? undefined : new EngineRecorder(recording, steadyTimeOfDay),
+      observer: this.#tracer.observer,
       totemEvent: (now, event) => {
         this.#explanations.take(now, event)
         this.#mtu.take(now, event)
@@ -435,7 +438,13 @@ export class Executive {
         break
       case 'logFilter':
         this.#log.setFilter(new LogFilter(message.filter))
+        this.#selectTraces()
     }
+  }
+
+  #selectTraces(): void {
+    const gates = this.#programs === undefined ? [this.#local.gate] : [this.#local.gate, this.#programs.gate]
+    this.#tracer.select(this.#log.filter, this.#node.layer.table, gates)
   }
 
   #configurationRead(read: ConfigurationRead): void {

@@ -107,7 +107,7 @@ export class LibraryServer implements IpcOwner {
   readonly listening: Promise<void>
   readonly #options: LibraryServerOptions
   readonly #libraries = new Map<string, LibraryInterface>()
-  readonly #gate: LibraryGate
+  readonly gate: LibraryGate
   readonly #denials: LogBudget
   readonly #server: IpcServer
   readonly #counted: ProgramStats
@@ -122,7 +122,7 @@ export class LibraryServer implements IpcOwner {
     this.#options = options
     this.#stuckAt = options.loop.clock() + FIRST_SYNC_MS
     this.#denials = new LogBudget((level, message) => options.log(level, 'MAIN', message))
-    this.#gate = new LibraryGate(options.node.layer.port)
+    this.gate = new LibraryGate(options.node.layer.port)
     this.#server = new IpcServer({ owner: this, log: (level, message) => options.log(level, 'QB', message) })
     options.loop.addWorker(this.#server)
     this.#counted = new ProgramStats(options.node.cmap.stats, this.#server)
@@ -231,7 +231,7 @@ export class LibraryServer implements IpcOwner {
     if (library === undefined || this.#drain?.drops(connection, buf, off)) return true
     // Services set timers relative to the node's clock.
     this.#options.node.advance(this.#options.loop.now)
-    const result = this.#gate.request(library, connection, buf, off, len)
+    const result = this.gate.request(library, connection, buf, off, len)
     if (result === 'invalid') connection.statistics.invalidRequest++
     return result !== 'later'
   }

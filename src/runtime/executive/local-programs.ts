@@ -69,14 +69,14 @@ class LocalClient implements Client {
 export class LocalPrograms {
   readonly #options: LocalProgramsOptions
   readonly #libraries = new Map<string, LibraryInterface>()
-  readonly #gate: LibraryGate
+  readonly gate: LibraryGate
   readonly #clients = new Map<number, LocalClient>()
   /** True during a membership change, when only some services accept requests. */
   #synchronising = true
 
   constructor(options: LocalProgramsOptions) {
     this.#options = options
-    this.#gate = new LibraryGate(options.port)
+    this.gate = new LibraryGate(options.port)
     for (const { library } of options.services) if (library !== undefined) this.#libraries.set(library.name, library)
   }
 
@@ -140,7 +140,7 @@ export class LocalPrograms {
     for (let bytes = waiting.peek() ?? NOTHING; bytes.length > 0; bytes = waiting.peek() ?? NOTHING) {
       if (this.#synchronising && library.servesDuringSync !== true) return
       this.#options.tellTime()
-      if (this.#gate.request(library, client, bytes, 0, bytes.length) === 'later') return
+      if (this.gate.request(library, client, bytes, 0, bytes.length) === 'later') return
       waiting.shift()
     }
   }

@@ -36,6 +36,7 @@ const SOURCES: Readonly<Record<Subsystem, string>> = {
   SERV: 'services',
   CFG: 'services/cfg',
   CMAP: 'services/cmap',
+  CONFDB: 'services/confdb',
   CPG: 'services/cpg',
   QUORUM: 'services/quorum',
   VOTEQ: 'services/votequorum',

@@ -31,6 +31,10 @@ export class RemoteLog {
     this.#post = post
   }
 
+  get filter(): LogFilter {
+    return this.#filter
+  }
+
   /** Replaces the filter that says which lines the destinations accept. */
   setFilter(filter: LogFilter): void {
     this.#filter = filter
@@ -52,6 +56,12 @@ export class RemoteLog {
       this.#send('warning', 'MAIN', `${lost} log messages were lost: the log targets are too slow.`)
     }
     this.#send(level, subsystem, message)
+  }
+
+  /** Like `log`, but the line is lost if it could take the room of an ordinary one. */
+  readonly trace = (level: LogLevel, subsystem: Subsystem, message: string): void => {
+    if (Atomics.load(this.#waiting, 0) < RECORDS_WAITING_MAX) this.log(level, subsystem, message)
+    else this.#lost++
   }
 
   #send(level: LogLevel, subsystem: Subsystem, message: string): void {

@@ -21,6 +21,7 @@ const TAGS: Readonly<Record<Subsystem, number>> = {
   TOTEM: 15,
   KNET: 16,
   // The C daemon does not use these numbers.
+  CONFDB: 23,
   AMF: 24,
   CKPT: 25,
   CLM: 26,

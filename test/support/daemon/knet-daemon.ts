@@ -19,6 +19,7 @@ export interface Lines {
   readonly totem?: string
   readonly link?: string
   readonly node?: string
+  readonly logging?: string
 }
 
 /**
@@ -49,14 +50,14 @@ export async function knetDaemon(t: TestContext, opensslConf = '', env: NodeJS.P
   })
   writeFileSync(join(folder, 'key'), randomBytes(128), { mode: 0o600 })
   writeFileSync(join(folder, 'openssl.cnf'), opensslConf)
-  const write = ({ totem = '', link = '', node = '' }: Lines): void =>
+  const write = ({ totem = '', link = '', node = '', logging = '' }: Lines): void =>
     writeFileSync(
       file,
       `totem {\nversion: 2\nkeyfile: ${folder}/key\n${totem}\n` +
         `interface {\nlinknumber: 0\nmcastport: ${port}\n${link}\n}\n}\n` +
         `nodelist {\nnode {\nnodeid: 1\nname: one\nring0_addr: 127.0.0.1\n${node}\n}\n}\n` +
         `uidgid {\nuid: ${process.getuid?.()}\n}\nsystem {\nstate_dir: ${folder}\nsched_rr: no\n}\n` +
-        'logging {\nto_syslog: no\n}\n',
+        `logging {\nto_syslog: no\n${logging}\n}\n`,
     )
   const run = (program: string, ...args: string[]): Child => {
     const path = fileURLToPath(new URL(`../../../../bin/${program}`, import.meta.url))

@@ -134,8 +134,9 @@ export class SaConnection {
   #run(name: string, args: readonly unknown[], running: CancellableCall | undefined): Promise<SaReply> {
     if (this.client.handles.isFull && ALLOCATES.test(name)) return Promise.resolve({ rc: SA_AIS_ERR_NO_RESOURCES })
     if (name.startsWith('saLckResourceOpen')) this.client.thread = args.at(-1) as number | undefined
-    const reply = this.client.run(() => (FUNCTIONS[name] as (...args: unknown[]) => Promise<SaReply>)(...args), running)
     const { logSaCall } = this.client.cluster.context
+    logSaCall?.(name, this.client.pid)
+    const reply = this.client.run(() => (FUNCTIONS[name] as (...args: unknown[]) => Promise<SaReply>)(...args), running)
     if (logSaCall !== undefined) reply.then(({ rc }) => logSaCall(name, this.client.pid, rc)).catch(() => {})
     return reply
   }

@@ -37,3 +37,21 @@ it('gives each SA Forum service the level and the file of its section', async t 
   const written = (): string => readFileSync(logfile, { encoding: 'utf8', flag: 'a+' })
   await until('both lines', WAIT_MS, () => /Initialize.*\n.*\[CKPT *\] saCkptFinalize/.exec(written()) ?? undefined)
 })
+
+it('traces the start and the end of SA Forum calls with the tags enter and leave', () => {
+  const lines: string[] = []
+  const log = new ServerLog(line => lines.push(line.replace(/.*debug: /, '')), false)
+  const keys = {
+    debug: 'on',
+    'logger_subsys.LCK.subsys': 'LCK',
+    'logger_subsys.LCK.debug': 'on',
+    'logger_subsys.LCK.tags': 'enter|leave',
+  }
+  log.update(new Map(Object.entries(keys).map(([key, value]) => [`logging.${key}`, { type: 'str', value }])))
+  for (const name of ['saLckInitialize', 'saEvtInitialize']) for (const rc of [undefined, 1]) log.call(name, 7, rc)
+  assert.deepEqual(lines, [
+    '[LCK] ENTERING request saLckInitialize. pid=7',
+    '[LCK] LEAVING request saLckInitialize, which returned 1. pid=7',
+    '[EVT] saEvtInitialize returned 1. pid=7',
+  ])
+})

@@ -15,6 +15,21 @@ function message(text: string): string {
 }
 
 describe('logging', () => {
+  it('selects trace tags only where debug is on, and lets sections inherit them', () => {
+    const sections = ['CPG\ndebug: on', 'CFG', 'TOTEM\ndebug: trace\ntags: trace2', 'CMAP\ndebug: on\ntags:']
+    const text = sections.map(section => `logger_subsys {\nsubsys: ${section}\n}`).join('\n')
+    const { global, subsystems } = logging(`tags: Trace1 | enter||enter\n${text}`)
+    assert.equal(global.tags, undefined)
+    const tags = Object.fromEntries([...subsystems].map(([name, { tags }]) => [name, tags]))
+    assert.deepEqual(tags, { CPG: ['enter', 'trace1'], CFG: undefined, TOTEM: ['trace2'], CMAP: undefined })
+  })
+
+  it('warns of an unknown trace tag, and keeps the others', () => {
+    const { logging, warnings } = configured(`${GOOD}logging {\ndebug: on\ntags: leave|trace9\n}\n`)
+    assert.deepEqual(logging.global.tags, ['leave'])
+    assert.match(JSON.stringify(warnings), /logging.tags: ignoring trace9; use enter, leave and trace1 to trace8/)
+  })
+
   it('has the defaults of 3.x', () => {
     const { global, subsystems, ...rest } = logging('')
     assert.deepEqual(rest, {
