@@ -110,6 +110,7 @@ function portableWarnings(configuration: Configuration, environment: Environment
     unused('system.udp_offload', isOn('system.udp_offload'), 'segmentation offload'),
     ...configuration.services.map(({ name }) => unused(`service ${name}`, STARTED_PROGRAMS.has(name), 'libqb IPC')),
     unused('totem.threads', configuration.threads > 0, 'the encryption thread'),
+    ...['event.pipelining', 'checkpoint.pipelining'].map(key => unused(key, isOn(key), 'pipelining')),
     unused('resources.system.memory_used', watchesMemory && platform !== 'linux', 'measuring memory'),
     unused('NOTIFY_SOCKET', Boolean(environment.NOTIFY_SOCKET), 'notifying systemd (Type=notify, WatchdogSec)'),
     ...portableSocketWarnings(configuration.totem, configuration.ipDscp !== 0),

@@ -79,7 +79,8 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
   it('names the settings that have no effect', async t => {
     const site = await createSite(t)
     const more = 'amf {\nmode: disabled\n}\naisexec {\nuser: root\n}\nservice {\nname: pacemaker\nver: 0\n}'
-    site.write({ isOld: true, totem: 'threads: 2', system: 'ipc_group: 4711', more })
+    const pipelining = '\nevent {\npipelining: yes\n}\ncheckpoint {\npipelining: yes\n}'
+    site.write({ isOld: true, totem: 'threads: 2', system: 'ipc_group: 4711', more: more + pipelining })
     const { code, text } = await site.check()
     assert.equal(code, 0, text)
     for (const name of [
@@ -88,6 +89,8 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
       /realtime/,
       /threads has no/,
       /pacemaker has no/,
+      /event\.pipelining has no/,
+      /checkpoint\.pipelining has no/,
     ])
       assert.match(text, name)
     if (!onLinux.skip) assert.match((await site.check(NATIVE)).text, /ipc_group has no effect/)
