@@ -32,7 +32,8 @@ class Destination {
   }
 
   readonly sent = (error: Error | null): void => {
-    this.errno = error ? errnoOf(error) : 0
+    // A run is cancelled if its socket is reopened, which must not fail a later one.
+    this.errno = error && (error as NodeJS.ErrnoException).code !== 'ECANCELED' ? errnoOf(error) : 0
   }
 
   matches(socket: PortableSocket, table: Uint8Array, off: number): boolean {
@@ -53,30 +54,32 @@ export class PortableSender implements SlabSender {
 
   /**
    * Node.js reports a failure only after the call, so the result is that of the previous run to this destination. The
-   * run is sent anyway, unless the result tells the caller to wait for room.
+   * run is sent anyway, unless the caller has to wait for room, or the destination has stalled.
    */
   send(fd: number, place: number, offset: number, length: number, segment: number): number {
     const socket = socketOf(fd)
     if (socket === undefined) return -Errno.EBADF
-    const { bound } = socket
-    // The queue of Node.js has no limit, and the caller's has.
-    if (bound.getSendQueueCount() > 0) return -Errno.EAGAIN
     const to = this.#destination(socket, place)
     if (to === undefined) return -Errno.EINVAL
     const { errno, port, address } = to
+    if (!socket.isOpen || socket.stalls.refuses(address)) return -Errno.ENETDOWN
+    // The queue of Node.js has no limit, and the caller's has.
+    if (socket.waiting > 0) return -Errno.EAGAIN
+    const { bound } = socket
     to.errno = 0
-    if (errno === Errno.ENOBUFS) return -errno
     // If the kernel's buffer is full, Node.js keeps the bytes for later.
     const run = Buffer.allocUnsafe(length)
     run.set(this.slab.bytes.subarray(offset, offset + length))
     let at = 0
     for (; segment > 0 && length - at > segment; at += segment) bound.send(run, at, segment, port, address)
     bound.send(run, at, length - at, port, address, to.sent)
+    socket.stalls.sent(address)
     return errno === 0 ? 0 : -errno
   }
 
   unsentBytes(fd: number): number {
-    return socketOf(fd)?.bound.getSendQueueSize() ?? 0
+    const socket = socketOf(fd)
+    return socket?.isOpen ? socket.bound.getSendQueueSize() : 0
   }
 
   #destination(socket: PortableSocket, place: number): Destination | undefined {

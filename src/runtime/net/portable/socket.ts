@@ -13,6 +13,7 @@ import type { RingSocket } from '../socket-types.js'
 import { RECEIVE_BUFFER_BYTES } from '../transport.js'
 import { assumedMtu, createNumericSocket, growBuffer } from './dgram.js'
 import { PollSource, pollSourceOf } from './poll.js'
+import { SendStalls, STALLED_RETRY_MS } from './send-stalls.js'
 
 /** The cost of a queued datagram besides its bytes, so that tiny ones fill the queue too. */
 export const DATAGRAM_OVERHEAD_BYTES = 512
@@ -36,7 +37,12 @@ export class PortableSocket extends PollSource implements RingSocket {
   readonly family: 4 | 6
   /** The datagrams that did not fit into the queue. Those that the kernel drops are unknown. */
   dropped = 0
+  readonly stalls = new SendStalls(this)
   #socket: Socket | undefined
+  #port = 0
+  /** The options that were set after `bind`, which `reopen` repeats. */
+  readonly #settings: ((socket: Socket) => void)[] = []
+  #reopening: NodeJS.Timeout | undefined
   #address: IpAddress | undefined
   #scope = 0
   #reusesAddress = false
@@ -54,6 +60,14 @@ export class PortableSocket extends PollSource implements RingSocket {
     return this.#socket
   }
 
+  get isOpen(): boolean {
+    return this.#socket !== undefined
+  }
+
+  get waiting(): number {
+    return this.#socket?.getSendQueueCount() ?? 0
+  }
+
   get hasUnread(): boolean {
     return this.pending > 0
   }
@@ -61,20 +75,20 @@ export class PortableSocket extends PollSource implements RingSocket {
   bind(address: Uint8Array, port: number, scope = 0): void {
     this.#address = ipFromBytes(address)
     this.#scope = scope
-    // BSD and macOS bind only to the addresses of interfaces and to groups. The wildcard also receives broadcasts.
-    const isWildcard = this.#address.text === BROADCAST_ADDRESS && process.platform !== 'linux'
-    systemCall('bind', () => {
-      let failure: Error | undefined
-      // The loop keeps the thread alive, so that it can exit after a fatal error.
-      this.#socket = createNumericSocket(this.family, this.#reusesAddress).unref()
-      // Later errors concern single datagrams, whose loss the protocol tolerates.
-      this.#socket.on('error', error => {
-        failure = error
-      })
-      this.#socket.on('message', (bytes, source) => this.#queue(bytes, source))
-      this.#socket.bind({ address: isWildcard ? '0.0.0.0' : this.textOf(address), port, exclusive: true })
-      if (failure !== undefined) throw failure
-    })
+    this.#port = port
+    systemCall('bind', () => this.#open())
+  }
+
+  /** Drops the datagrams that libuv has not sent. If the address cannot be bound again, that is retried. */
+  reopen(): void {
+    this.#release()
+    try {
+      this.#open()
+      for (const setting of this.#settings) setting(this.bound)
+    } catch {
+      this.#release()
+      this.#reopening = setTimeout(() => this.reopen(), STALLED_RETRY_MS).unref()
+    }
   }
 
   /** An address as node:dgram takes it: with the name of this socket's interface if its scope is the link. */
@@ -90,7 +104,7 @@ export class PortableSocket extends PollSource implements RingSocket {
   trySetInt(level: number, name: number, value: number): boolean {
     if (level !== SocketOption.SOL_SOCKET) return false
     if (name === SocketOption.SO_REUSEADDR) this.#reusesAddress = value !== 0
-    else if (name === SocketOption.SO_BROADCAST) systemCall('setsockopt', () => this.bound.setBroadcast(value !== 0))
+    else if (name === SocketOption.SO_BROADCAST) this.#set(socket => socket.setBroadcast(value !== 0))
     else return false
     return true
   }
@@ -104,27 +118,25 @@ export class PortableSocket extends PollSource implements RingSocket {
 
   /** Linux reports twice what it granted. Other kernels charge their overhead to the buffer, so half fits them too. */
   growReceiveBuffer(bytes: number): number {
-    const socket = this.bound
-    growBuffer(bytes, socket.getRecvBufferSize(), size => socket.setRecvBufferSize(size))
-    return socket.getRecvBufferSize() / 2
+    this.#set(socket => growBuffer(bytes, socket.getRecvBufferSize(), size => socket.setRecvBufferSize(size)))
+    return this.bound.getRecvBufferSize() / 2
   }
 
   growSendBuffer(bytes: number): number {
-    const socket = this.bound
-    growBuffer(bytes, socket.getSendBufferSize(), size => socket.setSendBufferSize(size))
-    return socket.getSendBufferSize() / 2
+    this.#set(socket => growBuffer(bytes, socket.getSendBufferSize(), size => socket.setSendBufferSize(size)))
+    return this.bound.getSendBufferSize() / 2
   }
 
   sendMulticastThrough(address: Uint8Array, _interfaceIndex: number, hops: number): void {
-    systemCall('setsockopt', () => {
-      this.bound.setMulticastInterface(interfaceOf(address))
-      this.bound.setMulticastTTL(hops)
-      this.bound.setMulticastLoopback(false)
+    this.#set(socket => {
+      socket.setMulticastInterface(interfaceOf(address))
+      socket.setMulticastTTL(hops)
+      socket.setMulticastLoopback(false)
     })
   }
 
   joinGroup(group: Uint8Array, address: Uint8Array): void {
-    systemCall('setsockopt', () => this.bound.addMembership(ipFromBytes(group).text, interfaceOf(address)))
+    this.#set(socket => socket.addMembership(ipFromBytes(group).text, interfaceOf(address)))
   }
 
   assumedMtu(length: number): number {
@@ -144,8 +156,36 @@ export class PortableSocket extends PollSource implements RingSocket {
 
   override close(): void {
     super.close()
+    this.#release()
+  }
+
+  #open(): void {
+    const { text, bytes } = this.#address!
+    // BSD and macOS bind only to the addresses of interfaces and to groups. The wildcard also receives broadcasts.
+    const address = text === BROADCAST_ADDRESS && process.platform !== 'linux' ? '0.0.0.0' : this.textOf(bytes)
+    let failure: Error | undefined
+    // The loop keeps the thread alive, so that it can exit after a fatal error.
+    this.#socket = createNumericSocket(this.family, this.#reusesAddress).unref()
+    // Later errors concern single datagrams, whose loss the protocol tolerates.
+    this.#socket.on('error', error => {
+      failure = error
+    })
+    this.#socket.on('message', (datagram, source) => this.#queue(datagram, source))
+    this.#socket.bind({ address, port: this.#port, exclusive: true })
+    if (failure !== undefined) throw failure
+    this.#port = this.#socket.address().port
+  }
+
+  #release(): void {
+    clearTimeout(this.#reopening)
+    this.stalls.close()
     this.#socket?.close()
     this.#socket = undefined
+  }
+
+  #set(setting: (socket: Socket) => void): void {
+    systemCall('setsockopt', () => setting(this.bound))
+    this.#settings.push(setting)
   }
 
   #queue(bytes: Uint8Array, source: RemoteInfo): void {
