@@ -120,7 +120,8 @@ $(foreach name,$(IPC_LIBRARIES),$(eval $(call shared_object,ipc,$(BUILD)/lib/$(P
 	COROSYNC_TS_1 { global: corosync_ts_$(name)_*; local: *; };)))
 
 # Arguments: the name; the major and the symbol version of the C corosync whose interface ours has; the functions.
-standard_library = $(call shared_object,standard,$(BUILD)/lib/$(STANDARD),$1,$2,$1,\
+# votequorum has no name without a version, because a binding for corosync 2 or 3 would misread its structures.
+standard_library = $(call shared_object,standard,$(BUILD)/lib/$(STANDARD),$1,$2,$(filter-out votequorum,$1),\
 	$(BUILD)/standard/$1.o $(BUILD)/lib/$(PRIVATE)/$(call file_name,$(PRIVATE)-$1,1),\
 	$3 { global: $4; local: *; };,$$(STANDARD_RUN_PATH))
 
@@ -130,6 +131,8 @@ $(eval $(call standard_library,votequorum,4,COROSYNC_VOTEQUORUM_1.0,votequorum_*
 $(eval $(call standard_library,confdb,4,COROSYNC_CONFDB_1.0,confdb_*))
 $(eval $(call standard_library,sam,4,COROSYNC_SAM_1.0,sam_*))
 $(eval $(call standard_library,cfg,7,COROSYNC_CFG_0.82,corosync_cfg_*))
+$(eval $(call shared_object,standard,$(BUILD)/lib/$(STANDARD),corosync_common,4,corosync_common,\
+	$(BUILD)/src/ipc/error-codes.o,{ global: cs_strerror; qb_to_cs_error; hdb_error_to_cs; local: *; };))
 
 FILL_IN = sed -e 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(LIBDIR)|; s|@INCLUDEDIR@|$(INCLUDEDIR)|'
 

@@ -1,4 +1,4 @@
-// libcpg, libquorum and libvotequorum under the sanitizers, on both engines and on a mock daemon
+// libcpg, libquorum, libvotequorum and libcfg under the sanitizers, on both engines and on a mock daemon
 // (docs/reference/c-cpg-quorum.md). The assertions are in test/support/c-ipc.
 
 import assert from 'node:assert/strict'
@@ -11,12 +11,16 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { compileTest, runMock, TEST_FLAGS } from '../support/c-ipc/programs.js'
 import { CLibraries, printed, SANITIZERS } from '../support/saforum/c-programs.js'
+import { Client } from '../support/testbed/clients.js'
+import { LibraryScript } from '../support/testbed/library-script.js'
 import { daemonCommand, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, until } from '../support/testbed/testbed.js'
 
 const INCLUDE = fileURLToPath(new URL('../../../c/include', import.meta.url))
 const WAIT_MS = 60_000
 const ENGINES = ['native', 'portable']
+/** The major versions of corosync 3 for cfg, and of 1.4 for the others. */
+const STANDARD_MAJORS: Record<string, number> = { cpg: 4, quorum: 4, votequorum: 4, confdb: 4, sam: 4, cfg: 7 }
 const run = promisify(execFile)
 
 describe('the C libraries on the stream socket', { skip: interopSkip() }, () => {
@@ -27,8 +31,8 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
   let mock: string
   let racing: string
 
-  const start = (node: number) =>
-    cluster.start(node, ['env', `COROSYNC_ENGINE=${ENGINES[node - 1]}`, ...daemonCommand('ours')])
+  const commandOf = (node: number) => ['env', `COROSYNC_ENGINE=${ENGINES[node - 1]}`, ...daemonCommand('ours')]
+  const start = (node: number) => cluster.start(node, commandOf(node))
 
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), 'corosync-c-'))
@@ -65,8 +69,10 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
       const declared = header.match(/(?<=^cs_error_t )\w+/gm)!.sort()
       const renamed = declared.map(each => each.replace(/^(corosync_)?/, 'corosync_ts_'))
       assert.deepEqual(await exportsOf(join(directory, file)), renamed)
-      assert.deepEqual(await exportsOf(join(directory, `standard/lib${name}.so`)), declared)
+      assert.deepEqual(await exportsOf(join(directory, `standard/lib${name}.so.${STANDARD_MAJORS[name!]}`)), declared)
     }
+    // Its structures differ from those that a binding for corosync 2 or 3 expects under this name.
+    assert.ok(!readdirSync(join(directory, 'standard')).includes('libvotequorum.so'))
   })
 
   it('have headers that compile with those of EVS and the SA Forum, in either order, as strict C99', async () => {
@@ -82,9 +88,23 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
     throttling: 'refuse multicasts while too many events are unread',
     fragments: 'never combine the fragments of different messages',
     frozen: 'end a waiting call when another thread finalizes the handle',
+    cfg_bounds: 'keep addresses and reasons within their bounds, and check the arguments of libcfg',
     impostor: 'refuse a directory that another user could control',
   }))
     it(title, async () => void (await runMock(mock, name)))
+
+  it('retry briefly where a full backlog refuses connections, but not without a socket', async () => {
+    const sources = ['-D_GNU_SOURCE', '-DPOSIX_ONLY', '-Ic/src', 'c/src/system.c']
+    const backlog = await libraries.compile('test/support/c-ipc/backlog.c', ...TEST_FLAGS, ...sources)
+    await run(backlog, { cwd: folder })
+  })
+
+  it("convert error codes as the distribution's libcorosync_common does", async () => {
+    const program = await libraries.compile('test/support/c-ipc/error-codes.c', '-lcorosync_common')
+    const env = { LD_LIBRARY_PATH: join(folder, 'asan/lib/corosync-ts/standard') }
+    assert.match((await run('ldd', [program], { env })).stdout, /standard\/libcorosync_common\.so\.4/)
+    assert.equal((await run(program, { env })).stdout, (await run(program)).stdout)
+  })
 
   it('survive random handshakes, responses and events', async () => {
     assert.ok(Number(await runMock(mock, 'fuzz', { SESSIONS: '2000', SEED: '1' })) > 10_000)
@@ -111,6 +131,23 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
   it("exchange large messages with the distribution's libcpg", async () => {
     const stock = await new CLibraries(folder, []).compile('test/support/c-ipc/groups.c', ...TEST_FLAGS, '-lcpg')
     await Promise.all([passes(1, stock, 'exchange'), passes(2, groups, 'exchange')])
+  })
+
+  it("give a program of the distribution's libcfg its recorded results, under the standard name", async () => {
+    const { stdout: asan } = await run('cc', ['-print-file-name=libasan.so'])
+    const variables = [`LD_LIBRARY_PATH=${folder}/asan/lib/corosync-ts/standard`, `LD_PRELOAD=${asan.trim()}`]
+    // The script stops both daemons. The distribution's library could not reach the portable one.
+    const other = await ServiceCluster.create(['ours', 'ours'])
+    try {
+      const startOn = other.start.bind(other)
+      other.start = node => startOn(node, commandOf(3 - node))
+      other.client = (node, library) => new Client(other.host(node), library, ['setarch', '-R', 'env', ...variables])
+      for (const node of other.nodes) other.start(node)
+      await other.settled()
+      assert.deepEqual(await new LibraryScript(other, 'cfg').play(), [])
+    } finally {
+      await other.down()
+    }
   })
 
   it('run the example', async () => {

@@ -1,9 +1,11 @@
 /* The libraries on a mock daemon in COROSYNC_IPC_DIR. Its thread makes the handshakes; the case then writes responses
  * and events ahead of the calls. SESSIONS and SEED control the fuzzing, which prints the number of callbacks. */
+#include <arpa/inet.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 
+#include <corosync/cfg.h>
 #include <corosync/confdb.h>
 #include <corosync/cpg.h>
 #include <corosync/quorum.h>
@@ -14,7 +16,7 @@
 #define GROUP (&(struct cpg_name){ 1, "g" })
 #define CONNECT(call) (begin_handshake(), end_handshake(call))
 /* Indices of words in a message. */
-enum { ID = 0, SIZE = 2, ERROR = 4, BODY = 6, PART_SIZES = 11, PARTS = 14, WORDS_MAX = 2400 };
+enum { ID = 0, SIZE = 2, ERROR = 4, BODY = 6, PART_SIZES = 11, PARTS = 14, WORDS_MAX = 2600 };
 enum { REQUESTS, EVENTS };
 
 static char directory[90];
@@ -232,9 +234,42 @@ static void fuzz_confdb(void)
 	OK(confdb_finalize(handle));
 }
 
+static void on_shutdown(uint64_t handle, corosync_cfg_shutdown_flags_t flags)
+{
+	touch(&flags, sizeof(flags));
+}
+
+static void fuzz_cfg(void)
+{
+	corosync_cfg_node_address_t addresses[2];
+	struct corosync_cfg_node_status_v1 status;
+	char **names, **statuses;
+	uint64_t handle;
+	unsigned count;
+
+	if (CONNECT(corosync_cfg_initialize(&handle, &(corosync_cfg_callbacks_t){ on_shutdown })) != CS_OK)
+		return;
+	fuzz_responses(below(4) > 0 ? 10272 : 28);
+	corosync_cfg_get_node_addrs(handle, 0, 2, &(int){ 0 }, addresses);
+	corosync_cfg_node_status_get(handle, 1, CFG_NODE_STATUS_V1, &status);
+	corosync_cfg_ring_status_get(handle, &names, &statuses, &count);
+	for (unsigned i = 0; i < count; i++) {
+		touch(names[i], strlen(names[i]) + 1);
+		touch(statuses[i], strlen(statuses[i]) + 1);
+		free(names[i]);
+		free(statuses[i]);
+	}
+	free(names);
+	free(statuses);
+	fuzz_events(handle, corosync_cfg_dispatch, (char[]){ 10, 0 });
+	OK(corosync_cfg_finalize(handle));
+}
+
 static void fuzz(void)
 {
-	static void (*const SESSIONS[])(void) = { fuzz_cpg, fuzz_cpg, fuzz_quorum, fuzz_votequorum, fuzz_confdb };
+	static void (*const SESSIONS[])(void) = {
+		fuzz_cpg, fuzz_cpg, fuzz_quorum, fuzz_votequorum, fuzz_confdb, fuzz_cfg,
+	};
 
 	srandom(atoi(getenv("SEED")));
 	for (int left = atoi(getenv("SESSIONS")); left > 0; left--) {
@@ -334,6 +369,45 @@ static void frozen(void)
 	pthread_join(thread, NULL);
 }
 
+/* Three addresses: fd77::1, fd77::2 and ::. */
+static void put_addresses(uint32_t count)
+{
+	put(REQUESTS, (uint32_t[20]){ [SIZE] = 80, [ERROR] = CS_OK, [BODY] = 10, count,
+				      0x77fd, 0, 0, 1 << 24, 0x77fd, 0, 0, 2 << 24 }, 80);
+}
+
+static void cfg_bounds(void)
+{
+	corosync_cfg_node_address_t addresses[2];
+	struct sockaddr_in6 second;
+	char text[257] = "";
+	uint64_t handle;
+	int count;
+
+	OK(CONNECT(corosync_cfg_initialize(&handle, NULL)));
+	put_addresses(3);
+	OK(corosync_cfg_get_node_addrs(handle, 0, 2, &count, addresses));
+	EQUAL(count, 2);
+	EQUAL(addresses[1].address_length, sizeof(second));
+	memcpy(&second, addresses[1].address, sizeof(second));
+	TEXT(inet_ntop(second.sin6_family, &second.sin6_addr, text, sizeof(text)), "fd77::2");
+	put_addresses(4);
+	FAILS(LIBRARY, corosync_cfg_get_node_addrs(handle, 0, 2, &count, addresses));
+
+	memset(text, 'x', 256);
+	FAILS(NAME_TOO_LONG, corosync_cfg_kill_node(handle, 2, text));
+	respond(0);
+	OK(corosync_cfg_kill_node(handle, 2, text + 1));
+
+	FAILS(INVALID_PARAM, corosync_cfg_kill_node(handle, 2, NULL));
+	FAILS(INVALID_PARAM, corosync_cfg_local_get(handle, NULL));
+	FAILS(INVALID_PARAM, corosync_cfg_get_node_addrs(handle, 0, 1, &count, NULL));
+	FAILS(INVALID_PARAM, corosync_cfg_ring_status_get(handle, NULL, NULL, NULL));
+	FAILS(INVALID_PARAM, corosync_cfg_node_status_get(handle, 1, CFG_NODE_STATUS_V1, NULL));
+	OK(corosync_cfg_finalize(handle));
+	FAILS(BAD_HANDLE, corosync_cfg_get_node_addrs(handle, 0, 2, &count, addresses));
+}
+
 static void impostor(void)
 {
 	uint64_t handle;
@@ -364,6 +438,7 @@ int main(int argc, char **argv)
 	CASE(throttling);
 	CASE(fragments);
 	CASE(frozen);
+	CASE(cfg_bounds);
 	CASE(impostor);
 	return 2;
 }

@@ -10,7 +10,7 @@ import type { CLibraries } from '../saforum/c-programs.js'
 export const TEST_FLAGS = ['-idirafter', 'c/include/corosync', '-Wno-unused-parameter']
 
 export async function compileTest(libraries: CLibraries, name: 'groups' | 'mock'): Promise<string> {
-  const flags = await libraries.flagsOf('cpg', 'quorum', 'votequorum', 'confdb')
+  const flags = await libraries.flagsOf('cpg', 'quorum', 'votequorum', 'confdb', 'cfg')
   return libraries.compile(`test/support/c-ipc/${name}.c`, ...TEST_FLAGS, ...flags)
 }
 
