@@ -27,10 +27,11 @@
 #define BACKLOG_RETRY_MS 5
 /* With a full backlog, Linux returns EAGAIN. macOS and the BSDs return ECONNREFUSED, as they do for the socket of a
  * server that has died, so these retries must be brief. */
-#ifdef USE_LINUX_CALLS
-#define REFUSED_RETRIES 0
-#else
 #define REFUSED_RETRIES 40
+#ifdef USE_LINUX_CALLS
+static const bool refuses_when_full = false;
+#else
+static const bool refuses_when_full = true;
 #endif
 
 void hint(const char *text)
@@ -207,7 +208,7 @@ int connect_until(int fd, const char *path, int64_t deadline_ms)
 	for (int retries = REFUSED_RETRIES; poll_timeout(deadline_ms) != 0;) {
 		if (connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0 || errno == EISCONN)
 			return 0;
-		if (errno == ECONNREFUSED && retries > 0)
+		if (errno == ECONNREFUSED && refuses_when_full && retries > 0)
 			retries--;
 		else if (errno != EINTR && errno != EAGAIN && errno != EINPROGRESS && errno != EALREADY)
 			return errno;
