@@ -279,14 +279,13 @@ export class NativeMemory {
   readonly address: number
   readonly pointer: bigint
 
-  /** `size` is rounded up to a multiple of eight. */
-  constructor(size: number) {
+  /** `size` is rounded up to a multiple of eight. The portable engine uses only the bytes, and needs no address. */
+  constructor(size: number, hasAddress = !isPortableEngine()) {
     const buffer = new ArrayBuffer((size + 7) & ~7)
     this.bytes = new Uint8Array(buffer)
     this.view = new DataView(buffer)
     this.words = new Uint32Array(buffer)
-    // The portable engine uses only the bytes, and cannot make a native call.
-    this.pointer = isPortableEngine() ? 0n : library().address(this.bytes)
+    this.pointer = hasAddress ? library().address(this.bytes) : 0n
     this.address = Number(this.pointer)
   }
 

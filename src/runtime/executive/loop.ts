@@ -13,6 +13,7 @@ import { lockMemory } from '../../base/sys/thread.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
 import type { DrivenNode, NodeOutput } from '../../engine/node/types.js'
 import type { DriverOptions } from '../net/driver.js'
+import { socketLayer } from '../net/socket-layer.js'
 import type { PollSet } from '../net/socket-types.js'
 import type { TransportConfig } from '../net/transport.js'
 import type { PauseRecord } from './pause-record.js'
@@ -72,6 +73,7 @@ export class RingLoop implements TransportEnvironment {
   readonly output: NodeOutput
   readonly transport: RingTransport
   readonly log: LogSink
+  readonly sockets = socketLayer()
   /** The clock that is passed to the node. */
   readonly clock: () => number
   /** The latest reading of `clock`, which is never older than the current turn's wait. */

@@ -54,7 +54,7 @@ export class MtuEcho implements MtuProber {
 
   send({ address, scope, search, roundBytes, bytes }: MtuProbe, answered: ProbeAnswered): void {
     const ip = parseIp(address)
-    if (ip === undefined || !socketLayer().hasIcmp) return
+    if (ip === undefined || !socketLayer().isNative) return
     if (this.#sockets.size === 0) this.#mark = randomInt(2 ** 32)
     if (!this.#sockets.has(ip.family)) this.#sockets.set(ip.family, this.#open(ip.family, answered))
     const data = new Uint8Array(bytes - HEADER_BYTES[ip.family])

@@ -3,7 +3,7 @@
 import { DatagramSender, ReceiveBatch } from '../../base/sys/datagrams.js'
 import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { ErrorQueue } from '../../base/sys/error-queue.js'
-import { sysError } from '../../base/sys/native.js'
+import { NativeMemory, sysError } from '../../base/sys/native.js'
 import { InterfaceMonitor } from '../../base/sys/netlink.js'
 import { UdpSocket } from '../../base/sys/socket.js'
 import { PortableBatch, PortableSender } from './portable/datagrams.js'
@@ -12,7 +12,8 @@ import { errnoCode, PortableSocket, socketOf } from './portable/socket.js'
 import type { SocketLayer } from './socket-types.js'
 
 const NATIVE: SocketLayer = {
-  hasIcmp: true,
+  isNative: true,
+  memory: size => new NativeMemory(size),
   socket: family => new UdpSocket(family),
   sender: (slab, addresses, lengths) => new DatagramSender(slab, addresses, lengths),
   batch: (size, slotSize) => new ReceiveBatch(size, slotSize),
@@ -23,7 +24,8 @@ const NATIVE: SocketLayer = {
 }
 
 const PORTABLE: SocketLayer = {
-  hasIcmp: false,
+  isNative: false,
+  memory: size => new NativeMemory(size, false),
   socket: family => new PortableSocket(family),
   sender: (slab, addresses) => new PortableSender(slab, addresses),
   batch: (size, slotSize) => new PortableBatch(size, slotSize),

@@ -18,8 +18,9 @@ export type PollSet = Omit<EventPoll, 'fd'>
 export type Interfaces = Omit<PublicPart<InterfaceMonitor>, 'drain'> & { drain(): void }
 
 export interface SocketLayer {
-  /** Whether echo requests can be sent, given the permission. */
-  readonly hasIcmp: boolean
+  /** Whether the transport may use native code: for echo requests, encryption and compression. */
+  readonly isNative: boolean
+  memory(size: number): NativeMemory
   socket(family: 4 | 6): RingSocket
   sender(slab: NativeMemory, addresses: NativeMemory, lengths: Uint8Array): SlabSender
   batch(size: number, slotSize?: number): Batch

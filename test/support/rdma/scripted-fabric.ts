@@ -11,6 +11,7 @@ import { executiveSetup, nodeConfig } from '../../../src/runtime/executive/setup
 import { RingsTransport } from '../../../src/runtime/executive/transport/rings.js'
 import type { FdHandler } from '../../../src/runtime/executive/transport/transport.js'
 import { TransportError } from '../../../src/runtime/net/driver.js'
+import { socketLayer } from '../../../src/runtime/net/socket-layer.js'
 import type { RingsTransportConfig } from '../../../src/runtime/net/transport.js'
 import { fakeHost, loadText } from '../engine/config-host.js'
 
@@ -135,6 +136,7 @@ export class ScriptedFabric {
       {
         log,
         clock: () => this.now,
+        sockets: socketLayer(),
         addFd: (fd, _, handler) => this.#handlers.set(fd, handler),
         removeFd: fd => this.#handlers.delete(fd),
       },

@@ -8,7 +8,6 @@ import { Epoll } from '../../../base/sys/layout.js'
 import { readU32, writeU32 } from '../../../base/wire/cursor.js'
 import { parseIp } from '../../../engine/config/ip.js'
 import { scopeOf } from '../../net/host-addresses.js'
-import { socketLayer } from '../../net/socket-layer.js'
 import type { TransportEnvironment } from './transport.js'
 
 /** A request holds random bytes that distinguish it from other processes' requests, then the node id. */
@@ -23,7 +22,6 @@ export class HostEcho {
   readonly #sockets = new Map<4 | 6, EchoSocket | null>()
   /** The time of the last reply from each node that was pinged. */
   readonly #answeredAt = new Map<number, number>()
-  readonly #hasIcmp = socketLayer().hasIcmp
   #data: Uint8Array | undefined
 
   constructor(host: TransportEnvironment, ownNodeId: number, addressesOf: (nodeId: number) => readonly string[]) {
@@ -34,7 +32,7 @@ export class HostEcho {
 
   /** Pings every address of the node. */
   ask(nodeId: number): void {
-    if (!this.#hasIcmp) return
+    if (!this.#host.sockets.isNative) return
     this.#data ??= randomBytes(DATA_BYTES)
     writeU32(this.#data, MARK_BYTES, nodeId, true)
     const own = this.#addressesOf(this.#ownNodeId)
@@ -48,7 +46,7 @@ export class HostEcho {
 
   answeredAt(nodeId: number): number {
     // A host that cannot be pinged must not count as silent.
-    if (!this.#hasIcmp) return this.#host.clock()
+    if (!this.#host.sockets.isNative) return this.#host.clock()
     return this.#answeredAt.get(nodeId) ?? Number.NEGATIVE_INFINITY
   }
 

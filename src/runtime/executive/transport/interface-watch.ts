@@ -4,18 +4,19 @@
 import { SysError } from '../../../base/sys/errno.js'
 import { Epoll } from '../../../base/sys/layout.js'
 import type { InterfaceAddress } from '../../../base/sys/netlink.js'
-import { socketLayer } from '../../net/socket-layer.js'
+import type { Interfaces } from '../../net/socket-types.js'
 import type { TransportEnvironment } from './transport.js'
 
 export class InterfaceWatch {
   /** Something changed since `list` was called last. */
   changed = true
   readonly #host: TransportEnvironment
-  readonly #monitor = socketLayer().interfaces()
+  readonly #monitor: Interfaces
   #last: readonly InterfaceAddress[] | undefined
 
   constructor(host: TransportEnvironment) {
     this.#host = host
+    this.#monitor = host.sockets.interfaces()
     host.addFd(this.#monitor.fd, Epoll.IN, () => {
       this.#monitor.drain()
       this.changed = true

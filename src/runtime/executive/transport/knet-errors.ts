@@ -3,10 +3,10 @@
 // middle of an operation.
 
 import { Errno } from '../../../base/sys/errno.js'
-import { ERRORS_PER_TURN } from '../../../base/sys/error-queue.js'
+import { ERRORS_PER_TURN, type ErrorQueue } from '../../../base/sys/error-queue.js'
 import type { KnetEndpointApi } from '../../../engine/knet/types.js'
 import type { KnetPaths } from '../../net/knet-paths.js'
-import { socketLayer } from '../../net/socket-layer.js'
+import type { SocketLayer } from '../../net/socket-types.js'
 
 /** The report for a path that has no route. Any other value is the path's MTU. */
 const NO_ROUTE = -1
@@ -14,14 +14,15 @@ const NO_ROUTE = -1
 export class KnetErrors {
   readonly #paths: KnetPaths
   readonly #linksOf: (fd: number) => readonly number[]
-  readonly #queue = socketLayer().errorQueue()
+  readonly #queue: ErrorQueue | undefined
   readonly #news = new Map<number, number>()
   /** Paths whose destination port is closed, listed once per refusal, because only repeated refusals count. */
   readonly #refused: number[] = []
   #localMtu = 0
 
   /** `linksOf`: the links that use a socket. */
-  constructor(paths: KnetPaths, linksOf: (fd: number) => readonly number[]) {
+  constructor(sockets: SocketLayer, paths: KnetPaths, linksOf: (fd: number) => readonly number[]) {
+    this.#queue = sockets.errorQueue()
     this.#paths = paths
     this.#linksOf = linksOf
   }

@@ -9,7 +9,7 @@ import { isDeathNotice } from '../../../base/wire/death-notice.js'
 import { isSideDatagram } from '../../../base/wire/side-datagram.js'
 import type { KnetEndpointApi } from '../../../engine/knet/types.js'
 import type { PeerListener } from '../../net/peer-transport.js'
-import { socketLayer } from '../../net/socket-layer.js'
+import type { Batch } from '../../net/socket-types.js'
 import { SourceTexts } from '../../net/source-texts.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { KnetErrors } from './knet-errors.js'
@@ -34,11 +34,12 @@ export interface KnetReceiverOptions {
 export class KnetReceiver {
   peers: PeerListener | undefined
   readonly #options: KnetReceiverOptions
-  readonly #batch = socketLayer().batch(BATCH_MESSAGES)
+  readonly #batch: Batch
   readonly #sources = new SourceTexts()
 
   constructor(options: KnetReceiverOptions) {
     this.#options = options
+    this.#batch = options.host.sockets.batch(BATCH_MESSAGES)
   }
 
   /** The receive buffer, which is accessed at every turn. */

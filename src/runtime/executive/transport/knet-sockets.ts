@@ -6,8 +6,7 @@ import { SysError } from '../../../base/sys/errno.js'
 import { SocketOption } from '../../../base/sys/layout.js'
 import { parseIp } from '../../../engine/config/ip.js'
 import { KNET_PATHS_MAX, type LocalEnd } from '../../net/knet-paths.js'
-import { socketLayer } from '../../net/socket-layer.js'
-import type { RingSocket } from '../../net/socket-types.js'
+import type { RingSocket, SocketLayer } from '../../net/socket-types.js'
 import { RECEIVE_BUFFER_BYTES, TOKEN_PRIORITY } from '../../net/transport.js'
 
 /** The retry interval for an address that is in use, for example by a daemon that is still exiting. */
@@ -16,6 +15,7 @@ const OPEN_PAUSE_MS = 1000
 const LOW_DELAY = 0x10
 
 export interface KnetSocketsOptions {
+  readonly sockets: SocketLayer
   readonly typeOfService: number
   readonly offload: boolean
   readonly log: LogSink
@@ -140,7 +140,7 @@ export class KnetSockets {
   #bound({ address, port, scope }: LocalEnd): RingSocket {
     const ip = parseIp(address)
     if (ip === undefined) throw new TypeError(`'${address}' is not a numeric address`)
-    const socket = socketLayer().socket(ip.family)
+    const socket = this.#options.sockets.socket(ip.family)
     try {
       this.#setOptions(socket)
       socket.bind(ip.bytes, port, scope)

@@ -7,7 +7,7 @@ import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import type { LogSink } from '../../../base/log-types.js'
 import { DATAGRAM_SIZE_MAX } from '../../../base/sys/datagrams.js'
 import { Errno } from '../../../base/sys/errno.js'
-import { NativeMemory } from '../../../base/sys/native.js'
+import type { NativeMemory } from '../../../base/sys/native.js'
 import { copyBytes } from '../../../base/wire/copy.js'
 import type { KnetOutput, ProbeResult, SentKind } from '../../../engine/knet/types.js'
 import type { Sealing } from '../../crypto/seal-memory.js'
@@ -15,7 +15,7 @@ import type { SealQueue } from '../../crypto/seal-queue.js'
 import { type SealKey, SealThread } from '../../crypto/seal-thread.js'
 import type { KnetPaths } from '../../net/knet-paths.js'
 import { SendRuns } from '../../net/send-runs.js'
-import { socketLayer } from '../../net/socket-layer.js'
+import type { SocketLayer } from '../../net/socket-types.js'
 import type { TransportStats } from '../../net/stats.js'
 import { QueuedSender, QueuedTransmitter } from './queued-sender.js'
 
@@ -29,6 +29,7 @@ const SLAB_BYTES = 2 * WAITING_BYTES
 const RUNS_MAX = 1024
 
 export interface KnetTransmitterOptions {
+  readonly sockets: SocketLayer
   readonly paths: KnetPaths
   /** Holds the socket addresses of `paths`. */
   readonly sockaddrs: NativeMemory
@@ -71,15 +72,15 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
 
   constructor(options: KnetTransmitterOptions) {
     super()
-    const { paths, sockaddrs, fds, offload, stats, log, clock, failures } = options
-    const slab = new NativeMemory(SLAB_BYTES + DATAGRAM_SIZE_MAX)
+    const { sockets, paths, sockaddrs, fds, offload, stats, log, clock, failures } = options
+    const slab = sockets.memory(SLAB_BYTES + DATAGRAM_SIZE_MAX)
     this.#options = options
     this.bytes = slab.bytes
     this.arenas = [slab]
     this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
     this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
     this.sender = new QueuedSender({
-      sender: socketLayer().sender(slab, sockaddrs, paths.lengths),
+      sender: sockets.sender(slab, sockaddrs, paths.lengths),
       slab: slab.bytes,
       spare: SLAB_BYTES,
       fdOf: path => fds[path]!,
@@ -172,10 +173,10 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
   }
 
   probe(length: number, path: number): ProbeResult {
-    const { fds, failures } = this.#options
+    const { sockets, fds, failures } = this.#options
     const fd = fds[path]!
     if (fd < 0) return 'failed'
-    const mtu = socketLayer().assumedMtu(fd, length)
+    const mtu = sockets.assumedMtu(fd, length)
     if (mtu > 0) return mtu
     failures.takeLocalMtu()
     // The probe was built after the queued datagrams; the next datagram may overwrite it.
@@ -192,12 +193,12 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
   }
 
   #failed(path: number, errno: number, datagrams: number, kind: SentKind): void {
-    const { stats, clock, failures } = this.#options
+    const { sockets, stats, clock, failures } = this.#options
     stats.sendFailures += datagrams
     stats.continuousSendFailures++
     failures.sendFailed(path, errno, kind)
     const now = clock()
     if (!this.#failures.ready(now)) return
-    this.#failures.write(now, `sendmsg(knet) failed (non-critical): ${socketLayer().sendProblem(errno)}`)
+    this.#failures.write(now, `sendmsg(knet) failed (non-critical): ${sockets.sendProblem(errno)}`)
   }
 }

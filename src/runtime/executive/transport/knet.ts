@@ -3,7 +3,7 @@
 // datagrams, packets for the node.
 
 import { earlier } from '../../../base/deadlines.js'
-import { NativeMemory } from '../../../base/sys/native.js'
+import type { NativeMemory } from '../../../base/sys/native.js'
 import { SOCKADDR_SIZE } from '../../../base/sys/sockaddr.js'
 import type { CryptoConfiguration, KnetConfiguration } from '../../../engine/config/types.js'
 import { KnetEndpoint } from '../../../engine/knet/endpoint.js'
@@ -32,6 +32,7 @@ import { type KnetSocket, KnetSockets } from './knet-sockets.js'
 import { KnetStats } from './knet-stats.js'
 import { KnetStatus } from './knet-status.js'
 import { KnetTransmitter } from './knet-transmit.js'
+import { noCompression } from './no-compression.js'
 import { SideSender } from './side-sender.js'
 import type { ListedRefusal, MeasuredLink, RingTransport, TransportEnvironment, TransportTuning } from './transport.js'
 
@@ -93,7 +94,7 @@ export class KnetTransport implements RingTransport {
 
   constructor(config: KnetTransportConfig, host: TransportEnvironment) {
     const { nodeId, linkMode, settings, members, ports, crypto, compression, typeOfService, offload } = config
-    const { log, clock } = host
+    const { log, clock, sockets } = host
     this.#config = config
     this.#host = host
     this.#echo = new HostEcho(host, nodeId, other => this.addressesOf(other))
@@ -102,10 +103,11 @@ export class KnetTransport implements RingTransport {
     this.#ports = ports
     this.#compression = compression
     log('notice', 'TOTEM', 'Initializing transport (Kronosnet).')
-    const sockaddrs = new NativeMemory(KNET_PATHS_MAX * SOCKADDR_SIZE)
+    const sockaddrs = sockets.memory(KNET_PATHS_MAX * SOCKADDR_SIZE)
     this.#paths = new KnetPaths(sockaddrs.bytes)
-    this.#errors = new KnetErrors(this.#paths, fd => this.#open.get(fd)?.links ?? [])
+    this.#errors = new KnetErrors(sockets, this.#paths, fd => this.#open.get(fd)?.links ?? [])
     this.#sockets = new KnetSockets({
+      sockets,
       typeOfService,
       offload,
       log,
@@ -113,6 +115,7 @@ export class KnetTransport implements RingTransport {
       closing: socket => this.#forget(socket),
     })
     this.#transmitter = new KnetTransmitter({
+      sockets,
       paths: this.#paths,
       sockaddrs,
       fds: this.#sockets.fds,
@@ -354,7 +357,7 @@ export class KnetTransport implements RingTransport {
   #sendSide(address: string, port: number, bytes: Uint8Array): void {
     const socket = [...this.#open.values()].find(({ links }) => links.includes(0))
     if (socket === undefined) return
-    this.#sideSender ??= new SideSender()
+    this.#sideSender ??= new SideSender(this.#host.sockets)
     this.#sideSender.send(socket.fd, this.#local[0]?.scope ?? 0, address, port, bytes)
   }
 
@@ -368,7 +371,7 @@ export class KnetTransport implements RingTransport {
   }
 
   #load(crypto: CryptoConfiguration | undefined): PacketSecurity | undefined {
-    const security = crypto && createPacketSecurity(crypto)
+    const security = crypto && createPacketSecurity({ ...crypto, direct: this.#host.sockets.isNative })
     this.#loaded = crypto && security && { crypto, security }
     return security
   }
@@ -377,7 +380,7 @@ export class KnetTransport implements RingTransport {
   #shareKey(): void {
     const loaded = this.#loaded
     this.#loaded = undefined
-    if (loaded === undefined) return
+    if (loaded === undefined || !this.#host.sockets.isNative) return
     if (this.#transmitter.sealer === undefined && !usesSealThread(this.#config.threads, this.#host.log)) return
     this.#transmitter.sealInParallel({ ...loaded.crypto, wire: '3' }, loaded.security)
   }
@@ -387,13 +390,17 @@ export class KnetTransport implements RingTransport {
       return this.#load(crypto)
     } catch (error) {
       if (!(error instanceof UnavailableAlgorithmError)) throw error
-      throw new TransportError(`cannot encrypt packets as configured: ${error.message}`)
+      const advice = 'Choose another crypto_cipher or crypto_hash, on every node'
+      const lacking = `node:crypto of this runtime does not support ${error.algorithm}. ${advice}`
+      const reason = this.#host.sockets.isNative ? error.message : lacking
+      throw new TransportError(`cannot encrypt packets as configured: ${reason}`)
     }
   }
 
   /** Packets of peers may be compressed whether or not this node's are. */
   #compressionOf(compression: KnetConfiguration['compression']): PacketCompression {
-    const { log } = this.#host
+    const { log, sockets } = this.#host
+    if (!sockets.isNative) return noCompression(log, compression?.model)
     return createCompression({ model: 'none', level: 0, threshold: 0, ...compression, log })
   }
 

@@ -3,19 +3,20 @@
 // read.
 
 import { Errno } from '../../../base/sys/errno.js'
-import { ERRORS_PER_TURN } from '../../../base/sys/error-queue.js'
+import { ERRORS_PER_TURN, type ErrorQueue } from '../../../base/sys/error-queue.js'
 import { sockaddrPort } from '../../../base/sys/sockaddr.js'
 import type { AddressBook } from '../../net/members.js'
-import { socketLayer } from '../../net/socket-layer.js'
+import type { SocketLayer } from '../../net/socket-types.js'
 
 export class PlainErrors {
   readonly #book: AddressBook
-  readonly #queue = socketLayer().errorQueue()
+  readonly #queue: ErrorQueue | undefined
   readonly #collects: boolean
   #refusing: number[] = []
 
   /** `collects`: false if refusals are only to be cleared from the socket. */
-  constructor(book: AddressBook, collects = true) {
+  constructor(sockets: SocketLayer, book: AddressBook, collects = true) {
+    this.#queue = sockets.errorQueue()
     this.#collects = collects
     this.#book = book
   }
@@ -43,6 +44,7 @@ export class PlainErrors {
    * that error's number.
    */
   wasEarlier(fd: number, errno: number): boolean {
+    if (this.#queue === undefined) return false
     return this.take(fd) || errno === Errno.ECONNREFUSED || errno === Errno.EHOSTUNREACH
   }
 

@@ -4,7 +4,7 @@
 
 import type { LogLevel } from '../../../base/log-types.js'
 import { SysError } from '../../../base/sys/errno.js'
-import { NativeMemory } from '../../../base/sys/native.js'
+import type { NativeMemory } from '../../../base/sys/native.js'
 import type { InterfaceAddress } from '../../../base/sys/netlink.js'
 import { SOCKADDR_SIZE } from '../../../base/sys/sockaddr.js'
 import { type IpAddress, parseIp } from '../../../engine/config/ip.js'
@@ -59,13 +59,22 @@ export class PlainLink {
     const { bindExact, downcheckMs, nodeId, offload } = config
     const bind = parseIp(config.bindAddress)
     if (bind === undefined) throw new TransportError(`'${config.bindAddress}' is not a numeric address`)
-    const sockaddrs = new NativeMemory(ADDRESS_PLACES * SOCKADDR_SIZE)
+    const sockaddrs = host.sockets.memory(ADDRESS_PLACES * SOCKADDR_SIZE)
     this.book = new AddressBook(config.port, sockaddrs.bytes)
     this.#fillBook()
-    const errors = new PlainErrors(this.book, keepsErrors)
+    const errors = new PlainErrors(host.sockets, this.book, keepsErrors)
     this.errors = errors
     const mayRetry = (fd: number, errno: number): boolean => errors.wasEarlier(fd, errno)
-    this.transmitter = new Transmitter(this.book, sockaddrs, offload, stats, host.log, host.clock, mayRetry)
+    this.transmitter = new Transmitter(
+      host.sockets,
+      this.book,
+      sockaddrs,
+      offload,
+      stats,
+      host.log,
+      host.clock,
+      mayRetry,
+    )
     const blockUnlisted = config.transport === 'udpu' && config.blockUnlistedIps
     this.receiver = new Receiver({ host, book: this.book, nodeId, blockUnlisted, learn, stats, refusals, errors })
     this.state = new LinkState(
@@ -144,7 +153,7 @@ export class PlainLink {
 
   sendSide(address: string, port: number, bytes: Uint8Array): void {
     if (this.#sockets === undefined) return
-    this.#sideSender ??= new SideSender()
+    this.#sideSender ??= new SideSender(this.#host.sockets)
     this.#sideSender.send(this.#sockets.token.fd, this.state.current?.index ?? 0, address, port, bytes)
   }
 
@@ -154,7 +163,7 @@ export class PlainLink {
   }
 
   #openSockets(at: InterfaceAddress): string | undefined {
-    const opened = openRingSockets(this.#config, at, this.#host.log)
+    const opened = openRingSockets(this.#host.sockets, this.#config, at, this.#host.log)
     if (typeof opened === 'string') return opened
     this.#sockets = opened
     this.book.setScope(at.index)

@@ -14,7 +14,6 @@ import type { Refusals } from '../../../engine/knet/refusals.js'
 import type { DrivenNode } from '../../../engine/node/types.js'
 import { ADDRESS_PLACES, type AddressBook, type MemberAddress } from '../../net/members.js'
 import type { PeerListener } from '../../net/peer-transport.js'
-import { socketLayer } from '../../net/socket-layer.js'
 import type { Batch } from '../../net/socket-types.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { PlainErrors } from './plain-errors.js'
@@ -66,7 +65,7 @@ export class Receiver {
   readonly #options: ReceiverOptions
   #blockUnlisted: boolean
   readonly #stats: TransportStats
-  readonly #main = socketLayer().batch(BATCH_MESSAGES)
+  readonly #main: Batch
   readonly #rejections: RateLimitedLog
   /** The arrival time of each member's last datagram, by address book index. */
   readonly #heardAt = new Float64Array(ADDRESS_PLACES).fill(Number.NEGATIVE_INFINITY)
@@ -88,6 +87,7 @@ export class Receiver {
 
   constructor(options: ReceiverOptions) {
     this.#options = options
+    this.#main = options.host.sockets.batch(BATCH_MESSAGES)
     this.#blockUnlisted = options.blockUnlisted
     this.#stats = options.stats
     this.#rejections = new RateLimitedLog(options.host.log, 'debug', 'TOTEM')
@@ -117,7 +117,7 @@ export class Receiver {
       this.#readToken()
     })
     if (sockets.group === undefined) return
-    this.#tokens ??= socketLayer().batch(TOKEN_BATCH_MESSAGES)
+    this.#tokens ??= host.sockets.batch(TOKEN_BATCH_MESSAGES)
     host.addFd(sockets.group.fd, Epoll.IN, () => this.#readGroup())
     if (errors === undefined) return
     // Queued errors share the sending socket's receive buffer with stray datagrams, so drain both. Reading also clears
@@ -220,7 +220,7 @@ export class Receiver {
 
   #drop(fd: number): number {
     // Use a separate batch: the node is still reading the one being delivered.
-    this.#discards ??= socketLayer().batch(DISCARD_MESSAGES, DISCARD_SLOT_BYTES)
+    this.#discards ??= this.#options.host.sockets.batch(DISCARD_MESSAGES, DISCARD_SLOT_BYTES)
     const batch = this.#discards
     let dropped = 0
     for (let round = 0; round < DISCARD_ROUNDS_MAX; round++) {

@@ -7,8 +7,7 @@ import { SocketOption } from '../../../base/sys/layout.js'
 import type { InterfaceAddress } from '../../../base/sys/netlink.js'
 import { BROADCAST_ADDRESS } from '../../../engine/config/addresses.js'
 import { ipFromBytes, parseIp } from '../../../engine/config/ip.js'
-import { socketLayer } from '../../net/socket-layer.js'
-import type { RingSocket } from '../../net/socket-types.js'
+import type { RingSocket, SocketLayer } from '../../net/socket-types.js'
 import {
   type PlainTransportConfig,
   RECEIVE_BUFFER_BYTES,
@@ -34,13 +33,14 @@ export interface RingSockets {
 
 /** Opens the sockets. On failure, closes them all and returns a message that names the address and port. */
 export function openRingSockets(
+  sockets: SocketLayer,
   config: PlainTransportConfig,
   at: InterfaceAddress,
   log: LogSink,
 ): RingSockets | string {
   const made: RingSocket[] = []
   const make = () => {
-    const socket = socketLayer().socket(at.family)
+    const socket = sockets.socket(at.family)
     made.push(socket)
     setTypeOfService(socket, config.typeOfService)
     return socket

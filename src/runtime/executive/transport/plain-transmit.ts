@@ -5,10 +5,10 @@
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import type { LogSink } from '../../../base/log-types.js'
 import { DATAGRAM_SIZE_MAX } from '../../../base/sys/datagrams.js'
-import { NativeMemory } from '../../../base/sys/native.js'
+import type { NativeMemory } from '../../../base/sys/native.js'
 import { type AddressBook, GROUP_PLACE } from '../../net/members.js'
 import { SendRuns } from '../../net/send-runs.js'
-import { socketLayer } from '../../net/socket-layer.js'
+import type { SocketLayer } from '../../net/socket-types.js'
 import type { TransportStats } from '../../net/stats.js'
 import { QueuedSender, QueuedTransmitter } from './queued-sender.js'
 
@@ -19,6 +19,7 @@ const RUNS_MAX = 1024
 export class Transmitter extends QueuedTransmitter {
   /** The send buffers, which are accessed at every turn. */
   readonly arenas: readonly NativeMemory[]
+  readonly #sockets: SocketLayer
   readonly #runs: SendRuns
   readonly #slab: NativeMemory
   protected readonly sender: QueuedSender
@@ -33,6 +34,7 @@ export class Transmitter extends QueuedTransmitter {
   #targets: readonly number[] = []
 
   constructor(
+    sockets: SocketLayer,
     book: AddressBook,
     sockaddrs: NativeMemory,
     offload: boolean,
@@ -44,12 +46,13 @@ export class Transmitter extends QueuedTransmitter {
   ) {
     super()
     // After the runs, the slab has one slot for a token that does not fit, and one for the QueuedSender.
-    const slab = new NativeMemory(SLAB_BYTES + 2 * DATAGRAM_SIZE_MAX)
+    const slab = sockets.memory(SLAB_BYTES + 2 * DATAGRAM_SIZE_MAX)
     this.arenas = [slab]
     this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
     this.#slab = slab
+    this.#sockets = sockets
     this.sender = new QueuedSender({
-      sender: socketLayer().sender(slab, sockaddrs, book.lengths),
+      sender: sockets.sender(slab, sockaddrs, book.lengths),
       slab: slab.bytes,
       spare: SLAB_BYTES + DATAGRAM_SIZE_MAX,
       fdOf: () => this.#fd,
@@ -141,6 +144,6 @@ export class Transmitter extends QueuedTransmitter {
     const now = this.#clock()
     if (!this.#failures.ready(now)) return
     const kind = place === GROUP_PLACE ? 'mcast' : 'ucast'
-    this.#failures.write(now, `sendmsg(${kind}) failed (non-critical): ${socketLayer().sendProblem(errno)}`)
+    this.#failures.write(now, `sendmsg(${kind}) failed (non-critical): ${this.#sockets.sendProblem(errno)}`)
   }
 }

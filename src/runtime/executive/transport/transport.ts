@@ -15,6 +15,7 @@ import type { StatsMap } from '../../../engine/services/cmap/stats-map.js'
 import type { TotemEvent } from '../../../engine/totem/events.js'
 import type { LinkStateName } from '../../net/link-state.js'
 import type { PeerTransport } from '../../net/peer-transport.js'
+import type { SocketLayer } from '../../net/socket-types.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { TransportMember } from '../../net/transport.js'
 import type { LinkReading } from '../../observe/membership-journal.js'
@@ -30,6 +31,7 @@ export interface TransportEnvironment {
   readonly log: LogSink
   /** The clock that is passed to the node. */
   readonly clock: () => number
+  readonly sockets: SocketLayer
   /** Listens to a descriptor (level-triggered; `Epoll.IN` and so on). */
   addFd(fd: number, events: number, handler: FdHandler): void
   /** Stops watching a descriptor. Call this before closing it. */

@@ -105,8 +105,8 @@ export class PortableBatch implements Batch {
   constructor(size: number, slotSize = DATAGRAM_SIZE_MAX) {
     this.size = size
     this.#slot = slotSize
-    this.slab = new NativeMemory(size * slotSize)
-    this.sources = new NativeMemory(size * SOCKADDR_SIZE)
+    this.slab = new NativeMemory(size * slotSize, false)
+    this.sources = new NativeMemory(size * SOCKADDR_SIZE, false)
     this.#lengths = new Uint32Array(size)
   }
 

@@ -6,6 +6,7 @@ import { SOCKADDR_SIZE } from '../../../../../src/base/sys/sockaddr.js'
 import type { KnetEndpointApi } from '../../../../../src/engine/knet/types.js'
 import { KnetErrors } from '../../../../../src/runtime/executive/transport/knet-errors.js'
 import { KNET_PATHS_MAX, KnetPaths } from '../../../../../src/runtime/net/knet-paths.js'
+import { socketLayer } from '../../../../../src/runtime/net/socket-layer.js'
 import { unless } from '../../../../support/requirements.js'
 
 /** The calls to the endpoint when the socket reports this error for a datagram on its only path. */
@@ -18,7 +19,7 @@ function told(t: TestContext, errno: number, mtu: number, fromTarget: boolean): 
     Object.assign(this, { errno, mtu, local: false, fromTarget })
     return left-- > 0
   })
-  const errors = new KnetErrors(paths, () => [0])
+  const errors = new KnetErrors(socketLayer(), paths, () => [0])
   assert.equal(errors.take(3), true)
   const lines: string[] = []
   const endpoint: Pick<KnetEndpointApi, 'pathRefused' | 'pathShrunk'> = {

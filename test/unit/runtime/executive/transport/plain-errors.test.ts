@@ -10,6 +10,7 @@ import { parseIp } from '../../../../../src/engine/config/ip.js'
 import { PlainErrors } from '../../../../../src/runtime/executive/transport/plain-errors.js'
 import { Transmitter } from '../../../../../src/runtime/executive/transport/plain-transmit.js'
 import { ADDRESS_PLACES, AddressBook } from '../../../../../src/runtime/net/members.js'
+import { socketLayer } from '../../../../../src/runtime/net/socket-layer.js'
 import { TransportStats } from '../../../../../src/runtime/net/stats.js'
 import { unless } from '../../../../support/requirements.js'
 import { until } from '../../../../support/testbed/testbed.js'
@@ -28,11 +29,11 @@ function stage(t: TestContext) {
   const sockaddrs = new NativeMemory(ADDRESS_PLACES * SOCKADDR_SIZE)
   const book = new AddressBook(alive.port, sockaddrs.bytes)
   for (const nodeId of [2, 3]) book.set(nodeId, addressOf(nodeId))
-  const errors = new PlainErrors(book)
+  const errors = new PlainErrors(socketLayer(), book)
   const stats = new TransportStats()
   const [log, clock] = [() => {}, () => 0]
   const mayRetry = (fd: number, errno: number) => errors.wasEarlier(fd, errno)
-  const transmitter = new Transmitter(book, sockaddrs, false, stats, log, clock, mayRetry)
+  const transmitter = new Transmitter(socketLayer(), book, sockaddrs, false, stats, log, clock, mayRetry)
   transmitter.use(own.fd, [])
   const send = (nodeId: number) => transmitter.unicast(book.get(nodeId)!.place, new Uint8Array(29), 0, 29)
   return { own, alive, errors, stats, send }

@@ -10,6 +10,7 @@ import { UdpSocket } from '../../../../../src/base/sys/socket.js'
 import { parseIp } from '../../../../../src/engine/config/ip.js'
 import { Transmitter } from '../../../../../src/runtime/executive/transport/plain-transmit.js'
 import { ADDRESS_PLACES, AddressBook } from '../../../../../src/runtime/net/members.js'
+import { socketLayer } from '../../../../../src/runtime/net/socket-layer.js'
 import { TransportStats } from '../../../../../src/runtime/net/stats.js'
 import { unless } from '../../../../support/requirements.js'
 import { keptLog } from '../../../../support/runtime/fake-node.js'
@@ -36,7 +37,7 @@ function transmitterTo(address: string) {
   const stats = new TransportStats()
   const { lines, log } = keptLog()
   const time = { now: 0 }
-  const transmitter = new Transmitter(book, sockaddrs, true, stats, log, () => time.now)
+  const transmitter = new Transmitter(socketLayer(), book, sockaddrs, true, stats, log, () => time.now)
   const place = book.get(2)!.place
   transmitter.use(sender.fd, [place])
   const burst = (frames: number, length: number) => {

@@ -7,6 +7,7 @@ import { NativeMemory, native } from '../../../../../src/base/sys/native.js'
 import { parseIp } from '../../../../../src/engine/config/ip.js'
 import { KnetSockets } from '../../../../../src/runtime/executive/transport/knet-sockets.js'
 import { closeRingSockets, openRingSockets } from '../../../../../src/runtime/executive/transport/plain-sockets.js'
+import { socketLayer } from '../../../../../src/runtime/net/socket-layer.js'
 import { TOKEN_PRIORITY } from '../../../../../src/runtime/net/transport.js'
 import { unless } from '../../../../support/requirements.js'
 import { unicastTransport } from '../../../../support/runtime/fake-node.js'
@@ -27,6 +28,7 @@ describe('the sockets that carry tokens', { skip: unless('binding') }, () => {
     it(`keep their priority with type of service ${typeOfService} (knet)`, () => {
       const fds: number[] = []
       const sockets = new KnetSockets({
+        sockets: socketLayer(),
         typeOfService,
         offload: false,
         log: () => {},
@@ -43,7 +45,12 @@ describe('the sockets that carry tokens', { skip: unless('binding') }, () => {
     it(`keep their priority with type of service ${typeOfService} (udpu)`, () => {
       const address = parseIp('127.0.0.1')!.bytes
       const at = { name: 'lo', index: 1, up: true, family: 4, address, prefixLength: 8 } as const
-      const sockets = openRingSockets({ ...unicastTransport(1, ['127.0.0.1'], 0), typeOfService }, at, () => {})
+      const sockets = openRingSockets(
+        socketLayer(),
+        { ...unicastTransport(1, ['127.0.0.1'], 0), typeOfService },
+        at,
+        () => {},
+      )
       assert.ok(typeof sockets !== 'string', String(sockets))
       assert.equal(optionOf(sockets.token.fd, SOL_SOCKET, SO_PRIORITY), TOKEN_PRIORITY)
       assert.equal(optionOf(sockets.token.fd, SOL_IP, IP_TOS), typeOfService)
