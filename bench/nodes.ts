@@ -1,6 +1,6 @@
-// Measures how cost grows with the number of nodes: formation, an idle ring, the loss of one daemon, and a rolling
-// restart. Real daemons with default timers run in namespaces, one ring at a time, so it needs root. Every step has a
-// time limit. A ring that is too large for this machine gets a row with the reason, and the run continues.
+// Measures how cost grows with the number of nodes: formation, an idle ring, a merge, the loss of one daemon, and a
+// rolling restart. Real daemons with default timers run in namespaces, one ring at a time, so it needs root. Every step
+// has a time limit. A ring that is too large for this machine gets a row with the reason, and the run continues.
 
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
@@ -28,11 +28,12 @@ const ROLLING_LIMIT_MS = 600_000
 
 const USAGE = `Usage: npm run bench nodes -- [options]
 
-Measures formation, idle cost, the loss of a daemon and a rolling restart, by the number of nodes. Needs root.
+Measures formation, idle cost, a merge, the loss of a daemon and a rolling restart, by the number of nodes. Needs root.
 
   --nodes LIST      sizes of the rings (3,16,32,64,128)
   --rings LIST      c, ours (both)
   --transport LIST  knet, udpu (knet)
+  --send-join MS    totem.send_join (0)
   --seconds N       how long the idle ring is measured (30)
   --restarts N      restart at most N nodes; 0 skips the rolling restart (all, for up to ${ROLLING_LIMIT_MS / 60_000} minutes)
   --help            print this text
@@ -49,6 +50,7 @@ const COLUMNS = [
   'idle, share of a core',
   'idle, packets/s',
   'memory, MB',
+  'merge of two halves, s',
   'a kill is noticed, s',
   'ring after a kill, s',
   'restart, s per node',
@@ -124,6 +126,15 @@ async function measureIdle(run: Run, ring: WatchedRing): Promise<void> {
   run.cells['memory, MB'] = megabytes.toFixed(0)
 }
 
+async function measureMerge(run: Run, ring: WatchedRing): Promise<void> {
+  await ring.split()
+  await pause(AFTERMATH_MS)
+  const healedMs = Date.now()
+  run.cells['merge of two halves, s'] = seconds((await ring.merge()) - healedMs)
+  await pause(AFTERMATH_MS)
+  noteLosses(run, ring.lost(), 'in the merge')
+}
+
 async function measureKill(run: Run, ring: WatchedRing): Promise<void> {
   await ring.quiet(QUIET_MS)
   ring.mark()
@@ -159,6 +170,7 @@ async function measureRestarts(run: Run, ring: WatchedRing): Promise<void> {
 const STEPS = {
   formation: measureFormation,
   'idle ring': measureIdle,
+  merge: measureMerge,
   kill: measureKill,
   'rolling restart': measureRestarts,
 }
@@ -168,7 +180,8 @@ async function perform(run: Run): Promise<void> {
   let step = 'setup'
   try {
     expectRoom(run)
-    ring = await WatchedRing.create({ engines: Array(run.nodes).fill(run.engine), transport: run.transport })
+    const totem = `send_join: ${sendJoinMs}`
+    ring = await WatchedRing.create({ engines: Array(run.nodes).fill(run.engine), transport: run.transport, totem })
     for (const [name, measure] of Object.entries(STEPS)) {
       step = name
       console.error(`${run.title}: ${step}`)
@@ -196,6 +209,7 @@ const { values: options } = parsed(() =>
       nodes: { type: 'string', default: '3,16,32,64,128' },
       rings: { type: 'string', default: 'c,ours' },
       transport: { type: 'string', default: 'knet' },
+      'send-join': { type: 'string', default: '0' },
       seconds: { type: 'string', default: '30' },
       restarts: { type: 'string', default: String(NODES_MAX) },
       help: { type: 'boolean', default: false },
@@ -209,6 +223,7 @@ if (options.help) {
 const sizes = itemsOf(options.nodes).map(text => wholeNumber('nodes', text, NODES_MIN, NODES_MAX))
 const engines = choices<Engine>('rings', options.rings, ['c', 'ours'])
 const transports = choices('transport', options.transport, TRANSPORTS)
+const sendJoinMs = wholeNumber('send-join', options['send-join'], 0)
 const idleSeconds = wholeNumber('seconds', options.seconds, 1)
 const restarts = wholeNumber('restarts', options.restarts, 0)
 const blocker = interopSkipReason()
@@ -227,7 +242,7 @@ for (const transport of transports)
     }
 
 const how =
-  `one run, default timers over ${transports.join(' and ')}, all daemons of a ring on one machine; ` +
+  `one run, default timers and send_join ${sendJoinMs} over ${transports.join(' and ')}, all daemons of a ring on one machine; ` +
   `idle figures are means per node over ${idleSeconds} s`
 const table = markdownTable(['ring', ...COLUMNS, 'other nodes lost, failed steps'], runs.map(rowOf))
 const text = `${methodLine(how, ['corosync'])}\n\n${table}`

@@ -1,5 +1,5 @@
 // Measures large clusters in the simulator, where nodes do not compete for CPU: formation, idle traffic, the loss of a
-// node, and a rolling restart. Needs no privileges.
+// node, a rolling restart and a merge. Needs no privileges.
 
 import { QUIET_NETWORK } from '../src/sim/network.js'
 import { factoryFor } from '../src/sim/run.js'
@@ -8,6 +8,7 @@ import { Simulation } from '../src/sim/simulation.js'
 import { formatFailure } from '../src/sim/trace.js'
 import { wireOfHost } from '../src/sim/wire.js'
 import { IDLE } from '../test/support/sim/watched-cluster.js'
+import { wholeNumber } from './command-line.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 
@@ -16,10 +17,16 @@ const START_MS = 100
 const [IDLE_FROM_MS, KILL_MS, BACK_MS, ROLL_FROM_MS] = [20_000, 40_000, 50_000, 60_000]
 /** In a rolling restart: the interval between nodes, and the downtime of each. */
 const [ROLL_MS, AWAY_MS] = [10_000, 2000]
+/** Longer than the default token and consensus timeouts. */
+const partitionMs = (nodes: number): number => 20_000 + 2000 * nodes
+const splitAtMs = (nodes: number): number => ROLL_FROM_MS + nodes * ROLL_MS
+const mergeAtMs = (nodes: number): number => splitAtMs(nodes) + partitionMs(nodes)
 
 const options = readOptions({
   nodes: { type: 'string', default: '3,16,32,64,128' },
+  'send-join': { type: 'string', default: '0' },
 })
+const sendJoinMs = wholeNumber('send-join', options['send-join'], 0)
 const sizes = options.nodes.split(',').map(Number)
 if (!sizes.every(nodes => Number.isInteger(nodes) && nodes >= 2 && nodes <= LARGEST_CLUSTER)) {
   throw new RangeError(`--nodes ${options.nodes}: sizes from 2 to ${LARGEST_CLUSTER} are needed`)
@@ -27,10 +34,11 @@ if (!sizes.every(nodes => Number.isInteger(nodes) && nodes >= 2 && nodes <= LARG
 
 function scenarioOf(nodes: number): Scenario {
   const hosts = Array.from({ length: nodes }, (_, host) => host)
+  const sides = [hosts.slice(0, nodes >> 1), hosts.slice(nodes >> 1)]
   return {
     ...generateScenario(1, { nodes, faults: [], engine: 'node' }),
     nodeIds: hosts.map(host => host + 1),
-    totem: { ...defaultTimers(nodes), removesDeadDaemons: true },
+    totem: { ...defaultTimers(nodes), removesDeadDaemons: true, sendJoinMs },
     passive: [],
     startMs: hosts.map(host => (START_MS * ((host * 37) % nodes)) / nodes),
     conditions: QUIET_NETWORK,
@@ -40,8 +48,9 @@ function scenarioOf(nodes: number): Scenario {
         atMs: ROLL_FROM_MS + host * ROLL_MS,
         fault: { kind: 'leave' as const, host, forMs: AWAY_MS },
       })),
+      { atMs: splitAtMs(nodes), fault: { kind: 'partition', sides, forMs: partitionMs(nodes) } },
     ],
-    faultEndMs: ROLL_FROM_MS + nodes * ROLL_MS,
+    faultEndMs: mergeAtMs(nodes),
     workload: { groups: 1, programsPerNode: 0, gapMs: IDLE, burst: 0, burstLength: 1, churn: 0, bigMessages: 0 },
     settleMs: 1000 * nodes + 60_000,
   }
@@ -60,7 +69,7 @@ function measure(nodes: number): string[] {
     },
   })
   const sent = new Map<number, number>([[0, 0]])
-  for (const time of [IDLE_FROM_MS, KILL_MS, KILL_MS + 1000, ROLL_FROM_MS, scenario.faultEndMs]) {
+  for (const time of [IDLE_FROM_MS, KILL_MS, KILL_MS + 1000]) {
     simulation.queue.pushAction(time, () => sent.set(time, simulation.network.sent))
   }
   const result = simulation.run()
@@ -72,7 +81,7 @@ function measure(nodes: number): string[] {
   const backMs = scenario.nodeIds.map((_, host) =>
     tookMs(ROLL_FROM_MS + host * ROLL_MS + AWAY_MS, ROLL_FROM_MS + (host + 1) * ROLL_MS),
   )
-  const rolled = installs.filter(({ time }) => time >= ROLL_FROM_MS)
+  const rolled = installs.filter(({ time }) => time >= ROLL_FROM_MS && time < splitAtMs(nodes))
   const row = [
     nodes,
     tookMs(0, IDLE_FROM_MS),
@@ -82,6 +91,7 @@ function measure(nodes: number): string[] {
     perNode(KILL_MS, KILL_MS + 1000),
     Math.max(...backMs),
     rolled.filter(({ size }) => size > 1 && size < nodes - 1).length,
+    tookMs(mergeAtMs(nodes), Number.POSITIVE_INFINITY),
   ].map(value => value.toFixed(0))
   console.error(row.join(' '))
   return row
@@ -97,8 +107,9 @@ const table = markdownTable(
     'packets of a node in that second',
     'rolling restart: a node is back, ms at most',
     'rings that lacked a further node',
+    'merge of two halves, ms',
   ],
   sizes.map(measure),
 )
-const how = `\`npm run bench simulated-nodes\`: udpu, default timers, 0.25 ms from node to node; the nodes start within ${START_MS} ms.`
+const how = `\`npm run bench simulated-nodes\`: udpu, default timers, send_join ${sendJoinMs}, 0.25 ms from node to node; the nodes start within ${START_MS} ms.`
 console.log(`${how}\n\n${table}`)

@@ -142,6 +142,25 @@ export class WatchedRing {
     return this.#until('ring of all survivors', () => firstCommonMs(survivors.map(sinceMark).map(afterLoss)))
   }
 
+  /** Partitions the lower half of the nodes, with the middle one, from the rest. Resolves when each has its ring. */
+  async split(): Promise<void> {
+    const middle = Math.ceil(this.#nodes.length / 2)
+    const [lower, upper] = [this.#nodes.slice(0, middle), this.#nodes.slice(middle)]
+    const ways = lower.flatMap(from => upper.map(to => [from.host.index, to.host.index] as const))
+    this.mark()
+    this.testbed.cutWays(ways.flatMap(([from, to]) => [[from, to] as const, [to, from] as const]))
+    const hasRing = (half: readonly WatchedNode[]): boolean =>
+      firstCommonMs(half.map(node => sinceMark(node).slice(-1))) !== undefined
+    await this.#until('ring of each half', () => (hasRing(lower) && hasRing(upper)) || undefined)
+  }
+
+  /** Ends the partition, and resolves like `whole()`. */
+  merge(): Promise<number> {
+    this.mark()
+    this.testbed.clearOneWayCuts()
+    return this.whole()
+  }
+
   /** When a node first noticed a failure after that time. Valid once the survivors have their ring. */
   noticedMs(afterMs: number): number {
     return Math.min(...this.#nodes.flatMap(({ log }) => log.failuresMs).filter(atMs => atMs >= afterMs))

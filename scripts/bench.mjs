@@ -12,6 +12,7 @@ const OTHERS = [
   { name: 'alarms', what: 'false alarms of the failure detector in a simulated day' },
   { name: 'nodes', what: 'large clusters of real daemons, beside C' },
   { name: 'simulated-nodes', what: 'large clusters in the simulator' },
+  { name: 'primary-merges', what: 'the pause of writes when a primary component splits and merges, by its size' },
   { name: 'cuts', what: 'one-way network failures, beside C' },
   { name: 'crowd', what: '200 clients of one daemon, some killed at random' },
   { name: 'overload', what: 'ten times the capacity and a restart, beside etcd; 5000 clients that reconnect at once' },
