@@ -1,15 +1,18 @@
-// Measures the encrypted send path of one node with `threads: 0` and `threads: 1`: the real transport, from the ring's
+// Measures the encrypted send path of one node with and without totem.threads: the real transport, from the ring's
 // packets to a socket on loopback. A token visit is a burst of packets and a token. Only visits are timed. Between
-// them, the received bytes are counted and the sender sleeps, so each visit has to wake the encryption thread.
+// them, the received bytes are counted and the sender sleeps, so each visit has to wake the encryption threads.
 
 import { ReceiveBatch } from '../src/base/sys/datagrams.js'
+import { sealThreadCount } from '../src/runtime/crypto/seal-thread.js'
 import { EncryptedPair, type PairOptions, pairPacket } from '../test/support/runtime/encrypted-pair.js'
+import { wholeNumber } from './command-line.js'
 import { readOptions } from './options.js'
 import { machine } from './provenance.js'
 
-const options = readOptions({ rounds: { type: 'string', default: '9' } })
+const options = readOptions({ rounds: { type: 'string', default: '9' }, threads: { type: 'string', default: '1' } })
 const ROUNDS = Number(options.rounds)
 if (!Number.isInteger(ROUNDS) || ROUNDS < 1) throw new RangeError('--rounds needs a whole number above 0')
+const THREADS = sealThreadCount(wholeNumber('threads', options.threads, 1), (_, __, text) => console.error(text))
 const ROUND_MS = 50
 const WARM_UP_MS = 250
 const PAUSE_MS = 0.1
@@ -69,7 +72,7 @@ function median(values: readonly number[]): number {
 
 async function compare(visit: Visit, offload: PairOptions['offload']): Promise<string[]> {
   const one = await EncryptedPair.open({ wire: visit.wire, threads: 0, offload })
-  const two = await EncryptedPair.open({ wire: visit.wire, threads: 1, offload })
+  const two = await EncryptedPair.open({ wire: visit.wire, threads: THREADS, offload })
   const both = (ms: number): [Round, Round] => [measure(one, visit, ms), measure(two, visit, ms)]
   both(WARM_UP_MS)
   const rounds = Array.from({ length: ROUNDS }, () => both(ROUND_MS))
@@ -84,9 +87,8 @@ async function compare(visit: Visit, offload: PairOptions['offload']): Promise<s
 }
 
 console.log(`${machine()}; medians of ${ROUNDS} alternating rounds\n`)
-console.log(
-  '| wire | token visit | offload | `threads: 0`, MB/s | `threads: 1`, MB/s | ratio (range) | CPU time, ratio |',
-)
+const rates = [0, THREADS].map(threads => `\`threads: ${threads}\`, MB/s`)
+console.log(`| wire | token visit | offload | ${rates.join(' | ')} | ratio (range) | CPU time, ratio |`)
 console.log('|---|---|---|---|---|---|---|')
 for (const visit of VISITS) {
   for (const offload of [true, false]) {

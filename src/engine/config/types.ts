@@ -264,7 +264,7 @@ export interface Configuration {
   readonly netMtu: number
   readonly blockUnlistedIps: boolean
   readonly udpOffload: boolean
-  /** totem.threads: above 0, a second thread helps to encrypt. */
+  /** totem.threads: at most this many further threads help to encrypt. */
   readonly threads: number
   /** Address of the status server; undefined if there is none. */
   readonly statusListen?: StatusListen

@@ -85,7 +85,7 @@ export interface KnetOutput {
   flush(): void
   /** Sends the datagram at the last reserved offset immediately on one path, without IP fragmentation. */
   probe(length: number, path: number): ProbeResult
-  /** Present if the driver encrypts on a second thread. */
+  /** Present if the driver encrypts on further threads. */
   readonly sealer?: KnetSealer | undefined
 }
 

@@ -45,18 +45,14 @@ export function sealThreadCount(wanted: number | undefined, log: LogSink, cores 
   return count
 }
 
-export function usesSealThread(threads: number | undefined, log: LogSink): boolean {
-  return sealThreadCount(threads, log) > 0
-}
-
-export class SealThread<To> {
+export class SealThreads<To> {
   readonly queue: SealQueue<To>
   readonly #memory: SealMemory
   /** The threads that have not failed, by index. */
   readonly #workers = new Map<number, Worker>()
 
   /** `security` is the calling thread's instance of `key`. */
-  constructor(key: SealKey, security: Sealing, sink: SealedSink<To>, log: LogSink, threads = 1) {
+  constructor(key: SealKey, security: Sealing, sink: SealedSink<To>, log: LogSink, threads: number) {
     this.#memory = new SealMemory(threads)
     this.queue = new SealQueue(this.#memory, security, sink)
     log('info', 'TOTEM', `Starting ${threads} encryption thread${threads === 1 ? '' : 's'} (totem.threads)`)

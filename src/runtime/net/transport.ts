@@ -62,7 +62,7 @@ export interface KnetTransportConfig {
   readonly compression?: KnetConfiguration['compression']
   /** If omitted, packets are not encrypted. */
   readonly crypto?: CryptoConfiguration
-  /** totem.threads: above 0, a second thread helps to encrypt. */
+  /** totem.threads: at most this many further threads help to encrypt. */
   readonly threads?: number
   /** The IP type-of-service byte; 0 selects low delay, as in the C engine. */
   readonly typeOfService: number
@@ -84,7 +84,7 @@ export interface RingsTransportConfig {
   /** True with transport iba, whose rings have the addresses of udp. */
   readonly usesRdma?: true
   readonly redundancy: LegacyRings
-  /** totem.threads: above 0, a second thread helps to encrypt. */
+  /** totem.threads: at most this many further threads help to encrypt. */
   readonly threads?: number
 }
 

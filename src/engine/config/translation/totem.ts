@@ -12,7 +12,7 @@ const CIPHERS = ['none', 'aes256', 'aes192', 'aes128', '3des']
 
 /** Keys that corosync 3 does not need, and why. */
 const DROPPED: Readonly<Record<string, string>> = {
-  threads: 'The C daemon of corosync 3 ignores it. For corosync-ts, add it again to encrypt on a second thread.',
+  threads: 'The C daemon of corosync 3 ignores it. For corosync-ts, add it again to encrypt on further threads.',
   vsftype: 'With a nodelist, a majority of its nodes takes the place of the primary component.',
   clear_node_high_bit: 'The nodelist has the node ids.',
   netmtu: 'knet measures the path MTU.',

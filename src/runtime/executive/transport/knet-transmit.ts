@@ -12,7 +12,7 @@ import { copyBytes } from '../../../base/wire/copy.js'
 import type { KnetOutput, ProbeResult, SentKind } from '../../../engine/knet/types.js'
 import type { Sealing } from '../../crypto/seal-memory.js'
 import type { SealQueue } from '../../crypto/seal-queue.js'
-import { type SealKey, SealThread } from '../../crypto/seal-thread.js'
+import { type SealKey, SealThreads, sealThreadCount } from '../../crypto/seal-thread.js'
 import type { KnetPaths } from '../../net/knet-paths.js'
 import { SendRuns } from '../../net/send-runs.js'
 import type { SocketLayer } from '../../net/socket-types.js'
@@ -68,7 +68,7 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
   protected readonly sender: QueuedSender
   readonly #failures: RateLimitedLog
   sealer: SealQueue<readonly number[]> | undefined
-  #thread: SealThread<readonly number[]> | undefined
+  #thread: SealThreads<readonly number[]> | undefined
 
   constructor(options: KnetTransmitterOptions) {
     super()
@@ -106,11 +106,13 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
     this.sender.relayWaitMs = waitMs
   }
 
-  /** Shares the encryption of fragmented packets with a second thread. Call this again whenever the key changes. */
-  sealInParallel(key: SealKey, security: Sealing): void {
+  /** Shares the encryption of fragmented packets with the threads of totem.threads. Call it for each new key. */
+  sealInParallel(key: SealKey, security: Sealing, threads: number | undefined): void {
+    const { log } = this.#options
     this.#thread?.use(key, security)
-    this.#thread ??= new SealThread(key, security, this.#sendSealed.bind(this), this.#options.log)
-    this.sealer = this.#thread.queue
+    const count = this.#thread === undefined ? sealThreadCount(threads, log) : 0
+    if (count > 0) this.#thread = new SealThreads(key, security, this.#sendSealed.bind(this), log, count)
+    this.sealer = this.#thread?.queue
   }
 
   override finish(): void {

@@ -15,7 +15,6 @@ import type { LifeSigns } from '../../../engine/totem/types.js'
 import { createCompression } from '../../crypto/compression.js'
 import { createPacketSecurity } from '../../crypto/packet-security.js'
 import { UnavailableAlgorithmError } from '../../crypto/primitives.js'
-import { usesSealThread } from '../../crypto/seal-thread.js'
 import { TransportError } from '../../net/driver.js'
 import { scopeOf } from '../../net/host-addresses.js'
 import { KNET_PATHS_MAX, KnetPaths, type LocalLink } from '../../net/knet-paths.js'
@@ -376,13 +375,12 @@ export class KnetTransport implements RingTransport {
     return security
   }
 
-  /** Passes the key that has just been activated to the encryption thread, if one is configured. */
+  /** Passes the key that has just been activated to the encryption threads, if any are configured. */
   #shareKey(): void {
     const loaded = this.#loaded
     this.#loaded = undefined
     if (loaded === undefined || !this.#host.sockets.isNative) return
-    if (this.#transmitter.sealer === undefined && !usesSealThread(this.#config.threads, this.#host.log)) return
-    this.#transmitter.sealInParallel({ ...loaded.crypto, wire: '3' }, loaded.security)
+    this.#transmitter.sealInParallel({ ...loaded.crypto, wire: '3' }, loaded.security, this.#config.threads)
   }
 
   #firstSecurity(crypto: CryptoConfiguration | undefined): PacketSecurity | undefined {

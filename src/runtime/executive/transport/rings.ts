@@ -16,7 +16,7 @@ import type { LiveMap } from '../../../engine/services/cmap/live-map.js'
 import type { StatsMap } from '../../../engine/services/cmap/stats-map.js'
 import type { TotemEvent } from '../../../engine/totem/events.js'
 import type { DatagramSecurity } from '../../crypto/datagram-security.js'
-import { type SealKey, SealThread, usesSealThread } from '../../crypto/seal-thread.js'
+import { type SealKey, SealThreads, sealThreadCount } from '../../crypto/seal-thread.js'
 import type { LinkStateName } from '../../net/link-state.js'
 import { RUN_BYTES_MAX } from '../../net/send-runs.js'
 import { TransportStats } from '../../net/stats.js'
@@ -69,7 +69,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   readonly #rings: RedundantRingsApi
   readonly #envelope: RingEnvelope
   /** Encrypts multicasts if totem.threads is set. Its destinations are bit masks of rings. */
-  readonly #thread: SealThread<number> | undefined
+  readonly #thread: SealThreads<number> | undefined
   readonly #report: RingsReport
   readonly #refusals = new Refusals()
   readonly #second: SecondAddress
@@ -124,8 +124,10 @@ export class RingsTransport implements RingTransport, RingsOutput {
       return link
     })
     this.#interfaces = new InterfaceWatch(host)
-    if (parts.key !== undefined && parts.security !== undefined && usesSealThread(config.threads, host.log)) {
-      this.#thread = new SealThread(parts.key, parts.security, this.#multicastQueued.bind(this), host.log)
+    if (parts.key === undefined || parts.security === undefined) return
+    const count = sealThreadCount(config.threads, host.log)
+    if (count > 0) {
+      this.#thread = new SealThreads(parts.key, parts.security, this.#multicastQueued.bind(this), host.log, count)
     }
   }
 

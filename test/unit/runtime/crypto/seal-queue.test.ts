@@ -13,7 +13,7 @@ import {
   SealWord,
 } from '../../../../src/runtime/crypto/seal-memory.js'
 import { SealQueue, WAKE_BATCHES } from '../../../../src/runtime/crypto/seal-queue.js'
-import { SealThread, sealThreadCount } from '../../../../src/runtime/crypto/seal-thread.js'
+import { SealThreads, sealThreadCount } from '../../../../src/runtime/crypto/seal-thread.js'
 import { createSecurity1x } from '../../../../src/runtime/crypto/security-1x.js'
 import { createSecurity2x } from '../../../../src/runtime/crypto/security-2x.js'
 import { eventually } from '../../../support/processes/eventually.js'
@@ -177,7 +177,7 @@ describe('an encryption thread', () => {
   }, async t => {
     const traffic = new Traffic()
     const { lines, log } = keptLog()
-    const thread = new SealThread(KNET, traffic.counting(knet), traffic.sink, log)
+    const thread = new SealThreads(KNET, traffic.counting(knet), traffic.sink, log, 1)
     t.after(() => thread.close())
     const two = { ...KNET, wire: '2.4', cipher: '3des' } as const
     const sober = { wire: '1.4', accept: 'new', type: 'sober', key: KNET.key } as const
@@ -205,7 +205,7 @@ describe('an encryption thread', () => {
   it('is reported when it fails, and no packet is lost', { skip: unless('binding') }, async () => {
     const traffic = new Traffic()
     const { lines, log } = keptLog()
-    const thread = new SealThread({ ...KNET, hash: 'md0' }, knet, traffic.sink, log)
+    const thread = new SealThreads({ ...KNET, hash: 'md0' }, knet, traffic.sink, log, 1)
     traffic.send(thread.queue, 20, 1400)
     await eventually(() => lines.length >= 2)
     assert.match(lines[1]!, /^warning .*encryption thread failed.*md0/)
@@ -225,7 +225,7 @@ describe('totem.threads', () => {
     t.after(() => process.off('worker', started))
     const traffic = new Traffic()
     const { lines, log } = keptLog()
-    const threads = new SealThread(KNET, knet, traffic.sink, log, sealThreadCount(4, log, 8))
+    const threads = new SealThreads(KNET, knet, traffic.sink, log, sealThreadCount(4, log, 8))
     t.after(() => threads.close())
     await traffic.sendThrough(4, threads.queue, knet)
     traffic.send(threads.queue, 100, 1400)
