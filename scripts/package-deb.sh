@@ -12,14 +12,13 @@ architecture=${cpu/x64/amd64}
 
 # dpkg knows files by name: a unit has to lie where the corosync of this release has its own, since Debian 13 below
 # /usr.
-units=/lib/systemd/system
-if dpkg --compare-versions "$(dpkg-query -W -f '${Version}' base-files)" ge 13; then units=/usr$units; fi
-stage_units "$units" /etc/default
-for path in packaging/*.init; do install -D -m 755 "$path" "$root/etc/init.d/$(basename "$path" .init)"; done
+if dpkg --compare-versions "$(dpkg-query -W -f '${Version}' base-files)" lt 13; then systemddir=/lib/systemd/system; fi
+stage_package
 
 maintainer="${DEBFULLNAME:-corosync-ts} <${DEBEMAIL:-$(id -un)@$(hostname -f 2>/dev/null || hostname)}>"
 printf '%s (%s) unstable; urgency=medium\n\n  * Release %s.\n\n -- %s  %s\n' \
-  "$name" "$version" "$version" "$maintainer" "$(date -uRd "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$documents/changelog.gz"
+  "$name" "$version" "$version" "$maintainer" "$(date -uRd "@$SOURCE_DATE_EPOCH")" |
+  gzip -9n >"$root$docdir/changelog.gz"
 
 # newest_symbol_version PREFIX FILE...: 2.28 if the files need GLIBC_2.17 and GLIBC_2.28.
 newest_symbol_version() {
@@ -29,7 +28,7 @@ newest_symbol_version() {
 runtime='nodejs (>= 20.19), libc6 (>= 2.25), libstdc++6'
 if [ -n "$node_version" ]; then
   # dpkg-shlibdeps would need the libraries of the package's architecture on this machine.
-  mapfile -t binaries < <(find "$program" -type f \( -name node -o -name '*.node' \))
+  mapfile -t binaries < <(find "$root$programdir" -type f \( -name node -o -name '*.node' \))
   symbol=GLIBCXX_$(newest_symbol_version GLIBCXX "${binaries[@]}")
   gcc=$(dpkg-query --control-show "libstdc++6:$(dpkg --print-architecture)" symbols | sed -n "s/^ $symbol@$symbol //p")
   [ -n "$gcc" ] || fail "--node: this Node.js needs $symbol; build the package on a Debian release that has it"
@@ -60,9 +59,9 @@ done
 build_package "$root" "$name" packaging/deb/control
 $has_libraries || exit 0
 
-stage_libraries "/usr/lib/$triplet" "$units"
+stage_library_packages "/usr/lib/$triplet"
 libraries=("$work/libs/usr/lib/$triplet"/{,"$name"/}*.so.*)
-chmod 644 "${libraries[@]}"
+chmod 644 "${libraries[@]}" "$work/libs/usr/lib/$triplet/$name"/standard/*
 glibc=$(newest_symbol_version GLIBC "${libraries[@]}")
 install -D -m 755 -t "$work/libs/DEBIAN" packaging/deb/libs/post{inst,rm}
 install -m 644 packaging/deb/libs/triggers "$work/libs/DEBIAN/"

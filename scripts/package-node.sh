@@ -36,5 +36,6 @@ check_node() {
 
 stage_node() {
   install -D -m 755 "$node_release/bin/node" "$root$interpreter"
-  printf '\n\n%s: Node.js %s\n\n' "$interpreter" "$node_version" | cat - "$node_release/LICENSE" >>"$documents/copyright"
+  printf '\n\n%s: Node.js %s\n\n' "$interpreter" "$node_version" |
+    cat - "$node_release/LICENSE" >>"$root$docdir/copyright"
 }

@@ -11,20 +11,21 @@
 command -v rpmbuild >/dev/null || fail "rpmbuild is missing: install the package rpm-build, or rpm on Debian"
 case $cpu in x64) architecture=x86_64 ;; arm64) architecture=aarch64 ;; esac
 
-stage_units /usr/lib/systemd/system /etc/sysconfig
-sed -i 's|, and by /etc/init.d/corosync||; /^# yes: the init script/,/^$/d' "$root/etc/sysconfig/corosync"
+initconfigdir=/etc/sysconfig
+initddir=
+stage_package
 # The configurations that pcs and crmsh write log to this folder.
 mkdir "$root/var/log/cluster"
 sed -i '1s|^|/var/log/cluster/corosync.log |' "$root/etc/logrotate.d/corosync"
 
 # Installed even where documents are excluded.
-install -D -m 644 -t "$root/usr/share/licenses/$name" "$documents/copyright"
-rm "$documents/copyright"
+install -D -m 644 -t "$root/usr/share/licenses/$name" "$root$docdir/copyright"
+rm "$root$docdir/copyright"
 
 packages=("$name")
 libraries=--without
 if $has_libraries; then
-  stage_libraries /usr/lib64 /usr/lib/systemd/system
+  stage_library_packages /usr/lib64
   chmod 755 "$work"/libs/usr/lib64/*
   cp -a "$work"/{libs,dev}/. "$root"
   packages+=("$name-libs" "$name-devel")

@@ -10,8 +10,9 @@
 %global __os_install_post %{nil}
 %global debug_package %{nil}
 %global _build_id_links none
-# The binding and Node.js are private, and the documents need nothing.
-%global __provides_exclude_from ^%{program}/
+# The binding, Node.js and the libraries with the standard names are private, and the documents need nothing.
+# rpm expands this for each package, with that package's name.
+%global __provides_exclude_from ^/usr/(lib/corosync-ts|lib64/corosync-ts/standard)/
 %global __requires_exclude_from ^/usr/share/doc/
 
 Name:           corosync-ts
@@ -144,6 +145,7 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 /usr/lib64/*.so.*
 %dir /usr/lib64/%{name}
 /usr/lib64/%{name}/*.so.*
+/usr/lib64/%{name}/standard
 /usr/lib/systemd/system/corosync.service.wants
 
 %files devel

@@ -122,6 +122,8 @@ describe('the rpm', { skip: interopSkip() }, () => {
     assert.equal(await copy.has(link), false)
     await copy.succeeds('rpm', '--install', ...libraries)
     assert.ok(await copy.has(link))
+    assert.match(await copy.succeeds('rpm', '-qf', '/usr/lib64/corosync-ts/standard/libcpg.so'), /^corosync-ts-libs/)
+    assert.doesNotMatch(await copy.succeeds('rpm', '-q', '--provides', 'corosync-ts-libs'), /^libcpg/m)
     // No daemon is running, so the result is TRY_AGAIN. Debian's loader does not search /usr/lib64.
     assert.equal(await copy.succeeds('env', 'LD_LIBRARY_PATH=/usr/lib64', await copy.buildSaClient()), '6')
     assert.match(await copy.runCpgClient('ours'), /^2\s.*\/corosync-ts\/libcorosync-ts-cpg\.so\.1/s)
