@@ -2,6 +2,7 @@
 // separate ArrayBuffer costs several times as much to allocate and collect. A slice keeps its whole block alive, so
 // a caller that retains one must copy it.
 
+import { BORROWED_BYTES_MIN, borrowBytes } from './borrowed-bytes.js'
 import { takeSpare } from './spare-bytes.js'
 
 const BLOCK_BYTES = 64 * 1024
@@ -64,6 +65,11 @@ export function withHeader(headerBytes: number, body: Uint8Array): Uint8Array {
   const bytes = bytesWithHeadroom(headerBytes + body.length)
   bytes.set(body, headerBytes)
   return bytes
+}
+
+/** For a message that only passes through the process. Overwrite all of it, and call `returnBytes` after its last use. */
+export function transientBytes(length: number): Uint8Array {
+  return length < BORROWED_BYTES_MIN ? pooledBytes(length) : borrowBytes(length)
 }
 
 export function pooledCopy(bytes: Uint8Array): Uint8Array {

@@ -2,6 +2,7 @@
 // started in the order of the requests, and their replies. Must not know what the calls mean.
 
 import type { Socket } from 'node:net'
+import { BORROWED_BYTES_MIN, borrowBytes, isBorrowed, returnBytes } from '../../base/borrowed-bytes.js'
 import { CsError } from '../../base/cs-errors.js'
 import { ShortLivedMap } from '../../base/short-lived-map.js'
 import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
@@ -46,6 +47,10 @@ const REQUEST_FIELDS = {
 
 function checkCount(name: string, value: unknown): void {
   checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
+}
+
+function borrowFrame(length: number): Buffer {
+  return length < BORROWED_BYTES_MIN ? Buffer.allocUnsafe(length) : Buffer.from(borrowBytes(length).buffer, 0, length)
 }
 
 export interface DispatcherOptions
@@ -189,6 +194,8 @@ export class CallDispatcher {
       }
     }
     if (credential === undefined && salvageInput(this.#socket, runRest)) this.#posts = receiver
+    // Only a real socket is known to keep no reference to what it has read or written.
+    frames.reusesMemory = this.#posts !== undefined
     return this.#posts !== undefined
   }
 
@@ -293,10 +300,10 @@ export class CallDispatcher {
       socket.cork()
       process.nextTick(() => socket.uncork())
     }
-    const frame = encodeCallMessage(message)
+    const frame = encodeCallMessage(message, undefined, this.#options.frames.reusesMemory ? borrowFrame : undefined)
     if (socket.writableLength === 0) this.#exemptBytes = 0
     this.#exemptBytes = Math.max(this.#exemptBytes, frame.length - this.#options.memory.own.heldBytes / 2)
-    socket.write(frame)
+    socket.write(frame, isBorrowed(frame) ? () => returnBytes(frame) : undefined)
     this.#options.replies?.wrote(socket, frame.length)
     this.#options.grew(frame.length)
   }

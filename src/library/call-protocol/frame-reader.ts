@@ -1,14 +1,30 @@
 // Splits a byte stream into frames, each of which starts with its length as a little-endian u32.
 
+import { BORROWED_BYTES_MIN, borrowBytes, freeBytes } from '../../base/borrowed-bytes.js'
 import { readU32 } from '../../base/wire/cursor.js'
 
 /** An estimate of the memory of a chunk without its bytes. It matters if the sender writes one byte at a time. */
 export const CHUNK_OVERHEAD_BYTES = 256
 
+/** A part that is shared with another frame is not freed. */
+function joinAndFree(parts: readonly Uint8Array[], length: number): Uint8Array {
+  const whole = borrowBytes(length)
+  let at = 0
+  for (const part of parts) {
+    const used = part.subarray(0, length - at)
+    whole.set(used, at)
+    at += used.length
+    freeBytes(used)
+  }
+  return whole
+}
+
 /** Throws a RangeError for a frame above `maxBytes`. */
 export class FrameReader {
   /** The number of frames that were returned. */
   count = 0
+  /** Joins the chunks of a large frame in borrowed memory, and frees them. Their source must not use them again. */
+  reusesMemory = false
   readonly #maxBytes: number
   readonly #chunks: Uint8Array[] = []
   /** The bytes of the first chunk that are taken. */
@@ -38,7 +54,8 @@ export class FrameReader {
     while (surplus < 0) surplus += chunks[count++]!.length
     const parts = chunks.splice(0, count)
     if (surplus > 0) chunks.unshift(parts.at(-1)!.subarray(-surplus))
-    chunks.unshift(Buffer.concat(parts, length))
+    const isReused = this.reusesMemory && length >= BORROWED_BYTES_MIN
+    chunks.unshift(isReused ? joinAndFree(parts, length) : Buffer.concat(parts, length))
     return chunks[0]!
   }
 

@@ -33,7 +33,11 @@ export interface CallFailure {
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** Returns the frame, with its length. Fields that are undefined are omitted. Throws above `bytesMax`. */
-export function encodeCallMessage(message: object, bytesMax = Number.POSITIVE_INFINITY): Buffer {
+export function encodeCallMessage(
+  message: object,
+  bytesMax = Number.POSITIVE_INFINITY,
+  allocate: (length: number) => Buffer = Buffer.allocUnsafe,
+): Buffer {
   const parts: Uint8Array[] = []
   let dataBytes = 0
   const marked = (value: unknown): unknown => {
@@ -53,7 +57,7 @@ export function encodeCallMessage(message: object, bytesMax = Number.POSITIVE_IN
   const textBytes = Buffer.byteLength(text)
   const length = HEADER_BYTES + textBytes + dataBytes
   if (length > bytesMax) throw requestTooLarge(length, bytesMax)
-  const frame = Buffer.allocUnsafe(4 + length)
+  const frame = allocate(4 + length)
   frame.writeUInt32LE(frame.length - 4, 0)
   frame.writeUInt32LE(MESSAGE_TAG, 4)
   frame.writeUInt32LE(textBytes, 8)

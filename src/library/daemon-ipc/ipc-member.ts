@@ -3,7 +3,7 @@
 // bound, because the daemon's own queue is unbounded.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
-import { pooledCopy } from '../../base/pooled-bytes.js'
+import { transientBytes } from '../../base/pooled-bytes.js'
 import { Errno } from '../../base/sys/errno.js'
 import {
   bareRequest,
@@ -94,7 +94,7 @@ export class IpcMemberConnection implements MemberConnection {
   /** Whether the daemon supports safe delivery, which a C daemon does not. Undefined until it has been queried. */
   #tellsSafety: boolean | undefined
   #lastWasLong = false
-  /** True if the reader copies the messages that it keeps. */
+  /** True if the reader copies the small messages that it keeps, and returns the large ones that it does not. */
   #poolsMessages = false
   #refusal: CsErrorCode | undefined
   lostBy: Error | undefined
@@ -362,7 +362,9 @@ export class IpcMemberConnection implements MemberConnection {
     const { nodeId, pid, type, total } = delivery
     const start = off + delivery.dataOff
     const end = start + delivery.dataLength
-    const data = this.#poolsMessages && !partial ? pooledCopy(buf.subarray(start, end)) : buf.slice(start, end)
+    const isPooled = this.#poolsMessages && !partial
+    const data = isPooled ? transientBytes(end - start) : buf.slice(start, end)
+    if (isPooled) data.set(buf.subarray(start, end))
     if (!partial) this.#push({ type: 'message', nodeId, pid, data })
     else if (type === CpgPartial.FIRST) this.#assembly.first(nodeId, pid, total, data)
     else {

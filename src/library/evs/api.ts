@@ -2,6 +2,7 @@
 // group membership is not visible. In: groups to join, messages. Out: messages and ring configurations, in the same
 // order on all nodes. All traffic uses one process group, so nodes without this library need no support for it.
 
+import { returnBytes } from '../../base/borrowed-bytes.js'
 import { CsError } from '../../base/cs-errors.js'
 import { keptBytes } from '../../base/pooled-bytes.js'
 import { EVS_GROUP } from '../../engine/services/cpg/shared-groups.js'
@@ -54,7 +55,10 @@ export type OpenGroupEvent = MessageEvent | EvsConfiguration
 export interface EvsListener {
   /** True if it does not change the data of messages, which then needs no copy. */
   readonly sharesData?: boolean
-  /** Returns true if it has consumed the message, which then gets no `event`. `data` is shared, and may be pooled. */
+  /**
+   * Returns true if it has consumed the message, which then gets no `event`. `data` is shared, and may be pooled. If it
+   * is borrowed, it is valid only during the call.
+   */
   forward?(nodeId: number, data: Uint8Array): boolean
   /** Delivers an event. Call `taken` on the connection when the application has read it. */
   event(event: OpenGroupEvent): void
@@ -113,7 +117,9 @@ class EvsTraffic implements Closable {
     if (event.type === 'message') {
       const message = decodeEvsMessage(event.data)
       if (message === undefined) return
-      for (const connection of this.#connections) connection.deliver(event, message)
+      let isKept = false
+      for (const connection of this.#connections) if (connection.deliver(event, message)) isKept = true
+      if (!isKept) returnBytes(event.data)
     } else if (event.type === 'membership') {
       const lost = event.left.filter(({ reason }) => reason === 'nodedown')
       this.#configurations.lose(lost.map(({ nodeId }) => nodeId))
@@ -198,6 +204,7 @@ export class EvsConnection {
       throw callError(CsError.TOO_BIG, 'sending to open groups', `${limit}, not ${bytes.length}`)
     }
     await this.#traffic.send(bytes, guarantee === 'safe')
+    returnBytes(bytes)
   }
 
   /**
@@ -214,10 +221,13 @@ export class EvsConnection {
     return this.#lastPost
   }
 
-  deliver({ type, nodeId, pid }: MessageEvent, message: EvsMessage): void {
-    if (!this.#groups.hear(message) || this.#listener.forward?.(nodeId, message.data)) return
+  /** Returns true if it keeps the message's own bytes for later. */
+  deliver({ type, nodeId, pid }: MessageEvent, message: EvsMessage): boolean {
+    if (!this.#groups.hear(message) || this.#listener.forward?.(nodeId, message.data)) return false
     // Other connections in this process may receive the same message.
-    this.offer({ type, nodeId, pid, data: this.#listener.sharesData ? keptBytes(message.data) : message.data.slice() })
+    const data = this.#listener.sharesData ? keptBytes(message.data) : message.data.slice()
+    this.offer({ type, nodeId, pid, data })
+    return data === message.data
   }
 
   offer(event: OpenGroupEvent): void {

@@ -1,7 +1,7 @@
 // The pure part of the EVS service (spec: ais 10): the message format, the groups that a connection has joined, and the
 // transitional and regular configurations that follow from ring changes. It does not know the transport or listeners.
 
-import { pooledBytes } from '../../base/pooled-bytes.js'
+import { transientBytes } from '../../base/pooled-bytes.js'
 import {
   encodeWith,
   type FieldCodec,
@@ -78,10 +78,10 @@ function headOf(groups: readonly string[]): Uint8Array {
   return lastEncoded.bytes
 }
 
-/** The result may be a view of a pooled block. */
+/** The result may be a view of a pooled block, or borrowed. */
 export function encodeEvsMessage(message: EvsMessage): Uint8Array {
   const head = headOf(message.groups)
-  const bytes = pooledBytes(head.length + message.data.length)
+  const bytes = transientBytes(head.length + message.data.length)
   bytes.set(head)
   bytes.set(message.data, head.length)
   return bytes

@@ -1,6 +1,7 @@
 // The open groups of corosync 1.x under the names of their C header evs.h (spec: ais 10). In: calls. Out: codes of
 // cs_error_t, callbacks that the program dispatches. Each handle has groups of its own.
 
+import { returnBytes } from '../../../base/borrowed-bytes.js'
 import { CsError } from '../../../base/cs-errors.js'
 import { argumentBytes, type Bytes } from '../../core/validation/arguments.js'
 import { type EvsGuarantee, keysOf } from '../../evs/api.js'
@@ -121,7 +122,10 @@ async function multicast(
     const word = GUARANTEES[guarantee]
     if (word === undefined) throw new SaError(CsError.INVALID_PARAM)
     const keys = groups === undefined ? undefined : keysOf(groups)
-    await EVS.get(handle).connection.multicast(argumentBytes('msg', msg), word, keys)
+    const bytes = argumentBytes('msg', msg)
+    await EVS.get(handle).connection.multicast(bytes, word, keys)
+    // In the coordination server, this is the last use of the client's request.
+    returnBytes(bytes)
     return {}
   })
   // Clients written for corosync 1.x expect TRY_AGAIN, on which they wait and retry.

@@ -1,6 +1,7 @@
 // EVS and pipelined events without round trips, for one connection (spec: sa-calls 9 and 10). In: posts, and reports of
 // dispatched callbacks. Out: multicasts, events, and batches of callbacks. A window bounds each direction.
 
+import { isBorrowed } from '../../../base/borrowed-bytes.js'
 import { readU32 } from '../../../base/wire/cursor.js'
 import type { PostReceiver } from '../../call-protocol/posts.js'
 import type { CallSession } from '../../call-protocol/session.js'
@@ -135,6 +136,7 @@ export class SaStreams implements PostReceiver {
     session.forward = (nodeId: number, data: Uint8Array): boolean => {
       if (stream.pushedBytes >= PUSHED_BYTES_MAX) return false
       this.#add(stream, [MESSAGE_CALLBACK, nodeId, data], data.length)
+      if (isBorrowed(data) && stream.batch.length > 0) this.#send(stream)
       this.#pushSoon(stream)
       return true
     }

@@ -97,9 +97,53 @@ static void exits(void)
 	OK(evs_finalize(handle));
 }
 
+static size_t size_of_message(int number)
+{
+	static const size_t sizes[] = { 175000, 175000, 1000, 16380, 20000, 20000, 65536, 170001, 8, 700000, 90000 };
+
+	return sizes[number % (sizeof(sizes) / sizeof(*sizes))];
+}
+
+/* Message n consists of the bytes of this array from offset n on. */
+static char pattern[1 << 20];
+
+static void on_large(evs_handle_t own, unsigned int node, const void *message, size_t size)
+{
+	int *count;
+
+	OK(evs_context_get(own, (void **)&count));
+	EQUAL(node != 0 && size == size_of_message(*count), 1);
+	EQUAL(memcmp(message, pattern + (*count)++, size), 0);
+}
+
+/* The server reuses the memory of large messages. Those of the second handle wait there meanwhile. */
+static void large(void)
+{
+	evs_handle_t handles[2];
+	int counts[2] = { 0 };
+
+	for (size_t i = 0; i < sizeof(pattern); i++)
+		pattern[i] = rand();
+	for (int i = 0; i < 2; i++) {
+		OK(evs_initialize(&handles[i], &(evs_callbacks_t){ on_large, NULL }));
+		OK(evs_context_set(handles[i], &counts[i]));
+		OK(evs_join(handles[i], &GROUP, 1));
+	}
+	for (; sent < 110; sent++) {
+		OK(evs_mcast_joined(handles[0], EVS_TYPE_AGREED, &(struct iovec){ pattern + sent, size_of_message(sent) }, 1));
+		OK(evs_dispatch(handles[0], CS_DISPATCH_ALL));
+	}
+	for (int i = 0; i < 2; i++) {
+		while (counts[i] < sent)
+			OK(evs_dispatch(handles[i], CS_DISPATCH_ONE));
+		OK(evs_finalize(handles[i]));
+	}
+}
+
 int main(int argc, char **argv)
 {
 	CASE(backlogs);
 	CASE(exits);
+	CASE(large);
 	return 2;
 }
