@@ -283,8 +283,10 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     let ring: RingEvent | undefined
     while (this.#state === 'joining') {
       const event = this.#read()
-      if (event === undefined) await this.#change()
-      else if (event.type === 'ring') ring = event
+      if (event === undefined) {
+        // Reading may have ended the membership.
+        if (this.#state === 'joining') await this.#change()
+      } else if (event.type === 'ring') ring = event
       else if (event.type === 'uncertain') ring = undefined
       else if (event.type === 'membership') {
         this.#state = 'joined'

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { CsError } from '../../../../src/base/cs-errors.js'
 import { CPG_MAX_ATOMIC_LENGTH } from '../../../../src/engine/services/cpg/types.js'
 import {
   AlreadyJoinedError,
@@ -11,6 +12,8 @@ import {
   SlowConsumerError,
 } from '../../../../src/library/core/errors.js'
 import type { GroupEvent } from '../../../../src/library/core/events.js'
+import { Group } from '../../../../src/library/core/group.js'
+import { STRICT } from '../../../../src/library/core/validation/ignored-input.js'
 import {
   collect,
   type FakeCluster,
@@ -40,6 +43,14 @@ function pattern(length: number, seed: number): Uint8Array {
 }
 
 describe('a group', () => {
+  it('rejects the join if its connection ends between the response and the first event', async () => {
+    const reason = new Error('the daemon closed the connection')
+    const member = { join: async () => CsError.OK, next: () => ({ type: 'end', reason }), close: () => {} }
+    const group = new Group({ open: () => member } as never, 'g', {}, STRICT, () => {})
+    const stuck = new Promise(resolve => setImmediate(resolve))
+    await assert.rejects(Promise.race([group.start(), stuck]), reason)
+  })
+
   it('begins with its members and the ring, once each, also when another group is joined at the same time', async () => {
     const { cpg, nodes } = clusters(2)
     const joins = ['a', 'b', 'c'].map(name => nodes[0]!.cluster.cpg.join(name))
