@@ -56,10 +56,10 @@ describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, (
     ['wire 1.4', '1.4', 'native'],
     ['wire 3 on the portable engine', '3', 'portable'],
   ])
-    it(`rejoins after a crash, with another MAC address, while its peers have cached the old one: ${name}`, async t => {
+    it(`rejoins with another MAC address, after a crash or a cut, while its peers have cached the old one: ${name}`, async t => {
       const testbed = await Testbed.create({ hosts: 3 })
       t.after(() => testbed.down())
-      useNetworkFile(testbed, host => `wire: ${wire}\ntransport: udp\nnodeid: ${host.index}`)
+      useNetworkFile(testbed, host => `wire: ${wire}\ntransport: udp\nnodeid: ${host.index}\ntoken: 1000`)
       const [peer, host] = [testbed.host(1), testbed.host(3)]
       const command = ['env', `COROSYNC_ENGINE=${engine}`, DAEMON]
       for (const each of testbed.hosts) {
@@ -70,7 +70,15 @@ describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, (
       await host.daemon!.stop('SIGKILL')
       await hasMembers(peer, '1 2')
       host.network('ip', ['link', 'set', 'eth0', 'address', '02:00:00:00:00:99'])
+      // Monitoring reaches the host first, so it knows one peer already.
+      await peer.run('ip', ['neigh', 'flush', 'to', host.address()])
+      await peer.run('bash', ['-c', `echo > /dev/udp/${host.address()}/9`])
       host.start(command)
+      await hasMembers(peer, '1 2 3')
+      host.cut()
+      await hasMembers(peer, '1 2')
+      host.network('ip', ['link', 'set', 'eth0', 'address', '02:00:00:00:00:98'])
+      host.heal()
       await hasMembers(peer, '1 2 3')
     })
 

@@ -1,20 +1,31 @@
-// Makes the other hosts of a multicast ring learn this host's MAC address. A starting node only multicasts, so a peer
+// Makes the other hosts of a multicast ring learn this host's MAC address. A joining node only multicasts, so a peer
 // that has cached the MAC address of a replaced card keeps sending it tokens there, and the whole ring stalls until
 // that entry expires. In: the senders of the first datagrams. Out: unicasts, for which the kernel asks its neighbours.
 
+import { networkInterfaces } from 'node:os'
+import type { InterfaceAddress } from '../../../base/sys/netlink.js'
 import { PROCESSOR_COUNT_MAX } from '../../../base/wire/generation.js'
 import type { DatagramTaker, Receiver } from './plain-receive.js'
 
 /** All members send joins within this time after the first datagram. */
-const REFRESH_MS = 10_000
-/** An ARP request updates every cache in the network, but a neighbour solicitation only that of its target. */
-const TARGETS_MAX = { 4: 1, 6: PROCESSOR_COUNT_MAX } as const
+const REFRESH_MS = 60_000
 
-/** Passes the datagrams of `receiver` to `taker`, and calls `send` for their first senders. */
+/** Undefined while the interface has no carrier, or the list cannot be read. */
+export function macAddressOf({ name, label }: InterfaceAddress): string | undefined {
+  try {
+    return networkInterfaces()[label ?? name]?.[0]?.mac
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * Passes the datagrams of `receiver` to `taker`, and calls `send` once for each of the first senders. One is not
+ * enough: the kernel does not ask for a neighbour that it knows already.
+ */
 export function refreshNeighbours(
   receiver: Pick<Receiver, 'attach'>,
   taker: DatagramTaker,
-  family: 4 | 6,
   send: (address: string) => void,
 ): void {
   const targets = new Set<string>()
@@ -22,7 +33,7 @@ export function refreshNeighbours(
   receiver.attach({
     receive: (now, buf, off, len, from) => {
       endMs ??= now + REFRESH_MS
-      if (now > endMs || targets.size >= TARGETS_MAX[family]) receiver.attach(taker)
+      if (now > endMs || targets.size >= PROCESSOR_COUNT_MAX) receiver.attach(taker)
       else if (!targets.has(from)) {
         targets.add(from)
         send(from)

@@ -14,7 +14,7 @@ import { LinkState } from '../../net/link-state.js'
 import { ADDRESS_PLACES, AddressBook, GROUP_PLACE } from '../../net/members.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { PlainTransportConfig, TransportMember } from '../../net/transport.js'
-import { refreshNeighbours } from './neighbour-refresh.js'
+import { macAddressOf, refreshNeighbours } from './neighbour-refresh.js'
 import { PlainErrors } from './plain-errors.js'
 import { type DatagramTaker, Receiver } from './plain-receive.js'
 import { closeRingSockets, openRingSockets, type RingSockets } from './plain-sockets.js'
@@ -50,6 +50,7 @@ export class PlainLink {
   readonly #host: TransportEnvironment
   #sockets: RingSockets | undefined
   #taker: DatagramTaker | undefined
+  #announcedMac: string | undefined
   #sideSender: SideSender | undefined
   #failure: TransportError | undefined
 
@@ -120,6 +121,7 @@ export class PlainLink {
   update(now: number, interfaces: readonly InterfaceAddress[]): void {
     this.state.update(now, interfaces)
     if (this.#failure !== undefined) throw this.#failure
+    this.#announceMac()
   }
 
   /** Replaces the list of members. Members without an address are skipped. */
@@ -177,12 +179,19 @@ export class PlainLink {
       return `cannot listen to the sockets of the ring: ${error.message}`
     }
     this.transmitter.use(opened.sender.fd, this.#multicastPlaces())
-    if (opened.group !== undefined && this.#taker !== undefined) {
-      // Every daemon sends from the port below the ring's, and ignores what arrives there.
-      const send = (address: string): void => this.sendSide(address, this.#config.port - 1, new Uint8Array())
-      refreshNeighbours(this.receiver, this.#taker, at.family, send)
-    }
+    this.#announcedMac = undefined
     return undefined
+  }
+
+  #announceMac(): void {
+    const at = this.state.current
+    if (at === undefined || this.#sockets?.group === undefined || this.#taker === undefined) return
+    const mac = macAddressOf(at) ?? this.#announcedMac ?? ''
+    if (mac === this.#announcedMac) return
+    this.#announcedMac = mac
+    // Every daemon sends from the port below the ring's, and ignores what arrives there.
+    const send = (address: string): void => this.sendSide(address, this.#config.port - 1, new Uint8Array())
+    refreshNeighbours(this.receiver, this.#taker, send)
   }
 
   #closeSockets(): void {
