@@ -84,7 +84,7 @@ const COSTS = {
   blackbox: [14, 0.3],
   'status-page': [14, 0.4],
   'hostile-programs': [14, 1.05],
-  'c-groups': [13, 0.9],
+  'c-groups': [26, 0.7],
   'failover-example': [13, 0.15],
   record: [12, 0.7],
   'together-example': [12, 0.65],
