@@ -32,6 +32,7 @@ import {
   resultOf,
   resultWith,
   roomIn,
+  type SaCallback,
   SaError,
   type SaNotificationRoom,
   type SaSelectionObject,
@@ -114,6 +115,8 @@ class MembershipSession extends SaSession {
   readonly #localNodeId: number
   /** The tracking mode: CHANGES or CHANGES_ONLY, or 0 while nothing is tracked. */
   #tracked = 0
+  /** The queued notifications of changes, which `stop` cancels. */
+  readonly #notifications = new Set<SaCallback>()
 
   constructor(callbacks: SaClmCallbacksT, memberships: Memberships, localNodeId: number) {
     super()
@@ -171,6 +174,8 @@ class MembershipSession extends SaSession {
   stop(): void {
     if (this.#tracked === 0) throw new SaError(SA_AIS_ERR_NOT_EXIST)
     this.#tracked = 0
+    for (const callback of this.#notifications) this.withdraw(callback)
+    this.#notifications.clear()
   }
 
   get #view(): Memberships['view'] {
@@ -182,7 +187,11 @@ class MembershipSession extends SaSession {
     if (this.#tracked === 0) return
     const told = this.#tracked === SA_TRACK_CHANGES ? changes : changes.filter(({ change }) => change !== 'none')
     const buffer = bufferOf(view.viewNumber, told)
-    this.later(() => this.#callbacks.saClmClusterTrackCallback?.(buffer, view.nodes.length, SA_AIS_OK))
+    const callback = this.later(() => {
+      this.#notifications.delete(callback)
+      this.#callbacks.saClmClusterTrackCallback?.(buffer, view.nodes.length, SA_AIS_OK)
+    })
+    if (!this.hasOverflowed) this.#notifications.add(callback)
   }
 }
 
@@ -268,6 +277,7 @@ export async function saClmClusterTrack(
   })
 }
 
+/** Stops tracking, and cancels the queued notifications of changes. */
 export function saClmClusterTrackStop(clmHandle: SaClmHandleT): Promise<{ rc: SaAisErrorT }> {
   return resultOf(() => {
     CLM.get(clmHandle).stop()
@@ -287,13 +297,17 @@ export function saClmClusterNodeGet(
   })
 }
 
-/** Like `saClmClusterNodeGet`, but passes the node or the error to `saClmClusterNodeGetCallback`. */
+/**
+ * Like `saClmClusterNodeGet`, but passes the node or the error to `saClmClusterNodeGetCallback`. A value that cannot be
+ * a node id, such as 0, fails the call itself.
+ */
 export function saClmClusterNodeGetAsync(
   clmHandle: SaClmHandleT,
   invocation: SaInvocationT,
   nodeId: SaClmNodeIdT,
 ): Promise<{ rc: SaAisErrorT }> {
   return resultOf(() => {
+    if (!Number.isInteger(nodeId) || nodeId < 1 || nodeId > U32_MAX) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
     CLM.get(clmHandle).getLater(invocation, nodeId)
     return {}
   })

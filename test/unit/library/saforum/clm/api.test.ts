@@ -155,6 +155,34 @@ describe('cluster membership of the SA Forum', () => {
     assert.deepEqual(other, { rc: SA_AIS_ERR_VERSION, version: VERSION })
   })
 
+  it('rejects an impossible node id in the asynchronous call, and queues no callback', async () => {
+    const { handle } = await oneNode({ saClmClusterNodeGetCallback: () => {} })
+    for (const nodeId of [0, -1, 1.5, 2 ** 32]) {
+      assert.equal((await saClmClusterNodeGetAsync(handle, 1n, nodeId)).rc, SA_AIS_ERR_INVALID_PARAM)
+    }
+    assert.equal((await saClmSelectionObjectGet(handle)).selectionObject!.pending, false)
+  })
+
+  it('cancels queued notifications when tracking stops, but no other callbacks', async () => {
+    const { a, cpg, run } = await threePrograms(async () => {})
+    const called: string[] = []
+    const handle = await run(
+      initialize(a, {
+        saClmClusterTrackCallback: () => called.push('track'),
+        saClmClusterNodeGetCallback: () => called.push('node'),
+      }),
+    )
+    await members(cpg, handle, 3)
+    await saClmClusterTrack(handle, SA_TRACK_CHANGES)
+    cpg.reconfigure([[1], [2, 3]])
+    await members(cpg, handle, 1)
+    assert.ok((await saClmSelectionObjectGet(handle)).selectionObject!.pending)
+    await saClmClusterNodeGetAsync(handle, 1n, 1)
+    assert.equal((await saClmClusterTrackStop(handle)).rc, SA_AIS_OK)
+    await saClmDispatch(handle, SA_DISPATCH_ALL)
+    assert.deepEqual(called, ['node'])
+  })
+
   it('tells each view once, with all members or with the changes only (CLM-5)', async () => {
     const { a, b, c, cpg, run } = await threePrograms(async () => {})
     cpg.reconfigure([[1], [2], [3]])
