@@ -397,6 +397,7 @@ export function saCkptCheckpointSynchronizeAsync(
     const { session } = opened
     const synchronized = registered(session.callbacks.saCkptCheckpointSynchronizeCallback)
     await opened.checkSynchronizable()
+    await opened.checkActiveReplica()
     const report = (rc: SaAisErrorT): void => {
       if (CHECKPOINTS.find(checkpointHandle) === undefined) return
       const callback = session.later(() => {

@@ -26,7 +26,6 @@ import {
 
 const WRITE_MODES = [SA_CKPT_WR_ALL_REPLICAS, SA_CKPT_WR_ACTIVE_REPLICA, SA_CKPT_WR_ACTIVE_REPLICA_WEAK]
 const CREATION_FLAGS = [...WRITE_MODES, ...WRITE_MODES.map(flag => flag | SA_CKPT_CHECKPOINT_COLLOCATED)]
-const ALL_FLAGS = CREATION_FLAGS.reduce((all, flags) => all | flags)
 
 /** The section filter for each kind of iteration. */
 const CHOSEN: Readonly<Record<SaCkptSectionsChosenT, (expires: SaTimeT, time: SaTimeT) => boolean>> = {
@@ -56,7 +55,7 @@ export function checkOpening(
 
 function checkAttributes(attributes: SaCkptCheckpointCreationAttributesT): void {
   const { creationFlags, checkpointSize, retentionDuration, maxSections, maxSectionSize, maxSectionIdSize } = attributes
-  checkSaFlags(creationFlags, ALL_FLAGS)
+  // The standard reserves BAD_FLAGS for the open flags.
   check(CREATION_FLAGS.includes(creationFlags))
   for (const size of [checkpointSize, maxSections, maxSectionSize, maxSectionIdSize]) check(Number.isSafeInteger(size))
   checkSizes(checkpointSize, maxSectionSize, maxSectionIdSize)

@@ -79,7 +79,7 @@ export class CheckpointState {
 
   /** Resolves when the change is committed. Rejects with TRY_AGAIN if this node is partitioned. */
   async change(request: CheckpointRequest, client?: SaClient): Promise<CheckpointAnswer> {
-    return this.#commit(commandOf(request), client)
+    return this.#commit(commandOf(request), client, nameIn(request))
   }
 
   /** Prepares a change for the guard of a process. The caller may reuse its buffers afterwards. */
@@ -91,7 +91,7 @@ export class CheckpointState {
       readEpoch: () => this.readEpoch(),
       send: async epoch => {
         const bytes = epoch === undefined ? command : encodeCheckpointCommand({ kind: 'guarded', epoch, command })
-        const answer = await this.#commit(bytes, owner)
+        const answer = await this.#commit(bytes, owner, nameIn(request))
         return answer.isRevoked ? undefined : answer
       },
     }
@@ -115,10 +115,20 @@ export class CheckpointState {
     return this.#phase === 'interrupted'
   }
 
-  async #commit(command: Uint8Array, client: SaClient | undefined): Promise<CheckpointAnswer> {
+  /** `name`: the checkpoint that the command looks up, if any. */
+  async #commit(command: Uint8Array, client: SaClient | undefined, name?: string): Promise<CheckpointAnswer> {
     await this.#resumed()
     await this.#overdue.catchUp()
+    if (name !== undefined) this.#expireIfOverdue(name, client)
     return this.#submit(command, client)
+  }
+
+  /** The expiry timer may fire late. Commands keep their order, so the next one no longer finds the checkpoint. */
+  #expireIfOverdue(name: string, client: SaClient | undefined): void {
+    const retention = this.replica.isActive ? this.replica.machine.retentionOf(name) : undefined
+    if (retention === undefined || !this.#overdue.hasExpired(retention.deadline, retention.durationMs)) return
+    // The expiry timer retries the command.
+    this.#submit(commandOf({ kind: 'expire', deadlines: [retention.deadline.number] }), client).catch(() => {})
   }
 
   /** An active replica passes between the processes that have the checkpoint open, so each client is an owner. */
@@ -234,6 +244,10 @@ export class CheckpointState {
     // Nothing was sent, so the call is safe to retry.
     if (this.#phase === 'interrupted') throw new SaError(SA_AIS_ERR_TRY_AGAIN)
   }
+}
+
+function nameIn(request: CheckpointRequest): string | undefined {
+  return 'name' in request ? request.name : undefined
 }
 
 function commandOf(request: CheckpointRequest): Uint8Array {

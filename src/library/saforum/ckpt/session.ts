@@ -109,6 +109,11 @@ export class OpenCheckpoint {
     if ((attributes.creationFlags & SA_CKPT_WR_ALL_REPLICAS) !== 0) throw new SaError(SA_AIS_ERR_BAD_OPERATION)
   }
 
+  /** Rejects with NOT_EXIST if there is no active replica. Only then does it wait for an up-to-date copy. */
+  async checkActiveReplica(): Promise<void> {
+    if (!isUsable(await this.known())) usableCheckpoint(await this.read(false))
+  }
+
   /** Resolves when all earlier writes are committed. Rejects with TIMEOUT after `ms`. */
   async synchronize(ms: number | undefined): Promise<void> {
     usableCheckpoint(await within(ms, this.read(false)))

@@ -115,6 +115,15 @@ export class CheckpointTable {
     return this.#content.checkpoints.get(id)
   }
 
+  /** The running retention time of the checkpoint with this name. `durationMs` is not rounded up, unlike `ttlMs`. */
+  retentionOf(name: string): { readonly deadline: CheckpointDeadline; readonly durationMs: number } | undefined {
+    const checkpoint = this.#content.named.get(name)
+    const deadline = checkpoint?.retention && this.#content.deadlines.get(checkpoint.retention.number)
+    if (checkpoint === undefined || deadline === undefined) return undefined
+    const micros = Number(checkpoint.attributes.retentionDuration / NANOSECONDS_PER_MICROSECOND)
+    return { deadline, durationMs: micros / 1000 }
+  }
+
   /** Lists the checkpoints that are not unlinked. `openings`: the number of open handles of each. */
   *named(): Generator<{ readonly name: string; readonly sections: number; readonly openings: number }> {
     for (const { name, sections, openings } of this.#content.named.existing()) {

@@ -83,14 +83,17 @@ export class RetentionWatch<Item extends Expiring> {
     this.#caughtUp = undefined
   }
 
-  /** True if the item's retention time has elapsed, even if no command has deleted it yet. */
-  hasExpired(item: Item): boolean {
+  /**
+   * True if the item's retention time has elapsed, even if no command has deleted it yet. `exactMs`: that time, if
+   * `ttlMs` is rounded up.
+   */
+  hasExpired(item: Item, exactMs = item.ttlMs): boolean {
     const watched = this.#watched.get(item)
     if (watched === undefined) return false
     const { expiresAt, addedAt, ttlMs } = watched
     const micros = this.#replica.now()
-    if (expiresAt === undefined || micros === undefined) return this.#replica.timers.now() >= addedAt + ttlMs
-    return micros >= expiresAt
+    if (expiresAt === undefined || micros === undefined) return this.#replica.timers.now() >= addedAt + exactMs
+    return micros >= expiresAt - (ttlMs - exactMs) * 1000
   }
 
   /**

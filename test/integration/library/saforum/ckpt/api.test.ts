@@ -266,6 +266,20 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     assert.equal((await service.reopen()).rc, ais.SA_AIS_ERR_NOT_EXIST)
   })
 
+  it('are not found after their retention time, even before the expiry timer fires', async () => {
+    const service = await Service.start()
+    const [handle, other] = service.handles as [bigint, bigint]
+    const afterClose = async (call: () => Promise<{ rc: number }>) => {
+      const checkpoint = await service.open({ retentionDuration: 100n })
+      return service.rc(saCkptCheckpointClose(checkpoint).then(call))
+    }
+    assert.equal(await afterClose(() => saCkptCheckpointUnlink(handle, 'c')), ais.SA_AIS_ERR_NOT_EXIST)
+    assert.equal(await afterClose(() => saCkptCheckpointOpen(handle, 'c', undefined, READ)), ais.SA_AIS_ERR_NOT_EXIST)
+    const create = () => saCkptCheckpointOpen(handle, 'c', { ...ATTRIBUTES, maxSections: 4 }, CREATE)
+    assert.equal(await afterClose(create), ais.SA_AIS_OK)
+    assert.equal((await service.reopen(other)).rc, ais.SA_AIS_OK)
+  })
+
   it('can be reopened with a different retention time, but not with different limits (CKPT-8)', async () => {
     const service = await Service.start()
     await service.open({ retentionDuration: 5000n * MS })
@@ -355,6 +369,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     assert.equal(await service.create(checkpoint, 'a'), ais.SA_AIS_ERR_NOT_EXIST)
     assert.equal(await service.rc(saCkptCheckpointStatusGet(checkpoint)), ais.SA_AIS_ERR_NOT_EXIST)
     assert.equal(await service.rc(saCkptCheckpointSynchronize(checkpoint)), ais.SA_AIS_ERR_NOT_EXIST)
+    assert.equal(await service.rc(saCkptCheckpointSynchronizeAsync(checkpoint, 6n)), ais.SA_AIS_ERR_NOT_EXIST)
     assert.equal(await service.rc(saCkptActiveReplicaSet(checkpoint)), ais.SA_AIS_OK)
     assert.equal(await service.create(checkpoint, 'a'), ais.SA_AIS_OK)
     assert.equal(await service.rc(saCkptCheckpointSynchronize(checkpoint, 1000n * MS)), ais.SA_AIS_OK)
@@ -616,12 +631,13 @@ describe('a handle of the checkpoint service', () => {
     const open = (options: Partial<SaCkptCheckpointCreationAttributesT> | undefined, flags: number, name = 'c') =>
       service.rc(saCkptCheckpointOpen(handle, name, options && { ...ATTRIBUTES, ...options }, flags))
     assert.equal(await open({}, 8 | CREATE), ais.SA_AIS_ERR_BAD_FLAGS)
-    assert.equal(await open({ creationFlags: 17 }, CREATE), ais.SA_AIS_ERR_BAD_FLAGS)
     assert.equal(await open(undefined, CREATE), ais.SA_AIS_ERR_INVALID_PARAM)
     assert.equal(await open({}, READ), ais.SA_AIS_ERR_INVALID_PARAM)
     const wrong = [
       { checkpointSize: 1_000_001 },
       { creationFlags: 0 },
+      { creationFlags: 16 },
+      { creationFlags: 17 },
       { creationFlags: SA_CKPT_WR_ALL_REPLICAS | SA_CKPT_WR_ACTIVE_REPLICA_WEAK },
       { creationFlags: SA_CKPT_CHECKPOINT_COLLOCATED },
       { maxSectionIdSize: -1 },
