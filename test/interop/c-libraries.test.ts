@@ -187,6 +187,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
     for (const name of ['backlogs', 'exits']) {
       it(`deliver bursts of EVS messages in order, despite ${name}`, () => passes('bursts', name))
     }
+    it('deliver large EVS messages intact to a quick and a slow handle', () => passes('bursts', 'large'))
 
     it('keep the order and the ids of pipelined events', async () => {
       await cluster.host(1).run(process.execPath, [CMAPCTL, '-s', 'event.pipelining', 'str', 'yes'], WAIT_MS)
