@@ -240,8 +240,7 @@ export class RemoteSaSession {
     this.#restored.delete(handle)
     for (const [each, { checkpointHandle }] of this.iterations)
       if (checkpointHandle === handle) this.iterations.delete(each)
-    for (const [number, { fields }] of this.#invocations)
-      if (fields.checkpointHandle === handle) this.#invocations.delete(number)
+    for (const [number, { fields }] of this.#invocations) if (fields[field] === handle) this.#invocations.delete(number)
   }
 
   async #fetch(limit: number, blocking: boolean): Promise<SaReply> {

@@ -26,6 +26,7 @@ import {
   msOf,
   registered,
   resultOf,
+  type SaCallback,
   SaError,
   type SaSelectionObject,
   SaService,
@@ -112,7 +113,8 @@ class LckSession extends SaSession {
   readonly callbacks: SaLckCallbacksT
   readonly state: LckState
   readonly user: LckUser
-  readonly #handles = new Map<OpenedLck, SaLckResourceHandleT>()
+  /** The open resources, each with its queued grant and waiter callbacks. */
+  readonly #handles = new Map<OpenedLck, { readonly handle: SaLckResourceHandleT; readonly queued: Set<SaCallback> }>()
 
   constructor(
     callbacks: SaLckCallbacksT,
@@ -131,12 +133,12 @@ class LckSession extends SaSession {
       orphansOnClose,
       blocked:
         tell &&
-        (({ id, wish }: WantedLck, waiter: LckLock) =>
-          this.later(() => tell(waiter.signal, id, modeOf(wish), modeOf(waiter)))),
+        (({ id, wish, opened }: WantedLck, waiter: LckLock) =>
+          this.laterFor(opened, () => tell(waiter.signal, id, modeOf(wish), modeOf(waiter)))),
     })
     sessions.set(this.user, this)
     this.onFinalize(() => {
-      for (const handle of this.#handles.values()) resources.delete(handle)
+      for (const { handle } of this.#handles.values()) resources.delete(handle)
       return state.close([...this.user.opened])
     })
   }
@@ -144,12 +146,25 @@ class LckSession extends SaSession {
   async open(name: SaNameT, flags: SaLckResourceOpenFlagsT, waitMs?: number): Promise<SaLckResourceHandleT> {
     const opened = await this.state.open(this.user, name, (flags & SA_LCK_RESOURCE_CREATE) !== 0, waitMs)
     const handle = resources.add({ session: this, opened }, this.client)
-    this.#handles.set(opened, handle)
+    this.#handles.set(opened, { handle, queued: new Set() })
     return handle
   }
 
+  /** Like `later`, but closing the resource cancels the callback, because the lock that it reports is gone. */
+  laterFor(opened: OpenedLck, run: () => void): void {
+    const queued = this.#handles.get(opened)?.queued
+    if (queued === undefined) return
+    const callback = this.later(() => {
+      queued.delete(callback)
+      run()
+    })
+    queued.add(callback)
+  }
+
   async close(opened: OpenedLck): Promise<void> {
-    resources.delete(this.#handles.get(opened)!)
+    const { handle, queued } = this.#handles.get(opened)!
+    for (const callback of queued) this.withdraw(callback)
+    resources.delete(handle)
     this.#handles.delete(opened)
     await this.state.close([opened])
   }
@@ -234,7 +249,10 @@ export function saLckResourceOpenAsync(
   })
 }
 
-/** Closes the handle, and releases all locks that were acquired through it; see also `lock.orphan_on_close`. */
+/**
+ * Closes the handle, releases all locks that were acquired through it, and cancels their grant and waiter callbacks.
+ * See also `lock.orphan_on_close`.
+ */
 export function saLckResourceClose(lockResourceHandle: SaLckResourceHandleT): Promise<{ rc: SaAisErrorT }> {
   return resultOf(async () => {
     const { session, opened } = resources.get(lockResourceHandle)
@@ -270,12 +288,12 @@ export function saLckResourceLockAsync(
 ): Promise<{ rc: SaAisErrorT; lockId?: SaLckLockIdT }> {
   return resultOf(() => {
     checkLock(lockMode, lockFlags, waiterSignal)
-    const { session } = resources.get(lockResourceHandle)
+    const { session, opened } = resources.get(lockResourceHandle)
     const callback = registered(session.callbacks.saLckLockGrantCallback)
     const lock = want(lockResourceHandle, lockMode, lockFlags, waiterSignal)
     granted(lock, undefined).then(
-      ({ lockStatus }) => session.later(() => callback(invocation, lockStatus, SA_AIS_OK)),
-      error => session.later(() => callback(invocation, undefined, codeOf(error))),
+      ({ lockStatus }) => session.laterFor(opened, () => callback(invocation, lockStatus, SA_AIS_OK)),
+      error => session.laterFor(opened, () => callback(invocation, undefined, codeOf(error))),
     )
     return { lockId: lock.id }
   })

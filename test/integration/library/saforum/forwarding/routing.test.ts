@@ -123,6 +123,21 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
+      'gets no grant of a resource that a callback has closed',
+      scenario('sa locks', place, async () => {
+        const closing: Promise<unknown>[] = []
+        const saLckLockGrantCallback = () => closing.push(sa.saLckResourceClose(resource))
+        const { lckHandle = 0n } = await sa.saLckInitialize({ saLckLockGrantCallback }, VERSION)
+        const { lockResourceHandle: resource = 0n } = await sa.saLckResourceOpen(lckHandle, 'a', 1)
+        for (const n of [1n, 2n]) await sa.saLckResourceLockAsync(resource, n, sa.SA_LCK_PR_LOCK_MODE, 0, 0n)
+        await sa.saLckResourceLock(resource, sa.SA_LCK_PR_LOCK_MODE, 0, 0n)
+        await sa.saLckDispatch(lckHandle, sa.SA_DISPATCH_ALL)
+        assert.deepEqual(await Promise.all(closing), [OK])
+        await sa.saLckFinalize(lckHandle)
+      }),
+    )
+
+    it(
       'keeps its active replica after finalizing',
       scenario('sa checkpoints', place, async () => {
         const creationFlags = sa.SA_CKPT_WR_ACTIVE_REPLICA | sa.SA_CKPT_CHECKPOINT_COLLOCATED

@@ -170,6 +170,25 @@ describe('locks of the SA Forum', () => {
     assert.equal((await ring.run(saLckResourceUnlock(first.lockId!, LONG))).rc, SA_AIS_ERR_NOT_EXIST)
   })
 
+  it('cause no grant or waiter callback after their resource is closed', async () => {
+    const ring = await nodes()
+    const told: unknown[] = []
+    const one = await Program.start(ring, ring.a, 'r', {
+      saLckLockGrantCallback: invocation => told.push(invocation),
+      saLckLockWaiterCallback: () => told.push('waiter'),
+    })
+    const two = await Program.start(ring, ring.b)
+    await saLckResourceLockAsync(one.resource, 1n, PR, 0, 0n)
+    await saLckResourceLockAsync(await openOn(ring, one.handle, 'other'), 2n, EX, 0, 0n)
+    const next = saLckResourceLock(two.resource, EX, 0, 7n)
+    await quiesce(ring.cpg)
+    await saLckResourceLockAsync(one.resource, 3n, EX, 0, 0n)
+    await ring.run(saLckResourceClose(one.resource))
+    assert.equal((await ring.run(next)).lockStatus, GRANTED)
+    await saLckDispatch(one.handle, SA_DISPATCH_ALL)
+    assert.deepEqual(told, [2n])
+  })
+
   it('are refused, waited for in vain, and granted when the holder dies (LCK-2)', async () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
