@@ -150,7 +150,7 @@ export function saMsgQueueOpenAsync(
   })
 }
 
-/** Closes the queue. Calls that are waiting for a message from it fail with INTERRUPT. */
+/** Closes the queue, and cancels its callbacks. Calls that are waiting for a message from it fail with INTERRUPT. */
 export function saMsgQueueClose(queueHandle: SaMsgQueueHandleT): SaResult {
   return resultOf(async () => {
     await OPENED_QUEUES.get(queueHandle).session.close(queueHandle)

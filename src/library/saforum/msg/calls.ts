@@ -8,7 +8,7 @@ import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../../co
 import { startTimer } from '../../core/validation/wait-options.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError } from '../common/session.js'
-import { encodeMsgCommand, type MsgAnswer, type MsgBody, msgAnswer } from './commands.js'
+import { encodeMsgCommand, type MsgAnswer, type MsgBody, type MsgOutcome, msgAnswer } from './commands.js'
 import type { MsgRequest } from './requests.js'
 
 /** How long a call waits for a majority. This is longer than a leader election takes. */
@@ -16,6 +16,15 @@ const TIMEOUT_MS = 1000
 /** The delay before a received message is acknowledged, unless another command carries the acknowledgement first. */
 const TAKEN_MS = 100
 const RETRY_MS = 100
+/**
+ * The results of calls whose session is finalized. A `get` has the same as when only its queue is closed. A message may
+ * have been delivered, which any error but a timeout would deny.
+ */
+const FINALIZED: Partial<Record<MsgBody['kind'], MsgOutcome>> = {
+  get: 'interrupted',
+  send: 'expired',
+  reply: 'expired',
+}
 
 export interface MsgShared {
   submit(command: Uint8Array): Promise<MsgAnswer>
@@ -131,9 +140,7 @@ export class MsgCalls {
   closeConnection(connection: number, hasExited = false): Promise<void> {
     if (hasExited) for (const [number, receiver] of this.#taken) if (receiver === connection) this.#taken.delete(number)
     for (const call of this.#calls.values()) {
-      // A pending `get` has the same result as when only its queue is closed.
-      const answer = msgAnswer(call.body.kind === 'get' ? 'interrupted' : 'lost')
-      if (call.connection === connection) this.#giveUp(call, answer)
+      if (call.connection === connection) this.#giveUp(call, msgAnswer(FINALIZED[call.body.kind] ?? 'lost'))
     }
     this.#connections.add(connection)
     return this.#flush()

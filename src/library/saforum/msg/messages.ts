@@ -170,12 +170,8 @@ export function saMsgMessageSendReceive(
     const waitMs = waitMsOf(timeout)
     const answer = await MSG_SERVICE.get(msgHandle).ask(body, waitMs)
     const { state, message, size } = answer
-    if (state === 'lost') {
-      // Throws BAD_HANDLE if the client has finalized the service.
-      MSG_SERVICE.get(msgHandle)
-      // The message was sent, but the cluster dropped the wait for its reply while this node was partitioned.
-      return { rc: SA_AIS_ERR_TIMEOUT }
-    }
+    // The message was sent, but the cluster dropped the wait for its reply while this node was partitioned.
+    if (state === 'lost') return { rc: SA_AIS_ERR_TIMEOUT }
     if (message === undefined) return { rc: msgCodeOf(answer), ...(size > 0 ? { size } : {}) }
     return { rc: SA_AIS_OK, receiveMessage: messageOf(message), replySendTime: saTimeOf(message.sendTime) }
   })

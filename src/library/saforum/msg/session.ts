@@ -12,7 +12,6 @@ import {
   SA_AIS_ERR_NO_RESOURCES,
   SA_AIS_ERR_NO_SPACE,
   SA_AIS_ERR_NOT_EXIST,
-  SA_AIS_ERR_NOT_SUPPORTED,
   SA_AIS_ERR_QUEUE_FULL,
   SA_AIS_ERR_QUEUE_NOT_AVAILABLE,
   SA_AIS_ERR_TIMEOUT,
@@ -22,7 +21,7 @@ import {
   type SaAisErrorT,
 } from '../common/ais.js'
 import { callingSignal } from '../common/client.js'
-import { Handles, SaError, SaSession } from '../common/session.js'
+import { Handles, type SaCallback, SaError, SaSession } from '../common/session.js'
 import type { MsgAnswer, MsgBody, MsgOutcome } from './commands.js'
 import type { MsgGroup } from './groups.js'
 import type { MsgQueue } from './queues.js'
@@ -49,7 +48,8 @@ const CODES: Readonly<Record<MsgOutcome, SaAisErrorT>> = {
   full: SA_AIS_ERR_QUEUE_FULL,
   unavailable: SA_AIS_ERR_QUEUE_NOT_AVAILABLE,
   'no space': SA_AIS_ERR_NO_SPACE,
-  'not supported': SA_AIS_ERR_NOT_SUPPORTED,
+  // A request for a reply was sent to a broadcast group.
+  'not supported': SA_AIS_ERR_INVALID_PARAM,
   'not possible': SA_AIS_ERR_BAD_OPERATION,
   invalid: SA_AIS_ERR_INVALID_PARAM,
   interrupted: SA_AIS_ERR_INTERRUPT,
@@ -71,6 +71,8 @@ export interface OpenedQueue {
   readonly isTold: boolean
   /** The number of arrivals that the client has been notified of. */
   arrivals: number
+  /** The queued notifications, which a close cancels. */
+  readonly callbacks: Set<SaCallback>
 }
 
 export const OPENED_QUEUES = new Handles<OpenedQueue>()
@@ -140,14 +142,16 @@ export class MsgSession extends SaSession {
 
   async open(body: MsgBody, isTold: boolean, waitMs?: number): Promise<SaMsgQueueHandleT> {
     const { number, queue } = await this.order(body, waitMs)
-    const handle = OPENED_QUEUES.add({ session: this, queue, open: number, isTold, arrivals: 0 }, this.client)
+    const opened: OpenedQueue = { session: this, queue, open: number, isTold, arrivals: 0, callbacks: new Set() }
+    const handle = OPENED_QUEUES.add(opened, this.client)
     this.#queues.set(number, handle)
     this.#tellArrivals(number)
     return handle
   }
 
   async close(handle: SaMsgQueueHandleT): Promise<void> {
-    const { open } = OPENED_QUEUES.get(handle)
+    const { open, callbacks } = OPENED_QUEUES.get(handle)
+    for (const callback of callbacks) this.withdraw(callback)
     OPENED_QUEUES.delete(handle)
     this.#queues.delete(open)
     await this.state.closeQueue(open)
@@ -172,12 +176,10 @@ export class MsgSession extends SaSession {
 
   #reviewTrackings(): void {
     for (const [name, tracking] of this.#trackings) {
-      const news = tracking.review(this.state.table.group(name))
-      if (news === undefined) continue
-      if (news.isLast) this.#trackings.delete(name)
-      this.later(() =>
-        this.callbacks.saMsgQueueGroupTrackCallback?.(name, news.buffer, news.numberOfMembers, SA_AIS_OK),
-      )
+      for (const { buffer, numberOfMembers, error } of tracking.review(this.state.table.group(name))) {
+        if (error !== SA_AIS_OK) this.#trackings.delete(name)
+        this.later(() => this.callbacks.saMsgQueueGroupTrackCallback?.(name, buffer, numberOfMembers, error))
+      }
     }
   }
 
@@ -188,7 +190,11 @@ export class MsgSession extends SaSession {
     const { arrivals } = this.state.opened(opened.queue, opened.open) ?? opened
     if (opened.isTold) {
       for (let count = opened.arrivals; count < arrivals; count++) {
-        this.later(() => this.callbacks.saMsgMessageReceivedCallback?.(handle))
+        const callback = this.later(() => {
+          opened.callbacks.delete(callback)
+          this.callbacks.saMsgMessageReceivedCallback?.(handle)
+        })
+        opened.callbacks.add(callback)
       }
     }
     opened.arrivals = arrivals

@@ -2,7 +2,13 @@
 // differences since the last notification, in the requested form. Must not know: what changed the state, how clients
 // are notified.
 
-import { SA_TRACK_CHANGES, SA_TRACK_CHANGES_ONLY } from '../common/ais.js'
+import {
+  SA_AIS_ERR_NOT_EXIST,
+  SA_AIS_OK,
+  SA_TRACK_CHANGES,
+  SA_TRACK_CHANGES_ONLY,
+  type SaAisErrorT,
+} from '../common/ais.js'
 import { MSG_POLICIES } from './commands.js'
 import type { MsgGroup } from './groups.js'
 import {
@@ -19,6 +25,13 @@ import {
 interface KnownMember {
   readonly name: string
   readonly isOpen: boolean
+}
+
+interface GroupNews {
+  readonly buffer: SaMsgQueueGroupNotificationBufferT
+  readonly numberOfMembers: number
+  /** NOT_EXIST if the group was deleted, which ends the tracking. */
+  readonly error: SaAisErrorT
 }
 
 function membersOf(group: MsgGroup | undefined): ReadonlyMap<number, KnownMember> {
@@ -57,21 +70,11 @@ export class GroupTracking {
     this.#known = membersOf(group)
   }
 
-  /**
-   * Returns the next notification, or undefined if nothing has changed. `group`: the group that now has the tracked
-   * name.
-   */
-  review(group: MsgGroup | undefined):
-    | {
-        readonly buffer: SaMsgQueueGroupNotificationBufferT
-        readonly numberOfMembers: number
-        /** True if the group was deleted, so this is the last notification. */
-        readonly isLast: boolean
-      }
-    | undefined {
-    const isLast = group?.id !== this.#group.id
+  /** Returns the notifications that are due. `group`: the group that now has the tracked name. */
+  review(group: MsgGroup | undefined): readonly GroupNews[] {
+    const isDeleted = group?.id !== this.#group.id
     const before = this.#known
-    const after = membersOf(isLast ? undefined : group)
+    const after = membersOf(isDeleted ? undefined : group)
     this.#known = after
     const items = [...after].map(([id, { name, isOpen }]) => {
       const known = before.get(id)
@@ -83,9 +86,10 @@ export class GroupTracking {
       if (!after.has(id)) items.push(notificationOf(name, SA_MSG_QUEUE_GROUP_REMOVED))
     }
     const changed = items.filter(({ change }) => change !== SA_MSG_QUEUE_GROUP_NO_CHANGE)
-    if (changed.length === 0 && !isLast) return undefined
     const buffer = bufferOf(this.#group, this.#isOnlyChanges ? changed : items)
-    return { buffer, numberOfMembers: after.size, isLast }
+    const news: GroupNews[] = changed.length === 0 ? [] : [{ buffer, numberOfMembers: after.size, error: SA_AIS_OK }]
+    if (isDeleted) news.push({ buffer: bufferOf(this.#group, []), numberOfMembers: 0, error: SA_AIS_ERR_NOT_EXIST })
+    return news
   }
 }
 

@@ -211,7 +211,34 @@ describe('message queues of the SA Forum', () => {
     const asking = msg.saMsgMessageSendReceive(a.handle, 'queue', message('?'))
     await quiesce(cpg)
     assert.equal((await run(msg.saMsgFinalize(a.handle))).rc, OK)
-    assert.deepEqual([(await run(getting)).rc, (await run(asking)).rc], [16, ais.SA_AIS_ERR_BAD_HANDLE])
+    assert.deepEqual([(await run(getting)).rc, (await run(asking)).rc], [16, ais.SA_AIS_ERR_TIMEOUT])
+  })
+
+  it('do not deny the delivery of a message or reply that is in flight at the finalization', async () => {
+    const { a, b, cpg, run } = await start()
+    const queue = await a.open('queue')
+    msg.saMsgMessageSendReceive(b.handle, 'queue', message('?'))
+    await quiesce(cpg)
+    const { senderId } = await run(msg.saMsgMessageGet(queue))
+    const calls = [
+      msg.saMsgMessageSend(a.handle, 'queue', message('x')),
+      msg.saMsgMessageReply(a.handle, message('!'), senderId!),
+    ]
+    await run(msg.saMsgFinalize(a.handle))
+    for (const call of calls) assert.equal((await run(call)).rc, ais.SA_AIS_ERR_TIMEOUT)
+    await run(msg.saMsgFinalize(b.handle))
+  })
+
+  it('cancel their own queued callbacks when they are closed', async () => {
+    const { a, run } = await start()
+    const closed = await a.open('closed', {}, msg.SA_MSG_QUEUE_RECEIVE_CALLBACK)
+    const kept = await a.open('kept', {}, msg.SA_MSG_QUEUE_RECEIVE_CALLBACK)
+    for (const name of ['closed', 'kept', 'closed']) await a.send(name, 'x')
+    await run(msg.saMsgQueueClose(closed))
+    assert.deepEqual(await a.hear(), ['received'])
+    await a.send('kept', 'x')
+    await run(msg.saMsgQueueClose(kept))
+    assert.equal((await msg.saMsgSelectionObjectGet(a.handle)).selectionObject!.pending, false)
   })
 
   it('deliver the specified size of a buffer, with all message fields (spec: ais 6.1)', async () => {
@@ -392,7 +419,7 @@ describe('queue groups of the SA Forum', () => {
     assert.equal(await a.send('all', 'news'), OK)
     assert.deepEqual([await a.get(queues[0]), await b.get(queues[1])], ['news', 'news'])
     const { rc } = await run(msg.saMsgMessageSendReceive(a.handle, 'all', message('?')))
-    assert.equal(rc, ais.SA_AIS_ERR_NOT_SUPPORTED)
+    assert.equal(rc, ais.SA_AIS_ERR_INVALID_PARAM)
   })
 
   it('deliver to the emptiest queue on the same node (MSG-10)', async () => {
@@ -418,11 +445,19 @@ describe('queue groups of the SA Forum', () => {
     await run(msg.saMsgQueueGroupDelete(a.handle, 'group'))
     await quiesce(cpg)
     const changes = ['x2 of 1', 'y2 of 2', 'x4 of 2', 'x3 of 1', 'y3 of 0']
-    assert.deepEqual(
-      await b.hear(),
-      changes.map(words => `group ${words} 1`),
-    )
+    assert.deepEqual(await b.hear(), [
+      ...changes.map(words => `group ${words} 1`),
+      `group  of 0 ${ais.SA_AIS_ERR_NOT_EXIST}`,
+    ])
     assert.equal((await run(msg.saMsgQueueGroupTrackStop(b.handle, 'group'))).rc, ais.SA_AIS_ERR_NOT_EXIST)
+  })
+
+  it('report only NOT_EXIST to a tracker when they are deleted without members', async () => {
+    const { a, run } = await start()
+    await a.group('group', msg.SA_MSG_QUEUE_GROUP_ROUND_ROBIN, [])
+    await run(msg.saMsgQueueGroupTrack(a.handle, 'group', ais.SA_TRACK_CHANGES))
+    await run(msg.saMsgQueueGroupDelete(a.handle, 'group'))
+    assert.deepEqual(await a.hear(), [`group  of 0 ${ais.SA_AIS_ERR_NOT_EXIST}`])
   })
 })
 
