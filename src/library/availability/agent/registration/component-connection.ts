@@ -4,6 +4,7 @@
 import { connect, type Socket } from 'node:net'
 import { CsError, type CsErrorCode } from '../../../../base/cs-errors.js'
 import { ClusterError, ConnectionLostError } from '../../../core/errors.js'
+import type { ReadinessState } from '../../manager/explanations/overview.js'
 import {
   AGENT_VARIABLE,
   type AgentMessage,
@@ -21,6 +22,8 @@ export interface ComponentConnectionListener {
   called(invocation: number, component: string, call: ComponentCall): void
   /** The protection group of a tracked component service instance has changed. */
   membersChanged(work: string, members: readonly ProtectionMember[]): void
+  /** Follows a `trackReadiness` request, and each change. */
+  readinessChanged?(component: string, readiness: ReadinessState): void
   /** The connection has closed without a call to `close`. */
   lost(): void
 }
@@ -116,6 +119,7 @@ export class ComponentConnection {
   #handle(message: AgentMessage): void {
     if (message.kind === 'call') this.#listener.called(message.invocation, message.component, message.call)
     else if (message.kind === 'members') this.#listener.membersChanged(message.work, message.members)
+    else if (message.kind === 'readiness') this.#listener.readinessChanged?.(message.component, message.readiness)
     else {
       const waiting = this.#waiting.get(message.number)
       this.#waiting.delete(message.number)

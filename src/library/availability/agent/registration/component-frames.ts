@@ -1,8 +1,9 @@
 // The stream protocol between a component and the agent of its node. Converts messages to bytes and back. Each message
 // is JSON with a length prefix, u32 little-endian.
 
-import type { ErrorRecovery } from '../../../../engine/config/amf/model.js'
+import type { ComponentCapability, ErrorRecovery } from '../../../../engine/config/amf/model.js'
 import { FrameReader } from '../../../call-protocol/frame-reader.js'
+import type { ReadinessState } from '../../manager/explanations/overview.js'
 import type { HaState } from '../../manager/state.js'
 
 /** A component service instance (a piece of work), in the form that is sent to the component. */
@@ -93,6 +94,20 @@ export type ComponentRequest =
       readonly reason: string
     }
   | { readonly ask: 'clearError'; readonly component: string }
+  | { readonly ask: 'names' }
+  /** `trackReadiness`: subscribes to the readiness of a component, for as long as this client has it registered. */
+  | { readonly ask: 'status' | 'trackReadiness'; readonly component: string }
+
+export interface ComponentStatus {
+  readonly capability: ComponentCapability
+  readonly readiness: ReadinessState
+  /** Why the component is giving up work. */
+  readonly operation: 'none' | 'switchover' | 'shutdown'
+  /** False if its unit is disabled after failures. */
+  readonly isEnabled: boolean
+  /** True if a component of its unit should be stopped, but may still be running. */
+  readonly hasUnconfirmedStop: boolean
+}
 
 /** A member of a protection group: a component to which the component service instance is assigned. */
 export interface ProtectionMember {
@@ -105,6 +120,8 @@ export interface ProtectionMember {
 export interface ComponentReply {
   readonly state?: ComponentHaState
   readonly members?: readonly ProtectionMember[]
+  readonly names?: readonly string[]
+  readonly status?: ComponentStatus
 }
 
 export type AgentMessage =
@@ -113,6 +130,7 @@ export type AgentMessage =
   /** `code`: a CsError value. */
   | { readonly kind: 'refused'; readonly number: number; readonly code: number; readonly reason: string }
   | { readonly kind: 'members'; readonly work: string; readonly members: readonly ProtectionMember[] }
+  | { readonly kind: 'readiness'; readonly component: string; readonly readiness: ReadinessState }
 
 export type ComponentMessage =
   | { readonly kind: 'request'; readonly number: number; readonly request: ComponentRequest }

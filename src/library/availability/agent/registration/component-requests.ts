@@ -4,14 +4,16 @@
 import { CsError, type CsErrorCode } from '../../../../base/cs-errors.js'
 import { type Component, ERROR_RECOVERIES, type ErrorRecovery } from '../../../../engine/config/amf/model.js'
 import { ClusterError } from '../../../core/errors.js'
-import type { AmfManager } from '../../manager/manager.js'
+import type { ReadinessState } from '../../manager/explanations/overview.js'
+import { AmfManager } from '../../manager/manager.js'
 import type { Host } from '../host/host.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
-import type { ComponentReply, ComponentRequest, ProtectionMember } from './component-frames.js'
+import type { ComponentReply, ComponentRequest, ComponentStatus, ProtectionMember } from './component-frames.js'
 import { HealthWatch } from './component-health.js'
 import { ProcessWatches } from './component-processes.js'
 import type { ComponentRegistry } from './component-registry.js'
 import type { ConnectedProgram } from './component-server.js'
+import { componentStatusOf, distinguishedNamesOf } from './component-status.js'
 import { protectionGroupOf } from './component-work.js'
 
 export interface ComponentEnvironment {
@@ -49,6 +51,8 @@ export class ComponentRequests {
   #healthchecks: StartedHealthcheck[] = []
   /** The component service instances that each client tracks, with the members last sent to it. */
   readonly #tracked = new Map<ConnectedProgram, Map<string, string>>()
+  /** The registered components whose clients track their readiness, with the state last sent. */
+  readonly #readiness = new Map<string, ReadinessState>()
 
   constructor(host: Host, environment: ComponentEnvironment) {
     this.#host = host
@@ -105,13 +109,21 @@ export class ComponentRequests {
         this.#componentOf(request.component)
         await this.#environment.clear(request.component)
         return NOTHING
+      case 'names':
+        return { names: distinguishedNamesOf(AmfManager.contextOf(this.#environment.manager)!) }
+      case 'status':
+        this.#componentOf(request.component)
+        return { status: this.#statusOf(request.component)! }
+      case 'trackReadiness':
+        return this.#trackReadiness(program, request.component)
       default:
         throw refusal(CsError.INVALID_PARAM, 'unknown request')
     }
   }
 
-  /** Notifies trackers of protection group changes. Called after each change of the manager's state. */
+  /** Notifies trackers of readiness and of protection groups. Called after each change of the manager's state. */
   review(): void {
+    for (const component of this.#readiness.keys()) this.#sendReadiness(component)
     for (const [program, works] of this.#tracked) {
       for (const [work, known] of works) {
         const members = protectionGroupOf(this.#environment.manager.state!, work) ?? []
@@ -127,6 +139,7 @@ export class ComponentRequests {
   forget(component: string): void {
     this.#stopHealthchecks(each => each.component === component)
     this.#processes.forget(component)
+    this.#readiness.delete(component)
   }
 
   disconnected(program: ConnectedProgram): void {
@@ -175,13 +188,15 @@ export class ComponentRequests {
 
   /** A component that unregisters without being ordered to stop has failed. */
   #unregister(program: ConnectedProgram, name: string): ComponentReply {
-    const { registry } = this.#environment
-    if (registry.programOf(name) !== program) {
-      throw refusal(CsError.NOT_EXIST, `this client has not registered a component '${name}'`)
-    }
+    this.#checkRegistered(program, name)
     this.#environment.failed(name, 'no_recommendation', 'has unregistered')
-    registry.forget(name)
+    this.#environment.registry.forget(name)
     return NOTHING
+  }
+
+  #checkRegistered(program: ConnectedProgram, name: string): void {
+    if (this.#environment.registry.programOf(name) !== program)
+      throw refusal(CsError.NOT_EXIST, `this client has not registered a component '${name}'`)
   }
 
   #checkHealth(program: ConnectedProgram, component: string): ComponentReply {
@@ -260,6 +275,23 @@ export class ComponentRequests {
       this.#environment.registry.stateOf(component, work) ?? members.find(each => each.component === component)?.state
     if (state === undefined) throw refusal(CsError.NOT_EXIST, `'${component}' has no assignment for '${work}'`)
     return { state }
+  }
+
+  #statusOf(component: string): ComponentStatus | undefined {
+    return componentStatusOf(AmfManager.contextOf(this.#environment.manager)!, component)
+  }
+
+  #trackReadiness(program: ConnectedProgram, component: string): ComponentReply {
+    this.#checkRegistered(program, component)
+    this.#sendReadiness(component)
+    return NOTHING
+  }
+
+  #sendReadiness(component: string): void {
+    const readiness = this.#statusOf(component)?.readiness
+    if (readiness === undefined || readiness === this.#readiness.get(component)) return
+    this.#readiness.set(component, readiness)
+    this.#environment.registry.programOf(component)?.send({ kind: 'readiness', component, readiness })
   }
 
   #membersOf(work: string): readonly ProtectionMember[] {
