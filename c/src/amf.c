@@ -3,29 +3,7 @@
 #include <string.h>
 
 #include "amf.h"
-
-#define SERVER_STARTUP_MS 60000
-
-/* At boot, the daemon may start its components before the server listens. */
-static int startup_ms(void)
-{
-	return trusted_getenv("SA_AMF_COMPONENT_NAME") != NULL ? SERVER_STARTUP_MS : 0;
-}
-
-/* The server acts for this process, so it needs the variables that the agent has set for it. */
-static void put_environment(struct call *call)
-{
-	static const char *const names[] = { "SA_AMF_COMPONENT_NAME", "COROSYNC_AMF_SOCKET" };
-
-	begin_object(call, "environment");
-	for (size_t i = 0; i < COUNT_OF(names); i++) {
-		const char *value = trusted_getenv(names[i]);
-
-		if (value != NULL)
-			put_bytes(call, names[i], value, strlen(value));
-	}
-	end_object(call);
-}
+#include "amf-environment.h"
 
 void put_SaAmfHealthcheckKeyT(struct call *call, const char *key, const SaAmfHealthcheckKeyT *healthcheck)
 {
@@ -155,6 +133,6 @@ const struct service amf_service = {
 		       { "saAmfProtectionGroupTrackCallback", on_track },
 		       { "saAmfExternalComponentInstantiateCallback", on_lifecycle },
 		       { "saAmfExternalComponentCleanupCallback", on_lifecycle } },
-	.initializing = put_environment,
-	.startup_ms = startup_ms,
+	.initializing = put_amf_environment,
+	.startup_ms = amf_startup_ms,
 };

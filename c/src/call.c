@@ -192,6 +192,7 @@ void call_undo(const struct call *late)
 		const char *key, *release;
 	} results[] = {
 		{ "amfHandle", "saAmfFinalize" },
+		{ "a01Handle", "saAmfA01Finalize" },
 		{ "ckptHandle", "saCkptFinalize" },
 		{ "clmHandle", "saClmFinalize" },
 		{ "evtHandle", "saEvtFinalize" },

@@ -62,6 +62,47 @@ const modelOf = (program: string, log: string) => `safAmfCluster = test {
 }
 `
 
+const pairOf = (program: string, folder: string) => `safAmfCluster = test {
+  safAmfNode = n1 {
+  }
+  safApp = app {
+    safSg = group {
+      saAmfSGRedundancyModel = 2n
+      ${['x', 'y'].map((unit, i) => pairUnitOf(unit, i + 1, program, folder)).join('\n')}
+    }
+    safSi = site {
+      safCsi = work {
+        saAmfCSTypeName = work
+      }
+    }
+  }
+  saAmfClusterStartupTimeout = ${WAIT_MS}
+}
+`
+
+const pairUnitOf = (unit: string, rank: number, program: string, folder: string) => `safSu = ${unit} {
+  saAmfSUHostedByNode = n1
+  saAmfSURank = ${rank}
+  safComp = comp_${unit} {
+    saAmfCompCategory = sa_aware
+    saAmfCompCapability = x_active_or_y_standby
+    saAmfCompDefaultClcCliTimeout = ${WAIT_MS}
+    saAmfCompDefaultCallbackTimeOut = ${WAIT_MS}
+    saAmfCompInstantiateCmd = ${program}
+    saAmfCompCmdEnv {
+      UNIT=${unit}
+      FOLDER=${folder}
+    }
+    saAmfCompCsTypes {
+      work
+    }
+    safHealthcheckKey = ${rank === 1 ? 'pulse' : 'level2'} {
+      saAmfHealthcheckPeriod = 500
+      saAmfHealthcheckMaxDuration = ${WAIT_MS}
+    }
+  }
+}`
+
 describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
   let folder: string
   let libraries: CLibraries
@@ -79,7 +120,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       'libSaMsg.so.4': /saMsg\w+@@OPENAIS_MSG_B.01.01$/,
       'libSaLck.so.3': /saLck\w+@@OPENAIS_LCK_B.01.01$/,
       'libSaTmr.so.3': /saTmr\w+@@OPENAIS_TMR_A.01.01$/,
-      'libSaAmf.so.3': /saAmf\w+@@OPENAIS_AMF_B.01.01$/,
+      'libSaAmf.so.3': /(saAmf\w+@@OPENAIS_AMF_B|sa_amf_a01_\w+@@OPENAIS_AMF_A).01.01$/,
       'libevs.so.4': /evs_\w+@@COROSYNC_EVS_2.0$/,
     })) {
       const { stdout } = await run('nm', ['-D', join(folder, 'lib', file)])
@@ -121,6 +162,48 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       await printed(standby, new RegExp(`saved ${restored + 1}\n`))
       active = standby
     }
+  })
+
+  it('fail over a pair of components of AMF A.01.01, and shut one down', async t => {
+    const program = await libraries.compile(`${SOURCES}/amf-a01.c`, '-DSA_AMF_A01', '-lsaAmf')
+    writeFileSync(join(folder, 'a01.log'), '')
+    writeFileSync(join(folder, 'a01.conf'), pairOf(program, folder))
+    const cluster = await ServiceCluster.create(['ours'], { totem: LONG_TOKEN, more: 'amf {\n  mode: enabled\n}' })
+    t.after(() => cluster.down())
+    const host = cluster.host(1)
+    host.start(['env', `COROSYNC_AMF_CONFIG_FILE=${folder}/a01.conf`, ...daemonCommand('ours')])
+    await startServerOn(host)
+    const log = () => readFileSync(join(folder, 'a01.log'), 'utf8')
+    const logged = (pattern: RegExp) => until(`${pattern}`, WAIT_MS, () => pattern.test(log()) || undefined, log)
+    const succeeds = async (command: string, ...args: string[]) => {
+      const { code, stdout, stderr } = await host.run(command, args, WAIT_MS)
+      assert.equal(code, 0, stderr)
+      return stdout
+    }
+    const amf = (...args: string[]) => succeeds(process.execPath, AMF_TOOL, ...args)
+    const hasStandby = async () => /, standby y/.test(await amf('status')) || undefined
+    for (const line of [/^y set work 2/m, /^check 1 of comp_x$/m, /^check 3 of comp_y$/m]) await logged(line)
+    await until('the standby', WAIT_MS, hasStandby)
+
+    for (const name of ['queries', 'sessions', 'report']) await succeeds(program, name)
+    await logged(/^y set work 1/m)
+    await logged(/^x set work 2/m)
+    await amf('shutdown', 'y')
+    await logged(/^y readiness 1/m)
+    await amf('lock-instantiation', 'y')
+    await logged(/^y terminate/m)
+    assert.deepEqual(log().match(/^y .*/gm), [
+      'y readiness 2',
+      "y set work 2 flags 1 after 'comp_x' 4",
+      "y set work 1 flags 0 after 'comp_x' 3",
+      'y readiness 3',
+      "y set work 3 flags 0 after '' 1",
+      'y remove work from comp_y flags 0',
+      'y readiness 1',
+      'y terminate comp_y',
+    ])
+    await logged(/^x set work 1 flags 0 after 'comp_y'/m)
+    assert.doesNotMatch(log(), /^line \d+|Sanitizer|runtime error/m)
   })
 
   it('run the commands of docs/how-to/c-programs.md', { timeout: 3 * WAIT_MS }, async t => {

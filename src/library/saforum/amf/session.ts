@@ -33,7 +33,7 @@ import {
 
 type SetCall = Extract<ComponentCall, { readonly call: 'set' }>
 
-const TRANSITIONS = {
+export const TRANSITIONS = {
   new: SA_AMF_CSI_NEW_ASSIGN,
   quiesced: SA_AMF_CSI_QUIESCED,
   not_quiesced: SA_AMF_CSI_NOT_QUIESCED,

@@ -4,6 +4,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { CallSession } from '../../call-protocol/session.js'
 import { ConnectionShare } from '../../coordination/handlers/share.js'
+import * as amfA01 from '../amf/a01-calls.js'
 import * as amf from '../amf/api.js'
 import * as ckpt from '../ckpt/api.js'
 import { checkOpening } from '../ckpt/checks.js'
@@ -53,6 +54,7 @@ const ALLOCATES =
 
 const FUNCTIONS: Readonly<Record<string, unknown>> = refusedBesideOpenais({
   ...amf,
+  ...amfA01,
   ...ckpt,
   ...clm,
   ...evs,

@@ -1,6 +1,7 @@
 // The functions of the SA Forum services and of EVS, with their parameters (spec: sa-calls 5). This table drives the
 // server's dispatch (table.ts) and the C marshalling: after a change, run scripts/generate-c.mjs.
 
+import { AMF_A01 } from './amf-a01.js'
 import { SA_TYPES, type SaFields, type SaType, saArray, saNumber, saObject, saStruct } from './types.js'
 
 export interface SaInterface {
@@ -381,6 +382,7 @@ export const SA_INTERFACES: Readonly<Record<string, SaInterface>> = {
   saLck: lck(),
   saTmr: tmr(),
   saAmf: amf(),
+  saAmfA01: AMF_A01,
   evs: evs(),
 }
 

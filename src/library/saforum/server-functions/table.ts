@@ -44,7 +44,7 @@ async function mayPipeline(connection: SaConnection, key: string): Promise<boole
 }
 
 function initializerOf(prefix: string, { callbacks }: SaInterface): CallHandler {
-  const isAmf = prefix === 'saAmf'
+  const isAmf = prefix.startsWith('saAmf')
   const parameters = {
     callbacks: { ...saArray(saChoice(callbacks)), isOptional: true },
     ...(prefix !== 'evs' && { version: VERSION }),

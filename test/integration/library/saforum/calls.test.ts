@@ -101,7 +101,8 @@ describe('the SA Forum calls', () => {
   it('cover every function that does more than manage memory', () => {
     const functions = Object.keys(sa).filter(name => /^(sa(?!Use)[A-Z]|evs_)/.test(name))
     const remote = functions.filter(name => !/^saMsg.*Free$|PatternFree$|^evs_context/.test(name))
-    assert.deepEqual(Object.keys(SA_CALLS).sort(), remote.sort())
+    const calls = Object.keys(SA_CALLS).filter(name => !name.startsWith('saAmfA01'))
+    assert.deepEqual(calls.sort(), remote.sort())
   })
 
   it('match the generated C code', async () => {
