@@ -51,7 +51,7 @@ bool wait_for(int fd, short events, int64_t deadline_ms);
 bool is_hung_up(int fd);
 
 /* These three return 0, or a value of errno. connect_until waits while the server's backlog is full; where that cannot
- * be told from a dead server, only briefly. */
+ * be distinguished from a dead server, only briefly. */
 int connect_until(int fd, const char *path, int64_t deadline_ms);
 /* Skips the first `total` bytes, and adds those that it sends. Overwrites `parts`. */
 int send_all(int fd, struct iovec *parts, size_t count, size_t *total, int64_t deadline_ms);
