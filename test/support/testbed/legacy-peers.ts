@@ -35,6 +35,8 @@ export interface LegacyRing {
   readonly rrp?: 'active' | 'passive'
   /** Further lines of the totem section, such as those of security, which is on unless they say otherwise. */
   readonly totem?: string
+  /** The MTU of the links; 1500 by default. */
+  readonly mtu?: number
 }
 
 /**
@@ -142,7 +144,8 @@ export async function createLegacyRing(
   kinds: readonly ('legacy' | 'ours' | 'portable')[],
   ring: LegacyRing,
 ): Promise<{ testbed: Testbed; peers: (LegacyPeer | LegacyRingMember)[] }> {
-  const testbed = await Testbed.create({ hosts: kinds.length, links: ring.rrp === undefined ? 1 : 2 })
+  const links = ring.rrp === undefined ? 1 : 2
+  const testbed = await Testbed.create({ hosts: kinds.length, links, mtu: ring.mtu ?? 1500 })
   const { directory } = testbed
   const legacyTool = kinds.includes('legacy') ? installLegacyCpgload(directory, version) : ''
   const peers = testbed.hosts.map((host, i) => {
