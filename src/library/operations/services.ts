@@ -18,12 +18,21 @@ import type { ClusterHandle } from '../core/handle.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { settledWithin } from '../core/validation/wait-options.js'
 
-const SERVICES_LOADING = new FeatureKey<{ done: Promise<void>; failure?: Error }>()
+interface Loading {
+  done: Promise<void>
+  /** Resolves when each service has joined its group, or has failed to. */
+  joined: Promise<unknown>
+  failure?: Error
+}
+
+const SERVICES_LOADING = new FeatureKey<Loading>()
 
 /** A start waits this long for the services to join their groups. Reading a large directory may take longer. */
 const JOIN_MS = 1000
 /** The same with nothing to read. The next node to be replaced hands over only to replicas that have joined. */
 const FIRST_JOIN_MS = 15_000
+/** A forced recovery waits this long for the services that are still reading their directories. */
+const RECOVERY_JOIN_MS = 60_000
 
 interface Service {
   readonly replica: AnyServiceReplica
@@ -101,10 +110,9 @@ export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Pro
     cluster.context.alert('error', state.failure.message)
   })
   state.done = Promise.all([state.done, loading]).then(() => {})
-  return settledWithin(
-    isNew ? FIRST_JOIN_MS : JOIN_MS,
-    loading.then(() => Promise.all(joins)),
-  )
+  const joined = loading.then(() => Promise.all(joins))
+  state.joined = Promise.allSettled([state.joined, joined]).then(() => {})
+  return settledWithin(isNew ? FIRST_JOIN_MS : JOIN_MS, joined)
 }
 
 /** Like `holdServices`, but only on a voter. A node that becomes a voter later starts the replicas then. */
@@ -124,13 +132,14 @@ export async function servicesLoaded(cluster: ClusterHandle): Promise<void> {
   if (state.failure !== undefined) throw state.failure
 }
 
-function loadingOf(cluster: ClusterHandle): { done: Promise<void>; failure?: Error } {
-  return cluster.context.feature(SERVICES_LOADING, () => ({ done: Promise.resolve() }))
+function loadingOf(cluster: ClusterHandle): Loading {
+  return cluster.context.feature(SERVICES_LOADING, () => ({ done: Promise.resolve(), joined: Promise.resolve() }))
 }
 
 /** Forced recovery of all services that wait for missing nodes. Returns the names of those that needed it. */
 export async function forceQuorum(cluster: ClusterHandle, omitted: readonly string[] = []): Promise<readonly string[]> {
   const force = async (name: string): Promise<readonly string[]> =>
     !omitted.includes(name) && (await (await serviceReplica(cluster, name))?.forceQuorum()) ? [name] : []
+  await settledWithin(RECOVERY_JOIN_MS, loadingOf(cluster).joined)
   return (await Promise.all((await runningServices(cluster)).map(force))).flat().sort()
 }

@@ -109,7 +109,7 @@ export function testStoredState(folder: string, reader: () => Promise<Release>):
     it(`recovers the data from the ${files} of node ${nodeId}, without a peer`, async t => {
       const nodes = await nodesOnCopy(t, await reader(), folder, { part: 'closed' })
       const cluster = await nodes.start(nodeId)
-      // A recovery covers only the services that have read their directories.
+      // An earlier release recovers only the services that have read their directories.
       await eventually('the recovery of all services', async () => {
         await cluster.forceRecovery()
         return (await cluster.serviceStatus()).every(({ isReady }) => isReady)

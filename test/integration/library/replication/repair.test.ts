@@ -11,6 +11,7 @@ import { CoordinationServer } from '../../../../src/library/coordination/server/
 import { serviceReadings } from '../../../../src/library/health/replicas.js'
 import { SERVER_CALLS } from '../../../../src/library/operations/server-calls.js'
 import { keepReplica } from '../../../../src/library/operations/services.js'
+import { DirectoryFiles } from '../../../../src/library/replication/storage/files.js'
 import { peerCredentials } from '../../../support/coordination/peer-credentials.js'
 import { fakeCluster } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
@@ -130,7 +131,19 @@ it('a state that a forced recovery has replaced is exported from a running node'
   await one.close()
   await two.map('m').set('key', 'late')
   await Promise.all([two.close(), three.close()])
-  await (await durable(1)).forceRecovery()
+  // The recovery is requested while the node is still opening its directories.
+  let resume = () => {}
+  const resumed = new Promise<void>(resolve => {
+    resume = resolve
+  })
+  const { lock } = DirectoryFiles.prototype
+  t.mock.method(DirectoryFiles.prototype, 'lock', async function (this: DirectoryFiles) {
+    if (this.path.endsWith('maps')) await resumed
+    return lock.call(this)
+  })
+  const recovery = (await durable(1)).forceRecovery()
+  setImmediate(resume)
+  assert.ok((await recovery).includes('maps'))
   assert.equal(await (await durable(2)).map('m').get('key'), 'early')
 
   const args = exampleOf(PAGE, 'export-kept')
