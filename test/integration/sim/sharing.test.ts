@@ -10,7 +10,8 @@ import type { Focus } from '../../support/coordination/history/setup.js'
 import { SharingHistory } from '../../support/coordination/sharing-history.js'
 
 const CAMPAIGN = fileURLToPath(new URL('../../support/coordination/sharing-campaign.js', import.meta.url))
-const HISTORIES = 18
+/** These seeds include the rare events, such as a resumed watch. */
+const [FIRST_SEED, HISTORIES] = [13, 18]
 /** Each of these must occur, or its checks have not run. */
 const EVENTS = [
   ...['blocks', 'freezes', 'overflows', 'partitions', 'kills', 'clean stops', 'stops of all nodes', 'clock steps'],
@@ -22,7 +23,7 @@ const EVENTS = [
 describe('clients of the coordination services', () => {
   it('keep their guarantees during node crashes and partitions', async () => {
     // In a campaign worker, because the test runner's hooks make promises several times slower.
-    const worker = fork(CAMPAIGN, ['work', '1', `${HISTORIES}`, '1'], { execArgv: [] })
+    const worker = fork(CAMPAIGN, ['work', `${FIRST_SEED}`, `${FIRST_SEED + HISTORIES - 1}`, '1'], { execArgv: [] })
     const results: { counts: Record<string, number>; fault?: string }[] = []
     worker.on('message', (result: (typeof results)[number]) => results.push(result))
     assert.deepEqual(await once(worker, 'close'), [0, null])
