@@ -67,7 +67,7 @@ export function withHeader(headerBytes: number, body: Uint8Array): Uint8Array {
   return bytes
 }
 
-/** For a message that only passes through the process. Overwrite all of it, and call `returnBytes` after its last use. */
+/** For a message that only passes through. Overwrite all of it, and call `returnBytes` after its last use. */
 export function transientBytes(length: number): Uint8Array {
   return length < BORROWED_BYTES_MIN ? pooledBytes(length) : borrowBytes(length)
 }
