@@ -116,20 +116,25 @@ static void on_large(evs_handle_t own, unsigned int node, const void *message, s
 	EQUAL(memcmp(message, pattern + (*count)++, size), 0);
 }
 
-/* The server reuses the memory of large messages. Those of the second handle wait there meanwhile. */
+/* The server reuses the memory of large messages. The first half goes one at a time. The second half is a burst, and
+ * also waits in the server for another handle. */
 static void large(void)
 {
 	evs_handle_t handles[2];
-	int counts[2] = { 0 };
+	int counts[2] = { 0, 55 };
 
 	for (size_t i = 0; i < sizeof(pattern); i++)
 		pattern[i] = rand();
 	for (int i = 0; i < 2; i++) {
 		OK(evs_initialize(&handles[i], &(evs_callbacks_t){ on_large, NULL }));
 		OK(evs_context_set(handles[i], &counts[i]));
-		OK(evs_join(handles[i], &GROUP, 1));
 	}
+	OK(evs_join(handles[0], &GROUP, 1));
 	for (; sent < 110; sent++) {
+		while (sent <= counts[1] && counts[0] < sent)
+			OK(evs_dispatch(handles[0], CS_DISPATCH_ONE));
+		if (sent == counts[1])
+			OK(evs_join(handles[1], &GROUP, 1));
 		OK(evs_mcast_joined(handles[0], EVS_TYPE_AGREED, &(struct iovec){ pattern + sent, size_of_message(sent) }, 1));
 		OK(evs_dispatch(handles[0], CS_DISPATCH_ALL));
 	}
