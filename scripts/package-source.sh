@@ -26,8 +26,8 @@ state_of_sources() {
 # The npm archive is already compiled, but has no lock file and no dependencies.
 fetch_dependencies() (
   mkdir -p build/dependencies
+  node -p 'JSON.stringify({ dependencies: require("./package.json").dependencies })' >build/dependencies/package.json
   cd build/dependencies
-  node -p 'JSON.stringify({ dependencies: require("../../package.json").dependencies })' >package.json
   npm install --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel=error
 )
 
