@@ -154,4 +154,11 @@ export const TABLES: readonly BenchTable[] = [
     places: ['c-libraries', 'c-cpg'],
     peers: ['libcpg'],
   },
+  {
+    name: 'evsbench',
+    what: 'large EVS messages from C, with standard and jumbo frames, beside corosync 1.4.10',
+    program: 'evsbench',
+    quick: ['--nodes', '1', '--rounds', '1', '--ms', '20'],
+    places: ['evsbench'],
+  },
 ]
