@@ -135,7 +135,8 @@ static void large(void)
 			OK(evs_dispatch(handles[0], CS_DISPATCH_ONE));
 		if (sent == counts[1])
 			OK(evs_join(handles[1], &GROUP, 1));
-		OK(evs_mcast_joined(handles[0], EVS_TYPE_AGREED, &(struct iovec){ pattern + sent, size_of_message(sent) }, 1));
+		OK(evs_mcast_joined(handles[0], EVS_TYPE_AGREED,
+				    &(struct iovec){ pattern + sent, size_of_message(sent) }, 1));
 		OK(evs_dispatch(handles[0], CS_DISPATCH_ALL));
 	}
 	for (int i = 0; i < 2; i++) {
