@@ -164,14 +164,14 @@ relocate() {
   done < <(LC_ALL=C grep -rlIZF --exclude={'*.md','*.pc',copyright} "${patterns[@]}" "$root")
 }
 
-# The last step of staging, once for each tree. The modes do not depend on the umask with which the sources were unpacked.
+# The last step of staging, once for each tree. The modes must not depend on the umask of the checkout.
 finish_tree() {
   relocate
   find "$root$mandir" -type f -name '*.[1-8]' -exec gzip -9n {} +
   chmod -R u=rwX,go=rX "$root"
 }
 
-# stage_files DEPENDENCIES: everything but the C libraries. DEPENDENCIES has package-lock.json and node_modules.
+# stage_files DEPENDENCIES: all but the C libraries. DEPENDENCIES has package-lock.json and node_modules.
 stage_files() {
   stage_program
   stage_commands

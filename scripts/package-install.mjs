@@ -74,7 +74,7 @@ function refuseConflicts(paths) {
   if (paths.length > CONFLICTS_SHOWN) lines.push(`  and ${paths.length - CONFLICTS_SHOWN} more`)
   throw new Error(
     `nothing was installed, because these files come from elsewhere, or were modified:\n${lines.join('\n')}\n` +
-      "Remove them, or configure another --prefix. To replace a distribution's corosync, use our Debian package or rpm.",
+      "Remove them, or configure another --prefix. To replace a distribution's corosync, use our deb or rpm.",
   )
 }
 
