@@ -66,6 +66,7 @@ const COSTS = {
   replicas: [21, 1.05],
   cmapctl: [20, 0.25],
   udp: [20, 0.6],
+  'make-install': [22, 1],
   rpm: [20, 0.7],
   dgram: [19, 0.7],
   shutdown: [18, 0.25],
