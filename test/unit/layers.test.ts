@@ -37,8 +37,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
                              runtime/log runtime/crypto runtime/net runtime/ipc runtime/recorder runtime/observe`,
   'library/codecs':         '',
   'library/core':           'engine/totem engine/config engine/services runtime/log runtime/ipc runtime/observe',
-  'library/embedded':       `engine/knet engine/config engine/services engine/node runtime/log runtime/crypto
-                             runtime/net runtime/ipc runtime/recorder runtime/observe runtime/executive library/core`,
+  'library/embedded':       `engine/config engine/services engine/node runtime/log runtime/net runtime/ipc
+                             runtime/recorder runtime/observe runtime/executive library/core`,
   'library/daemon-ipc':     'engine/totem engine/services runtime/log runtime/ipc library/core',
   'library/replication':    'engine/services runtime/observe library/codecs library/core',
   'library/call-protocol':  'library/core',

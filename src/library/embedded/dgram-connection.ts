@@ -80,7 +80,7 @@ export function createDgramConnection(
     recording === undefined
       ? undefined
       : new EngineRecorder(recording.memory, () => performance.timeOrigin + performance.now())
-  const links = { ports: () => transport.ports, addressesOf: (nodeId: number) => addressesOf(nodeId) }
+  const links = { ports: () => transport.noticeLinks.ports(), addressesOf: (nodeId: number) => addressesOf(nodeId) }
   const deathNotice = createDeathNotice(setup.nodeId, links, notice => keeper.keep(notice), sink)
 
   const watch: InlineMonitor = new InlineMonitor({
@@ -117,7 +117,7 @@ export function createDgramConnection(
     ...watch.hooks,
     monitor: watch.monitor,
     transport: driver,
-    links: transport.linkStatus(),
+    links: transport.linkStatus(() => node.ring),
     lookUp: name => lookups.start(name),
     now: () => performance.now(),
     wake: () => driver.wake(),

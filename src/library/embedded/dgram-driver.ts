@@ -1,32 +1,32 @@
-// Drives an embedded node over node:dgram and ordinary timers, where Linux or the FFI is unavailable. It queues input
-// and keeps the deadlines by the same rules as the native loop; its transport, knet or udpu, owns the sockets. An
-// interface that goes down shows up as failed sends, which the protocol tolerates.
+// Drives an embedded node on the application's thread, over the daemon's transports and the portable sockets. In:
+// queued datagrams, timers, calls of the library. Out: turns, which never block. Unlike the daemon's portable loop, it
+// takes a turn in every round of the event loop that brings input, because a busy application leaves no quiet round.
 
-import { isDeathNotice } from '../../base/wire/death-notice.js'
-import { isSideDatagram } from '../../base/wire/side-datagram.js'
-import { parseIp } from '../../engine/config/ip.js'
+import { Epoll } from '../../base/sys/layout.js'
 import type { DrivenNode, NodeNetwork, NodeOutput } from '../../engine/node/types.js'
 import { portableTransport } from '../../runtime/executive/portable-limits.js'
-import type { TransportTuning } from '../../runtime/executive/transport/transport.js'
-import type { DriverOptions } from '../../runtime/net/driver.js'
+import { KnetTransport } from '../../runtime/executive/transport/knet.js'
+import { PlainTransport } from '../../runtime/executive/transport/plain.js'
+import type { FdHandler, TransportEnvironment, TransportTuning } from '../../runtime/executive/transport/transport.js'
+import { type DriverOptions, TransportError } from '../../runtime/net/driver.js'
 import { OPEN_ATTEMPTS_MAX, OPEN_PAUSE_MS } from '../../runtime/net/link-state.js'
 import type { PeerListener, PeerTransport } from '../../runtime/net/peer-transport.js'
-import { TransportStats } from '../../runtime/net/stats.js'
-import type { TransportMember } from '../../runtime/net/transport.js'
-import { DgramKnet } from './dgram-knet.js'
-import type { DgramEnvironment, DgramTransport } from './dgram-transport.js'
-import { DgramUdpu } from './dgram-udpu.js'
+import { SocketBinder } from '../../runtime/net/portable/binder.js'
+import { portableLayer } from '../../runtime/net/portable/layer.js'
+import { type PortableSocket, socketOf } from '../../runtime/net/portable/socket.js'
+import { SEND_RETRY_MS } from '../../runtime/net/send-backlog.js'
+import type { TransportStats } from '../../runtime/net/stats.js'
+import type { KnetTransportConfig, PlainTransportConfig, TransportMember } from '../../runtime/net/transport.js'
+import { bindAhead } from './bind-ahead.js'
 
-/** The maximum number of received datagrams waiting for the node. Further ones are dropped, as the kernel would do. */
-const QUEUE_MAX = 8192
-/** The maximum number of cached source addresses. */
-const SOURCES_MAX = 512
+/** The maximum number of packets that a held node may send. Further ones are dropped. */
+const HELD_SENDS_MAX = 8192
 /** The maximum number of timer expirations per turn, so that socket input is not starved. */
 const EXPIRATIONS_PER_TURN = 16
-/** libuv reads at most this many datagrams from a socket in one turn of the event loop. */
-const READS_PER_TURN = 32
 /** The longest delay that setTimeout accepts. */
 const TIMER_MAX_MS = 0x7fffffff
+/** How long `close` waits for unsent datagrams, the last of which is the leave message. */
+const UNSENT_WAIT_MS = 2000
 
 export interface DgramDriverOptions extends DriverOptions {
   /**
@@ -39,64 +39,55 @@ export interface DgramDriverOptions extends DriverOptions {
   readonly failed?: (error: Error) => void
 }
 
-interface Waiting {
-  readonly bytes: Uint8Array
-  readonly from: string
-  /** The node has discarded its input. The transport still reads the datagram, because links need their heartbeats. */
-  isStale: boolean
-}
+const sleep = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
 
 export class DgramDriver implements NodeNetwork, PeerTransport {
   readonly output: NodeOutput
-  readonly stats = new TransportStats()
+  readonly stats: TransportStats
   /** For reading addresses and link states. Change it only through the driver. */
-  readonly transport: DgramTransport
+  readonly transport: KnetTransport | PlainTransport
   readonly cutsAreMutual: boolean
   readonly signs: NonNullable<NodeNetwork['signs']>
   readonly #options: DgramDriverOptions
+  readonly #config: PlainTransportConfig | KnetTransportConfig
   readonly #clock: () => number
-  /** A cache of the canonical text of each source address. */
-  readonly #sources = new Map<string, string>()
-  #queue: Waiting[] = []
-  /** The queue index of the datagram that is being processed, or -1. */
-  #handing = -1
-  /** Undefined until the node has started, and after a failure. */
+  readonly #binder = new SocketBinder(true)
+  /** The open sockets, each with the transport's function that reads it. */
+  readonly #readers = new Map<PortableSocket, FdHandler>()
+  /** The changes that came before the sockets were bound. Undefined afterwards. */
+  #earlyChanges: (() => void)[] | undefined = []
+  /** Undefined until the node has started, after a failure, and after `close`. */
   #node: DrivenNode | undefined
-  #peers: PeerListener | undefined
   #timer: NodeJS.Timeout | undefined
   #timerAt = Number.POSITIVE_INFINITY
-  #mayHaveUnread = false
   #turnPending = false
+  #isTurning = false
   #dropping = false
   #droppedLately = false
-  #closed = false
+  #closing: Promise<void> | undefined
   #pendingWrites = 0
   readonly #heldSends: (() => void)[] = []
+  /** The rest of the batch that the transport was reading when the node was held. */
+  readonly #heldInput: ((now: number) => void)[] = []
 
   /** Throws TransportError for a transport or a setting that needs the native engine. */
   constructor(options: DgramDriverOptions) {
     const { log } = options
     const config = portableTransport(options.transport)
     this.#options = options
+    this.#config = config
     this.#clock = options.clock ?? (() => performance.now())
-    const environment: DgramEnvironment = {
+    const host: TransportEnvironment = {
       log,
       clock: this.#clock,
-      stats: this.stats,
-      peers: () => this.#peers,
-      received: (bytes, address, port) => this.#received(bytes, address, port),
-      deliver: (now, buf, off, len, from) => this.#deliver(now, buf, off, len, from),
+      sockets: portableLayer(this.#binder, false),
+      addFd: (fd, _events, read) => this.#listen(socketOf(fd), read),
+      removeFd: fd => this.#readers.delete(socketOf(fd)!),
     }
-    this.transport =
-      config.transport === 'knet' ? new DgramKnet(config, environment) : new DgramUdpu(config, environment)
-    this.cutsAreMutual = this.transport.cutsAreMutual
-    this.signs = {
-      ...this.transport.signs,
-      // node:dgram cannot send echo requests, so no host counts as silent.
-      askHost: () => {},
-      hostAnsweredAt: () => this.#clock(),
-      hasUnread: () => this.#mayHaveUnread || this.#queue.length > this.#handing + 1,
-    }
+    this.transport = config.transport === 'knet' ? new KnetTransport(config, host) : new PlainTransport(config, host)
+    this.stats = this.transport.stats
+    this.cutsAreMutual = config.transport === 'knet'
+    this.signs = this.transport.signs
     this.output = {
       network: this,
       persistRingSequence: seq => {
@@ -110,18 +101,19 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
 
   /** Binds the sockets, with retries, and starts the node. Rejects with TransportError. */
   async open(node: DrivenNode): Promise<void> {
-    for (let attempt = 1; !this.#closed; attempt++) {
-      try {
-        await this.transport.open()
-        break
-      } catch (error) {
-        if (attempt >= OPEN_ATTEMPTS_MAX) throw error
-        await new Promise(resolve => setTimeout(resolve, attempt * OPEN_PAUSE_MS))
-      }
+    for (let attempt = 1; this.#closing === undefined; attempt++) {
+      const problem = await bindAhead(this.#config, this.#binder)
+      if (problem === undefined) break
+      if (attempt >= OPEN_ATTEMPTS_MAX) throw new TransportError(problem)
+      await sleep(attempt * OPEN_PAUSE_MS)
     }
-    if (this.#closed) return this.transport.close()
+    if (this.#closing !== undefined) return
+    const changes = this.#earlyChanges ?? []
+    this.#earlyChanges = undefined
     this.#node = node
-    node.start(this.#clock(), this.#options.ringId.sequence)
+    this.transport.attach(this.#gate(node), this.#options.ringId.sequence)
+    for (const change of changes) change()
+    this.transport.expire(this.#clock())
     this.#turnSoon()
   }
 
@@ -129,154 +121,178 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     return this.#pendingWrites > 0
   }
 
-  async #holdUntil(writing: Promise<void>): Promise<void> {
-    const since = this.#clock()
-    this.#pendingWrites++
-    await writing
-    this.#pendingWrites--
-    if (this.isHeld || this.#closed) return
-    this.#options.held?.(this.#clock() - since)
-    for (const send of this.#heldSends.splice(0)) send()
-    this.#turnSoon()
-  }
-
-  #sendLater(datagram: Uint8Array, send: (copy: Uint8Array) => void): void {
-    const copy = Buffer.from(datagram)
-    if (this.#heldSends.length < QUEUE_MAX) this.#heldSends.push(() => send(copy))
-  }
-
   /** Lets the node multicast its leave message. */
   leave(): void {
     this.#node?.leave(this.#clock())
+    this.wake()
   }
 
-  /** Call this after any outside call into the node, to re-arm the timer for its new deadline. */
+  /** Call this after any outside call into the node, to send its packets and re-arm the timer for its new deadline. */
   wake(): void {
-    this.#arm()
+    if (this.#node === undefined || this.#isTurning) return
+    this.transport.flush()
+    this.#arm(this.#node)
   }
 
   setMembers(members: readonly TransportMember[]): void {
-    if (this.#closed) return
-    this.transport.setMembers(members)
-    this.#arm()
+    this.#change(() => this.transport.setMembers(members))
   }
 
   /** Applies the timers that follow from a new node list. */
   tune(tuning: TransportTuning): void {
-    this.transport.tune(tuning)
-    this.#arm()
+    this.#change(() => this.transport.tune(tuning))
   }
 
   watchPeers(listener: PeerListener): void {
-    this.#peers = listener
+    this.transport.peers.watchPeers(listener)
   }
 
   sendSide(address: string, port: number, bytes: Uint8Array): void {
-    this.transport.sendSide(address, port, bytes)
+    this.transport.peers.sendSide(address, port, bytes)
   }
 
   /** Closes the sockets once pending sends have completed. */
-  async close(): Promise<void> {
-    if (this.#closed) return
-    this.#closed = true
+  close(): Promise<void> {
+    this.#node = undefined
     clearTimeout(this.#timer)
-    this.#queue = []
-    await this.transport.close()
+    // The caller may be inside the transport.
+    this.#closing ??= Promise.resolve().then(() => this.#close())
+    return this.#closing
   }
 
+  /** The capacity of the smallest receive buffer. */
   receiveRoom(): number {
-    return this.transport.receiveRoom()
+    return Math.min(...[...this.#readers.keys()].map(({ receiveRoom }) => receiveRoom))
   }
 
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): void {
     if (this.isHeld) this.#sendLater(buf.subarray(off, off + len), copy => this.unicast(nodeId, copy, 0, len, isRepeat))
     else this.transport.unicast(nodeId, buf, off, len, isRepeat)
+    this.#turnSoon()
   }
 
   joinReceived(nodeId: number): void {
-    this.transport.joinReceived?.(nodeId)
+    this.transport.joinReceived(nodeId)
   }
 
   multicast(buf: Uint8Array, off: number, len: number): void {
     if (this.isHeld) this.#sendLater(buf.subarray(off, off + len), copy => this.multicast(copy, 0, len))
     else this.transport.multicast(buf, off, len)
-  }
-
-  /** Discards the queued datagrams, and all further ones until the socket is found empty. */
-  discardInput(): number {
-    const fresh = this.#queue.slice(this.#handing + 1).filter(({ isStale }) => !isStale)
-    for (const waiting of fresh) waiting.isStale = true
-    if (!this.#dropping) {
-      this.#dropping = true
-      this.#droppedLately = true
-      const look = (): void => {
-        if (this.#droppedLately) {
-          this.#droppedLately = false
-          setImmediate(look)
-        } else this.#dropping = false
-      }
-      setImmediate(look)
-    }
-    return fresh.length
-  }
-
-  #received(bytes: Uint8Array, address: string, port: number): void {
-    if (this.#closed) return
-    const from = this.#canonical(address)
-    if (isSideDatagram(bytes, 0, bytes.length) && this.#peers !== undefined) {
-      this.#peers.sideDatagram(this.#clock(), bytes, from, port)
-      return
-    }
-    if (!this.transport.admits(bytes, from)) return
-    if (bytes.length === 0) {
-      this.stats.empty++
-      return
-    }
-    this.#droppedLately ||= this.#dropping
-    if (this.#queue.length >= QUEUE_MAX) {
-      this.stats.discarded++
-      return
-    }
-    this.stats.receivedDatagrams++
-    this.stats.receivedBytes += bytes.length
-    this.#queue.push({ bytes, from, isStale: this.#dropping })
     this.#turnSoon()
   }
 
-  #canonical(address: string): string {
-    let text = this.#sources.get(address)
-    if (text === undefined) {
-      text = parseIp(address.split('%')[0]!)?.text ?? address
-      if (this.#sources.size >= SOURCES_MAX) this.#sources.clear()
-      this.#sources.set(address, text)
+  /**
+   * Discards the node's packets until the sockets are found empty. The transport still reads them, because links need
+   * their heartbeats. The result lacks those that are in the kernel, or in the transport's current batch.
+   */
+  discardInput(): number {
+    if (this.#dropping) return 0
+    this.#dropping = true
+    this.#droppedLately = true
+    const look = (): void => {
+      this.#dropping = this.#droppedLately
+      this.#droppedLately = false
+      if (this.#dropping && this.#node !== undefined) setImmediate(look)
     }
-    return text
+    setImmediate(look)
+    return [...this.#readers.keys()].reduce((sum, { pending }) => sum + pending, this.#heldInput.length)
+  }
+
+  /** The list of interfaces has a descriptor too, but never has input. */
+  #listen(socket: PortableSocket | undefined, read: FdHandler): void {
+    if (socket === undefined) return
+    this.#readers.set(socket, read)
+    socket.onInput = () => {
+      this.#droppedLately = true
+      this.#turnSoon()
+    }
+  }
+
+  /** The node as the transport calls it. */
+  #gate(node: DrivenNode): DrivenNode {
+    return {
+      start: (now, ringSequence) => node.start(now, ringSequence),
+      receive: (now, buf, off, len, from) => this.#deliver(now, buf, off, len, from),
+      deathNotice: (now, nodeId, hash) => {
+        if (this.isHeld) this.#heldInput.push(later => node.deathNotice?.(later, nodeId, hash))
+        else this.#node?.deathNotice?.(now, nodeId, hash)
+      },
+      expire: now => node.expire(now),
+      nextDeadline: () => node.nextDeadline(),
+      interfaceChanged: now => node.interfaceChanged(now),
+      leave: now => node.leave(now),
+    }
   }
 
   #deliver(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
-    if (this.#queue[this.#handing]?.isStale) this.stats.discarded++
-    else this.#node?.receive(now, buf, off, len, from)
+    if (this.#dropping) this.stats.discarded++
+    else if (this.isHeld) {
+      const copy = Buffer.from(buf.subarray(off, off + len))
+      this.#heldInput.push(later => this.#deliver(later, copy, 0, len, from))
+    } else this.#node?.receive(now, buf, off, len, from)
   }
 
+  #change(change: () => void): void {
+    if (this.#closing !== undefined) return
+    if (this.#earlyChanges === undefined) change()
+    else this.#earlyChanges.push(change)
+    this.#turnSoon()
+  }
+
+  async #holdUntil(writing: Promise<void>): Promise<void> {
+    const since = this.#clock()
+    this.#pendingWrites++
+    await writing
+    this.#pendingWrites--
+    if (this.isHeld || this.#closing !== undefined) return
+    this.#options.held?.(this.#clock() - since)
+    for (const send of this.#heldSends.splice(0)) send()
+    this.transport.flush()
+    this.#turnSoon()
+  }
+
+  #sendLater(datagram: Uint8Array, send: (copy: Uint8Array) => void): void {
+    const copy = Buffer.from(datagram)
+    if (this.#heldSends.length < HELD_SENDS_MAX) this.#heldSends.push(() => send(copy))
+  }
+
+  async #close(): Promise<void> {
+    const until = performance.now() + UNSENT_WAIT_MS
+    this.transport.flush()
+    // The transport would wait by blocking this thread, on which its sockets send.
+    while ([...this.#readers.keys()].some(({ waiting }) => waiting > 0) && performance.now() < until) {
+      await sleep(SEND_RETRY_MS)
+      this.transport.flush()
+    }
+    this.transport.close()
+    await this.#binder.close()
+  }
+
+  /** A turn ends by sending what the transport has collected. */
   #turnSoon(): void {
-    if (this.#turnPending || this.#closed) return
+    if (this.#turnPending || this.#isTurning || this.#node === undefined) return
     this.#turnPending = true
-    setImmediate(() => {
-      this.#turnPending = false
-      this.#turn()
-    })
+    setImmediate(this.#turn)
   }
 
-  #turn(): void {
-    const node = this.#node
-    if (node === undefined || this.isHeld) return
+  /** Input comes before all timers: the application may have blocked the event loop, and peers would seem silent. */
+  readonly #turn = (): void => {
+    this.#turnPending = false
+    if (!this.#mayRun) return
+    this.#isTurning = true
     try {
-      this.#read(node)
-      this.#expire(node)
+      this.#read()
+      this.#expire()
+      this.transport.flush()
     } catch (error) {
       this.#fail(error as Error)
     }
-    this.#arm()
+    this.#isTurning = false
+    if (this.#node !== undefined) this.#arm(this.#node)
+  }
+
+  get #mayRun(): boolean {
+    return this.#node !== undefined && !this.isHeld
   }
 
   #fail(error: Error): void {
@@ -285,31 +301,24 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     this.#options.failed(error)
   }
 
-  #read(node: DrivenNode): void {
+  #read(): void {
     const now = this.#clock()
-    this.#mayHaveUnread = this.#queue.length >= READS_PER_TURN
-    for (this.#handing = 0; this.#handing < this.#queue.length && !this.isHeld; this.#handing++) {
-      const { bytes, from } = this.#queue[this.#handing]!
-      // Death notices bypass knet, because the process that sends them has no encryption key.
-      if (isDeathNotice(bytes, 0, bytes.length)) node.receive(now, bytes, 0, bytes.length, from)
-      else this.transport.receive(now, bytes, from)
-    }
-    this.#queue = this.#queue.slice(this.#handing)
-    this.#handing = -1
+    while (this.#heldInput.length > 0 && this.#mayRun) this.#heldInput.shift()!(now)
+    for (const [socket, read] of this.#readers) while (socket.pending > 0 && this.#mayRun) read(now, Epoll.IN)
   }
 
-  #expire(node: DrivenNode): void {
-    if (!this.#closed) this.transport.expire(this.#clock())
-    for (let i = 0; i < EXPIRATIONS_PER_TURN && !this.#closed && !this.isHeld; i++) {
+  #expire(): void {
+    if (this.#node !== undefined) this.transport.expire(this.#clock())
+    for (let i = 0; i < EXPIRATIONS_PER_TURN && this.#mayRun; i++) {
       const now = this.#clock()
-      if (node.nextDeadline() > now) break
-      node.expire(now)
+      if (this.#node!.nextDeadline() > now) break
+      this.#node!.expire(now)
     }
   }
 
-  #arm(): void {
-    if (this.#closed || this.#node === undefined || this.#turnPending || this.isHeld) return
-    const at = Math.min(this.#node.nextDeadline(), this.transport.nextDeadline())
+  #arm(node: DrivenNode): void {
+    if (this.#turnPending || this.isHeld) return
+    const at = Math.min(node.nextDeadline(), this.transport.nextDeadline())
     const wait = at - this.#clock()
     if (wait <= 0) {
       this.#turnSoon()
@@ -322,7 +331,6 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     this.#timer = setTimeout(
       () => {
         this.#timerAt = Number.POSITIVE_INFINITY
-        // The application may have blocked the event loop. Read the sockets first, or healthy nodes would seem silent.
         this.#turnSoon()
       },
       Math.min(Math.ceil(wait), TIMER_MAX_MS),

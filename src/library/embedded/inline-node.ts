@@ -2,11 +2,9 @@
 // and clock. Out: the node as the driver calls it. It uses no socket: node:dgram and the test cluster each supply a
 // driver.
 
-import { isDeathNotice } from '../../base/wire/death-notice.js'
 import { ClusterNode } from '../../engine/node/node.js'
 import type { DrivenNode, NodeOptions } from '../../engine/node/types.js'
 import type { LinkStatusSource } from '../../engine/services/cfg/types.js'
-import { deliverDeathNotice } from '../../runtime/executive/death-notice.js'
 import { LocalPrograms } from '../../runtime/executive/local-programs.js'
 import type { Peers } from '../../runtime/executive/peers.js'
 import { type ExecutiveSetup, liveMap, nodeConfig } from '../../runtime/executive/setup.js'
@@ -135,11 +133,8 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
         peers.start()
         node.start(now, ringSequence)
       }),
-    receive: (now, buf, off, len, from) =>
-      guarded(() => {
-        if (isDeathNotice(buf, off, len)) deliverDeathNotice(node, now, buf, off)
-        else node.receive(now, buf, off, len, from)
-      }),
+    receive: (now, buf, off, len, from) => guarded(() => node.receive(now, buf, off, len, from)),
+    deathNotice: (now, nodeId, hash) => guarded(() => node.deathNotice(now, nodeId, hash)),
     expire: now =>
       guarded(() => {
         peers.work(now)

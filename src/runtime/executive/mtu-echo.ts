@@ -8,7 +8,6 @@ import { SysError } from '../../base/sys/errno.js'
 import { Epoll } from '../../base/sys/layout.js'
 import { readU32, writeU32 } from '../../base/wire/cursor.js'
 import { parseIp } from '../../engine/config/ip.js'
-import { socketLayer } from '../net/socket-layer.js'
 import type { TransportEnvironment } from './transport/transport.js'
 
 export const IP_PACKET_MAX = 65535
@@ -43,18 +42,18 @@ export interface MtuProber {
 }
 
 export class MtuEcho implements MtuProber {
-  readonly #host: Pick<TransportEnvironment, 'addFd' | 'removeFd'>
+  readonly #host: Pick<TransportEnvironment, 'sockets' | 'addFd' | 'removeFd'>
   /** The ICMP sockets by address family; null if this process may not open one. */
   readonly #sockets = new Map<4 | 6, EchoSocket | null>()
   #mark = 0
 
-  constructor(host: Pick<TransportEnvironment, 'addFd' | 'removeFd'>) {
+  constructor(host: Pick<TransportEnvironment, 'sockets' | 'addFd' | 'removeFd'>) {
     this.#host = host
   }
 
   send({ address, scope, search, roundBytes, bytes }: MtuProbe, answered: ProbeAnswered): void {
     const ip = parseIp(address)
-    if (ip === undefined || !socketLayer().isNative) return
+    if (ip === undefined || !this.#host.sockets.isNative) return
     if (this.#sockets.size === 0) this.#mark = randomInt(2 ** 32)
     if (!this.#sockets.has(ip.family)) this.#sockets.set(ip.family, this.#open(ip.family, answered))
     const data = new Uint8Array(bytes - HEADER_BYTES[ip.family])

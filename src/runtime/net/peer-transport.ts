@@ -1,5 +1,5 @@
 // What a transport offers for peers that change at run time, and for side datagrams (base/wire/side-datagram.ts). The
-// native transports, the node:dgram driver and the test cluster's network implement it.
+// transports, the node:dgram driver and the test cluster's network implement it.
 
 import type { TransportMember } from './transport.js'
 

@@ -1,4 +1,4 @@
-// Chooses the sockets below the transports: those of the native engine, or of the portable one.
+// Chooses the sockets of a daemon's loop: those of the native engine, or of the portable one.
 
 import { DatagramSender, ReceiveBatch } from '../../base/sys/datagrams.js'
 import { isPortableEngine } from '../../base/sys/engine-choice.js'
@@ -6,9 +6,8 @@ import { ErrorQueue } from '../../base/sys/error-queue.js'
 import { NativeMemory, sysError } from '../../base/sys/native.js'
 import { InterfaceMonitor } from '../../base/sys/netlink.js'
 import { UdpSocket } from '../../base/sys/socket.js'
-import { PortableBatch, PortableSender } from './portable/datagrams.js'
-import { PolledInterfaces } from './portable/interfaces.js'
-import { errnoCode, PortableSocket, socketOf } from './portable/socket.js'
+import { SocketBinder } from './portable/binder.js'
+import { portableLayer } from './portable/layer.js'
 import type { SocketLayer } from './socket-types.js'
 
 const NATIVE: SocketLayer = {
@@ -23,18 +22,7 @@ const NATIVE: SocketLayer = {
   sendProblem: errno => sysError(errno, 'sendmsg').message,
 }
 
-const PORTABLE: SocketLayer = {
-  isNative: false,
-  memory: size => new NativeMemory(size, false),
-  socket: family => new PortableSocket(family),
-  sender: (slab, addresses) => new PortableSender(slab, addresses),
-  batch: (size, slotSize) => new PortableBatch(size, slotSize),
-  errorQueue: () => undefined,
-  interfaces: () => new PolledInterfaces(),
-  assumedMtu: (fd, length) => socketOf(fd)?.assumedMtu(length) ?? 0,
-  sendProblem: errnoCode,
-}
-
 export function socketLayer(): SocketLayer {
-  return isPortableEngine() ? PORTABLE : NATIVE
+  // The loop keeps the thread alive, so that it can exit after a fatal error.
+  return isPortableEngine() ? portableLayer(new SocketBinder(false), true) : NATIVE
 }

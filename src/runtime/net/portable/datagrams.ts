@@ -61,25 +61,19 @@ export class PortableSender implements SlabSender {
     if (socket === undefined) return -Errno.EBADF
     const to = this.#destination(socket, place)
     if (to === undefined) return -Errno.EINVAL
-    const { errno, port, address } = to
-    if (!socket.isOpen || socket.stalls.refuses(address)) return -Errno.ENETDOWN
-    // The queue of Node.js has no limit, and the caller's has.
-    if (socket.waiting > 0) return -Errno.EAGAIN
-    const { bound } = socket
+    if (!socket.isOpen || socket.stalls.refuses(to.address)) return -Errno.ENETDOWN
+    if (socket.isFull) return -Errno.EAGAIN
+    const { errno } = to
     to.errno = 0
     // If the kernel's buffer is full, Node.js keeps the bytes for later.
     const run = Buffer.allocUnsafe(length)
     run.set(this.slab.bytes.subarray(offset, offset + length))
-    let at = 0
-    for (; segment > 0 && length - at > segment; at += segment) bound.send(run, at, segment, port, address)
-    bound.send(run, at, length - at, port, address, to.sent)
-    socket.stalls.sent(address)
+    socket.send(run, segment, to)
     return errno === 0 ? 0 : -errno
   }
 
   unsentBytes(fd: number): number {
-    const socket = socketOf(fd)
-    return socket?.isOpen ? socket.bound.getSendQueueSize() : 0
+    return socketOf(fd)?.waitingBytes ?? 0
   }
 
   #destination(socket: PortableSocket, place: number): Destination | undefined {

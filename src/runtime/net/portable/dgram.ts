@@ -1,8 +1,9 @@
-// What the daemon and embedded nodes share in their use of node:dgram: creating sockets, buffer sizes, and MTUs.
+// The rules of node:dgram: creating sockets, zones of addresses, buffer sizes, and MTUs.
 
 import { createSocket, type Socket } from 'node:dgram'
-import { type IpAddress, isLoopback } from '../../../engine/config/ip.js'
+import { type IpAddress, ipFromBytes, isLinkLocal, isLoopback, sameIp } from '../../../engine/config/ip.js'
 import { ipOverhead } from '../../../engine/knet/mtu.js'
+import { hostAddresses } from '../host-addresses.js'
 
 /**
  * The largest IP packet that path MTU discovery tries. node:dgram cannot forbid IP fragmentation, so a larger probe
@@ -14,6 +15,10 @@ export const NETWORK_MTU_MAX = 1400
 export const LOOPBACK_MTU_MAX = 9000
 /** The smallest buffer size that is requested. Every system's default is about this large. */
 const BUFFER_BYTES_MIN = 64 * 1024
+const IPV6_MULTICAST = 0xff
+/** The low bits of a multicast address's second byte are its scope. */
+const SCOPE_MASK = 0x0f
+const LINK_SCOPE = 2
 
 /** A socket for numeric addresses. Without the DNS lookup, Node.js binds and sends within the call. */
 export function createNumericSocket(family: 4 | 6, reuseAddr = false): Socket {
@@ -22,6 +27,18 @@ export function createNumericSocket(family: 4 | 6, reuseAddr = false): Socket {
     reuseAddr,
     lookup: (host, _options, callback) => callback(null, host, family),
   })
+}
+
+/**
+ * An address as node:dgram takes it: with the name of an interface if its scope is the link. That is the one with the
+ * index `scope`, or with the address `own` if the runtime reports no index.
+ */
+export function zonedText(address: Uint8Array, scope: number, own = address): string {
+  const { text, family } = ipFromBytes(address)
+  const isLinkGroup = family === 6 && address[0] === IPV6_MULTICAST && (address[1]! & SCOPE_MASK) <= LINK_SCOPE
+  if (!isLinkGroup && !isLinkLocal(address)) return text
+  const name = hostAddresses().find(each => (scope === 0 ? sameIp(each.address, own) : each.index === scope))?.name
+  return name === undefined ? text : `${text}%${name}`
 }
 
 /** The MTU to assume instead of sending a probe of this length; 0 if the probe may be sent. */

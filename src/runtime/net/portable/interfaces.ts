@@ -10,8 +10,13 @@ import { systemCall } from './socket.js'
 const POLL_MS = 200
 
 export class PolledInterfaces extends PollSource implements Interfaces {
-  readonly #timer = setInterval(() => this.#poll(), POLL_MS).unref()
+  readonly #timer: NodeJS.Timeout | undefined
   #listed = ''
+
+  constructor(isPolling: boolean) {
+    super()
+    this.#timer = isPolling ? setInterval(() => this.#poll(), POLL_MS).unref() : undefined
+  }
 
   drain(): void {
     this.pending = 0

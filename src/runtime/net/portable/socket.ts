@@ -1,26 +1,27 @@
-// A UDP socket of the portable daemon: node:dgram behind the synchronous interface of the native socket. In: options,
+// A UDP socket of the portable engine: node:dgram behind the synchronous interface of the native socket. In: options,
 // datagrams to send. Out: a bounded queue of received datagrams. docs/reference/platforms.md has the rules of each
 // kernel.
 
 import type { RemoteInfo, Socket } from 'node:dgram'
-import { getSystemErrorMap } from 'node:util'
+import util from 'node:util'
 import { Errno, SysError } from '../../../base/sys/errno.js'
 import { SocketOption } from '../../../base/sys/layout.js'
+import { isNodeJs } from '../../../base/sys/runtime.js'
 import { BROADCAST_ADDRESS } from '../../../engine/config/addresses.js'
-import { type IpAddress, ipFromBytes, isLinkLocal, sameIp } from '../../../engine/config/ip.js'
+import { type IpAddress, ipFromBytes, sameIp } from '../../../engine/config/ip.js'
 import { hostAddresses } from '../host-addresses.js'
 import type { RingSocket } from '../socket-types.js'
 import { RECEIVE_BUFFER_BYTES } from '../transport.js'
-import { assumedMtu, createNumericSocket, growBuffer } from './dgram.js'
+import type { SocketBinder } from './binder.js'
+import { assumedMtu, growBuffer, zonedText } from './dgram.js'
 import { PollSource, pollSourceOf } from './poll.js'
 import { SendStalls, STALLED_RETRY_MS } from './send-stalls.js'
+import { type SendTarget, SerialSends } from './serial-sends.js'
 
 /** The cost of a queued datagram besides its bytes, so that tiny ones fill the queue too. */
 export const DATAGRAM_OVERHEAD_BYTES = 512
-const IPV6_MULTICAST = 0xff
-/** The low bits of a multicast address's second byte are its scope. */
-const SCOPE_MASK = 0x0f
-const LINK_SCOPE = 2
+/** On Deno and Bun, a sender has to wait while this many datagrams are unsent. */
+const SERIAL_SENDS_MAX = 32_768
 
 export interface Received {
   readonly bytes: Uint8Array
@@ -38,7 +39,9 @@ export class PortableSocket extends PollSource implements RingSocket {
   /** The datagrams that did not fit into the queue. Those that the kernel drops are unknown. */
   dropped = 0
   readonly stalls = new SendStalls(this)
+  readonly #binder: SocketBinder
   #socket: Socket | undefined
+  #serial: SerialSends | undefined
   #port = 0
   /** The options that were set after `bind`, which `reopen` repeats. */
   readonly #settings: ((socket: Socket) => void)[] = []
@@ -50,9 +53,10 @@ export class PortableSocket extends PollSource implements RingSocket {
   #last: Received | undefined
   #queuedBytes = 0
 
-  constructor(family: 4 | 6) {
+  constructor(family: 4 | 6, binder: SocketBinder) {
     super()
     this.family = family
+    this.#binder = binder
   }
 
   get bound(): Socket {
@@ -64,8 +68,23 @@ export class PortableSocket extends PollSource implements RingSocket {
     return this.#socket !== undefined
   }
 
+  /** The datagrams that have not been sent yet. */
   get waiting(): number {
-    return this.#socket?.getSendQueueCount() ?? 0
+    return this.#serial?.waiting ?? this.#socket?.getSendQueueCount() ?? 0
+  }
+
+  get waitingBytes(): number {
+    return this.#serial?.waitingBytes ?? this.#socket?.getSendQueueSize() ?? 0
+  }
+
+  /** The queue of Node.js has no limit, so datagrams wait in the sender's backlog instead. */
+  get isFull(): boolean {
+    return this.waiting >= (this.#serial === undefined ? 1 : SERIAL_SENDS_MAX)
+  }
+
+  /** Linux reports twice what it granted. Other kernels charge their overhead to the buffer, so half fits them too. */
+  get receiveRoom(): number {
+    return (this.#socket?.getRecvBufferSize() ?? 0) / 2
   }
 
   get hasUnread(): boolean {
@@ -91,13 +110,24 @@ export class PortableSocket extends PollSource implements RingSocket {
     }
   }
 
-  /** An address as node:dgram takes it: with the name of this socket's interface if its scope is the link. */
   textOf(address: Uint8Array): string {
-    const { text, family } = ipFromBytes(address)
-    const isLinkGroup = family === 6 && address[0] === IPV6_MULTICAST && (address[1]! & SCOPE_MASK) <= LINK_SCOPE
-    if (!isLinkGroup && !isLinkLocal(address)) return text
-    const name = hostAddresses().find(({ index }) => index === this.#scope && index !== 0)?.name
-    return name === undefined ? text : `${text}%${name}`
+    return zonedText(address, this.#scope, this.#address?.bytes)
+  }
+
+  /** Sends `run`, which must not change afterwards, in datagrams of `segment` bytes, or as one if that is 0. */
+  send(run: Buffer, segment: number, to: SendTarget): void {
+    const { bound } = this
+    const { port, address } = to
+    const serial = this.#serial
+    let at = 0
+    for (; segment > 0 && run.length - at > segment; at += segment) {
+      if (serial === undefined) bound.send(run, at, segment, port, address)
+      else serial.add(run.subarray(at, at + segment), to)
+    }
+    if (serial === undefined) {
+      bound.send(run, at, run.length - at, port, address, to.sent)
+      this.stalls.sent(address)
+    } else serial.add(run.subarray(at), to)
   }
 
   /** node:dgram has only two of the options. daemon/engine-limits.ts reports the settings that need others. */
@@ -116,10 +146,11 @@ export class PortableSocket extends PollSource implements RingSocket {
   /** node:dgram has no error queue. */
   keepErrors(): void {}
 
-  /** Linux reports twice what it granted. Other kernels charge their overhead to the buffer, so half fits them too. */
   growReceiveBuffer(bytes: number): number {
+    // Deno leaves the kernel's buffer as it is, and would allocate the requested size for every datagram instead.
+    if (process.versions.deno !== undefined) return this.receiveRoom
     this.#set(socket => growBuffer(bytes, socket.getRecvBufferSize(), size => socket.setRecvBufferSize(size)))
-    return this.bound.getRecvBufferSize() / 2
+    return this.receiveRoom
   }
 
   growSendBuffer(bytes: number): number {
@@ -163,23 +194,19 @@ export class PortableSocket extends PollSource implements RingSocket {
     const { text, bytes } = this.#address!
     // BSD and macOS bind only to the addresses of interfaces and to groups. The wildcard also receives broadcasts.
     const address = text === BROADCAST_ADDRESS && process.platform !== 'linux' ? '0.0.0.0' : this.textOf(bytes)
-    let failure: Error | undefined
-    // The loop keeps the thread alive, so that it can exit after a fatal error.
-    this.#socket = createNumericSocket(this.family, this.#reusesAddress).unref()
-    // Later errors concern single datagrams, whose loss the protocol tolerates.
-    this.#socket.on('error', error => {
-      failure = error
-    })
-    this.#socket.on('message', (datagram, source) => this.#queue(datagram, source))
-    this.#socket.bind({ address, port: this.#port, exclusive: true })
-    if (failure !== undefined) throw failure
-    this.#port = this.#socket.address().port
+    const { family } = this
+    const socket = this.#binder.take({ family, address, port: this.#port, reusesAddress: this.#reusesAddress })
+    socket.on('message', (datagram, source) => this.#queue(datagram, source))
+    this.#socket = socket
+    this.#serial = isNodeJs() ? undefined : new SerialSends(socket)
+    this.#port ||= socket.address().port
   }
 
   #release(): void {
     clearTimeout(this.#reopening)
     this.stalls.close()
-    this.#socket?.close()
+    this.#serial?.close()
+    if (this.#socket !== undefined) this.#binder.release(this.#socket)
     this.#socket = undefined
   }
 
@@ -217,7 +244,8 @@ export function systemCall<Result>(name: string, call: () => Result): Result {
     return call()
   } catch (error) {
     const { errno = 0, message } = error as NodeJS.ErrnoException
-    throw new SysError(Math.abs(errno) || Errno.EIO, name, getSystemErrorMap().get(errno)?.[1] ?? message)
+    // Older versions of Deno lack the map.
+    throw new SysError(Math.abs(errno) || Errno.EIO, name, util.getSystemErrorMap?.().get(errno)?.[1] ?? message)
   }
 }
 

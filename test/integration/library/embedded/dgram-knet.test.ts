@@ -7,9 +7,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { SIDE_MAGIC } from '../../../../src/base/wire/side-datagram.js'
 import { type NodeDescription, startNode } from '../../../../src/index.js'
 import { DgramDriver } from '../../../../src/library/embedded/dgram-driver.js'
-import { DgramSocket, SEND_QUEUE_MAX } from '../../../../src/library/embedded/dgram-socket.js'
 import { growBuffer } from '../../../../src/runtime/net/portable/dgram.js'
-import { TransportStats } from '../../../../src/runtime/net/stats.js'
 import type { KnetTransportConfig } from '../../../../src/runtime/net/transport.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
@@ -71,7 +69,7 @@ describe('knet on the portable engine', () => {
     a.driver.multicast(packet, 0, packet.length)
     await eventually(() => b.packets.length === 1)
     assert.deepEqual(b.packets, [packet])
-    assert.deepEqual(a.driver.transport.linkStatus().ringStatus(), [{ name: '0 127.0.0.1', status: 'n3' }])
+    assert.deepEqual(a.driver.transport.linkStatus(assert.fail).ringStatus(), [{ name: '0 127.0.0.1', status: 'n3' }])
   })
 
   it('rejects and reports a peer with a different key', async t => {
@@ -115,7 +113,7 @@ describe('knet on the portable engine', () => {
     await eventually(() => a.linksUp() === 1)
     assert.match(
       a.lines.join('\n'),
-      /error .*A link stays down: cannot open 127\.0\.0\.3 port \d+ \(knet\): .*EADDRINUSE/,
+      /error .*knet_link_set_config failed: address already in use.* link=1 address=127\.0\.0\.3 /,
     )
     blocker.close()
     await eventually(() => a.linksUp() === 2)
@@ -162,16 +160,5 @@ describe('a socket of the portable engine', () => {
     growBuffer(8 << 20, 42_080, limitedTo(2 << 20))
     growBuffer(8 << 20, 2 << 20, limitedTo(0))
     assert.deepEqual(tried, [8, 4, 2, 8, 4])
-  })
-
-  it('fails the datagrams beyond its queue, and sends the others before it closes', async () => {
-    const port = await freePort()
-    const stats = new TransportStats()
-    const environment = { log() {}, clock: () => 0, stats, received() {} }
-    const socket = await DgramSocket.open({ address: '127.0.0.1', isExact: true, port, transport: 'knet' }, environment)
-    let failed = 0
-    for (let i = 0; i <= SEND_QUEUE_MAX; i++) socket.send(SIDE_MAGIC, '127.0.0.1', port, () => failed++)
-    await socket.close()
-    assert.deepEqual([failed, stats.sentDatagrams], [1, SEND_QUEUE_MAX])
   })
 })

@@ -155,8 +155,11 @@ describe('the node:dgram driver', () => {
     const node = new FakeNode()
     const members = [...addresses, '240.0.0.1']
     const driver = await driverOf(node, { transport: unicastTransport(1, members, await freePort()) })
-    driver.unicast(3, new Uint8Array(20), 0, 20)
-    await eventually(() => driver.stats.sendFailures === 1)
+    // A failure is counted at the next send.
+    await eventually(() => {
+      driver.unicast(3, new Uint8Array(20), 0, 20)
+      return driver.stats.sendFailures > 0
+    })
     assert.equal(node.interfaceChanges, 0)
   })
 

@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises'
 import { Errno } from '../../../../../src/base/sys/errno.js'
 import { NativeMemory } from '../../../../../src/base/sys/native.js'
 import { encodeSockaddr, SOCKADDR_SIZE } from '../../../../../src/base/sys/sockaddr.js'
+import { SocketBinder } from '../../../../../src/runtime/net/portable/binder.js'
 import { PortableSender } from '../../../../../src/runtime/net/portable/datagrams.js'
 import { STALLED_RETRY_MS } from '../../../../../src/runtime/net/portable/send-stalls.js'
 import { PortableSocket } from '../../../../../src/runtime/net/portable/socket.js'
@@ -20,7 +21,7 @@ function open(t: TestContext) {
   t.mock.timers.enable({ apis: ['setTimeout'] })
   t.mock.method(performance, 'now', () => time.now)
   t.mock.getter(performance.nodeTiming, 'idleTime', () => time.idleTime)
-  const socket = new PortableSocket(4)
+  const socket = new PortableSocket(4, new SocketBinder(false))
   t.after(() => socket.close())
   socket.bind(LOOPBACK, 0)
   const table = new NativeMemory(SOCKADDR_SIZE)

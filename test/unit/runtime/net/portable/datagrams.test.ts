@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { Errno } from '../../../../../src/base/sys/errno.js'
 import { NativeMemory } from '../../../../../src/base/sys/native.js'
 import { encodeSockaddr, SOCKADDR_SIZE, sockaddrPort } from '../../../../../src/base/sys/sockaddr.js'
+import { SocketBinder } from '../../../../../src/runtime/net/portable/binder.js'
 import { PortableBatch, PortableSender } from '../../../../../src/runtime/net/portable/datagrams.js'
 import { DATAGRAM_OVERHEAD_BYTES, PortableSocket } from '../../../../../src/runtime/net/portable/socket.js'
 import { RECEIVE_BUFFER_BYTES } from '../../../../../src/runtime/net/transport.js'
@@ -13,7 +14,7 @@ const LOOPBACK = Uint8Array.of(127, 0, 0, 1)
 
 /** A socket, and a sender whose destination 0 is that socket. */
 function open(t: TestContext) {
-  const socket = new PortableSocket(4)
+  const socket = new PortableSocket(4, new SocketBinder(false))
   t.after(() => socket.close())
   socket.bind(LOOPBACK, 0)
   const { port } = socket.bound.address()
@@ -23,7 +24,7 @@ function open(t: TestContext) {
   return { socket, fd: socket.fd, port, table, arrived, sender: new PortableSender(new NativeMemory(1 << 16), table) }
 }
 
-describe('the datagrams of the portable daemon', () => {
+describe('the datagrams of the portable engine', () => {
   it('are split from a batch, and arrive in order with their source', async t => {
     const { fd, port, sender, arrived } = open(t)
     sender.slab.bytes.set([0, 1, 2, 3, 4, 5])
@@ -65,7 +66,7 @@ describe('the datagrams of the portable daemon', () => {
   })
 
   it('use a socket that reports a bind failure synchronously', t => {
-    const second = new PortableSocket(4)
+    const second = new PortableSocket(4, new SocketBinder(false))
     t.after(() => second.close())
     assert.throws(() => second.bind(LOOPBACK, open(t).port), { name: 'SysError', code: 'EADDRINUSE' })
   })
