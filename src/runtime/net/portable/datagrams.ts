@@ -65,10 +65,7 @@ export class PortableSender implements SlabSender {
     if (socket.isFull) return -Errno.EAGAIN
     const { errno } = to
     to.errno = 0
-    // If the kernel's buffer is full, Node.js keeps the bytes for later.
-    const run = Buffer.allocUnsafe(length)
-    run.set(this.slab.bytes.subarray(offset, offset + length))
-    socket.send(run, segment, to)
+    socket.send(this.slab.bytes.subarray(offset, offset + length), segment, to)
     return errno === 0 ? 0 : -errno
   }
 

@@ -42,6 +42,8 @@ export class PortableSocket extends PollSource implements RingSocket {
   readonly #binder: SocketBinder
   #socket: Socket | undefined
   #serial: SerialSends | undefined
+  /** The last run. libuv keeps reading it while the kernel's buffer is full, and then no other run is sent. */
+  #outgoing = Buffer.alloc(0)
   #port = 0
   /** The options that were set after `bind`, which `reopen` repeats. */
   readonly #settings: ((socket: Socket) => void)[] = []
@@ -114,20 +116,23 @@ export class PortableSocket extends PollSource implements RingSocket {
     return zonedText(address, this.#scope, this.#address?.bytes)
   }
 
-  /** Sends `run`, which must not change afterwards, in datagrams of `segment` bytes, or as one if that is 0. */
-  send(run: Buffer, segment: number, to: SendTarget): void {
-    const { bound } = this
-    const { port, address } = to
-    const serial = this.#serial
+  /** Sends a copy of `run` in datagrams of `segment` bytes, or as one if that is 0. The socket must not be full. */
+  send(run: Uint8Array, segment: number, to: SendTarget): void {
+    const { length } = run
+    const step = segment || length
     let at = 0
-    for (; segment > 0 && run.length - at > segment; at += segment) {
-      if (serial === undefined) bound.send(run, at, segment, port, address)
-      else serial.add(run.subarray(at, at + segment), to)
+    if (this.#serial !== undefined) {
+      const copy = Buffer.from(run)
+      for (; length - at > step; at += step) this.#serial.add(copy.subarray(at, at + step), to)
+      this.#serial.add(copy.subarray(at), to)
+      return
     }
-    if (serial === undefined) {
-      bound.send(run, at, run.length - at, port, address, to.sent)
-      this.stalls.sent(address)
-    } else serial.add(run.subarray(at), to)
+    if (length > this.#outgoing.length) this.#outgoing = Buffer.allocUnsafeSlow(length)
+    this.#outgoing.set(run)
+    const { bound } = this
+    for (; length - at > step; at += step) bound.send(this.#outgoing, at, step, to.port, to.address)
+    bound.send(this.#outgoing, at, length - at, to.port, to.address, to.sent)
+    this.stalls.sent(to.address)
   }
 
   /** node:dgram has only two of the options. daemon/engine-limits.ts reports the settings that need others. */
