@@ -9,6 +9,8 @@ import type { DatagramTaker, Receiver } from './plain-receive.js'
 
 /** All members send joins within this time after the first datagram. */
 const REFRESH_MS = 60_000
+/** The kernel's request may be lost. The pause before a repetition starts at this, and grows with the time passed. */
+const REPEAT_MIN_MS = 1000
 
 /** Undefined while the interface has no carrier, or the list cannot be read. */
 export function macAddressOf({ name, label }: InterfaceAddress): string | undefined {
@@ -20,7 +22,7 @@ export function macAddressOf({ name, label }: InterfaceAddress): string | undefi
 }
 
 /**
- * Passes the datagrams of `receiver` to `taker`, and calls `send` once for each of the first senders. One is not
+ * Passes the datagrams of `receiver` to `taker`, and calls `send` a few times for each of the first senders. One is not
  * enough: the kernel does not ask for a neighbour that it knows already.
  */
 export function refreshNeighbours(
@@ -28,14 +30,14 @@ export function refreshNeighbours(
   taker: DatagramTaker,
   send: (address: string) => void,
 ): void {
-  const targets = new Set<string>()
-  let endMs: number | undefined
+  const dueAt = new Map<string, number>()
+  let beganAt: number | undefined
   receiver.attach({
     receive: (now, buf, off, len, from) => {
-      endMs ??= now + REFRESH_MS
-      if (now > endMs || targets.size >= PROCESSOR_COUNT_MAX) receiver.attach(taker)
-      else if (!targets.has(from)) {
-        targets.add(from)
+      beganAt ??= now
+      if (now - beganAt > REFRESH_MS || dueAt.size >= PROCESSOR_COUNT_MAX) receiver.attach(taker)
+      else if (now >= (dueAt.get(from) ?? now)) {
+        dueAt.set(from, now + Math.max(REPEAT_MIN_MS, (now - beganAt) / 2))
         send(from)
       }
       taker.receive(now, buf, off, len, from)
