@@ -9,7 +9,7 @@ import { formatFailure } from '../src/sim/trace.js'
 import { wireOfHost } from '../src/sim/wire.js'
 import { IDLE } from '../test/support/sim/watched-cluster.js'
 import { wholeNumber } from './command-line.js'
-import { readOptions } from './options.js'
+import { benchCommand, readOptions } from './options.js'
 import { markdownTable } from './page.js'
 
 /** The nodes start within this time. */
@@ -19,14 +19,16 @@ const [IDLE_FROM_MS, KILL_MS, BACK_MS, ROLL_FROM_MS] = [20_000, 40_000, 50_000, 
 const [ROLL_MS, AWAY_MS] = [10_000, 2000]
 /** Longer than the default token and consensus timeouts. */
 const partitionMs = (nodes: number): number => 20_000 + 2000 * nodes
-const splitAtMs = (nodes: number): number => ROLL_FROM_MS + nodes * ROLL_MS
+const splitAtMs = (nodes: number): number => ROLL_FROM_MS + Math.min(nodes, restarts) * ROLL_MS
 const mergeAtMs = (nodes: number): number => splitAtMs(nodes) + partitionMs(nodes)
 
 const options = readOptions({
   nodes: { type: 'string', default: '3,16,32,64,128' },
   'send-join': { type: 'string', default: '0' },
+  restarts: { type: 'string', default: `${LARGEST_CLUSTER}` },
 })
 const sendJoinMs = wholeNumber('send-join', options['send-join'], 0)
+const restarts = wholeNumber('restarts', options.restarts, 1)
 const sizes = options.nodes.split(',').map(Number)
 if (!sizes.every(nodes => Number.isInteger(nodes) && nodes >= 2 && nodes <= LARGEST_CLUSTER)) {
   throw new RangeError(`--nodes ${options.nodes}: sizes from 2 to ${LARGEST_CLUSTER} are needed`)
@@ -44,7 +46,7 @@ function scenarioOf(nodes: number): Scenario {
     conditions: QUIET_NETWORK,
     faults: [
       { atMs: KILL_MS, fault: { kind: 'crash', host: nodes >> 1, forMs: BACK_MS - KILL_MS } },
-      ...hosts.map(host => ({
+      ...hosts.slice(0, restarts).map(host => ({
         atMs: ROLL_FROM_MS + host * ROLL_MS,
         fault: { kind: 'leave' as const, host, forMs: AWAY_MS },
       })),
@@ -78,9 +80,9 @@ function measure(nodes: number): string[] {
   const tookMs = (from: number, to: number): number =>
     (installs.findLast(({ time }) => time >= from && time < to)?.time ?? Number.NaN) - from
   const perNode = (from: number, to: number): number => (sent.get(to)! - sent.get(from)!) / nodes
-  const backMs = scenario.nodeIds.map((_, host) =>
-    tookMs(ROLL_FROM_MS + host * ROLL_MS + AWAY_MS, ROLL_FROM_MS + (host + 1) * ROLL_MS),
-  )
+  const backMs = scenario.nodeIds
+    .slice(0, restarts)
+    .map((_, host) => tookMs(ROLL_FROM_MS + host * ROLL_MS + AWAY_MS, ROLL_FROM_MS + (host + 1) * ROLL_MS))
   const rolled = installs.filter(({ time }) => time >= ROLL_FROM_MS && time < splitAtMs(nodes))
   const row = [
     nodes,
@@ -111,5 +113,5 @@ const table = markdownTable(
   ],
   sizes.map(measure),
 )
-const how = `\`npm run bench simulated-nodes\`: udpu, default timers, send_join ${sendJoinMs}, 0.25 ms from node to node; the nodes start within ${START_MS} ms.`
+const how = `\`${benchCommand()}\`: udpu, default timers, send_join ${sendJoinMs}, 0.25 ms from node to node; the nodes start within ${START_MS} ms.`
 console.log(`${how}\n\n${table}`)

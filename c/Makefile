@@ -13,6 +13,7 @@ INCLUDEDIR ?= $(PREFIX)/include
 MANDIR ?= $(PREFIX)/share/man
 CFLAGS ?= -O2 -g
 WARNINGS ?= -Wall -Wextra -Werror
+COMMA := ,
 TARGET := $(shell $(CC) $(CFLAGS) -dumpmachine)
 
 # The distribution's packages have libraries and headers with the names of ours, which therefore get their own folders.
@@ -59,6 +60,8 @@ soname = lib$1.so.$2
 file_name = lib$1.so.$2.0.0
 exports = echo '$1'
 link_flags = -shared -Wl,-z,nodelete,-soname,$1,--version-script,$2
+# The availability manager passes no LD_LIBRARY_PATH to its components.
+SA_RUN_PATH := $(if $(filter /lib% /usr/lib% /usr/local/lib%,$(LIBDIR)),,-Wl$(COMMA)-rpath$(COMMA)$${libdir})
 STANDARD_RUN_PATH := -Wl,-z,origin,-rpath,'$$ORIGIN/..'
 endif
 LDLIBS += $(if $(findstring linux,$(TARGET)),-ldl)

@@ -100,7 +100,7 @@ install_files() {
   [ -z "$destdir" ] || return 0
   node "$programdir/bin/compile.cjs"
   if ! is_system_libdir; then
-    [ -z "$CC" ] || echo "$name: programs that use the SA Forum libraries or libevs need LD_LIBRARY_PATH=$libdir"
+    [ -z "$CC" ] || echo "$name: link C programs with the flags of PKG_CONFIG_PATH=$libdir/pkgconfig pkg-config"
   elif [ "$EUID" -eq 0 ]; then
     /sbin/ldconfig
   fi

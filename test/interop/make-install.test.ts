@@ -150,6 +150,8 @@ describe('./configure and make install', { skip: interopSkip() }, () => {
     const flags = `$(PKG_CONFIG_PATH=${libdir}/pkgconfig pkg-config --cflags --libs corosync-ts-cpg)`
     succeeds(`cc -o ../chat ${prefix}/share/doc/corosync-ts/examples/c/chat.c ${flags}`)
     assert.match(succeeds(`echo hello | COROSYNC_IPC_PREFIX=${env.COROSYNC_IPC_PREFIX} ../chat`), /^node 1.*: hello$/m)
+    const amfFlags = succeeds(`PKG_CONFIG_PATH=${libdir}/pkgconfig pkg-config --libs libSaAmf`)
+    assert.ok(amfFlags.includes(`-Wl,-rpath,${libdir}`), amfFlags)
     daemon.kill('SIGTERM')
     assert.equal((await daemon.ended).code, 0)
   })
