@@ -15,7 +15,7 @@ import { expectQuiet } from './quiet.js'
 import { NODES_MAX, NODES_MIN, stepLimitMs, VICTIM, WatchedRing } from './watched-ring.js'
 
 const WRITE_INTERVAL_MS = 50
-/** A step has ended when no write has been slow for this long, so a later pause still counts for it. */
+/** A step is complete when no write has been slow for this long, so a later pause still counts for it. */
 const STEADY_MS = 5000
 const SLOW_MS = 500
 

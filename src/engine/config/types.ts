@@ -178,7 +178,7 @@ export interface SubsystemLogging {
   readonly toFile: boolean
   readonly logFile?: string
   readonly debug: Debug
-  /** What is traced. Absent without tags, or if `debug` is off. */
+  /** The kinds of event to trace. Absent without tags, or if `debug` is off. */
   readonly tags?: readonly TraceTag[]
 }
 

@@ -284,7 +284,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     while (this.#state === 'joining') {
       const event = this.#read()
       if (event === undefined) {
-        // Reading may have ended the membership.
+        // Reading may have closed the membership.
         if (this.#state === 'joining') await this.#change()
       } else if (event.type === 'ring') ring = event
       else if (event.type === 'uncertain') ring = undefined
