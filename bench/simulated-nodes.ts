@@ -17,10 +17,8 @@ const START_MS = 100
 const [IDLE_FROM_MS, KILL_MS, BACK_MS, ROLL_FROM_MS] = [20_000, 40_000, 50_000, 60_000]
 /** In a rolling restart: the interval between nodes, and the downtime of each. */
 const [ROLL_MS, AWAY_MS] = [10_000, 2000]
-/** Longer than the default token and consensus timeouts. */
-const partitionMs = (nodes: number): number => 20_000 + 2000 * nodes
-const splitAtMs = (nodes: number): number => ROLL_FROM_MS + Math.min(nodes, restarts) * ROLL_MS
-const mergeAtMs = (nodes: number): number => splitAtMs(nodes) + partitionMs(nodes)
+/** The halves start apart, because the joins of a large ring that splits take long to simulate. */
+const MERGE_MS = 5000
 
 const options = readOptions({
   nodes: { type: 'string', default: '3,16,32,64,128' },
@@ -36,7 +34,6 @@ if (!sizes.every(nodes => Number.isInteger(nodes) && nodes >= 2 && nodes <= LARG
 
 function scenarioOf(nodes: number): Scenario {
   const hosts = Array.from({ length: nodes }, (_, host) => host)
-  const sides = [hosts.slice(0, nodes >> 1), hosts.slice(nodes >> 1)]
   return {
     ...generateScenario(1, { nodes, faults: [], engine: 'node' }),
     nodeIds: hosts.map(host => host + 1),
@@ -50,18 +47,20 @@ function scenarioOf(nodes: number): Scenario {
         atMs: ROLL_FROM_MS + host * ROLL_MS,
         fault: { kind: 'leave' as const, host, forMs: AWAY_MS },
       })),
-      { atMs: splitAtMs(nodes), fault: { kind: 'partition', sides, forMs: partitionMs(nodes) } },
     ],
-    faultEndMs: mergeAtMs(nodes),
+    faultEndMs: ROLL_FROM_MS + Math.min(nodes, restarts) * ROLL_MS,
     workload: { groups: 1, programsPerNode: 0, gapMs: IDLE, burst: 0, burstLength: 1, churn: 0, bigMessages: 0 },
     settleMs: 1000 * nodes + 60_000,
   }
 }
 
-function measure(nodes: number): string[] {
-  const scenario = scenarioOf(nodes)
-  const installs: { time: number; size: number }[] = []
-  const simulation = new Simulation(scenario, {
+interface Install {
+  readonly time: number
+  readonly size: number
+}
+
+function simulationOf(scenario: Scenario, installs: Install[]): Simulation {
+  return new Simulation(scenario, {
     factory: factoryFor(scenario),
     wire: wireOfHost,
     eventLimit: Number.POSITIVE_INFINITY,
@@ -70,12 +69,31 @@ function measure(nodes: number): string[] {
       installs.push({ time: event.time, size: event.change.members.length })
     },
   })
+}
+
+function run(simulation: Simulation, nodes: number): void {
+  const result = simulation.run()
+  if (result.violations.length > 0) throw new Error(`${nodes} nodes: ${formatFailure(result)}`)
+}
+
+function mergeMs(nodes: number): number {
+  const hosts = Array.from({ length: nodes }, (_, host) => host)
+  const sides = [hosts.slice(0, nodes >> 1), hosts.slice(nodes >> 1)]
+  const faults = [{ atMs: 0, fault: { kind: 'partition' as const, sides, forMs: MERGE_MS } }]
+  const installs: Install[] = []
+  run(simulationOf({ ...scenarioOf(nodes), faults, faultEndMs: MERGE_MS }, installs), nodes)
+  return installs.at(-1)!.time - MERGE_MS
+}
+
+function measure(nodes: number): string[] {
+  const scenario = scenarioOf(nodes)
+  const installs: Install[] = []
+  const simulation = simulationOf(scenario, installs)
   const sent = new Map<number, number>([[0, 0]])
   for (const time of [IDLE_FROM_MS, KILL_MS, KILL_MS + 1000]) {
     simulation.queue.pushAction(time, () => sent.set(time, simulation.network.sent))
   }
-  const result = simulation.run()
-  if (result.violations.length > 0) throw new Error(`${nodes} nodes: ${formatFailure(result)}`)
+  run(simulation, nodes)
 
   const tookMs = (from: number, to: number): number =>
     (installs.findLast(({ time }) => time >= from && time < to)?.time ?? Number.NaN) - from
@@ -83,7 +101,7 @@ function measure(nodes: number): string[] {
   const backMs = scenario.nodeIds
     .slice(0, restarts)
     .map((_, host) => tookMs(ROLL_FROM_MS + host * ROLL_MS + AWAY_MS, ROLL_FROM_MS + (host + 1) * ROLL_MS))
-  const rolled = installs.filter(({ time }) => time >= ROLL_FROM_MS && time < splitAtMs(nodes))
+  const rolled = installs.filter(({ time }) => time >= ROLL_FROM_MS)
   const row = [
     nodes,
     tookMs(0, IDLE_FROM_MS),
@@ -93,7 +111,7 @@ function measure(nodes: number): string[] {
     perNode(KILL_MS, KILL_MS + 1000),
     Math.max(...backMs),
     rolled.filter(({ size }) => size > 1 && size < nodes - 1).length,
-    tookMs(mergeAtMs(nodes), Number.POSITIVE_INFINITY),
+    mergeMs(nodes),
   ].map(value => value.toFixed(0))
   console.error(row.join(' '))
   return row
