@@ -20,7 +20,11 @@ async function findServiceProblems(cluster: ClusterHandle, mayWrite: boolean): P
   const missing = whatIsMissing(await completeStatus(cluster))
   if (missing !== undefined) return [missing]
   const configured = await ConfiguredNodes.of(cluster)
-  const listed = (): ListedVoters => ({ lists: configured.lists, leaving: configured.changing?.leavingVoters() ?? [] })
+  const listed = (): ListedVoters => ({
+    lists: configured.lists,
+    leaving: configured.changing?.leavingVoters() ?? [],
+    isFromFile: configured.changing === undefined,
+  })
   const probes = Array.from(loadedReplicas(cluster), async ([name, { driver }]) => ({
     name,
     notReadyReason: driver && (await probeVoters(driver, listed, mayWrite)),

@@ -16,6 +16,8 @@ const POLL_MS = 20
 export interface ListedVoters {
   readonly lists: NodeLists | undefined
   readonly leaving: readonly number[]
+  /** A file may list a lost node until it is replaced, so a missing voter does not show a change. */
+  readonly isFromFile?: boolean
 }
 
 /** Never rejects. `listed` is called again after the wait. */
@@ -64,14 +66,17 @@ function neededVoters(voters: readonly number[], confirmed: readonly number[]): 
 }
 
 /** A change may complete at any moment, and the majority is then not the one that was checked. */
-function pendingChange({ status, primary }: MajorityControl, { lists, leaving }: ListedVoters): string | undefined {
+function pendingChange({ status, primary }: MajorityControl, listed: ListedVoters): string | undefined {
+  const { lists, leaving, isFromFile } = listed
   const voters = status.settledVoters
   if (voters === undefined) return 'a change of the voters is not committed yet'
   // A primary component chooses its own voters, and a partial list contains guesses.
   if (primary !== undefined || lists === undefined || lists.isPartial || lists.voters.length === 0) return undefined
   const added = lists.voters.filter(nodeId => !voters.includes(nodeId))
+  // A forced recovery or a takeover leaves at most half of the listed voters, and the others may never return.
+  const isAdding = isFromFile !== true && added.length > 0 && 2 * added.length < lists.voters.length
   // rule: restart-waits-for-added-voter
-  if (added.length > 0) return `the addition of ${nodesInWords(added)} is incomplete: start or remove the new node`
+  if (isAdding) return `the addition of ${nodesInWords(added)} is incomplete: start or remove the new node`
   const removed = [...new Set([...voters.filter(nodeId => !lists.voters.includes(nodeId)), ...leaving])]
   // rule: restart-waits-for-removal
   if (removed.length > 0) return `the removal of ${nodesInWords(removed)} is incomplete`

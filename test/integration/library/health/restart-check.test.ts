@@ -89,6 +89,8 @@ describe('the check of one service', () => {
     assert.equal(await reason([1, 2, 3], [1, 2, 3]), undefined)
     assert.match(`${await reason(undefined, [1, 2, 3])}`, /not committed/)
     assert.match(`${await reason([1, 2, 3], [1, 2, 3, 4])}`, /addition of node 4/)
+    assert.equal(await reason([1], [1, 2, 3]), undefined, 'after a forced recovery')
+    assert.equal(await reason([1], [1, 2]), undefined, 'after a takeover')
     assert.match(`${await reason([1, 2, 3], [1, 2])}`, /removal of node 3/)
     assert.match(`${await reason([1, 2], [1, 2], [3])}`, /removal of node 3/)
   })
