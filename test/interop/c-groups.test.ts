@@ -76,7 +76,9 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
   })
 
   it('have headers that compile with those of EVS and the SA Forum, in either order, as strict C99', async () => {
-    const headers = [INCLUDE, join(INCLUDE, 'corosync-ts')].flatMap(path => readdirSync(join(path, 'corosync')))
+    const all = [INCLUDE, join(INCLUDE, 'corosync-ts')].flatMap(path => readdirSync(join(path, 'corosync')))
+    // AMF A.01.01 replaces B.01.01, whose names it shares.
+    const headers = all.filter(name => name !== 'ais_amf_a01.h')
     const flags = ['-std=c99', '-pedantic', '-Wall', '-Werror', `-I${INCLUDE}`, `-I${INCLUDE}/corosync-ts`]
     for (const order of [headers, [...headers].reverse()]) {
       const includes = order.flatMap(name => ['-include', `corosync/${name}`])

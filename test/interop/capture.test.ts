@@ -86,6 +86,8 @@ for (const transport of ['udpu', 'udp'] as const) {
       const ofC = new Set([...(verdicts.get(1)?.keys() ?? []), ...(verdicts.get(3)?.keys() ?? [])])
       const ours = verdicts.get(2)
       assert.ok(ours && sum(ours) >= DATAGRAMS_MIN, 'too little captured')
+      // The datagrams that refresh neighbour caches are empty.
+      ours.delete('eth:ethertype:ip:udp')
       for (const verdict of ours.keys()) {
         assert.match(verdict, /^eth:ethertype:ip:udp:corosync_totemnet:data$/)
         assert.ok(ofC.has(verdict), `${verdict} is said of ours only`)

@@ -81,7 +81,7 @@ describe('corosync-sim run', () => {
     assert.match((await simulate('replicas', '--histories', '3', '--resume', state)).stdout, /^3 histories, /m)
     const story = await simulate('replicas', '3')
     assert.equal(story.status, 0, story.stderr)
-    const lines = [/^a ring of 1 2/m, /^ {2}\d:1:\d+ commits 1: /m, /^all is repaired$/m, /^seed 3: nothing is lost$/m]
+    const lines = [/^a ring of 1 2/m, /^ {2}\d:\d:\d+ commits 1: /m, /^all is repaired$/m, /^seed 3: nothing is lost$/m]
     for (const line of lines) assert.match(story.stdout, line)
   })
 

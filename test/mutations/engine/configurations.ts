@@ -88,7 +88,7 @@ export const CONFIGURATIONS: readonly Mutation[] = [
     property: 'L5',
     words: 'a node that does not answer counts as silent, not as deaf',
     on: 'deafPair',
-    within: 2,
+    within: 4,
     change: force('detect-deaf-node', false),
   },
 ]

@@ -197,14 +197,14 @@ function waiting(seed: number): Scenario {
   })
 }
 
-/** Three nodes, of which the second does not hear the first for forty rounds; the third hears both. */
-function deaf(seed: number, nodes = 3): Scenario {
+/** Three nodes, of which the first does not hear the third for forty rounds; the second hears both. */
+function deaf(seed: number, nodes = 3, from = 2, to = 0): Scenario {
   const roundMs = TIMERS.tokenTimeoutMs + TIMERS.consensusMs
   const atMs = FIRST_FAULT_MS + seed
   const forMs = 40 * roundMs
   return scenario(seed, nodes, {
     engine: 'node',
-    faults: [{ atMs, fault: { kind: 'cut', from: 0, to: 1, forMs } }],
+    faults: [{ atMs, fault: { kind: 'cut', from, to, forMs } }],
     faultEndMs: atMs + forMs,
     rest: { sinceMs: atMs, withinMs: 3 * roundMs, changes: 1 },
     workload: { ...SILENCE, gapMs: 50 },
@@ -255,7 +255,8 @@ export const SCENARIOS = {
   idle,
   waiting,
   deaf,
-  deafPair: (seed: number) => deaf(seed, 2),
+  // On wire 3, the joins name the broken path.
+  deafPair: (seed: number): Scenario => ({ ...deaf(seed, 2, 0, 1), wire: '1.4' }),
   fragments,
   flooded,
 }

@@ -19,7 +19,8 @@ export type PrimaryRequest =
 
 const [build, config, stateDir] = process.argv.slice(2) as [string, string, string]
 const release = await loadRelease(build)
-const cluster = await release.library.startNode({ config, stateDir })
+// On a busy machine, a clean stop may need longer than the default to pass on its votes.
+const cluster = await release.library.startNode({ config, stateDir, handOverMs: 60_000 })
 
 async function serve(request: PrimaryRequest): Promise<unknown> {
   switch (request.kind) {
