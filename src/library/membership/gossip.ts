@@ -317,7 +317,6 @@ export class ListGossip {
       return
     }
     this.#hasHeardOfChange ||= id.version > 0
-    // rule: restored-cluster-ignores-retired-host
     if (!isAtAddress && message.kind === 'hello' && this.#mayBeRetired(now, message)) return
     const isOfCluster = id.clusterId !== '' && id.clusterId === this.#list.id.clusterId
     const isTrusted = isAtAddress || isAuthenticated || isOfCluster

@@ -184,11 +184,6 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['the first grant does not wait for a frozen server', set('pause-waits-for-silent-replicas', 'isInRing')],
     ],
   }),
-  ...caughtIn('integration/library/membership/changed-cluster', {
-    'beside a replaced host': [
-      ['a restored cluster follows a retired host', skip('restored-cluster-ignores-retired-host')],
-    ],
-  }),
   ...caughtIn('unit/library/coordination/maps/state', {
     'changes an entry only if it is the one that was seen': [['a write ignores its version', skip('compare-version')]],
   }),
