@@ -21,6 +21,16 @@ export const JOIN_SAFELY = 0x100
  * predate this flag refuse it with INVALID_PARAM.
  */
 export const JOIN_EARLY_RECEIPTS = 0x200
+
+/**
+ * With JOIN_EARLY_RECEIPTS: the replica may send and get *direct receipts*. On the fast path, one is sent without the
+ * token, so it is unordered, and may be lost or duplicated. Otherwise it is ordered, and arrives as a plain receipt.
+ * Daemons before 0.4.0 refuse this flag with INVALID_PARAM.
+ */
+export const JOIN_DIRECT_RECEIPTS = 0x800
+/** The fourth byte of a direct receipt, which is all that distinguishes it from a plain one. */
+export const DIRECT_RECEIPT_TYPE = 52
+
 const RECEIPT_PREFIX = 0x29024d52
 const RECORD_PREFIX = 0x2c024d52
 const CONFIRM_PREFIX = 0x42024d52

@@ -266,6 +266,8 @@ export interface ReplicationAlgorithm<Result> {
   readonly quorumTimedOut?: (() => void) | undefined
   /** Present if the algorithm needs safe delivery. Called before the first event if the group lacks that. */
   confirmByMessage?(): void
+  /** Called after a join if the engine accepts direct receipts (JOIN_DIRECT_RECEIPTS). Events may precede the call. */
+  useDirectReceipts?(): void
   forceRecovery?(): boolean
   setVoter?(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void
 }
