@@ -20,8 +20,8 @@ import { settledWithin } from '../core/validation/wait-options.js'
 
 interface Loading {
   done: Promise<void>
-  /** Resolves when each service has joined its group, or has failed to. */
-  joined: Promise<unknown>
+  /** The services that are starting. A promise resolves when its service has joined its group, or has failed to. */
+  readonly starting: Map<string, Promise<unknown>>
   failure?: Error
 }
 
@@ -97,12 +97,12 @@ export async function runningServices(cluster: ClusterHandle): Promise<readonly 
 /** Starts replicas of the named services, if they are configured. Resolves when they have joined their groups. */
 export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Promise<void> {
   const isNew = names.some(name => !storageOf(cluster).hasDirectory(name))
-  const joins: Promise<void>[] = []
+  const joins = new Map<string, Promise<void>>()
   const hold = async (name: string): Promise<void> => {
     const replica = await serviceReplica(cluster, name)
     // If the configuration cannot be read, the replica reports that and retries.
     if (replica !== undefined && (await isServiceConfigured(cluster, name).catch(() => true)))
-      joins.push(replica.hold())
+      joins.set(name, replica.hold())
   }
   const state = loadingOf(cluster)
   const loading = Promise.all(names.map(hold)).catch((cause: Error) => {
@@ -110,9 +110,14 @@ export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Pro
     cluster.context.alert('error', state.failure.message)
   })
   state.done = Promise.all([state.done, loading]).then(() => {})
-  const joined = loading.then(() => Promise.all(joins))
-  state.joined = Promise.allSettled([state.joined, joined]).then(() => {})
-  return settledWithin(isNew ? FIRST_JOIN_MS : JOIN_MS, joined)
+  const starts = names.map(name => {
+    const start = Promise.allSettled([loading.then(() => joins.get(name))]).then(() => {
+      if (state.starting.get(name) === start) state.starting.delete(name)
+    })
+    state.starting.set(name, start)
+    return start
+  })
+  return settledWithin(isNew ? FIRST_JOIN_MS : JOIN_MS, Promise.all(starts))
 }
 
 /** Like `holdServices`, but only on a voter. A node that becomes a voter later starts the replicas then. */
@@ -133,13 +138,27 @@ export async function servicesLoaded(cluster: ClusterHandle): Promise<void> {
 }
 
 function loadingOf(cluster: ClusterHandle): Loading {
-  return cluster.context.feature(SERVICES_LOADING, () => ({ done: Promise.resolve(), joined: Promise.resolve() }))
+  return cluster.context.feature(SERVICES_LOADING, () => ({ done: Promise.resolve(), starting: new Map() }))
 }
 
-/** Forced recovery of all services that wait for missing nodes. Returns the names of those that needed it. */
+/**
+ * Forced recovery of all services that wait for missing nodes. Returns the names of those that needed it. If some do
+ * not finish starting, it recovers the others, and then rejects.
+ */
 export async function forceQuorum(cluster: ClusterHandle, omitted: readonly string[] = []): Promise<readonly string[]> {
+  const { starting } = loadingOf(cluster)
+  const stillStarting = (): string[] => [...starting.keys()].filter(name => !omitted.includes(name))
+  await settledWithin(RECOVERY_JOIN_MS, Promise.all(stillStarting().map(name => starting.get(name))))
+  const late = stillStarting()
   const force = async (name: string): Promise<readonly string[]> =>
-    !omitted.includes(name) && (await (await serviceReplica(cluster, name))?.forceQuorum()) ? [name] : []
-  await settledWithin(RECOVERY_JOIN_MS, loadingOf(cluster).joined)
-  return (await Promise.all((await runningServices(cluster)).map(force))).flat().sort()
+    !omitted.includes(name) && !late.includes(name) && (await (await serviceReplica(cluster, name))?.forceQuorum())
+      ? [name]
+      : []
+  const forced = (await Promise.all((await runningServices(cluster)).map(force))).flat().sort()
+  if (late.length === 0) return forced
+  throw new ClusterError(
+    CsError.TRY_AGAIN,
+    `The forced recovery is incomplete. Still starting after ${RECOVERY_JOIN_MS / 1000} s: ${late.join(', ')}. ` +
+      `Recovered: ${forced.join(', ') || 'none'}. Repeat it when these services have started`,
+  )
 }

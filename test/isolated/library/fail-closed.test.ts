@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
+import { SHARED_GROUP_PREFIX } from '../../../src/engine/services/cpg/shared-groups.js'
 import { ComponentCleanups } from '../../../src/library/availability/agent/components/component-cleanups.js'
 import { isGuarded } from '../../../src/library/availability/agent/guard/process-guard.js'
 import { SYSTEM_HOST } from '../../../src/library/availability/agent/host/system-host.js'
@@ -15,7 +16,7 @@ import { LeaseLength } from '../../../src/library/coordination/common/lease.js'
 import { serviceVoters } from '../../../src/library/coordination/replica/service-voters.js'
 import { askServerStatus } from '../../../src/library/coordination/server-connection/server-requests.js'
 import { ConfiguredNodes } from '../../../src/library/core/nodelist/configured-nodes.js'
-import { holdServices, serviceReplica } from '../../../src/library/operations/services.js'
+import { forceQuorum, holdServices, serviceReplica } from '../../../src/library/operations/services.js'
 import { configuredVoters } from '../../../src/library/replication/arguments.js'
 import { fakeCluster } from '../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../support/library/fake-cpg.js'
@@ -75,6 +76,28 @@ describe('a service that cannot be loaded', () => {
     t.mock.method((await serviceReplica(cluster, 'maps'))!, 'hold', fail)
     await holdServices(cluster, ['maps'])
     await assert.rejects(cluster.ready(), /Cannot load a built-in service: EMFILE/)
+  })
+})
+
+describe('a service that does not finish starting', () => {
+  it('fails a forced recovery, which still recovers the others', async t => {
+    const { cluster } = node(t)
+    const [locks, maps] = [(await serviceReplica(cluster, 'locks'))!, (await serviceReplica(cluster, 'maps'))!]
+    let finishStart = () => {}
+    t.mock.method(locks, 'hold', async () => {})
+    t.mock.method(maps, 'hold', () => new Promise<void>(resolve => (finishStart = resolve)))
+    for (const replica of [locks, maps]) t.mock.method(replica, 'forceQuorum', async () => true)
+    t.mock.method(cluster.cpg, 'groups', async () => ['locks', 'maps'].map(name => SHARED_GROUP_PREFIX + name))
+    void holdServices(cluster, ['locks', 'maps'])
+    assert.deepEqual(await forceQuorum(cluster, ['maps']), ['locks'])
+
+    const recovery = forceQuorum(cluster)
+    t.mock.timers.tick(60_000)
+    await assert.rejects(recovery, /Still starting after 60 s: maps\. Recovered: locks\./)
+
+    const repeated = forceQuorum(cluster)
+    finishStart()
+    assert.deepEqual(await repeated, ['locks', 'maps'])
   })
 })
 
