@@ -98,14 +98,17 @@ export interface ServiceUnit {
 
 export type ComponentCategory = 'sa_aware' | 'proxy' | 'proxied' | 'local'
 
-export type ComponentCapability =
-  | 'x_active_and_y_standby'
-  | 'x_active_or_y_standby'
-  | 'one_active_or_y_standby'
-  | 'one_active_or_one_standby'
-  | 'x_active'
-  | '1_active'
-  | 'non_preinstantiable'
+/** The capability models, in the order of their values in the C headers, which start at 1. */
+export const COMPONENT_CAPABILITIES = [
+  'x_active_and_y_standby',
+  'x_active_or_y_standby',
+  'one_active_or_y_standby',
+  'one_active_or_one_standby',
+  'x_active',
+  '1_active',
+  'non_preinstantiable',
+] as const
+export type ComponentCapability = (typeof COMPONENT_CAPABILITIES)[number]
 
 /** The recovery actions for a component error, in the order of their values in the C header, which start at 1. */
 export const ERROR_RECOVERIES = [

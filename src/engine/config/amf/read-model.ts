@@ -9,9 +9,9 @@ import {
   type AmfApplication,
   type AmfModel,
   type AmfNode,
+  COMPONENT_CAPABILITIES,
   type CommandName,
   type Component,
-  type ComponentCapability,
   type ComponentCommand,
   type ComponentServiceInstance,
   ERROR_RECOVERIES,
@@ -34,15 +34,6 @@ export type AmfReading =
   | { readonly problems: readonly AmfProblem[] }
 
 const REDUNDANCY_MODELS: readonly RedundancyModel[] = ['2n', 'nplusm', 'nway', 'nwayactive', 'noredundancy']
-const CAPABILITIES: readonly ComponentCapability[] = [
-  'x_active_and_y_standby',
-  'x_active_or_y_standby',
-  'one_active_or_y_standby',
-  'one_active_or_one_standby',
-  'x_active',
-  '1_active',
-  'non_preinstantiable',
-]
 /** The misspelling of `no_recommendation` that openais used. */
 const OLD_RECOVERY = 'no_recomondation'
 
@@ -228,7 +219,7 @@ function warnOfCount(reader: ObjectReader, key: string, count: number): void {
 
 function readComponent(reader: ObjectReader, outer: CommandFolder): Component {
   const folder = reader.text('clccli_path') ?? outer
-  const capability = reader.word('saAmfCompCapability', CAPABILITIES, undefined)
+  const capability = reader.word('saAmfCompCapability', COMPONENT_CAPABILITIES, undefined)
   const most = capability.startsWith('x_') ? Number.POSITIVE_INFINITY : 1
   const answerMs = reader.whole('saAmfCompDefaultCallbackTimeOut', ANSWER_MS, 1)
   const component: Component = {

@@ -1,7 +1,7 @@
 // The calls behind the C functions of AMF A.01.01 (docs/reference/c-libraries.md). In: validated arguments. Out:
 // results with the codes of B.01.01, which the C library renumbers. The node's agent executes the requests.
 
-import type { ComponentCapability, ErrorRecovery } from '../../../engine/config/amf/model.js'
+import { COMPONENT_CAPABILITIES, type ErrorRecovery } from '../../../engine/config/amf/model.js'
 import {
   SA_AIS_ERR_BAD_OPERATION,
   SA_AIS_ERR_INVALID_PARAM,
@@ -25,7 +25,7 @@ interface ErrorReport {
 
 const AMF = new SaService<A01Session>({ releaseCode: 'A', majorVersion: 1, minorVersion: 1 })
 
-// These lists are in the order of the values in the C header, which start at 1.
+/** In the order of the values in the C header, which start at 1. */
 const RECOVERIES: readonly (ErrorRecovery | 'internally_recovered')[] = [
   'no_recommendation',
   'internally_recovered',
@@ -35,15 +35,6 @@ const RECOVERIES: readonly (ErrorRecovery | 'internally_recovered')[] = [
   'node_failover',
   'node_failfast',
   'cluster_reset',
-]
-const CAPABILITIES: readonly ComponentCapability[] = [
-  'x_active_and_y_standby',
-  'x_active_or_y_standby',
-  'one_active_or_y_standby',
-  'one_active_or_one_standby',
-  'x_active',
-  '1_active',
-  'non_preinstantiable',
 ]
 const OPERATION_FLAGS = { none: 0, switchover: 1, shutdown: 2 } as const
 /** The last value of `SaErrorT`. */
@@ -113,7 +104,7 @@ export function saAmfA01ReadinessStateGet(handle: bigint, name: string): Reply {
 export function saAmfA01ComponentCapabilityModelGet(handle: bigint, name: string): Reply {
   return run(handle, [name], async session => {
     const { capability } = await session.statusOf(await session.dnOf('safComp', name))
-    return CAPABILITIES.indexOf(capability) + 1
+    return COMPONENT_CAPABILITIES.indexOf(capability) + 1
   })
 }
 
