@@ -12,6 +12,7 @@ import { interopSkip, type Testbed, until } from '../support/testbed/testbed.js'
 const TSHARK_MS = 60_000
 /** Fewer datagrams of a node than this would mean that the capture missed the ring. */
 const DATAGRAMS_MIN = 50
+const UDP_HEADER_BYTES = 8
 
 for (const transport of ['udpu', 'udp'] as const) {
   describe(`a mixed ring over ${transport}, captured`, { skip: interopSkip() }, () => {
@@ -57,9 +58,10 @@ for (const transport of ['udpu', 'udp'] as const) {
         [
           '-r',
           file,
-          // Not the datagrams that ask whether the host of a lost node is alive.
+          // Not the datagrams that ask whether the host of a lost node is alive, nor the empty ones that refresh
+          // neighbour caches.
           '-Y',
-          'udp && udp.dstport != 9',
+          `udp && udp.dstport != 9 && udp.length != ${UDP_HEADER_BYTES}`,
           '-o',
           'ip.check_checksum:TRUE',
           '-T',
@@ -86,8 +88,6 @@ for (const transport of ['udpu', 'udp'] as const) {
       const ofC = new Set([...(verdicts.get(1)?.keys() ?? []), ...(verdicts.get(3)?.keys() ?? [])])
       const ours = verdicts.get(2)
       assert.ok(ours && sum(ours) >= DATAGRAMS_MIN, 'too little captured')
-      // The datagrams that refresh neighbour caches are empty.
-      ours.delete('eth:ethertype:ip:udp')
       for (const verdict of ours.keys()) {
         assert.match(verdict, /^eth:ethertype:ip:udp:corosync_totemnet:data$/)
         assert.ok(ofC.has(verdict), `${verdict} is said of ours only`)
