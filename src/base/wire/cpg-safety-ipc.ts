@@ -2,6 +2,7 @@
 // clients never request it, and clients never request it from a C daemon, which lacks the key below. Converts between
 // values and bytes.
 
+import { copyBytes } from './copy.js'
 import { readU32, writeU32 } from './cursor.js'
 import { RESPONSE_HEADER_LENGTH, writeResponseHeader } from './service.js'
 
@@ -30,7 +31,9 @@ export const JOIN_EARLY_RECEIPTS = 0x200
 export const JOIN_DIRECT_RECEIPTS = 0x800
 /** The fourth byte of a direct receipt, which is all that distinguishes it from a plain one. */
 export const DIRECT_RECEIPT_TYPE = 52
+export const DIRECT_RECEIPT_BYTES_MAX = 128
 
+const DIRECT_RECEIPT_PREFIX = 0x024d52 | (DIRECT_RECEIPT_TYPE << 24)
 const RECEIPT_PREFIX = 0x29024d52
 const RECORD_PREFIX = 0x2c024d52
 const CONFIRM_PREFIX = 0x42024d52
@@ -44,11 +47,22 @@ export function isReadBarrier(buf: Uint8Array, off: number, len: number): boolea
 }
 
 /** The mask of the JOIN flags that configure safe delivery. */
-export const JOIN_SAFETY_FLAGS = JOIN_SAFELY | JOIN_EARLY_RECEIPTS
+export const JOIN_SAFETY_FLAGS = JOIN_SAFELY | JOIN_EARLY_RECEIPTS | JOIN_DIRECT_RECEIPTS
+
+export function isDirectReceipt(buf: Uint8Array, off: number, len: number): boolean {
+  return len >= 4 && len <= DIRECT_RECEIPT_BYTES_MAX && readU32(buf, off, true) === DIRECT_RECEIPT_PREFIX
+}
+
+/** Writes a direct receipt as a plain one, at the start of `into`. */
+export function writePlainReceipt(buf: Uint8Array, off: number, len: number, into: Uint8Array): void {
+  copyBytes(buf, off, into, 0, len)
+  writeU32(into, 0, RECEIPT_PREFIX, true)
+}
 
 export function earlyKindOf(buf: Uint8Array, off: number, len: number): 'record' | 'receipt' | undefined {
   const prefix = len < 4 ? 0 : readU32(buf, off, true)
-  return prefix === RECORD_PREFIX ? 'record' : prefix === RECEIPT_PREFIX ? 'receipt' : undefined
+  if (prefix === RECORD_PREFIX) return 'record'
+  return prefix === RECEIPT_PREFIX || prefix === DIRECT_RECEIPT_PREFIX ? 'receipt' : undefined
 }
 
 const LAST_FIELD = new DataView(new ArrayBuffer(8))

@@ -9,7 +9,7 @@ import type { ServiceWire } from '../../base/wire/service-wire.js'
 import type { Packer } from '../pg/packer.js'
 import { type FrameQueue, GroupBits } from '../pg/types.js'
 import type { ServiceTable } from './table.js'
-import type { RingPort } from './types.js'
+import type { FastPathPort, RingPort } from './types.js'
 
 const NOTHING = new Uint8Array(0)
 /**
@@ -22,18 +22,19 @@ export const CROWDED_MESSAGES = 1024
 export interface OutboxOptions {
   readonly nodeId: number
   readonly wire: ServiceWire
-  readonly ring: FrameQueue
+  readonly ring: FrameQueue & Partial<FastPathPort>
   readonly packer: Packer
   readonly table: ServiceTable
   /** Called when a previously rejected message would now be accepted. */
   readonly ready: () => void
 }
 
-export class ServiceOutbox implements RingPort {
+export class ServiceOutbox implements RingPort, FastPathPort {
+  readonly fastPath: FastPathPort = this
   readonly nodeId: number
   readonly wire: ServiceWire
   readonly littleEndian: boolean
-  readonly #ring: FrameQueue
+  readonly #ring: OutboxOptions['ring']
   readonly #packer: Packer
   readonly #table: ServiceTable
   readonly #ready: () => void
@@ -64,6 +65,19 @@ export class ServiceOutbox implements RingPort {
 
   get position(): number {
     return this.#ring.position
+  }
+
+  get isFastPathOn(): boolean {
+    // rule: no-fast-path-during-sync
+    return this.#open && this.#ring.isFastPathOn === true
+  }
+
+  startRound(): number {
+    return this.#ring.startRound!()
+  }
+
+  sendDirect(buf: Uint8Array, off: number, len: number): void {
+    this.#ring.sendDirect!(buf, off, len)
   }
 
   get heldMessages(): number {

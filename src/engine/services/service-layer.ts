@@ -206,6 +206,14 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
     this.reassembly.receive(buf, off, len, originNodeId, foreign)
   }
 
+  deliverDirect(buf: Uint8Array, off: number, len: number, originNodeId: number, foreign: boolean): void {
+    this.table.receiveDirect(buf, off, len, originNodeId, foreign !== this.ring.littleEndian)
+  }
+
+  roundCompleted(round: number): void {
+    this.table.roundCompleted(round)
+  }
+
   safeReached(position: number): void {
     this.table.safeReached(position)
   }

@@ -23,6 +23,8 @@ export interface TableStats {
   unknownFunction: number
   /** The number of messages shorter than their handler's minimum length. */
   short: number
+  /** The number of direct messages that are malformed, or of a type that must be ordered. */
+  refusedDirect: number
 }
 
 /** Called before the handler of a message. */
@@ -30,12 +32,12 @@ export type MessageTracer = (serviceId: number, message: string, origin: number,
 
 export class ServiceTable {
   tracer: MessageTracer | undefined
-  readonly stats: TableStats = { malformed: 0, unknownService: 0, unknownFunction: 0, short: 0 }
+  readonly stats: TableStats = { malformed: 0, unknownService: 0, unknownFunction: 0, short: 0, refusedDirect: 0 }
   /** The services that have timers. */
   readonly #timed: Service[] = []
   /** Their `nextDeadline` methods, looked up once because every turn of the loop calls them. */
   readonly #deadlines: (() => number)[] = []
-  /** The services that are notified of the ring's safe position. */
+  /** The services that are notified of the ring's safe position and of its rounds. */
   readonly #cautious: Service[] = []
   readonly #byId: (ServiceCounters | null)[] = new Array<ServiceCounters | null>(SERVICE_COUNT_MAX).fill(null)
   readonly #log: LogSink
@@ -95,6 +97,14 @@ export class ServiceTable {
     handler.receive(buf, off, len, origin, little)
   }
 
+  /** Dispatches a message that has bypassed the total order. */
+  receiveDirect(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
+    const id = this.#wire.identify(buf, off, len, little)
+    const handler = id < 0 ? undefined : this.#byId[serviceOf(id)]?.service.handlers[functionOf(id)]
+    if (handler?.receiveDirect === undefined || len < handler.minLength) this.stats.refusedDirect++
+    else handler.receiveDirect(buf, off, len, origin, little)
+  }
+
   countSent(id: number): void {
     const entry = this.#byId[serviceOf(id)]
     if (entry) entry.sent[functionOf(id)]!++
@@ -111,6 +121,10 @@ export class ServiceTable {
   awaitsSafe(): boolean {
     for (let i = 0; i < this.#cautious.length; i++) if (this.#cautious[i]!.awaitsSafe?.()) return true
     return false
+  }
+
+  roundCompleted(round: number): void {
+    for (let i = 0; i < this.#cautious.length; i++) this.#cautious[i]!.roundCompleted?.(round)
   }
 
   start(): void {

@@ -16,6 +16,8 @@ export interface RingHandler {
    * retransmit the frame.
    */
   receive(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void
+  /** Handles the same message if another node has sent it directly. Without this function, it is dropped. */
+  readonly receiveDirect?: RingHandler['receive'] | undefined
 }
 
 export interface Service {
@@ -33,6 +35,8 @@ export interface Service {
   /** Called when every node has the messages up to `position`; see TotemUpper. */
   safeReached?(position: number): void
   awaitsSafe?(): boolean
+  /** Called when the rounds up to this one are complete; see FastPathPort. */
+  roundCompleted?(round: number): void
   /** Called just before the node starts looking for peers. Messages sent here are delivered in its first ring. */
   start?(): void
   /** Returns when `expire` is next due, in ms, or Infinity if never. */
@@ -43,6 +47,16 @@ export interface Service {
   exit?(): void
   /** After `exit`, returns whether the service's final messages have been delivered. */
   exited?(): boolean
+}
+
+/** Communication without the token. Use the methods only while `isFastPathOn`. */
+export interface FastPathPort {
+  /** False during a synchronisation. */
+  readonly isFastPathOn: boolean
+  /** Asks all members whether they are still in this ring. Returns a rising id. A ring change abandons the round. */
+  startRound(): number
+  /** Sends a short message to the other members. It is unordered, and may be lost or duplicated. */
+  sendDirect(buf: Uint8Array, off: number, len: number): void
 }
 
 /**
@@ -57,6 +71,7 @@ export interface RingPort {
   readonly littleEndian: boolean
   /** The position in the ring's total order of the current or most recently delivered message. */
   readonly position: number
+  readonly fastPath?: FastPathPort
   /**
    * Sends an ordinary message given in two parts. Returns false if the queue is full or a synchronisation is running;
    * the request must then be retried after the executive's `ready` callback.

@@ -4,7 +4,7 @@
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
-import { JOIN_EARLY_RECEIPTS, JOIN_SAFELY } from '../../base/wire/cpg-safety-ipc.js'
+import { JOIN_SAFELY, JOIN_SAFETY_FLAGS } from '../../base/wire/cpg-safety-ipc.js'
 import { textBytes } from '../../base/wire/text.js'
 import {
   CPG_DELIVER_INITIAL_TOTEM_CONF,
@@ -62,7 +62,7 @@ export interface SendOptions {
 const JOIN_CHECKS = { onEvent: checkFunction, onEnd: checkFunction, onMissed: checkFunction, delivery: checkDelivery }
 const SEND_CHECKS = { safe: checkBoolean }
 
-/** An internal join option that only replicas use. It sets the JOIN_EARLY_RECEIPTS flag. */
+/** An internal join option that only replicas use. It sets JOIN_EARLY_RECEIPTS and JOIN_DIRECT_RECEIPTS. */
 export const EARLY_RECEIPTS: unique symbol = Symbol('early receipts')
 
 /** An internal join option: the membership ends with the daemon, even with `reconnect`. Replicas cannot have a gap. */
@@ -241,6 +241,14 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     return this.#scheduled
   }
 
+  /**
+   * True if the node has accepted JOIN_DIRECT_RECEIPTS.
+   * @internal
+   */
+  get hasDirectReceipts(): boolean {
+    return this.#hasEarlyReceipts && this.#member.hasDirectReceipts === true
+  }
+
   // The methods below are for the cluster handle that created the group.
 
   /**
@@ -267,7 +275,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
    * @deprecated `cluster.cpg.join` has already joined.
    */
   async start(): Promise<void> {
-    const safety = (this.#isSafe ? JOIN_SAFELY : 0) | (this.#hasEarlyReceipts ? JOIN_EARLY_RECEIPTS : 0)
+    const safety = this.#hasEarlyReceipts ? JOIN_SAFETY_FLAGS : this.#isSafe ? JOIN_SAFELY : 0
     const flags = CPG_DELIVER_INITIAL_TOTEM_CONF | safety
     const code = await this.#member.join(this.#nameBytes, process.pid, flags)
     if (code !== CsError.OK) {

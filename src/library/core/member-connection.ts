@@ -46,6 +46,8 @@ export interface MemberConnection {
    * if they were in flight, and with ConnectionError if the daemon has not returned in time.
    */
   readonly rejoins?: boolean
+  /** After a join with JOIN_DIRECT_RECEIPTS: true if the node has accepted that flag. */
+  readonly hasDirectReceipts?: boolean
   /** True once the node has released the membership. Unread events may remain. */
   readonly ended: boolean
   /** Why the connection was lost, if a result code is not specific enough. */

@@ -24,6 +24,7 @@ import {
 import {
   ANSWERED_GUARANTEE,
   CpgSafetyEvent,
+  JOIN_DIRECT_RECEIPTS,
   JOIN_EARLY_RECEIPTS,
   JOIN_SAFELY,
   readSafetyEvent,
@@ -68,6 +69,8 @@ const SHORT_BYTES = 16 << 10
 const ROSTER_PREFIX = `replicas of ${SHARED_GROUP_PREFIX}`
 /** The maximum message size on a roster group's connection; enough for a membership event with thousands of members. */
 const ROSTER_MESSAGE_BYTES = 128 << 10
+/** The flags that older daemons refuse, newest first. A replica works without them. */
+const OPTIONAL_JOIN_FLAGS = [JOIN_DIRECT_RECEIPTS, JOIN_EARLY_RECEIPTS]
 /** The timeout of the finalize request to the daemon. */
 const FINALIZE_MS = 1000
 
@@ -98,6 +101,7 @@ export class IpcMemberConnection implements MemberConnection {
   #poolsMessages = false
   #refusal: CsErrorCode | undefined
   lostBy: Error | undefined
+  hasDirectReceipts = false
   #ended = false
   #closing: Promise<void> | undefined
   #rings = false
@@ -150,9 +154,15 @@ export class IpcMemberConnection implements MemberConnection {
       this.#client.close()
       return this.#refusal
     }
-    const code = await this.#insist(joinRequest(name, pid, flags))
-    const isOlderDaemon = code === CsError.INVALID_PARAM && (flags & JOIN_EARLY_RECEIPTS) !== 0
-    return isOlderDaemon ? this.#insist(joinRequest(name, pid, flags & ~JOIN_EARLY_RECEIPTS)) : code
+    let code = await this.#insist(joinRequest(name, pid, flags))
+    for (const flag of OPTIONAL_JOIN_FLAGS) {
+      if (code !== CsError.INVALID_PARAM || (flags & flag) === 0) continue
+      flags &= ~flag
+      code = await this.#insist(joinRequest(name, pid, flags))
+    }
+    // rule: direct-receipts-need-daemon
+    this.hasDirectReceipts = (flags & JOIN_DIRECT_RECEIPTS) !== 0
+    return code
   }
 
   async leave(name: Uint8Array, pid: number): Promise<CsErrorCode> {

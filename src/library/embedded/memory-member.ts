@@ -12,6 +12,7 @@ import type { SendAnswer } from '../core/open-sends.js'
 import type { MailboxClient } from './mailbox-client.js'
 
 export class MemoryMemberConnection implements MemberConnection {
+  readonly hasDirectReceipts = true
   readonly #onClose: () => void
   readonly #mailbox: MailboxClient
   readonly #assembly = new Assembly()

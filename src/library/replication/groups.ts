@@ -100,6 +100,7 @@ export class ReplicaGroups {
       onEnd,
     } as SafeJoinOptions
     this.#messages = await cpg.join(this.#name, options)
+    if (this.#messages.hasDirectReceipts) this.#algorithms.front.useDirectReceipts?.()
     this.wake()
   }
 

@@ -135,6 +135,7 @@ export class Executive {
     this.#pacer = new TokenPacer(this.#node.nodeId, {
       now: () => this.#loop.now,
       awaitRequests: timeoutMs => this.#awaitRequests(timeoutMs),
+      isFastPathOn: () => this.#node.layer.port.fastPath?.isFastPathOn === true,
     })
     if (setup.ipc === undefined) this.#startPacer()
     this.#members = new LocalMembers({

@@ -5,7 +5,12 @@
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
-import { JOIN_EARLY_RECEIPTS, JOIN_SAFELY, JOIN_SAFETY_FLAGS } from '../../base/wire/cpg-safety-ipc.js'
+import {
+  JOIN_DIRECT_RECEIPTS,
+  JOIN_EARLY_RECEIPTS,
+  JOIN_SAFELY,
+  JOIN_SAFETY_FLAGS,
+} from '../../base/wire/cpg-safety-ipc.js'
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import {
   type CpgConnection,
@@ -293,7 +298,9 @@ class LocalMember implements CpgListener {
     switch (this.#requests.kind) {
       case RequestKind.JOIN:
         this.#pid = a
-        if ((b & JOIN_SAFELY) !== 0) this.#connection.deliverSafely((b & JOIN_EARLY_RECEIPTS) !== 0)
+        if ((b & JOIN_SAFELY) !== 0) {
+          this.#connection.deliverSafely((b & JOIN_EARLY_RECEIPTS) !== 0, (b & JOIN_DIRECT_RECEIPTS) !== 0)
+        }
         return this.#connection.join(buf.slice(off, off + len), a, b & ~JOIN_SAFETY_FLAGS)
       case RequestKind.LEAVE:
         return this.#connection.leave(buf.slice(off, off + len), a)

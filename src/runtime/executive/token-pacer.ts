@@ -33,6 +33,8 @@ export interface PacerHost {
   now(): number
   /** Sleeps until local members have requests, performs them, and reads the clock. Returns false after a timeout. */
   awaitRequests(timeoutMs: number): boolean
+  /** On the fast path, receipts do not wait for the token, and the pacer does not see them. */
+  isFastPathOn?(): boolean
 }
 
 export class TokenPacer {
@@ -80,7 +82,9 @@ export class TokenPacer {
   }
 
   get isPacing(): boolean {
-    return this.#phase >= TRIAL_WRITES && this.#credit >= CREDIT_MIN && this.isEnabled
+    if (this.#phase < TRIAL_WRITES || this.#credit < CREDIT_MIN) return false
+    // rule: no-pacing-on-fast-path
+    return this.isEnabled && this.#host.isFastPathOn?.() !== true
   }
 
   get #majority(): number {

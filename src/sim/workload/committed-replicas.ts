@@ -101,7 +101,11 @@ class CommittedReplica implements CpgListener, SimReplica {
     this.#majority = majority
     this.connection = host.node!.cpg!.connect(this)
     if (host.index < (plan.agreed ?? 0)) front.confirmByMessage()
-    else this.connection.deliverSafely(true)
+    else {
+      this.connection.deliverSafely(true, true)
+      const algorithm: ReplicationAlgorithm<Applied> = front
+      algorithm.useDirectReceipts?.()
+    }
     this.sender = new ReplicaSender(context, this)
     committed.started(copy)
     this.#watch(host.now)

@@ -14,6 +14,12 @@ import {
   writeCpgPartialMcastHeader,
   writeCpgProc,
 } from '../../../base/wire/cpg.js'
+import {
+  DIRECT_RECEIPT_BYTES_MAX,
+  isDirectReceipt,
+  isReadBarrier,
+  writePlainReceipt,
+} from '../../../base/wire/cpg-safety-ipc.js'
 import { messageId, ServiceId } from '../../../base/wire/service.js'
 import type { RingPort } from '../types.js'
 import { type KnownGroup, sameName } from './groups.js'
@@ -31,12 +37,14 @@ import {
   type CpgPartialType,
   CpgReason,
 } from './types.js'
+import type { UnorderedMessages } from './unordered.js'
 
 export type ConnectionState = 'unjoined' | 'joinStarted' | 'joinCompleted' | 'leaveStarted' | 'closed'
 
 /** The operations that a connection needs from the CPG service. */
 export interface LocalConnectionHost {
   readonly port: RingPort
+  readonly unordered: UnorderedMessages
   /**
    * Whether a handle can be reused after its own leave has been delivered, as the manual promises. The C engine never
    * resets the handle, which keeps receiving the group's events and cannot join again. Only LocalConnection reads this.
@@ -66,6 +74,8 @@ export interface LocalConnectionHost {
 }
 
 const NOTHING = new Uint8Array(0)
+/** Shared by all connections, because the ring copies a message at once. */
+const PLAIN_RECEIPT = new Uint8Array(DIRECT_RECEIPT_BYTES_MAX)
 /** Added to the connection's serial in a multicast whose sender wants an acknowledgement once every node has it. */
 export const ANSWERED_SERIAL = 2 ** 32
 
@@ -80,6 +90,8 @@ export class LocalConnection implements CpgConnection {
   readonly #program: CpgListener
   /** The wrapper that holds events until every node has them, if safe delivery is enabled. */
   safe: SafeDelivery | undefined
+  /** See JOIN_DIRECT_RECEIPTS. */
+  hasDirectReceipts = false
   /** Tracks the multicasts that must be acknowledged once every node has them. */
   sends: SafeSends | undefined
   /** The connection's id, which is higher for newer connections. Multicasts carry it to identify their connection. */
@@ -92,6 +104,8 @@ export class LocalConnection implements CpgConnection {
   /** The number of membership events sent to this connection. */
   transitions = 0
   readonly #host: LocalConnectionHost
+  /** Distinguishes the memberships of a handle that is reused. */
+  #joins = 0
   /** The value of `transitions` when the first fragment of a partial message was sent. */
   #partialBegan = 0
   /** The multicast header, built once per join. Only its length fields change between messages. */
@@ -106,8 +120,9 @@ export class LocalConnection implements CpgConnection {
     this.serial = serial
   }
 
-  deliverSafely(hasEarlyReceipts = false): void {
+  deliverSafely(hasEarlyReceipts = false, hasDirectReceipts = false): void {
     if (this.safe !== undefined) return
+    this.hasDirectReceipts = hasEarlyReceipts && hasDirectReceipts
     this.safe = new SafeDelivery(
       this.listener,
       () => this.#host.beginsWaiting(this),
@@ -133,6 +148,7 @@ export class LocalConnection implements CpgConnection {
     this.group = this.#host.obtainGroup(group)
     this.group.connections = newestFirst([...this.group.connections, this])
     this.pid = pid
+    this.#joins++
     const { nodeId, littleEndian } = this.#host.port
     writeCpgMcastHeader(group, pid, 0, nodeId, this.serial, this.#mcastHead, 0, littleEndian)
     if ((flags & CPG_DELIVER_INITIAL_TOTEM_CONF) !== 0) this.#host.wantsConfiguration(this)
@@ -158,9 +174,36 @@ export class LocalConnection implements CpgConnection {
   mcast(buf: Uint8Array, off: number, len: number, answered = false): CsErrorCode {
     if (!this.#joined()) return CsError.NOT_EXIST
     if (len > CPG_MAX_DELIVERY_LENGTH) return CsError.TOO_BIG
+    const { port, unordered } = this.#host
+    setCpgMcastDataLength(this.#mcastHead, 0, len, port.littleEndian)
+    if (this.safe?.hasEarlyReceipts !== true) return this.#order(buf, off, len, answered)
+    // rule: unordered-only-after-join
+    const mayBypass = this.state === 'joinCompleted' && !answered
+    if (this.hasDirectReceipts && isDirectReceipt(buf, off, len)) {
+      if (mayBypass && unordered.sendReceipt(this.#mcastHead, buf, off, len)) return CsError.OK
+      writePlainReceipt(buf, off, len, PLAIN_RECEIPT)
+      // rule: ordered-receipt-is-plain
+      return this.#order(PLAIN_RECEIPT, 0, len, answered)
+    }
+    if (mayBypass && isReadBarrier(buf, off, len) && this.#sendBarrier(buf, off, len)) return CsError.OK
+    return this.#order(buf, off, len, answered)
+  }
+
+  #sendBarrier(buf: Uint8Array, off: number, len: number): boolean {
+    if (!this.#host.unordered.takesBarrier) return false
+    // Do not use `slice`, which does not copy when `buf` is a Buffer.
+    const barrier = new Uint8Array(buf.subarray(off, off + len))
+    const membership = this.#joins
+    this.#host.unordered.sendBarrier(() => {
+      // rule: barrier-ends-with-membership
+      if (this.group !== null && membership === this.#joins) this.safe?.barrierReturned(this.pid, barrier)
+    })
+    return true
+  }
+
+  #order(buf: Uint8Array, off: number, len: number, answered: boolean): CsErrorCode {
     const port = this.#host.port
     const head = this.#mcastHead
-    setCpgMcastDataLength(head, 0, len, port.littleEndian)
     if (answered) setCpgMcastConn(head, 0, this.#answeredSerial(), port.littleEndian)
     const isSent = port.send(head, 0, CPG_MCAST_HEADER_LENGTH, buf, off, len)
     if (answered) setCpgMcastConn(head, 0, this.serial, port.littleEndian)

@@ -30,6 +30,10 @@ export class KeptEvents {
     return this.#first === this.#end
   }
 
+  get length(): number {
+    return this.#end - this.#first
+  }
+
   /** The oldest event's position in the total order. */
   get position(): number {
     return this.#records[this.#first * FIELDS]!

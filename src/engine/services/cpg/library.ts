@@ -42,6 +42,7 @@ import {
 import {
   ANSWERED_GUARANTEE,
   CpgSafetyEvent,
+  JOIN_DIRECT_RECEIPTS,
   JOIN_EARLY_RECEIPTS,
   JOIN_SAFELY,
   JOIN_SAFETY_FLAGS,
@@ -315,7 +316,9 @@ export class CpgLibrary implements LibraryInterface {
       return
     }
     const pid = readU32(buf, off + JOIN_PID, true)
-    if ((flags & JOIN_SAFELY) !== 0) program.connection.deliverSafely((flags & JOIN_EARLY_RECEIPTS) !== 0)
+    if ((flags & JOIN_SAFELY) !== 0) {
+      program.connection.deliverSafely((flags & JOIN_EARLY_RECEIPTS) !== 0, (flags & JOIN_DIRECT_RECEIPTS) !== 0)
+    }
     const result = program.connection.join(name, pid, flags & ~(JOIN_SAFETY_FLAGS | JOIN_IN_SLOT))
     if (result === CsError.OK) program.listener.joined(name)
     this.#respond(client, CpgResponse.join, result)

@@ -11,11 +11,14 @@ import type { RingIdentity } from '../../totem/types.js'
 import { KeptEvents } from './kept-events.js'
 import type { CpgListener, CpgMembershipChange, CpgPartialType } from './types.js'
 
+/** Direct receipts have no flow control, so they are dropped while this many events are held. */
+export const KEPT_FOR_DIRECT_MAX = 4096
+
 export class SafeDelivery implements CpgListener {
   readonly #listener: CpgListener
   /** Returns the current event's position in the total order. */
   readonly #position: () => number
-  readonly #hasEarlyReceipts: boolean
+  readonly hasEarlyReceipts: boolean
   readonly #nodeId: number
   readonly #kept = new KeptEvents()
   /**
@@ -31,12 +34,33 @@ export class SafeDelivery implements CpgListener {
     this.#nodeId = nodeId
     this.#listener = listener
     this.#position = position
-    this.#hasEarlyReceipts = hasEarlyReceipts
+    this.hasEarlyReceipts = hasEarlyReceipts
   }
 
   /** Whether any events are waiting to become safe. */
   get isWaiting(): boolean {
     return !this.#kept.isEmpty || this.#unsafeRecord > 0
+  }
+
+  /** Delivers a barrier whose round is over. The read must see all earlier events. */
+  barrierReturned(pid: number, barrier: Uint8Array): void {
+    // rule: barrier-follows-held-events
+    this.#deliverAt(this.#unsafeRecord, this.#nodeId, pid, barrier, 0, barrier.length)
+  }
+
+  deliverDirect(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    // rule: direct-receipt-only-while-certain
+    if (!this.#isCertain) return
+    // rule: held-direct-receipts-are-bounded
+    if (this.#kept.length >= KEPT_FOR_DIRECT_MAX) return
+    // rule: direct-receipt-waits-for-safe-records
+    this.#deliverAt(this.#unsafeRecord, nodeId, pid, buf, off, len)
+  }
+
+  /** Position 0 is always safe, so such a message is released together with the event before it. */
+  #deliverAt(position: number, nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.#kept.isEmpty && position === 0) this.#listener.deliver(nodeId, pid, buf, off, len)
+    else this.#kept.message(position, nodeId, pid, buf, off, len)
   }
 
   /** Releases the events up to `position`, which every node of the ring now has. */
@@ -60,15 +84,13 @@ export class SafeDelivery implements CpgListener {
   }
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
-    if (this.#hasEarlyReceipts && nodeId !== this.#nodeId && isReadBarrier(buf, off, len)) return
-    const kind = this.#isCertain && this.#hasEarlyReceipts ? earlyKindOf(buf, off, len) : undefined
+    if (this.hasEarlyReceipts && nodeId !== this.#nodeId && isReadBarrier(buf, off, len)) return
+    const kind = this.#isCertain && this.hasEarlyReceipts ? earlyKindOf(buf, off, len) : undefined
     if (kind !== undefined) {
       if (kind === 'record') this.#unsafeRecord = this.#position()
-      // Position 0 is always safe, so the message is released together with the event before it.
       // rule: receipt-waits-for-safe-records
       const position = kind === 'receipt' ? this.#unsafeRecord : 0
-      if (this.#kept.isEmpty && position === 0) this.#listener.deliver(nodeId, pid, buf, off, len)
-      else this.#kept.message(position, nodeId, pid, buf, off, len)
+      this.#deliverAt(position, nodeId, pid, buf, off, len)
       return
     }
     // rule: hold-until-safe

@@ -24,6 +24,7 @@ import {
   writeCpgDownListOld,
   writeCpgJoinList,
 } from '../../../base/wire/cpg.js'
+import { isDirectReceipt } from '../../../base/wire/cpg-safety-ipc.js'
 import {
   RESPONSE_HEADER_LENGTH,
   SERVICE_DISPLAY_NAMES,
@@ -52,6 +53,7 @@ import {
   CpgReason,
   type CpgReasonCode,
 } from './types.js'
+import { UnorderedMessages } from './unordered.js'
 
 /** The maximum entries per join list, so that it fits in one message. A node with more members sends several lists. */
 export const JOIN_LIST_ENTRIES_MAX = 7000
@@ -92,6 +94,7 @@ export class CpgService implements Service, LocalConnectionHost {
   readonly sync: SyncSteps
   readonly library: CpgLibrary
   readonly port: RingPort
+  readonly unordered: UnorderedMessages
   readonly reusableHandles: boolean
   readonly stats: CpgStats = { malformed: 0, unknownNode: 0, delivered: 0 }
   /** Sees the messages of all groups in their order, before they are safe. A fragment appears as an empty message. */
@@ -137,6 +140,9 @@ export class CpgService implements Service, LocalConnectionHost {
 
   constructor(options: CpgServiceOptions) {
     this.port = options.port
+    this.unordered = new UnorderedMessages(this.port.fastPath, message => {
+      this.#directMcast(message, 0, message.length, this.port.nodeId, this.port.littleEndian)
+    })
     this.#log = options.log
     this.#fragments = new FragmentDelivery(options.log)
     this.#hasWhitetankMember = options.hasWhitetankMember
@@ -153,9 +159,12 @@ export class CpgService implements Service, LocalConnectionHost {
       handler('joinlist', RESPONSE_HEADER_LENGTH, (buf, off, len, origin, little) => {
         this.#joinList(buf, off, len, origin, little)
       }),
-      handler('mcast', CPG_MCAST_HEADER_LENGTH, (buf, off, len, origin, little) => {
-        this.#mcast(buf, off, len, origin, little)
-      }),
+      handler(
+        'mcast',
+        CPG_MCAST_HEADER_LENGTH,
+        (buf, off, len, origin, little) => this.#mcast(buf, off, len, origin, little),
+        (buf, off, len, origin, little) => this.#directMcast(buf, off, len, origin, little),
+      ),
       // This message type is obsolete and ignored.
       handler('downlist_old', SERVICE_HEADER_LENGTH, () => {}),
       handler('downlist', CPG_DOWN_LIST_LENGTH, (buf, off, len, _origin, little) => {
@@ -213,12 +222,26 @@ export class CpgService implements Service, LocalConnectionHost {
     return this.#waiting.some(connection => connection.state !== 'closed' && connection.awaitsSafe)
   }
 
+  roundCompleted(round: number): void {
+    this.unordered.roundCompleted(round)
+  }
+
+  nextDeadline(): number {
+    return this.unordered.hasLoopbacks ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
+  }
+
+  expire(): void {
+    this.unordered.deliverLoopbacks()
+  }
+
   configurationChanged({ kind, members, left }: ConfigurationChange): void {
     if (kind !== 'transitional') return
     for (const { safe, sends } of [...this.#careful.values()]) {
       safe?.ringEnds(members)
       sends?.ringEnds(members, left)
     }
+    // rule: abandoned-barrier-is-uncertain
+    this.unordered.ringEnds()
   }
 
   /** Closes all connections, newest first, and reports every joined process as down. */
@@ -352,6 +375,25 @@ export class CpgService implements Service, LocalConnectionHost {
       if (connection.state === 'closed') continue
       this.stats.delivered++
       connection.listener.deliver(origin, pid, buf, dataOff, dataLength)
+    }
+  }
+
+  #directMcast(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
+    const message = this.#multicast
+    // rule: only-receipts-are-direct
+    if (!readCpgMcast(buf, off, len, little, message) || !isDirectReceipt(buf, message.dataOff, message.dataLength)) {
+      this.stats.malformed++
+      return
+    }
+    const { pid, dataOff, dataLength } = message
+    const group = this.#groups.find(buf, message.groupOff, message.groupLength)
+    // A direct message can overtake the join of its sender, and its leave can overtake the message.
+    // rule: direct-receipt-of-member
+    if (group === null || this.#records.find(origin, pid, group) === undefined) return
+    for (const connection of group.listeners) {
+      // rule: direct-receipt-needs-flag
+      if (!connection.hasDirectReceipts || connection.state === 'closed') continue
+      connection.safe?.deliverDirect(origin, pid, buf, dataOff, dataLength)
     }
   }
 
@@ -582,8 +624,13 @@ export class CpgService implements Service, LocalConnectionHost {
   }
 }
 
-function handler(name: string, minLength: number, receive: RingHandler['receive']): RingHandler {
-  return { name, minLength, receive }
+function handler(
+  name: string,
+  minLength: number,
+  receive: RingHandler['receive'],
+  receiveDirect?: RingHandler['receive'],
+): RingHandler {
+  return { name, minLength, receive, receiveDirect }
 }
 
 function sizeOf(group: LocalGroup): number {

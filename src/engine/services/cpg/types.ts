@@ -80,9 +80,10 @@ export interface CpgListener {
 /** One local process's handle on at most one group. */
 export interface CpgConnection {
   /**
-   * Enables safe delivery from the next join: events are delivered once every node has them. See JOIN_EARLY_RECEIPTS.
+   * Enables safe delivery from the next join: events are delivered once every node has them. See JOIN_EARLY_RECEIPTS
+   * and JOIN_DIRECT_RECEIPTS.
    */
-  deliverSafely(hasEarlyReceipts?: boolean): void
+  deliverSafely(hasEarlyReceipts?: boolean, hasDirectReceipts?: boolean): void
   join(group: Uint8Array, pid: number, flags: number): CsErrorCode
   /** With `onlyOwn`, it returns NOT_EXIST unless the group and the pid are this connection's. */
   leave(group: Uint8Array, pid: number, onlyOwn?: boolean): CsErrorCode
