@@ -75,6 +75,7 @@ const TOTEM_READERS = {
   tokenRetransmitMs: number(1, LONGEST_MS),
   repeatsEarly: flag,
   parksToken: flag,
+  usesFastPath: flag,
   holdMs: number(1, LONGEST_MS),
   joinMs: number(1, LONGEST_MS),
   consensusMs: number(1, LONGEST_MS),

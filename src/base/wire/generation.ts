@@ -125,8 +125,23 @@ export const Probe = {
   probationPassed: 0x18,
   /** Sent to all while a member lacks a message. Its values are the message's number, its length or 0, and padding. */
   gapReport: 0x19,
+  /** The fast path's kinds follow. Asks the representative for a loan, with the `tokenSeq` that last left the sender. */
+  tokenRequest: 0x1a,
+  /** Its values are the request's, and the last number that a message has. */
+  tokenLoan: 0x1b,
+  /** Its values are the last message that the sender has delivered and, in an answer, the round's number. */
+  acknowledgement: 0x1c,
+  /** Its value is the last message that all members have acknowledged. */
+  safeNotice: 0x1d,
+  /** Asks all members for an acknowledgement. Its value is a fresh number. */
+  round: 0x1e,
+  /** Has bytes for the layer above instead of values. They are not part of the total order. */
+  directMessage: 0x1f,
 } as const
 export type ProbeKind = (typeof Probe)[keyof typeof Probe]
+
+/** In the `guarantee` of a multicast, which the C engine does not read: the sender asks for acknowledgements. */
+export const ACK_WANTED = 0x80
 
 export interface MergeDetect {
   nodeId: number

@@ -102,7 +102,7 @@ export function writePartFields(buf: Uint8Array, off: number, nodeIdField: numbe
 // The byte layout of memb_merge_detect (type 2), after the header:  13 system_from | 17 ring id | 29
 const MERGE_SYSTEM_FROM = 13
 const MERGE_RING = 17
-const MERGE_LENGTH = 29
+export const MERGE_LENGTH = 29
 
 // memb_join (3); a leave has header nodeid 0:
 //   13            17       21       25         33
@@ -299,7 +299,9 @@ class Generation3 implements WireGeneration {
     into.targetNodeId = this.header.targetNodeId
     into.systemFrom = readU32(buf, off + MERGE_SYSTEM_FROM, this.#little)
     into.probe = PROBES.find(probe => probe === this.header.encapsulated)
-    if (into.probe !== undefined) into.values = readValues(buf, off + MERGE_LENGTH, len - MERGE_LENGTH, this.#little)
+    if (into.probe === Probe.directMessage) into.values = undefined
+    else if (into.probe !== undefined)
+      into.values = readValues(buf, off + MERGE_LENGTH, len - MERGE_LENGTH, this.#little)
     if (into.systemFrom === NOBODY) return false
     return readRing(buf, off + MERGE_RING, this.#little, into.ring)
   }

@@ -224,6 +224,7 @@ export function totemParameters(timers: TotemTimers, netMtu: number, transport: 
     failRecvConst: timers.failRecvConst,
     seqnoUnchangedConst: timers.seqnoUnchangedConst,
     parksToken: timers.parksToken,
+    usesFastPath: false,
     windowSize: timers.windowSize,
     maxMessages: timers.maxMessages,
     windowOffer: timers.isWindowGiven ? 0 : windowOffer(timers.windowSize, netMtu),

@@ -235,6 +235,7 @@ export class ClusterNode {
   /** Updates the node's clock. Call it before passing client requests to services, which use it to set timers. */
   advance(now: number): void {
     this.#now = now
+    this.ring.advance(now)
   }
 
   /** Runs the timers that are due and delivers looped-back datagrams. */

@@ -111,7 +111,7 @@ export class Packer {
   ): boolean {
     const length = headLen + bodyLen
     if (length > MESSAGE_SIZE_MAX) throw new RangeError(`a message of ${length} bytes is too long`)
-    this.#queue.requestToken()
+    this.#queue.requestToken(length)
     if (!this.fits(length)) {
       this.stats.refusedMessages++
       return false

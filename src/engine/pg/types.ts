@@ -19,8 +19,8 @@ export interface FrameQueue {
   available(): number
   /** Queues a filled frame for the next token visit and takes ownership of it. */
   queue(frame: Frame): void
-  /** Signals that this node has data to send, which cancels a token hold (spec: totem 4.8). */
-  requestToken(): void
+  /** Signals that this node has data to send, or needs a visit of the token (spec: totem 4.8). */
+  requestToken(messageBytes?: number): void
   /** Ends the transitional phase and resumes sending from the regular queue (spec: totem 10.4). */
   transitionalAck(): void
 }

@@ -8,6 +8,7 @@ import {
   createTokenHoldCancel,
   type JoinNotes,
   PROCESSOR_COUNT_MAX,
+  Probe,
   type ProbeKind,
   type Processor,
   type RingId,
@@ -101,6 +102,12 @@ export class ControlMessages {
 
   multicastProbe(ring: RingId, probe: ProbeKind, values: readonly number[]): void {
     this.#lower.multicast(this.#bytes, 0, this.#writeMergeDetect(ring, 0, probe, this.#self, values), false)
+  }
+
+  multicastDirect(ring: RingId, buf: Uint8Array, off: number, len: number): void {
+    const length = this.#writeMergeDetect(ring, 0, Probe.directMessage)
+    this.#bytes.set(buf.subarray(off, off + len), length)
+    this.#lower.multicast(this.#bytes, 0, length + len, false)
   }
 
   #writeMergeDetect(

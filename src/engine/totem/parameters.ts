@@ -26,6 +26,8 @@ export interface TotemParameters {
   readonly seqnoUnchangedConst: number
   /** If true on all members, the token of a healthy ring is held sooner (see ordering/token-hold.ts). */
   readonly parksToken: boolean
+  /** If true on all members, a lightly loaded ring uses shortcuts (see ordering/fast-path/fast-path.ts). */
+  readonly usesFastPath: boolean
   /** The maximum number of messages that the whole ring sends in one token rotation. */
   readonly windowSize: number
   /** Messages one processor may send per token visit. */
@@ -75,6 +77,7 @@ export const DEFAULT_TOTEM_PARAMETERS: TotemParameters = {
   failRecvConst: 2500,
   seqnoUnchangedConst: 30,
   parksToken: false,
+  usesFastPath: false,
   windowSize: 50,
   maxMessages: 17,
   windowOffer: 0,

@@ -5,6 +5,7 @@
 // process groups.
 
 import {
+  ACK_WANTED,
   createCommitToken,
   createJoin,
   createMcastHeader,
@@ -18,6 +19,7 @@ import {
   sameRingId,
   type WireGeneration,
 } from '../../base/wire/generation.js'
+import { MERGE_LENGTH } from '../../base/wire/generation3.js'
 import { createTotemStats, type TotemEvent } from './events.js'
 import { DeathNotices } from './failure-detection/death-notices.js'
 import { FailureDetector } from './failure-detection/failure-detector.js'
@@ -25,6 +27,8 @@ import { RollCall } from './failure-detection/roll-call.js'
 import { type Frame, FramePool } from './frame.js'
 import { type Invariant, reportWhenBroken, throwWhenBroken } from './invariant.js'
 import { Membership } from './membership/membership.js'
+import type { FastPathCounts } from './ordering/fast-path/context.js'
+import { FastPath } from './ordering/fast-path/fast-path.js'
 import { Ordering } from './ordering/ordering.js'
 import { WRAPPER } from './ordering/receive-log.js'
 import { TokenSamples } from './ordering/token-samples.js'
@@ -103,6 +107,7 @@ export class SingleRing {
   readonly #timers: RingTimers
   readonly #ordering: Ordering
   readonly #membership: Membership
+  readonly #fastPath: FastPath
   readonly #detector: FailureDetector
   readonly #notices: DeathNotices
   readonly #rollCall: RollCall
@@ -163,16 +168,22 @@ export class SingleRing {
     this.#ordering = new Ordering(environment, (seq, frame, previous) => this.#deliver(seq, frame, previous))
     this.#membership = new Membership(environment, this.#ordering, {
       gatherEntered: () => {
+        this.#fastPath.ringEnded()
         this.#detector.resume()
         this.#detector.gatherEntered()
         this.#notices.gatherEntered()
         this.#rollCall.cancel()
       },
       ringInstalled: () => {
+        this.#fastPath.ringInstalled()
         this.#detector.ringInstalled()
         this.#notices.ringInstalled()
       },
       completeNotes: notes => this.#notices.completeNotes(notes),
+    })
+    this.#fastPath = new FastPath(environment, this.#membership, this.#ordering, {
+      tellSafe: () => this.#tellSafe(),
+      loanUsed: () => this.#loanUsed(),
     })
     this.#notices = new DeathNotices(environment, this.#membership)
     this.#rollCall = new RollCall(environment, this.#membership)
@@ -186,6 +197,11 @@ export class SingleRing {
     this.#timers.now = now
     this.#running = true
     this.#membership.start(ringSequence)
+  }
+
+  /** Updates the clock. Call it before the layer above acts on its own, because the fast path then starts a timer. */
+  advance(now: number): void {
+    this.#timers.now = now
   }
 
   interfaceChanged(now: number): void {
@@ -266,6 +282,7 @@ export class SingleRing {
     if (!this.#running) return
     this.#timers.now = now
     this.#membership.leave()
+    this.#fastPath.ringEnded()
     this.#running = false
     this.#timers.cancelAll()
   }
@@ -302,6 +319,9 @@ export class SingleRing {
         case RingTimer.repeat:
           this.#rollCall.tokenRepeated()
           this.#ordering.repeats.expire(membership.ring, membership.messages)
+          break
+        case RingTimer.fastPath:
+          this.#fastPath.timeout()
           break
         case RingTimer.hold:
           this.#ordering.forwarding.tokenReleased()
@@ -372,8 +392,10 @@ export class SingleRing {
         } else this.#reject('mcast', from)
         break
       case MessageType.mergeDetect:
-        if (wire.readMergeDetect(buf, off, len, this.#mergeDetect)) this.#receiveMergeDetect(this.#mergeDetect, from)
-        else this.#reject('memb_merge_detect', from)
+        if (!wire.readMergeDetect(buf, off, len, this.#mergeDetect)) this.#reject('memb_merge_detect', from)
+        else if (!this.#fastPath.probeCame(this.#mergeDetect, buf, off + MERGE_LENGTH, off + len)) {
+          this.#receiveMergeDetect(this.#mergeDetect, from)
+        }
         break
       case MessageType.join:
         if (wire.readJoin(buf, off, len, this.#join)) {
@@ -436,14 +458,39 @@ export class SingleRing {
 
   /**
    * Signals that a message is waiting. If the ring is idle, asks the representative to release the token (spec: totem
-   * 4.8).
+   * 4.8). With `messageBytes`, the caller needs no visit, but only to send that much, so a loan of the token will do.
    */
-  requestToken(): void {
+  requestToken(messageBytes?: number): void {
     const { hold, repeats } = this.#ordering
+    // rule: visit-request-prevents-parking
+    if (messageBytes === undefined) this.#fastPath.rotationWanted()
+    else if (this.#fastPath.takesMessage(messageBytes, this.frameRoom)) return
     const isLate = repeats.tokenWanted() && this.state === 'operational'
     if (!(hold.isHeld || isLate) || !this.#running) return
     hold.isHeld = false
     this.#membership.messages.sendHoldCancel(this.#membership.ring)
+  }
+
+  /** True while the ring uses the fast path. Rounds and direct messages are available only then. */
+  get isFastPathOn(): boolean {
+    return this.#fastPath.isOn
+  }
+
+  get fastPathCounts(): Readonly<FastPathCounts> {
+    return this.#fastPath.counts
+  }
+
+  /**
+   * Asks all members whether they are still in this ring. Returns an id for `TotemUpper.roundCompleted`, higher than
+   * all earlier ones. A round that is incomplete at the next configuration change is abandoned.
+   */
+  startRound(): number {
+    return this.#fastPath.startRound()
+  }
+
+  /** Sends up to DIRECT_BYTES_MAX bytes to the other members. They may be lost, duplicated or reordered. */
+  sendDirect(buf: Uint8Array, off: number, len: number): void {
+    this.#fastPath.sendDirect(buf, off, len)
   }
 
   /** Resumes sending ordinary messages after the services have synchronised (spec: totem 10.4). */
@@ -517,6 +564,8 @@ export class SingleRing {
 
   /** During a token visit, whether all messages so far are safe. A short message sent now goes out immediately. */
   get isAllSafe(): boolean {
+    // rule: lent-token-sends-nothing-now
+    if (this.#fastPath.isLent) return false
     return this.state === 'operational' && this.#ordering.safe.seq === this.#token.seq
   }
 
@@ -544,6 +593,7 @@ export class SingleRing {
       'the message log is in recovery mode exactly while the ring is recovering',
     )
     history.beginVisit(token)
+    this.#fastPath.tokenCame(token)
     repeats.tokenAccepted(token)
     this.#rollCall.tokenCame()
     this.#detector.tokenCame(this.#timers.now)
@@ -570,7 +620,7 @@ export class SingleRing {
       'the upper layer does not change the membership state during a token visit',
     )
 
-    const multicasts = this.#ordering.exchange(token, membership.ring)
+    const multicasts = this.#ordering.exchange(token, membership.ring, this.#fastPath)
     this.#updateAru(token)
     if (this.#failsToReceive(token) || this.#recoveryStalls(token)) return
 
@@ -597,6 +647,14 @@ export class SingleRing {
       // rule: no-hold-while-awaiting-safe
       this.#hastenSafe()
     }
+    this.#upper.tokenSent()
+    this.#fastPath.tokenPassed(token)
+  }
+
+  #loanUsed(): void {
+    const { log } = this.#ordering
+    log.deliverContiguous(log.high, null)
+    if (this.#mayDeliverEarly) this.#upper.deliveredEarly?.()
     this.#upper.tokenSent()
   }
 
@@ -676,7 +734,7 @@ export class SingleRing {
    */
   #hastenSafe(): void {
     const { hold, log, safe } = this.#ordering
-    if (!hold.isHeld || safe.seq === log.highDelivered) return
+    if (!hold.isHeld || safe.seq === log.highDelivered || this.#fastPath.isOn) return
     if (safe.position < this.#watchedPosition || this.#upper.awaitsSafe?.()) this.requestToken()
   }
 
@@ -690,7 +748,7 @@ export class SingleRing {
     if (hold.forwards) {
       copy.send()
       this.stats.orf_token_tx++
-    }
+    } else copy.hold()
     timers.startToken()
     timers.startTokenRetransmit()
     this.#ordering.repeats.tokenPassed()
@@ -698,6 +756,9 @@ export class SingleRing {
     if (hold.isHeld && this.#membership.isRepresentative) {
       this.#event(TOKEN_HELD)
       timers.startIn(RingTimer.hold, timers.parameters.holdMs)
+      // With loans, no token may be without a new message.
+      if (hold.parksAtOnce && !timers.isRunning(RingTimer.merge))
+        timers.startIn(RingTimer.merge, timers.parameters.mergeMs)
     }
     if (hold.forwards && timers.parameters.heartbeatMs > 0)
       timers.startIn(RingTimer.heartbeat, timers.parameters.heartbeatMs)
@@ -710,6 +771,7 @@ export class SingleRing {
     this.stats.token_hold_cancel_rx++
     if (!sameRingId(this.#holdCancel.ring, this.#membership.ring)) return
     hold.cancel()
+    this.#fastPath.holdCancelled()
     this.#detector.stalls.tokenRequested()
     if (this.state === 'gather' || copy.isEmpty) return
     repeats.holdCancelled(this.#holdCancel.nodeId)
@@ -734,7 +796,10 @@ export class SingleRing {
     } else if (this.#isExpected(mcast.encapsulated === WRAPPER) && membership.isOrigin(mcast)) {
       if (mcast.targetNodeId === 0) log.add(mcast, this.#wire.header.foreign, buf, off, len)
       else this.#ordering.forwarding.receive(mcast, buf, off, len, membership.state === 'operational')
+      const { nodeId, seq } = mcast
+      const wantsAcknowledgement = mcast.targetNodeId === 0 && mcast.guarantee === ACK_WANTED
       if (membership.state === 'operational') log.deliverContiguous(log.high, null)
+      this.#fastPath.frameCame(nodeId, seq, wantsAcknowledgement)
     } else {
       this.#drop()
     }

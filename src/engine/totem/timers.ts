@@ -28,6 +28,7 @@ export const RingTimer = {
   stall: 15,
   probation: 16,
   rollCall: 17,
+  fastPath: 18,
 } as const
 export type RingTimer = (typeof RingTimer)[keyof typeof RingTimer]
 

@@ -148,6 +148,13 @@ export interface TotemUpper {
    * Whether any client is waiting for delivered messages to become safe. If so, an idle ring does not hold its token.
    */
   awaitsSafe?(): boolean
+  /**
+   * Called when every member has been found in this ring after the start of each of its rounds up to `id`
+   * (SingleRing.startRound). All messages that any member knew to be safe at that start have been delivered.
+   */
+  roundCompleted?(id: number): void
+  /** Delivers another member's direct message (SingleRing.sendDirect), while both are in the same ring. */
+  deliverDirect?(buf: Uint8Array, off: number, len: number, originNodeId: number, foreign: boolean): void
 }
 
 /** A read-only observer of the ring, used by the simulator's checker, the recorder and tests. */
@@ -171,6 +178,11 @@ export interface TotemObserver {
   released?(seq: number): void
   /** Called when every member has the installed ring's messages up to and including `seq`. */
   safe?(seq: number): void
+  /** Called when this node is about to number the messages after `seq` with a loan of the token. */
+  loanUsed?(seq: number): void
+  /** Called when this node starts a round, and when the rounds up to `id` of the installed ring are complete. */
+  roundStarted?(id: number): void
+  roundCompleted?(id: number): void
   /** Called when the node enters a state. `cause` is the reason for entering GATHER, and empty for other states. */
   entered?(state: TotemState, cause: string): void
   /** Receives the same events as the log. */

@@ -47,6 +47,10 @@ export class Member {
   deliversEarly = true
   /** True if a local client waits for safe delivery. */
   awaitsSafe = false
+  /** The last completed round. */
+  round = 0
+  /** The direct messages, as short texts. */
+  readonly direct: string[] = []
 
   constructor(network: RingNetwork, nodeId: number, persisted: number, options: Required<RingNetworkOptions>) {
     const { firstSeq, parameters, strict, wire, signs } = options
@@ -66,6 +70,12 @@ export class Member {
         this.safe = position
       },
       awaitsSafe: () => this.awaitsSafe,
+      roundCompleted: id => {
+        this.round = id
+      },
+      deliverDirect: (buf, off, len, origin) => {
+        this.direct.push(`${origin}:${Buffer.from(buf.subarray(off, off + len)).toString()}`)
+      },
       deliver: (buf, off, len, origin) => {
         this.story.push(`${origin}:${Buffer.from(buf.subarray(off, off + len)).toString()}`)
       },

@@ -78,6 +78,11 @@ export class EarlyRepeats {
     return this.#timeout.isLossy(this.#environment.timers.now)
   }
 
+  /** How long a packet that is expected within a rotation may take before it counts as lost. */
+  get timeoutMs(): number {
+    return this.#timeout.firstMs(CAUTIOUS)
+  }
+
   get #isActive(): boolean {
     // rule: repeats-end-after-grace
     return this.#history.stuckVisits < this.graceVisits

@@ -22,6 +22,16 @@ import { TokenHold } from './token-hold.js'
  */
 const RECOVERY_VISIT_BYTES = [Number.POSITIVE_INFINITY, 256 << 10, 64 << 10] as const
 
+/** The fast path's part in a token visit (fast-path/fast-path.ts). */
+export interface VisitShortcuts {
+  /** True if this visit must not number messages. */
+  readonly isLent: boolean
+  /** Returns whether the visit's last frame asks for acknowledgements. */
+  sendingStarts(): boolean
+  /** May park the token. */
+  sendingEnds(token: OrfToken, sent: number): void
+}
+
 export class Ordering {
   readonly log: ReceiveLog
   readonly outbox: Outbox
@@ -84,7 +94,7 @@ export class Ordering {
    * The main part of a token visit: retransmits requested messages, requests missing ones, and sends new ones, within
    * the flow control limits. Returns the number of multicasts sent.
    */
-  exchange(token: OrfToken, ring: RingId): number {
+  exchange(token: OrfToken, ring: RingId, shortcuts: VisitShortcuts): number {
     const { log, outbox, hold, forwarding } = this
     const { stats, lower, event, timers } = this.#environment
     const { missCountConst, cancelTokenHoldOnRetransmit } = timers.parameters
@@ -114,10 +124,14 @@ export class Ordering {
     if (!hold.forwards && token.aruAddr !== 0 && token.aru !== this.history.previousAru) hold.end()
 
     const frames = forwarding.visit(token, allowed, outbox.waiting)
-    const sent = outbox.send(token, ring, this.#flow.limitToWindow(frames, log.lastReleased, token))
+    const limit = shortcuts.isLent ? 0 : this.#flow.limitToWindow(frames, log.lastReleased, token)
+    const sent = outbox.send(token, ring, limit, shortcuts.sendingStarts())
     stats.mcast_tx += sent
     // A request for the token during this visit has cleared `isHeld`.
     if (sent > 0 || !hold.isHeld) hold.end()
+    // rule: own-messages-advance-aru
+    log.advanceAru()
+    shortcuts.sendingEnds(token, sent)
     if (!hold.forwards) forwarding.tokenHeld()
 
     // The window counts direct sends. A visit of forwarded frames is charged in proportion.
@@ -125,8 +139,6 @@ export class Ordering {
     const charged = forwarding.isActive ? Math.ceil((sent * allowed) / frames) : sent
     this.#flow.account(token, retransmitted + charged)
     adaptive?.visitEnds(timers.now, token, hold.isHeld)
-    // rule: own-messages-advance-aru
-    log.advanceAru()
     return retransmitted + sent
   }
 

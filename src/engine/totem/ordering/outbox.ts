@@ -2,6 +2,7 @@
 // stored in the receive log like any other node's message, and is multicast (spec: totem 4.7, 6.6).
 
 import {
+  ACK_WANTED,
   createMcastHeader,
   type OrfToken,
   type Processor,
@@ -90,12 +91,13 @@ export class Outbox {
 
   /**
    * Numbers and multicasts up to `allowed` messages, advancing the token's sequence number. Returns how many were sent.
+   * With `wantsAcks`, the last one asks for acknowledgements.
    */
-  send(token: OrfToken, ring: RingId, allowed: number): number {
+  send(token: Pick<OrfToken, 'seq'>, ring: RingId, allowed: number, wantsAcks: boolean): number {
     const { queue, isRecovering } = this.#log
     const source = isRecovering ? this.#retransQueue : this.#active()
     let sent = 0
-    // A forged message can be stored under a number that the token has not reached. Such numbers are skipped.
+    // A message of a loan, or a forged one, can have a number that the token has not reached. Such numbers are skipped.
     // rule: number-from-token
     if (seqLess(token.seq, this.#log.aru)) token.seq = this.#log.aru
     while (sent < allowed) {
@@ -106,8 +108,10 @@ export class Outbox {
       const frame = source.shift()
       if (frame === null) break
       token.seq = seq
-      this.#multicast(frame, seq, ring)
       sent++
+      // rule: last-frame-ends-loan
+      this.#header.guarantee = wantsAcks && (sent === allowed || source.length === 0) ? ACK_WANTED : 0
+      this.#multicast(frame, seq, ring)
     }
     // Only a forged message or token puts the highest message received above the token's number.
     // rule: own-messages-raise-high

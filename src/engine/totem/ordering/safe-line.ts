@@ -33,9 +33,14 @@ export class SafeLine {
     if (!seqLess(this.seq, aru) || !seqLess(this.seq, this.#sentAru)) return false
     // rule: safe-after-two-visits
     const safe = seqLess(aru, this.#sentAru) ? aru : this.#sentAru
-    this.position = this.positionOf(safe)
-    this.seq = safe
+    this.advance(safe)
     return true
+  }
+
+  /** Every member has the messages up to `seq`, which is above the safe line. */
+  advance(seq: number): void {
+    this.position = this.positionOf(seq)
+    this.seq = seq
   }
 
   tokenLeaves(aru: number): void {

@@ -24,6 +24,8 @@ export class TokenCopy {
   readonly #bytes: Uint8Array
   readonly #timers: RingTimers
   #length = 0
+  /** While the token is held, `#decoded` can be changed, and replaces the bytes when it leaves. */
+  #hold: 'none' | 'encoded' | 'decoded' = 'none'
 
   constructor({ wire, lower, timers }: RingEnvironment) {
     this.#wire = wire
@@ -36,12 +38,38 @@ export class TokenCopy {
     return this.#length === 0
   }
 
+  /** The token, from `hold` until it is first sent in any way. The caller may change it. */
+  get held(): OrfToken | undefined {
+    if (this.#hold === 'none') return undefined
+    if (this.#hold === 'encoded') this.#decode()
+    this.#hold = 'decoded'
+    return this.#decoded
+  }
+
+  /** Notes that the token that was just written stays here. */
+  hold(): void {
+    this.#hold = 'encoded'
+  }
+
+  #release(): void {
+    if (this.#hold === 'decoded') this.write(this.#decoded)
+    // rule: sent-token-is-not-lent
+    this.#hold = 'none'
+  }
+
+  #decode(): void {
+    this.#wire.open(this.#bytes, 0, this.#length)
+    this.#wire.readToken(this.#bytes, 0, this.#length, this.#decoded)
+  }
+
   write(token: OrfToken): void {
+    this.#hold = 'none'
     this.isCommitToken = false
     this.#length = this.#wire.writeToken(token, this.#bytes, 0)
   }
 
   writeCommitToken(token: CommitToken): void {
+    this.#hold = 'none'
     this.isCommitToken = true
     this.#length = this.#wire.writeCommitToken(token, this.#bytes, 0)
   }
@@ -49,15 +77,16 @@ export class TokenCopy {
   /** Sends the token to the next processor, ending any hold. */
   send(): void {
     this.#timers.cancel(RingTimer.hold)
+    this.#release()
     this.#lower.unicast(this.#wire.nodeIdOf(this.target), this.#bytes, 0, this.#length)
   }
 
   /** Sends the token again. `position` becomes its `repeatedBy`. */
   repeat(position: number): void {
     const wire = this.#wire
+    this.#release()
     if (!this.isCommitToken) {
-      wire.open(this.#bytes, 0, this.#length)
-      wire.readToken(this.#bytes, 0, this.#length, this.#decoded)
+      this.#decode()
       this.#decoded.repeatedBy = position
       this.write(this.#decoded)
     }

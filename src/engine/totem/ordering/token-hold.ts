@@ -18,6 +18,8 @@ export class TokenHold {
   /** Whether the current visit forwards the token. False only on a representative that is holding it. */
   forwards = true
   isParkingAgreed = false
+  /** True while the fast path is on, which can park the token in any rotation. */
+  parksAtOnce = false
   /** Visits in a row without a new message on the ring. */
   #quietVisits = 0
   /** The last of those visits that count towards parking. */
@@ -31,14 +33,16 @@ export class TokenHold {
     return this.#quietVisits
   }
 
-  get #mayPark(): boolean {
+  get mayPark(): boolean {
     return this.isParkingAgreed && this.#lossyVisitsLeft === 0
   }
 
   /** Whether another member may consider the ring idle: it may be one visit ahead, or have missed a hold cancel. */
   mayBeHeld(seqnoUnchangedConst: number): boolean {
     const visits = this.#quietTokens + 1
-    return visits >= seqnoUnchangedConst || (this.#mayPark && visits >= PARKING_VISITS)
+    // rule: fast-path-may-hold-token
+    if (this.parksAtOnce) return true
+    return visits >= seqnoUnchangedConst || (this.mayPark && visits >= PARKING_VISITS)
   }
 
   /** Counts a duplicate that does not bring this member's hold closer. */
@@ -72,7 +76,7 @@ export class TokenHold {
   /** Counts a visit towards parking if no member lacks a message, or waits to send one. */
   countSettled({ aru, seq, backlog }: OrfToken, isAllowed: boolean): void {
     if (this.#lossyVisitsLeft > 0) this.#lossyVisitsLeft--
-    const isSettled = isAllowed && this.#mayPark && this.#quietVisits > 0 && aru === seq && backlog === 0
+    const isSettled = isAllowed && this.mayPark && this.#quietVisits > 0 && aru === seq && backlog === 0
     this.#settledVisits = isSettled ? this.#settledVisits + 1 : 0
   }
 
@@ -85,6 +89,12 @@ export class TokenHold {
     this.isHeld = this.#quietVisits >= seqnoUnchangedConst + later || this.#settledVisits >= PARKING_VISITS + later
     // rule: hold-idle-token
     this.forwards = !(isRepresentative && this.isHeld)
+  }
+
+  /** Considers the ring idle, whatever the counts are. */
+  park(isRepresentative: boolean): void {
+    this.isHeld = true
+    this.forwards = !isRepresentative
   }
 
   /** Ends the hold because this visit has work to do, so that the token is forwarded immediately. */

@@ -1,0 +1,35 @@
+// What the parts of the fast path share: the ring, this node's place in it, and the counters.
+
+import type { ProbeKind } from '../../../../base/wire/generation.js'
+import type { RingEnvironment } from '../../environment.js'
+import type { Ordering } from '../ordering.js'
+
+/** Counters since the start. */
+export interface FastPathCounts {
+  /** Loans of the token that this node has sent messages with. */
+  loans: number
+  /** Sends of this node that direct acknowledgements have made safe. */
+  acknowledgedSends: number
+  /** Rounds that this node has started. */
+  rounds: number
+  /** Direct messages that this node has sent. */
+  directMessages: number
+  /** Waits that took too long, and were left to the token's rotation. */
+  timeouts: number
+}
+
+export interface FastPathContext {
+  readonly environment: RingEnvironment
+  readonly ordering: Ordering
+  readonly counts: FastPathCounts
+  /** The node ids of the installed ring. The index is a member's position, and 0 is the representative. */
+  members: readonly number[]
+  position: number
+  send(position: number, probe: ProbeKind, values: readonly number[]): void
+  multicast(probe: ProbeKind, values: readonly number[]): void
+  /** Makes the token rotate. */
+  cancelHold(): void
+}
+
+/** The start of a wait that is not running. */
+export const NOT_WAITING = Number.POSITIVE_INFINITY
