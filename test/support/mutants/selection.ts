@@ -16,6 +16,7 @@ import { REPEAT_MUTATIONS } from './repeat-rules.js'
 import { RESTART_MUTATIONS } from './restart-rules.js'
 import { RETIRED_HOST_MUTATIONS } from './retired-host-rules.js'
 import { SICK_NODE_MUTATIONS } from './sick-node-rules.js'
+import { UNORDERED_MUTATIONS } from './unordered-rules.js'
 
 export type CampaignMutation = TestedMutation | BrokenRule
 
@@ -24,6 +25,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...FORWARDING_MUTATIONS,
   ...REPEAT_MUTATIONS,
   ...LINK_MUTATIONS,
+  ...UNORDERED_MUTATIONS,
   ...ADDRESS_MUTATIONS,
   ...CLOCK_MUTATIONS,
   ...JOB_MUTATIONS,

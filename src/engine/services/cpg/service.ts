@@ -236,6 +236,7 @@ export class CpgService implements Service, LocalConnectionHost {
 
   configurationChanged({ kind, members, left }: ConfigurationChange): void {
     if (kind !== 'transitional') return
+    // rule: uncertain-before-barriers
     for (const { safe, sends } of [...this.#careful.values()]) {
       safe?.ringEnds(members)
       sends?.ringEnds(members, left)
