@@ -56,6 +56,7 @@ this node:
   --status-cert-file FILE, --status-key-file FILE
                            serve that port over HTTPS
   --engine ENGINE          native, dgram (portable), or auto
+  --no-fast-path           make every call wait for token rotations, on all nodes
   --no-token-pacing        never delay the token or watches to speed up a series of writes
   -v, --verbose            also log routine events
   --version                print the version, and exit
@@ -79,7 +80,7 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   'status-key-file': ['status'],
 }
 const STATUS_FILES = ['status-token-file', 'status-cert-file', 'status-key-file']
-const SWITCHES = ['verbose', 'status-names', 'no-token-pacing']
+const SWITCHES = ['verbose', 'status-names', 'no-fast-path', 'no-token-pacing']
 const VALUE_OPTIONS = [
   ...['nodes', 'node-id', 'join', 'address', 'ring-port', 'next-key-file', ...Object.values(LISTEN_FLAGS)],
   ...['state-dir', 'restore', 'quota', 'total-memory', 'status', ...STATUS_FILES, 'engine'],
@@ -210,6 +211,7 @@ function nodeOf(options: OptionValues): StandaloneOptions['node'] {
     ...(memoryBytes && { memoryBytes }),
     ...(keyFile && { encryption: { keyFile, nextKeyFile: options.get('next-key-file') } }),
     ...(status && { status }),
+    ...(options.has('no-fast-path') && { withoutFastPath: true }),
   }
 }
 

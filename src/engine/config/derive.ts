@@ -24,6 +24,7 @@ export interface TotemTimers {
   readonly failRecvConst: number
   readonly seqnoUnchangedConst: number
   readonly parksToken: boolean
+  readonly usesFastPath: boolean
   readonly heartbeatFailuresAllowed: number
   readonly maxNetworkDelayMs: number
   readonly windowSize: number
@@ -82,6 +83,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     failRecvConst: number('fail_recv_const'),
     seqnoUnchangedConst: number('seqno_unchanged_const'),
     parksToken: parking === 'yes' || (parking === 'auto' && (given('seqno_unchanged_const') ?? 0) <= PARKING_ROTATIONS),
+    usesFastPath: yes('fast_path'),
     heartbeatFailuresAllowed: number('heartbeat_failures_allowed'),
     maxNetworkDelayMs: number('max_network_delay'),
     windowSize: number('window_size'),
@@ -224,7 +226,7 @@ export function totemParameters(timers: TotemTimers, netMtu: number, transport: 
     failRecvConst: timers.failRecvConst,
     seqnoUnchangedConst: timers.seqnoUnchangedConst,
     parksToken: timers.parksToken,
-    usesFastPath: false,
+    usesFastPath: timers.usesFastPath,
     windowSize: timers.windowSize,
     maxMessages: timers.maxMessages,
     windowOffer: timers.isWindowGiven ? 0 : windowOffer(timers.windowSize, netMtu),
@@ -301,6 +303,7 @@ export function publishTimers(settings: Settings, timers: TotemTimers, nodes: nu
     timers.removesDeadDaemons ? 'yes' : timers.usesDeathNotices ? 'auto' : 'no',
   )
   settings.note('totem.token_parking', settings.text('totem.token_parking'))
+  settings.note('totem.fast_path', timers.usesFastPath ? 'yes' : 'no')
   settings.note('totem.ring_forwarding', timers.ringForwarding)
   settings.note('totem.remove_silent_hosts', timers.removesSilentHosts ? 'yes' : 'no')
   settings.note('totem.remove_slow_nodes', timers.removesSlowNodes ? 'yes' : 'no')

@@ -12,6 +12,7 @@ interface Choices {
   readonly wire: WireName
   readonly transport: Transport
   readonly usesKey: boolean
+  readonly parksToken: boolean
   readonly services: readonly ServiceDeclaration[]
 }
 
@@ -51,7 +52,7 @@ export function noteKeysWithoutEffect(
   }
 }
 
-function transportRules(settings: Settings, { wire, transport, usesKey }: Choices): Rule[] {
+function transportRules(settings: Settings, { wire, transport, usesKey, parksToken }: Choices): Rule[] {
   const isMulticast = transport === 'udp' || transport === 'iba'
   const listsNodes = !settings.legacy || !isMulticast
   const rrpMode = settings.text('totem.rrp_mode')
@@ -60,7 +61,8 @@ function transportRules(settings: Settings, { wire, transport, usesKey }: Choice
     [/^totem\.interface\.\d+\.(mcastaddr|broadcast|ttl)$/, !isMulticast, 'needs transport udp'],
     [/^totem\.(secauth|crypto_|key|threads)/, transport === 'iba', 'transport iba has no security'],
     [/^(totem\.ip_dscp|system\.udp_offload)$/, transport === 'iba', 'transport iba uses no sockets'],
-    [/^totem\.token_parking$/, wire !== '3', 'needs totem.wire 3'],
+    [/^totem\.(token_parking|fast_path)$/, wire !== '3', 'needs totem.wire 3'],
+    [/^totem\.fast_path$/, !parksToken, 'needs totem.token_parking'],
     [
       /^totem\.(name_lookup|ring_forwarding)$/,
       transport === 'udp' || wire !== '3',

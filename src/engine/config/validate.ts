@@ -105,7 +105,8 @@ export function validate(
   noteLogging(settings, logging)
   noteOthers(settings)
   const usesKey = ((crypto ?? security)?.key.length ?? 0) > 0
-  noteKeysWithoutEffect(settings, written, { wire, transport, usesKey, services: state.services })
+  const { parksToken } = timers
+  noteKeysWithoutEffect(settings, written, { wire, transport, usesKey, parksToken, services: state.services })
   const first = links[0] ?? drafts[0]!
   const families = links.map(({ family }) => family)
   const frames =

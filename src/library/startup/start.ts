@@ -130,12 +130,15 @@ export interface StartOptions {
   readonly maxQueuedBytes?: number
   /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */
   readonly strict?: boolean
+  /** @internal Sets `totem.fast_path: no` on this node only, even if it gets its configuration from the cluster. */
+  readonly withoutFastPath?: boolean
 }
 
 export { ConfigurationError }
 
 /** The placeholder file name in error positions when the configuration is a description instead of a file. */
 const DESCRIPTION_FILE = '(description)'
+const FAST_PATH_KEY = 'totem.fast_path'
 
 /** Documented in lazy-start.ts. */
 export function startNode(options: StartOptions): Promise<Cluster> {
@@ -368,6 +371,7 @@ export const NODE_CHECKS: OptionChecks<Omit<StartOptions, 'config'>> = {
   record: checkText,
   maxQueuedBytes: checkAmount,
   strict: checkBoolean,
+  withoutFastPath: checkBoolean,
 }
 const START_CHECKS: OptionChecks<StartOptions> = { config: unchecked, ...NODE_CHECKS }
 
@@ -461,6 +465,10 @@ export async function startConfiguration(
       environment: process.env,
       withoutWireAdvice: described,
       prefersLiveNames: true,
+      afterReading: map => {
+        if (options.withoutFastPath) map.set(FAST_PATH_KEY, { type: 'str', value: 'no' })
+        else if (!map.has(FAST_PATH_KEY)) map.set(FAST_PATH_KEY, { type: 'str', value: 'yes' })
+      },
     })
   const result = await loadWithOwnAddress(load, warn)
   const warnings = (result.ok ? result.configuration : result).warnings

@@ -71,6 +71,7 @@ export function takeSnapshot({
       counts: [...intervals.counts],
       sumMs: intervals.sumMs,
     },
+    fastPath: { ...ring.fastPathCounts, isOn: ring.isFastPathOn },
     delay: { counts: [...delays.counts], sumMs: delays.sumMs },
     queueFree: Math.max(0, ring.available()),
     transport: {

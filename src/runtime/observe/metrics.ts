@@ -317,8 +317,34 @@ function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
   )
   out.counter('corosync_executive_stalls', 'Stalls of the thread that runs the ring.', main.stalls)
   out.gauge('corosync_start_time_seconds', 'Start time of the process, since the epoch.', main.startedAt / 1000)
+  fastPathMetrics(out, node)
   pacingMetrics(out, node)
   exporterMetrics(out, node)
+}
+
+function fastPathMetrics(out: Writer, { fastPath }: NodeSnapshot): void {
+  out.gauge(
+    'corosync_fast_path_on',
+    '1 while all members allow the fast path and the load is light.',
+    fastPath.isOn ? 1 : 0,
+  )
+  out.counter('corosync_fast_path_loans', 'Times that this node sent with a borrowed token.', fastPath.loans)
+  out.counter(
+    'corosync_fast_path_acknowledged_sends',
+    'Sends that became safe through direct acknowledgements.',
+    fastPath.acknowledgedSends,
+  )
+  out.counter(
+    'corosync_fast_path_rounds',
+    'Direct rounds of this node, which serve linearizable reads.',
+    fastPath.rounds,
+  )
+  out.counter(
+    'corosync_fast_path_direct_messages',
+    'Reports of storage sent without the token.',
+    fastPath.directMessages,
+  )
+  out.counter('corosync_fast_path_timeouts', 'Waits that ended with an ordinary token rotation.', fastPath.timeouts)
 }
 
 function pacingMetrics(out: Writer, { pacing }: NodeSnapshot): void {

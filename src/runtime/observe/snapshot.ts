@@ -3,6 +3,7 @@
 
 import type { SharedCounts } from '../../base/wire/shared-counts.js'
 import type { TotemStats } from '../../engine/totem/events.js'
+import type { FastPathCounts } from '../../engine/totem/ordering/fast-path/context.js'
 import type { LinkReading } from './membership-journal.js'
 import type { FormingRing } from './membership-record.js'
 import type { SickReport } from './sickness.js'
@@ -63,6 +64,7 @@ export interface NodeSnapshot {
     readonly counts: readonly number[]
     readonly sumMs: number
   }
+  readonly fastPath: Readonly<FastPathCounts> & { readonly isOn: boolean }
   /** Undefined on a node that cannot pace the token. */
   readonly pacing?: Readonly<PacingCounts> | undefined
   /** A histogram of the timer delay in the executive's thread. */

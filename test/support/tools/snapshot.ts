@@ -48,6 +48,7 @@ export const SNAPSHOT: NodeSnapshot = {
   groups: [{ name: 'or"ders', members: 4 }],
   programs: 5,
   heapBytes: 12_000_000,
+  fastPath: { isOn: true, loans: 31, acknowledgedSends: 30, rounds: 12, directMessages: 29, timeouts: 1 },
   pacing: { writes: 92, misses: 2, waitedMs: 40 },
 }
 

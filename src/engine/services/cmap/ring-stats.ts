@@ -15,6 +15,7 @@ export interface RingStatsSource {
   readonly meanTokenIntervalMs: number
   /** The mean number of messages still queued when recent tokens were forwarded. */
   readonly meanBacklog: number
+  readonly isFastPathOn: boolean
   /** Returns the number of free slots in the send queue. */
   available(): number
 }
@@ -50,6 +51,7 @@ export function defineRingStats(map: StatsMap, { ring, now, sendFailures }: Ring
     const broken = stats.continuous_gather > CONTINUOUS_GATHER_MAX || sendFailures() > SEND_FAILURES_MAX
     return { type: 'u8', value: broken ? 1 : 0 }
   })
+  map.defineUnlisted('stats.srp.fast_path_on', () => ({ type: 'u8', value: ring.isFastPathOn ? 1 : 0 }))
   map.define('stats.pg.msg_queue_avail', () => u32(Math.max(0, ring.available())))
   // The reserved count is always 0, because a client request is handled only when the send queue has room for its
   // messages.

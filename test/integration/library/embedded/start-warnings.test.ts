@@ -27,6 +27,16 @@ function warningsOf(t: TestContext) {
   return () => mock.calls.map(call => String(call.arguments[0]))
 }
 
+describe('the fast path of an embedded node', () => {
+  it('is allowed unless the configuration or corosync-node turns it off', async () => {
+    const loads = [load(), load({}, { totem: { fast_path: 'no' } }), load({ withoutFastPath: true })]
+    assert.deepEqual(
+      (await Promise.all(loads)).map(({ totem }) => totem.usesFastPath),
+      [true, false, false],
+    )
+  })
+})
+
 describe('the encryption option', () => {
   const keyOf = async (options: object, fields = {}) =>
     Buffer.from((await load(options, fields)).crypto!.key).toString('hex')

@@ -208,6 +208,13 @@ describe('the table of -t -v', () => {
       listed('wire: 2.4\nrrp_mode: active'),
     ],
     ['totem.knet_mtu', 'needs transport knet', listed('transport: udpu\nknet_mtu: 1400'), listed('knet_mtu: 1400')],
+    ['totem.fast_path', 'needs totem.wire 3', unlisted(MULTICAST, 'fast_path: yes'), listed('fast_path: yes')],
+    [
+      'totem.fast_path',
+      'needs totem.token_parking',
+      listed('fast_path: yes\ntoken_parking: no'),
+      listed('fast_path: yes'),
+    ],
     ['totem.keyfile', 'encryption is off', listed('keyfile: /k'), listed('keyfile: /k\nsecauth: on')],
     [
       'compatibility',

@@ -29,6 +29,15 @@ describe('timers', () => {
     )
   })
 
+  it('use the fast path only on request', () => {
+    const texts = ['', 'fast_path: no', 'fast_path: yes']
+    assert.deepEqual(
+      texts.map(text => parameters(text, 2).usesFastPath),
+      [false, false, true],
+    )
+    assert.match(message('fast_path: on'), /Invalid totem.fast_path. Should be yes or no/)
+  })
+
   it('have the defaults of 3.x if the file sets none', () => {
     assert.deepEqual(parameters('netmtu: 1500', 2), {
       ...DEFAULT_TOTEM_PARAMETERS,

@@ -24,10 +24,14 @@ describe('statistics of the ring', () => {
     const map = new StatsMap()
     const stats = createTotemStats()
     const failures = { value: 0 }
-    const source = { stats, meanTokenIntervalMs: 12.6, meanBacklog: 3.2, available: () => 2972 }
+    const source = { stats, meanTokenIntervalMs: 12.6, meanBacklog: 3.2, isFastPathOn: true, available: () => 2972 }
     defineRingStats(map, { ring: source, now: () => now, sendFailures: () => failures.value })
     return { map, stats, failures }
   }
+
+  it('show whether the fast path is on', () => {
+    assert.equal(text(ring(0).map, 'stats.srp.fast_path_on'), 'u8 1')
+  })
 
   it('are those of the C daemon, by name and type', () => {
     const { map, stats } = ring(1000)
