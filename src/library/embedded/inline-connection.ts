@@ -22,6 +22,8 @@ export interface InlineConnectionOptions {
   /** Creates the access to the node's services. Omit it if they are not needed. */
   readonly programs?: (tell: (message: FromService) => boolean) => LocalPrograms
   readonly maxQueuedBytes?: number
+  /** Updates the node's clock before it serves its members, whose requests may start timers. */
+  readonly tellTime?: () => void
   /** Called after the node has served its members, because its deadlines may have changed. */
   readonly served?: () => void
   /** Called just before group members are notified of their events. */
@@ -76,6 +78,7 @@ export class InlineConnection implements EngineConnection, MailboxHost {
   release(): void {}
 
   addMember(memory: SharedMemory): void {
+    this.#options.tellTime?.()
     this.#members.add(memory)
     this.#options.served?.()
   }
@@ -90,6 +93,7 @@ export class InlineConnection implements EngineConnection, MailboxHost {
     this.#executiveRung = true
     setImmediate(() => {
       this.#executiveRung = false
+      this.#options.tellTime?.()
       this.#members.service()
       this.#options.served?.()
     })

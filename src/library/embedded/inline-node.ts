@@ -105,6 +105,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
         tell,
       }),
     ...(setup.maxQueuedBytes === undefined ? {} : { maxQueuedBytes: setup.maxQueuedBytes }),
+    tellTime: () => node.advance(driver.now()),
     served: () => driver.wake(),
     notified: driver.notified,
     stop: () => driver.stop(),

@@ -399,6 +399,8 @@ export class Executive {
   // ---- the main thread -------------------------------------------------------------------------------------------
 
   #rung(): void {
+    // A request may start a timer of the ring, whose clock has stood still since the last packet.
+    this.#node.advance(this.#loop.now)
     this.#main.take(message => this.#take(message))
     this.#members.service()
   }
