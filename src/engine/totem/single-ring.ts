@@ -175,7 +175,7 @@ export class SingleRing {
         this.#rollCall.cancel()
       },
       ringInstalled: () => {
-        this.#fastPath.ringInstalled()
+        this.#fastPath.ringInstalled(this.members)
         this.#detector.ringInstalled()
         this.#notices.ringInstalled()
       },

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { MessageType, Probe } from '../../../src/base/wire/generation.js'
+import { createGeneration3 } from '../../../src/base/wire/generation3.js'
 import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../../../src/engine/totem/parameters.js'
 import { type Member, RingNetwork } from './ring-network.js'
 
@@ -11,6 +12,9 @@ export const FAST_PATH: TotemParameters = {
   parksToken: true,
   usesFastPath: true,
 }
+
+/** The fallback's timeout on rings of up to six nodes. */
+export const TIMEOUT_MS = 20
 
 export type PacketKind = keyof typeof MessageType | keyof typeof Probe
 
@@ -52,6 +56,7 @@ export class FastPathRing {
     }
     for (const id of this.ids) network.start(id)
     network.run(2000)
+    this.until(() => this.node(1).ring.isFastPathOn)
     this.park()
   }
 
@@ -78,6 +83,30 @@ export class FastPathRing {
   replay({ bytes, to }: Packet): void {
     this.network.inject(bytes, to)
     this.network.run(0)
+  }
+
+  /** Lets a probe arrive that `from` has not sent. */
+  forge(
+    from: number,
+    to: number,
+    kind: keyof typeof Probe,
+    values: number[],
+    ringSeq = this.node(to).ring.ring.seq,
+  ): void {
+    const bytes = new Uint8Array(2000)
+    const message = { nodeId: from, targetNodeId: 0, systemFrom: from, ring: { rep: 1, seq: ringSeq }, values }
+    const length = createGeneration3().writeMergeDetect({ ...message, probe: Probe[kind] }, bytes, 0)
+    this.network.inject(bytes.slice(0, length), to)
+    this.network.run(0)
+  }
+
+  /** Checks that all nodes have delivered these messages in this order, once they are safe. */
+  assertOrder(texts: readonly string[]): void {
+    this.network.run(300)
+    for (const id of this.ids) {
+      assert.deepEqual(this.delivered(id), texts)
+      assert.ok(this.isSafe(id, texts.at(-1)!))
+    }
   }
 
   /** Submits a message as the packer does. */

@@ -7,6 +7,7 @@ import type { BrokenRule } from './broken-rules.js'
 import { CLIENT_MUTATIONS } from './client-rules.js'
 import { CLOCK_MUTATIONS } from './clock-rules.js'
 import { DURABILITY_MUTATIONS, type TestedMutation } from './durability-rules.js'
+import { FAST_PATH_MUTATIONS } from './fast-path-rules.js'
 import { FORWARDING_MUTATIONS } from './forwarding-rules.js'
 import { JOB_MUTATIONS } from './job-rules.js'
 import { LINK_MUTATIONS } from './link-rules.js'
@@ -24,6 +25,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...DURABILITY_MUTATIONS,
   ...FORWARDING_MUTATIONS,
   ...REPEAT_MUTATIONS,
+  ...FAST_PATH_MUTATIONS,
   ...LINK_MUTATIONS,
   ...UNORDERED_MUTATIONS,
   ...ADDRESS_MUTATIONS,

@@ -43,6 +43,7 @@ export class Acknowledgements {
     const { log, safe } = context.ordering
     if (this.#owed.size > 0) {
       for (const [position, seq] of this.#owed) {
+        // rule: acknowledgement-waits-for-gap
         if (seqLess(log.highDelivered, seq)) continue
         this.#owed.delete(position)
         context.send(position, Probe.acknowledgement, [log.highDelivered])

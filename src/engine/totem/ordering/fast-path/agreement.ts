@@ -6,7 +6,7 @@
 
 import type { OrfToken } from '../../../../base/wire/generation.js'
 import type { FastPathContext } from './context.js'
-import { COUNT_SHIFT, fieldAt, ON_FLAG, PARKING_FLAG } from './token-fields.js'
+import { COUNT_SHIFT, fieldAt, ON_FLAG, WILL_PARK_FLAG } from './token-fields.js'
 
 /** In a larger ring, the acknowledgements of one message are a burst that a small receive buffer may drop. */
 export const FAST_PATH_MEMBERS_MAX = 64
@@ -35,6 +35,8 @@ export class Agreement {
   /** The fast path's bits of the token of this visit, on arrival. */
   #arrived = 0
   #isCounted = false
+  /** True if the token leaves with ON. The representative sets it one rotation before it relies on it. */
+  #passesOn = false
   /** True if a member has asked for a rotation since the last visit. */
   #isRotationWanted = false
 
@@ -78,7 +80,8 @@ export class Agreement {
     // rule: every-member-is-counted
     this.#isCounted = this.#isWilling && (position === 0 ? this.#visits > SETTLING_VISITS : count === position)
     // rule: all-members-agree-to-fast-path
-    this.isOn = this.#isCounted && (position === 0 ? count === members.length : (flags & ON_FLAG) !== 0)
+    this.#passesOn = this.#isCounted && (position === 0 ? count === members.length : (flags & ON_FLAG) !== 0)
+    this.isOn = this.#passesOn && (flags & ON_FLAG) !== 0
   }
 
   get #isWilling(): boolean {
@@ -96,15 +99,14 @@ export class Agreement {
     const isComplete = log.aru === token.seq && token.retransmitCount === 0
     // rule: member-vetoes-parking
     const isIdle = this.isOn && isComplete && outbox.waiting === 0 && !this.#isRotationWanted
-    const parks = isIdle && (this.#arrived & PARKING_FLAG) !== 0
+    const parks = isIdle && (this.#arrived & WILL_PARK_FLAG) !== 0
     // After a rotation with ON, the messages without acknowledgements are safe by the end of the next one.
-    const mayAnnounce = isIdle && position === 0 && (this.#arrived & ON_FLAG) !== 0
-    const announces = mayAnnounce && token.fcc * LOAN_DELAYS < members.length
+    const announces = isIdle && position === 0 && token.fcc * LOAN_DELAYS < members.length
     this.#isRotationWanted = false
     hold.parksAtOnce = this.isOn
     if (this.#isCounted) token.retransFlag |= (position + 1) << COUNT_SHIFT
-    if (this.isOn) token.retransFlag |= ON_FLAG
-    if (parks || announces) token.retransFlag |= PARKING_FLAG
+    if (this.#passesOn) token.retransFlag |= ON_FLAG
+    if (parks || announces) token.retransFlag |= WILL_PARK_FLAG
     if (parks) hold.park(position === 0)
   }
 }

@@ -2,9 +2,9 @@
 // class connects them to the ring, borrows the token, and falls back to a rotation when any of them is late. In: the
 // steps of a token visit, the fast path's probes, and frames. Out: probes, frames, and calls of the layer above.
 
-import { type MergeDetect, type OrfToken, Probe, sameRingId } from '../../../../base/wire/generation.js'
+import { type MergeDetect, type OrfToken, Probe, type RingId, sameRingId } from '../../../../base/wire/generation.js'
+import type { ControlMessages } from '../../control-messages.js'
 import type { RingEnvironment } from '../../environment.js'
-import type { Membership } from '../../membership/membership.js'
 import { RingTimer } from '../../timers.js'
 import type { Ordering, VisitShortcuts } from '../ordering.js'
 import { Acknowledgements } from './acknowledgements.js'
@@ -12,12 +12,18 @@ import { Agreement, LIGHT_FRAMES_MAX } from './agreement.js'
 import { type FastPathContext, type FastPathCounts, NOT_WAITING } from './context.js'
 import { Lender } from './lender.js'
 import { Rounds } from './rounds.js'
-import { BORROWER_SHIFT, FAST_PATH_BITS, fieldAt, PARKING_FLAG } from './token-fields.js'
+import { BORROWER_SHIFT, FAST_PATH_BITS, fieldAt, WILL_PARK_FLAG } from './token-fields.js'
 
 /** The longest payload of a direct message. */
 export const DIRECT_BYTES_MAX = 512
 /** More than this waits for a visit, which has flow control. */
 export const LOAN_BYTES_MAX = 16 << 10
+
+/** The current ring, and the means to send in it. */
+interface Membership {
+  readonly ring: RingId
+  readonly messages: ControlMessages
+}
 
 /** The calls of the fast path into the ring. */
 export interface FastPathRing {
@@ -95,10 +101,10 @@ export class FastPath implements VisitShortcuts {
     return this.#isInRing && this.#agreement.isOn
   }
 
-  ringInstalled(): void {
+  ringInstalled(nodeIds: readonly number[]): void {
     const { nodeId, wire } = this.#environment
     const context = this.#context
-    context.members = this.#membership.nodeIds(this.#membership.members)
+    context.members = nodeIds
     context.position = context.members.indexOf(nodeId)
     this.#isInRing = wire.name === '3'
     this.#agreement.ringInstalled()
@@ -172,7 +178,7 @@ export class FastPath implements VisitShortcuts {
     this.#agreement.rotationWanted()
     if (!this.isOn) return
     const { held } = this.#ordering.copy
-    if (held !== undefined) held.retransFlag &= ~PARKING_FLAG
+    if (held !== undefined) held.retransFlag &= ~WILL_PARK_FLAG
   }
 
   // ---- the layer above ----------------------------------------------------------------------------------------------
@@ -213,7 +219,7 @@ export class FastPath implements VisitShortcuts {
     const position = wantsAcknowledgement ? this.#context.members.indexOf(nodeId) : -1
     if (position >= 0 && position !== this.#context.position) {
       this.#acknowledgements.frameCame(position, seq)
-      if (this.#context.position === 0) this.#lender.lastFrameCame(position, seq)
+      if (this.#context.position === 0) this.#lender.lastFrameCame(seq)
     }
     this.#review()
   }
@@ -242,6 +248,7 @@ export class FastPath implements VisitShortcuts {
 
   #handle(probe: number, position: number, first: number, second: number | undefined): void {
     const context = this.#context
+    const { log } = this.#ordering
     switch (probe) {
       case Probe.tokenRequest:
         if (context.position === 0) this.#lender.requestCame(position, first)
@@ -249,7 +256,7 @@ export class FastPath implements VisitShortcuts {
       case Probe.tokenLoan:
         // rule: loan-names-last-visit
         if (position !== 0 || !this.#hasAsked || first !== this.#tokenSeq || second === undefined) break
-        if (((second - this.#ordering.log.aru) | 0) >= 0) this.#loanSeq = second
+        if (((second - log.aru) | 0) >= 0) this.#loanSeq = second
         break
       case Probe.acknowledgement:
         if (second !== undefined) this.#rounds.answerCame(position, second)
@@ -259,8 +266,7 @@ export class FastPath implements VisitShortcuts {
         if (this.#acknowledgements.noticeCame(first)) this.#ring.tellSafe()
         break
       case Probe.round:
-        // rule: acknowledge-delivered-only
-        context.send(position, Probe.acknowledgement, [this.#ordering.log.highDelivered, first])
+        context.send(position, Probe.acknowledgement, [/* rule: answer-stops-at-gap */ log.highDelivered, first])
         break
     }
   }
@@ -292,12 +298,13 @@ export class FastPath implements VisitShortcuts {
 
   #reportRounds(): void {
     const { completed } = this.#rounds
-    if (completed === this.#toldRound) return
-    this.#toldRound = completed
+    // rule: held-token-needs-round
     if (this.#ownRound !== undefined && this.#ownRound <= completed) {
       this.#ownRound = undefined
       this.#lender.requestCame(0, this.#tokenSeq)
     }
+    if (completed === this.#toldRound) return
+    this.#toldRound = completed
     this.#environment.observer?.roundCompleted?.(completed)
     this.#environment.upper.roundCompleted?.(completed)
   }
@@ -312,7 +319,6 @@ export class FastPath implements VisitShortcuts {
 
   #ask(): void {
     this.#hasAsked = true
-    // rule: held-token-needs-round
     if (this.#context.position === 0) this.#ownRound = this.#rounds.start()
     else this.#context.send(0, Probe.tokenRequest, [this.#tokenSeq])
   }

@@ -41,11 +41,10 @@ export class Lender {
     if (earlier === undefined || seqLess(earlier, tokenSeq)) this.#requests.set(position, tokenSeq)
   }
 
-  /** A member has sent the last frame of a light send. */
-  lastFrameCame(position: number, seq: number): void {
+  /** A member has sent the last frame of a light send. Only the borrower can have a number above the token's. */
+  lastFrameCame(seq: number): void {
     const held = this.#context.ordering.copy.held
-    // rule: only-borrower-ends-loan
-    if (held === undefined || fieldAt(held.retransFlag, BORROWER_SHIFT) !== position) return
+    if (held === undefined) return
     const frames = (seq - held.seq) >>> 0
     // rule: old-frame-ends-no-loan
     if (frames === 0 || frames > LIGHT_FRAMES_MAX) return

@@ -1,0 +1,64 @@
+// The ring's rules of the fast path, each broken, and the unit test that then fails.
+// `npm run campaign mutations` runs them.
+
+import { caughtIn, type TestedMutation } from './durability-rules.js'
+import { force, set, skip } from './edits.js'
+
+export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/engine/totem/ordering/fast-path', {
+  'at any ring size': [['no frame asks for acknowledgements', force('last-frame-ends-loan', false)]],
+  'if any packet is lost': [
+    ['a late shortcut starts no rotation', skip('late-shortcut-starts-rotation')],
+    ['only rounds have a timeout', skip('unsafe-message-has-timeout')],
+    ['a request outlasts a visit', skip('visit-voids-loan')],
+  ],
+  'if the hold cancel is lost too': [['a hold cancel is not repeated', skip('fast-path-may-hold-token')]],
+  'while one member lacks it': [['one acknowledgement is enough', skip('all-members-acknowledge')]],
+  'behind a gap': [
+    ['an answer names the highest frame', set('answer-stops-at-gap', '$0.high')],
+    ['a gap uses up the acknowledgement', skip('acknowledgement-waits-for-gap')],
+  ],
+  'one member at a time': [['loans overlap', set('one-loan-at-a-time', '$1')]],
+  'until the token has reached the borrower': [
+    ['the token names no borrower', skip('token-names-borrower')],
+    ['members ignore the borrower', force('borrower-numbers-first', false)],
+    ['a lent token promises an immediate send', skip('lent-token-sends-nothing-now')],
+  ],
+  'duplicate of an earlier frame': [['any frame ends a loan', skip('old-frame-ends-no-loan')]],
+  'once the token has left': [['a token that was sent is lent', skip('sent-token-is-not-lent')]],
+  'from before the last visit': [['any loan is used', skip('loan-names-last-visit')]],
+  'has all earlier messages': [
+    ['a borrower may have a gap', set('borrower-has-all-messages', 'this.#loanSeq !== undefined')],
+  ],
+  'a partitioned representative': [
+    ['the representative needs no answer', set('held-token-needs-round', 'this.#ownRound !== undefined')],
+    ['a member borrows again before its frames are safe', force('loan-waits-for-own-frames', true)],
+  ],
+  'gives way to a rotation': [['loans never give way', skip('loans-give-way-to-rotation')]],
+  'all members have answered that round': [
+    ['one answer is enough', skip('all-members-answer-round')],
+    ['any answer counts for the last round', set('answer-names-round', 'this.#started')],
+  ],
+  'has left and returned': [['one visit completes a round', set('round-needs-whole-rotation', 'this.#started')]],
+  'if a member has left the ring': [
+    ['a round continues in the next ring', skip('rounds-end-with-ring')],
+    ['a node answers in GATHER', skip('fast-path-ends-with-ring')],
+  ],
+  'names another ring': [
+    ['packets of other rings count', skip('fast-path-packets-name-ring')],
+    ['packets of non-members count', skip('fast-path-packets-from-members')],
+  ],
+  'has not delivered': [
+    ['an acknowledgement is believed', set('safe-within-delivered', 'safe.position + ((seq - safe.seq) | 0)')],
+    ['a notice is believed', skip('notice-within-delivered')],
+  ],
+  'while any member has it': [
+    ['a later member repairs the count', set('every-member-is-counted', '$1')],
+    ['a willing member needs no agreement', set('all-members-agree-to-fast-path', '$1')],
+  ],
+  'during a backlog': [['a backlog is light', set('backlog-ends-fast-path', '$1')]],
+  'at a high rate': [['any rate is light', skip('load-ends-fast-path')]],
+  'needs another visit': [
+    ['no member vetoes parking', set('member-vetoes-parking', 'this.isOn')],
+    ['a request for a visit is forgotten', skip('visit-request-prevents-parking')],
+  ],
+})

@@ -1,0 +1,340 @@
+// The fast path on rings in virtual time. Times are in message delays, and node 1 is the representative.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import {
+  Agreement,
+  BUSY_LOAD,
+  FAST_PATH_MEMBERS_MAX,
+  LIGHT_FRAMES_MAX,
+} from '../../../../../src/engine/totem/ordering/fast-path/agreement.js'
+import { DIRECT_BYTES_MAX, LOAN_BYTES_MAX } from '../../../../../src/engine/totem/ordering/fast-path/fast-path.js'
+import { LENT_FRAMES_MAX } from '../../../../../src/engine/totem/ordering/fast-path/lender.js'
+import { COUNT_SHIFT, ON_FLAG } from '../../../../../src/engine/totem/ordering/fast-path/token-fields.js'
+import { FAST_PATH, FastPathRing, type PacketKind, TIMEOUT_MS } from '../../../../support/engine/fast-path-ring.js'
+
+const isOn = (ring: FastPathRing) => ring.ids.map(id => ring.node(id).ring.isFastPathOn)
+
+function assertFast(ring: FastPathRing, id: number, text: string): void {
+  ring.submit(id, text)
+  const delivery = ring.until(() => ring.delivered(id).includes(text))
+  assert.deepEqual([delivery, ring.until(() => ring.isSafe(id, text)), ring.untilSafe(text)], [2, 2, 1])
+}
+
+describe('a message on an idle ring', () => {
+  it('reaches its sender after two delays, and is safe after four, at any ring size', () => {
+    for (const size of [2, 3, 5, 9]) {
+      const ring = new FastPathRing(size)
+      for (const id of ring.ids) assertFast(ring, id, `m${id}`)
+      assert.equal(ring.count('orfToken') + ring.count('tokenHoldCancel'), 0)
+    }
+  })
+
+  it('is as fast across the wraparound of sequence numbers', () => {
+    const ring = new FastPathRing(3, {}, 0xfffffffd)
+    for (let i = 0; i < 6; i++) assertFast(ring, 1 + (i % 3), `m${i}`)
+  })
+
+  it('does not postpone the next rotation, which parks the token again', () => {
+    const ring = new FastPathRing(3)
+    const start = ring.network.now
+    for (let i = 0; ring.count('orfToken') === 0; i++) {
+      ring.submit(2, `m${i}`)
+      ring.network.run(10)
+    }
+    ring.network.run(100)
+    const tokens = ring.packets.filter(({ kind }) => kind === 'orfToken')
+    assert.equal(tokens.length, 3)
+    assert.ok(tokens[0]!.at <= start + FAST_PATH.holdMs)
+  })
+
+  it('waits for one timeout and a few rotations if any packet is lost, and the next one is fast again', () => {
+    const kinds: PacketKind[] = ['tokenRequest', 'tokenLoan', 'round', 'mcast', 'acknowledgement', 'safeNotice']
+    for (const kind of kinds) {
+      const ring = new FastPathRing(3)
+      const id = kind === 'round' ? 1 : 3
+      ring.lose(packet => packet.kind === kind && ring.lost.length === 0)
+      ring.submit(id, 'a')
+      assert.ok(ring.untilSafe('a') <= 3 * TIMEOUT_MS, kind)
+      assert.equal(ring.lost.length, 1)
+      ring.network.run(TIMEOUT_MS)
+      assertFast(ring, id, 'b')
+    }
+  })
+
+  it('does not wait for the hold time if the hold cancel is lost too', () => {
+    const ring = new FastPathRing(3)
+    assertFast(ring, 2, 'a')
+    ring.park()
+    ring.lose(({ kind }) => kind === 'tokenRequest' || (kind === 'tokenHoldCancel' && ring.lost.length < 3))
+    ring.submit(3, 'b')
+    assert.ok(ring.untilSafe('b') <= 3 * TIMEOUT_MS)
+  })
+
+  it('is not safe while one member lacks it', () => {
+    const ring = new FastPathRing(4)
+    ring.lose(({ kind, to }) => kind === 'mcast' && to === 3)
+    ring.submit(2, 'a')
+    ring.network.run(200)
+    for (const id of ring.ids) assert.ok(!ring.isSafe(id, 'a'))
+    ring.lose()
+    ring.untilSafe('a')
+  })
+
+  it('is not acknowledged behind a gap, but as soon as that is filled', () => {
+    const ring = new FastPathRing(3)
+    ring.lose(({ kind, to }) => kind === 'mcast' && to === 3 && ring.lost.length === 0)
+    ring.submit(2, 'a')
+    ring.submit(2, 'b')
+    ring.network.run(5)
+    ring.node(2).ring.startRound()
+    ring.network.run(5)
+    assert.equal(ring.node(2).safe, ring.node(3).safe)
+    ring.replay(ring.lost[0]!)
+    assert.equal(ring.untilSafe('b'), 2)
+  })
+
+  it('waits for a visit if it is too large for a loan', () => {
+    const ring = new FastPathRing(3, { netMtu: 65_000 })
+    ring.node(2).ring.requestToken(LOAN_BYTES_MAX)
+    assert.deepEqual([ring.count('tokenRequest'), ring.count('tokenHoldCancel')], [1, 0])
+    ring.node(3).ring.requestToken(LOAN_BYTES_MAX + 1)
+    assert.deepEqual([ring.count('tokenRequest'), ring.count('tokenHoldCancel')], [1, 2])
+  })
+})
+
+describe('a loan of the token', () => {
+  /** Node 4 of five has numbered `a`, and no other node has it. */
+  function ringWithOpenLoan(): FastPathRing {
+    const ring = new FastPathRing(5)
+    assertFast(ring, 3, 'first')
+    ring.lose(({ kind, from }) => kind === 'mcast' && from === 4 && ring.lost.length < 4)
+    ring.submit(4, 'a')
+    ring.until(() => ring.lost.length === 4)
+    return ring
+  }
+
+  it('goes to one member at a time', () => {
+    const ring = new FastPathRing(5)
+    ring.submit(4, 'a')
+    ring.submit(2, 'b')
+    assert.equal(ring.untilSafe('b'), 7)
+    ring.assertOrder(['a', 'b'])
+  })
+
+  it('keeps other members from numbering messages until the token has reached the borrower', () => {
+    const ring = ringWithOpenLoan()
+    const allSafe: boolean[] = []
+    ring.node(2).onToken = () => allSafe.push(ring.node(2).ring.isAllSafe)
+    ring.node(2).send('c')
+    ring.node(5).send('b')
+    ring.assertOrder(['first', 'a', 'b', 'c'])
+    assert.equal(allSafe[0], false)
+  })
+
+  it('does not end with the duplicate of an earlier frame', () => {
+    const ring = ringWithOpenLoan()
+    ring.replay(ring.packets.find(({ kind, to }) => kind === 'mcast' && to === 1)!)
+    ring.submit(5, 'b')
+    ring.assertOrder(['first', 'a', 'b'])
+  })
+
+  it('is not made once the token has left', () => {
+    const ring = new FastPathRing(5)
+    ring.until(() => ring.count('orfToken') > 0)
+    ring.submit(5, 'a')
+    ring.submit(2, 'b')
+    ring.assertOrder(['b', 'a'])
+    assert.equal(ring.count('tokenLoan'), 0)
+  })
+
+  it('is made when the token returns, if the request has overtaken it', () => {
+    const ring = new FastPathRing(9)
+    ring.until(() => ring.count('orfToken') === 2)
+    ring.submit(2, 'a')
+    assert.equal(
+      ring.until(() => ring.delivered(2).includes('a')),
+      9,
+    )
+    assert.equal(ring.count('orfToken'), 9)
+  })
+
+  it('is ignored if it is from before the last visit, or not from the representative', () => {
+    const ring = new FastPathRing(3)
+    ring.lose(({ kind }) => kind === 'tokenLoan')
+    ring.submit(3, 'a')
+    ring.network.run(2)
+    const [tokenSeq, seq] = new Uint32Array(ring.lost[0]!.bytes.slice(-8).buffer)
+    ring.forge(1, 3, 'tokenLoan', [tokenSeq! - 3, seq!])
+    ring.forge(2, 3, 'tokenLoan', [tokenSeq!, seq!])
+    assert.deepEqual(ring.delivered(3), [])
+    ring.forge(1, 3, 'tokenLoan', [tokenSeq!, seq!])
+    assert.deepEqual(ring.delivered(3), ['a'])
+  })
+
+  it('is used only when the borrower has all earlier messages', () => {
+    const ring = new FastPathRing(3)
+    ring.lose(({ kind, to }) => kind === 'mcast' && to === 3)
+    ring.submit(2, 'a')
+    ring.network.run(3)
+    ring.submit(3, 'b')
+    ring.network.run(5)
+    assert.deepEqual([ring.count('tokenLoan'), ring.count('mcast')], [2, 2])
+    ring.replay(ring.lost[0]!)
+    assert.deepEqual(ring.delivered(3), ['a', 'b'])
+  })
+
+  it('lets a partitioned representative deliver nothing, and a partitioned pair one batch', () => {
+    for (const side of [[1], [1, 2]]) {
+      const ring = new FastPathRing(4)
+      ring.lose(({ from, to }) => side.includes(from) !== side.includes(to))
+      for (let i = 0; i < 4; i++) {
+        for (const id of side) ring.submit(id, `${id} ${i}`)
+        ring.network.run(4)
+      }
+      for (const id of side) assert.deepEqual(ring.delivered(id), side.length === 1 ? [] : ['2 0'])
+    }
+  })
+
+  it('gives way to a rotation if many members ask, or many frames wait to be freed', () => {
+    const crowded = new FastPathRing(9)
+    for (const id of crowded.ids) crowded.submit(id, `m${id}`)
+    assert.ok(crowded.until(() => crowded.delivered(1).length === 9) <= 15)
+
+    const ring = new FastPathRing(2, { holdMs: 8000, tokenRetransmitMs: 10_000, tokenTimeoutMs: 42_000 })
+    for (let i = 0; i <= LENT_FRAMES_MAX; i++) {
+      ring.submit(2, 'm')
+      ring.network.run(6)
+    }
+    assert.equal(ring.count('tokenLoan'), LENT_FRAMES_MAX)
+    assert.ok(ring.count('orfToken') > 0)
+  })
+})
+
+describe('a round', () => {
+  it('completes after two delays, when all members have answered that round', () => {
+    const ring = new FastPathRing(5)
+    const first = ring.node(3).ring.startRound()
+    assert.equal(
+      ring.until(() => ring.node(3).round === first),
+      2,
+    )
+    const oldAnswer = ring.packets.find(({ kind, from }) => kind === 'acknowledgement' && from === 5)!
+    ring.lose(({ kind, from }) => kind === 'acknowledgement' && from === 5)
+    const second = ring.node(3).ring.startRound()
+    ring.network.run(5)
+    ring.replay(oldAnswer)
+    assert.equal(ring.node(3).round, first)
+    ring.replay(ring.lost[0]!)
+    assert.equal(ring.node(3).round, second)
+  })
+
+  it('completes without answers when a token has left and returned', () => {
+    const ring = new FastPathRing(3)
+    ring.lose(({ kind }) => kind === 'round')
+    const id = ring.node(2).ring.startRound()
+    ring.until(() => ring.node(2).round === id, 2 * TIMEOUT_MS)
+    assert.equal(ring.packets.filter(({ kind, from }) => kind === 'orfToken' && from === 2).length, 2)
+  })
+
+  it('never completes if a member has left the ring', () => {
+    const ring = new FastPathRing(3)
+    ring.lose(({ kind, from }) => kind === 'join' && from === 3 && ring.network.now < end)
+    const end = ring.network.now + TIMEOUT_MS
+    const { seq } = ring.node(2).ring.ring
+    ring.node(3).ring.forceGather(ring.network.now)
+    ring.node(2).ring.startRound()
+    ring.network.run(2000)
+    assert.ok(ring.node(2).ring.ring.seq > seq)
+    assert.deepEqual([ring.node(2).round, isOn(ring)], [0, [true, true, true]])
+  })
+})
+
+describe('a packet of the fast path', () => {
+  it('reaches the other members as a direct message, up to the size limit', () => {
+    const ring = new FastPathRing(3)
+    const text = 'x'.repeat(DIRECT_BYTES_MAX)
+    ring.node(2).ring.sendDirect(Buffer.from(`-${text}`), 1, text.length)
+    ring.network.run(1)
+    ring.forge(2, 1, 'directMessage', Array(DIRECT_BYTES_MAX / 4 + 1).fill(0))
+    assert.deepEqual(
+      ring.ids.map(id => ring.node(id).direct),
+      [[`2:${text}`], [], [`2:${text}`]],
+    )
+  })
+
+  it('is ignored if it names another ring, or comes from a non-member', () => {
+    const ring = new FastPathRing(3)
+    ring.forge(2, 1, 'directMessage', [1], ring.node(1).ring.ring.seq - 4)
+    ring.forge(9, 1, 'directMessage', [1])
+    assert.deepEqual(ring.node(1).direct, [])
+  })
+
+  it('makes nothing safe that this node has not delivered', () => {
+    const ring = new FastPathRing(2)
+    const { safe } = ring.node(1)
+    for (const kind of ['acknowledgement', 'safeNotice'] as const)
+      for (const values of [[], [1], [0x7fffffff], [0x80000000], [0xffffffff]]) ring.forge(2, 1, kind, values)
+    assert.equal(ring.node(1).safe, safe)
+    assertFast(ring, 1, 'a')
+  })
+})
+
+describe('the fast path', () => {
+  it('is off while any member has it or token parking switched off, without a new ring', () => {
+    const ring = new FastPathRing(4)
+    const { seq } = ring.node(1).ring.ring
+    for (const id of ring.ids)
+      for (const change of [{ usesFastPath: false }, { parksToken: false }]) {
+        ring.node(id).ring.setParameters(ring.network.now, { ...FAST_PATH, ...change })
+        ring.network.run(5 * FAST_PATH.holdMs)
+        assert.deepEqual(isOn(ring), [false, false, false, false])
+        ring.node(id).ring.setParameters(ring.network.now, FAST_PATH)
+        ring.network.run(5 * FAST_PATH.holdMs)
+        assert.deepEqual(isOn(ring), [true, true, true, true])
+      }
+    assert.equal(ring.node(1).ring.ring.seq, seq)
+  })
+
+  it('is off in a ring of one node, and in a very large one', () => {
+    const isOnWith = (size: number) => {
+      const environment = { timers: { parameters: FAST_PATH } }
+      const ordering = { hold: { mayPark: true }, repeats: { isEnabled: true }, outbox: { waiting: 0 }, forwarding: {} }
+      const agreement = new Agreement({ environment, ordering, members: Array(size), position: 0 } as never)
+      for (let i = 0; i < 3; i++) agreement.decide((size << COUNT_SHIFT) | ON_FLAG)
+      return agreement.isOn
+    }
+    assert.deepEqual([1, 2, FAST_PATH_MEMBERS_MAX, FAST_PATH_MEMBERS_MAX + 1].map(isOnWith), [false, true, true, false])
+  })
+
+  it('is off during a backlog', () => {
+    const ring = new FastPathRing(3)
+    for (let i = 0; i <= LIGHT_FRAMES_MAX; i++) ring.node(2).send('m')
+    ring.until(() => ring.delivered(1).length > 0)
+    assert.equal(ring.node(2).ring.isFastPathOn, false)
+  })
+
+  it('is off at a high rate of frames, and returns afterwards', () => {
+    const ring = new FastPathRing(3)
+    ring.network.transitMs = (from, to) => (from === to ? 0 : 0.1)
+    for (let i = 0; i < BUSY_LOAD; i++) {
+      ring.submit(2, 'm')
+      ring.network.run(0.5)
+    }
+    assert.deepEqual(isOn(ring), [false, false, false])
+    ring.network.run(5 * FAST_PATH.holdMs)
+    assert.deepEqual(isOn(ring), [true, true, true])
+  })
+
+  it('does not park the token while a member needs another visit', () => {
+    const ring = new FastPathRing(3)
+    assertFast(ring, 2, 'a')
+    let visits = 0
+    ring.node(2).onToken = () => visits++ === 0 && ring.node(2).ring.requestToken()
+    ring.until(() => visits === 1)
+    assert.equal(
+      ring.until(() => visits === 2),
+      3,
+    )
+  })
+})
