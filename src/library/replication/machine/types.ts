@@ -81,7 +81,16 @@ export interface Discarded {
  */
 export type ReplicaState = 'joining' | 'electing' | 'waiting' | 'active' | 'readonly' | 'closed'
 
+/** Measures the wait for direct reports, which may be lost. */
+export interface ReportTimer {
+  /** Calls back at most once, unless `stop` comes first. */
+  start(timedOut: () => void): void
+  /** `hasArrived`: direct reports have ended the wait, so its length shows how long they take. */
+  stop(hasArrived: boolean): void
+}
+
 export interface ReplicaOutput {
+  readonly reportTimer?: ReportTimer
   /** Signals that `take` may have a message to send. */
   wake(): void
   /** Calls `step` in later turns of the event loop until it returns false. By default, all steps run at once. */
