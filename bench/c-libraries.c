@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <saAis.h>
@@ -21,36 +20,19 @@
 #define CPG_DISPATCH_ALL CS_DISPATCH_ALL
 #endif
 
+#include "c-client.h"
+
 /* The client dispatches after this many sends, and waits while more than WINDOW messages have not come back. */
 #define BURST 50
 #define WINDOW 400
-#define STALL_MS 20000
 #define NAME (&(SaNameT){ 5, "bench" })
 #define VERSION (&(SaVersionT){ 'B', 1, 1 })
-#define RETRY(call) while (!succeeded(call)) poll(NULL, 0, 10)
 
 static char data[1000];
 static struct iovec part = { data, sizeof(data) };
 static SaUint64T service, object;
 static uint64_t group;
-static long sent, received;
 static int fd;
-
-static int succeeded(int rc)
-{
-	if (rc == SA_AIS_OK || rc == SA_AIS_ERR_TRY_AGAIN)
-		return rc == SA_AIS_OK;
-	fprintf(stderr, "error %d after %ld sent and %ld received\n", rc, sent, received);
-	exit(1);
-}
-
-static double now_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return now.tv_sec * 1e3 + now.tv_nsec / 1e6;
-}
 
 /* These two take no arguments, because those of the callbacks differ between the releases. */
 static void count(void)

@@ -6,32 +6,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/uio.h>
-#include <time.h>
 
 #include <corosync/corotypes.h>
 #include <corosync/evs.h>
 
-#define STALL_MS 20000
-#define RETRY(call) while (!succeeded(call)) poll(NULL, 0, 10)
+#include "c-client.h"
 
 static struct iovec part;
-static long sent, received;
-
-static int succeeded(cs_error_t rc)
-{
-	if (rc == CS_OK || rc == CS_ERR_TRY_AGAIN)
-		return rc == CS_OK;
-	fprintf(stderr, "error %d after %ld sent and %ld received\n", rc, sent, received);
-	exit(1);
-}
-
-static double now_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return now.tv_sec * 1e3 + now.tv_nsec / 1e6;
-}
 
 static void on_message(evs_handle_t handle, unsigned int nodeid, const void *message, size_t size)
 {
