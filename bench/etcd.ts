@@ -43,6 +43,12 @@ async function until<T>(look: () => Promise<T | undefined>): Promise<T> {
   throw new Error(`etcd has no leader after ${START_MS / 1000} s`)
 }
 
+export type TlsFiles = Readonly<Record<'cert' | 'key' | 'ca', string>>
+
+export function etcdTlsArguments({ cert, key }: TlsFiles): string[] {
+  return ['--cert-file', cert, '--key-file', key, '--peer-auto-tls']
+}
+
 /** The arguments of etcd member `id`, counted from 1. `peerUrls` has those of all members. */
 export function etcdArguments(id: number, directory: string, clientUrl: string, peerUrls: readonly string[]): string[] {
   const peerUrl = peerUrls[id - 1]!
@@ -60,18 +66,14 @@ async function etcdctl(endpoints: readonly string[], ...args: string[]): Promise
 }
 
 /** With `tls`, which names files, the traffic of clients and between the servers is encrypted. */
-export function startEtcd(
-  directory: string,
-  port: number,
-  tls?: Readonly<Record<'cert' | 'key' | 'ca', string>>,
-): EtcdServers {
+export function startEtcd(directory: string, port: number, tls?: TlsFiles): EtcdServers {
   const scheme = tls ? 'https' : 'http'
   const clients = IDS.map(id => `127.0.0.1:${port + id}`)
   const peers = IDS.map(id => `${scheme}://127.0.0.1:${port + 10 + id}`)
   const start = (id: number, ...more: string[]): ChildProcess =>
     launch(directory, 'etcd', [
       ...etcdArguments(id, directory, `${scheme}://${clients[id - 1]}`, peers),
-      ...(tls ? ['--cert-file', tls.cert, '--key-file', tls.key, '--peer-auto-tls'] : []),
+      ...(tls ? etcdTlsArguments(tls) : []),
       '--log-level',
       'error',
       ...more,

@@ -1,5 +1,5 @@
 // Compares three standalone nodes with three etcd servers under an everyday load: one call now and then, on code that
-// V8 has not optimised. Both clusters run at once. See store.ts for the prerequisites.
+// V8 has not optimised, and again after a warm-up. Both clusters run at once. See store.ts for the prerequisites.
 
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -18,9 +18,9 @@ import {
   tableOfRounds,
 } from './isolated-calls.js'
 import { readOptions } from './options.js'
-import { machine } from './provenance.js'
+import { methodLine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
-import { median, residentMegabytes } from './readings.js'
+import { median, residentMegabytes, sentDatagrams } from './readings.js'
 import { recordTable } from './record.js'
 import { checkDirectory, DISK, end, etcdBlocker } from './store.js'
 import { type LoadClient, loadEtcdClient, openClient } from './tls-clients.js'
@@ -35,12 +35,18 @@ const options = readOptions({
   calls: { type: 'string', default: '300' },
   /** The seconds between the start and the load. */
   idle: { type: 'string', default: '20' },
+  /** The writes between the cold and the warm figures; 0 leaves out the warm ones. */
+  'warm-up': { type: 'string', default: '12000' },
+  'no-fast-path': { type: 'boolean', default: false },
   directory: { type: 'string', default: DISK },
   write: { type: 'boolean', default: false },
 })
 const roundCount = wholeNumber('rounds', options.rounds, 1)
 const calls = wholeNumber('calls', options.calls, 1)
 const idleSeconds = wholeNumber('idle', options.idle, 0)
+const warmUpWrites = wholeNumber('warm-up', options['warm-up'], 0)
+const flags = options['no-fast-path'] ? ['--no-fast-path'] : []
+if (options.write && flags.length > 0) refuse('--write records only the default settings')
 const blocker = etcdBlocker()
 if (blocker !== undefined) refuse(blocker)
 checkDirectory(options.directory)
@@ -63,14 +69,33 @@ async function untilListening({ processes }: TlsServers, address: string): Promi
   throw new Error('a server has exited')
 }
 
-function measureLoad(kind: 'write' | 'read', clusters: TlsServers[], clients: LoadClient[][]): Promise<Round> {
+async function measureLoad(
+  title: string,
+  kind: 'write' | 'read',
+  clusters: TlsServers[],
+  clients: LoadClient[][],
+): Promise<Round> {
   const systems = clients.map(
     (each, i): CalledSystem => ({
       pids: clusters[i]!.processes.map(({ pid }) => pid!),
       call: number => elapsedMs(() => each[number % each.length]![kind](keyOf(number))),
     }),
   )
-  return isolatedCalls(kind, systems, calls)
+  const before = sentDatagrams()
+  const round = await isolatedCalls(title, systems, calls)
+  // etcd uses TCP.
+  return { ...round, [`datagrams for each ${title}`]: [(sentDatagrams() - before) / calls, Number.NaN] }
+}
+
+/** The writes go one at a time, because V8 optimises the code of a batch only after thousands of batches. */
+async function measureWarm(clusters: TlsServers[], clients: LoadClient[][]): Promise<Round> {
+  if (warmUpWrites === 0) return {}
+  await Promise.all(
+    clients.map(async each => {
+      for (let number = 0; number < warmUpWrites; number++) await each[number % each.length]!.write(keyOf(number))
+    }),
+  )
+  return measureLoad(`write after ${warmUpWrites} others`, 'write', clusters, clients)
 }
 
 async function measureRound(): Promise<Round> {
@@ -81,7 +106,7 @@ async function measureRound(): Promise<Round> {
     const idle = sleep(idleSeconds * 1000)
     for (const [i, system] of SYSTEMS.entries()) {
       const startedAt = performance.now()
-      const servers = startTlsServers(system, folder, DEFAULT_MAX_LEASE_S)
+      const servers = startTlsServers(system, folder, DEFAULT_MAX_LEASE_S, { flags })
       clusters.push(servers)
       for (const address of servers.addresses) {
         await untilListening(servers, address)
@@ -95,12 +120,13 @@ async function measureRound(): Promise<Round> {
     }
     await idle
     return {
-      ...(await measureLoad('write', clusters, clients)),
-      ...(await measureLoad('read', clusters, clients)),
+      ...(await measureLoad('write', 'write', clusters, clients)),
+      ...(await measureLoad('read', 'read', clusters, clients)),
       'from the start to the first write, ms': startsMs,
       'resident memory of a node, MB': clusters.map(each =>
         median(each.processes.map(({ pid }) => residentMegabytes(pid!))),
       ),
+      ...(await measureWarm(clusters, clients)),
     }
   } finally {
     await Promise.all(clients.flat().map(client => client.close()))
@@ -114,7 +140,7 @@ try {
   const load = `${calls} writes and ${calls} reads, one every ${CALL_INTERVAL_MS} ms, from ${idleSeconds} s after the start`
   const method = `medians of ${roundCount} rounds of ${load}`
   const table = tableOfRounds(['corosync-ts', 'etcd'], rounds)
-  console.log(`${method}; ${machine()}\n\n${table}`)
+  console.log(`${methodLine(method, ['etcd'])}\n\n${table}`)
   if (options.write) recordTable('everyday', method, table)
 } finally {
   rmSync(folder, { recursive: true, force: true })

@@ -52,7 +52,7 @@ const idleSeconds = wholeNumber('idle-seconds', options['idle-seconds'], 0)
 const folder = mkdtempSync(join(tmpdir(), 'footprint-'))
 const secrets = makeSecrets(join(folder, 'secrets'), ['localhost'])
 const probe = ['--expose-gc', '--import', new URL('./footprint-probe.js', import.meta.url).href]
-const { addresses, processes } = startTlsServers('ours', folder, MAX_LEASE_SECONDS, probe)
+const { addresses, processes } = startTlsServers('ours', folder, MAX_LEASE_SECONDS, { probe })
 const access = { servers: addresses, ca: secrets.ca, token: secrets.app.token }
 
 /** Resolves with false if a client has failed, for example because an overloaded host has cost it its lease. */

@@ -14,7 +14,7 @@ export interface CalledSystem {
   call(number: number): Promise<number>
 }
 
-/** The figures of each system, by the title of their row. */
+/** The figures of each system, by the title of their row. NaN if a figure does not apply to a system. */
 export type Round = Record<string, readonly number[]>
 
 export async function isolatedCalls(kind: string, systems: readonly CalledSystem[], count: number): Promise<Round> {
@@ -54,7 +54,9 @@ export async function elapsedMs(work: () => PromiseLike<unknown>): Promise<numbe
 export function tableOfRounds(systems: readonly [string, string], rounds: readonly Round[]): string {
   const rows = Object.keys(rounds[0]!).map(title => {
     const [first = 0, second = 0] = systems.map((_, i) => median(rounds.map(round => round[title]![i]!)))
-    const figures = [first, second].map(figure => figure.toFixed(figure >= 20 ? 0 : 2))
+    const figures = [first, second].map(figure =>
+      Number.isNaN(figure) ? '-' : figure.toFixed(figure >= 100 ? 0 : figure >= 20 ? 1 : 2),
+    )
     return [title, ...figures, second > 0 ? (first / second).toFixed(2) : '-']
   })
   return markdownTable(['figure', ...systems, 'ratio'], rows)

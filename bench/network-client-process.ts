@@ -49,7 +49,7 @@ async function measure(load: ClientLoad): Promise<ClientReading> {
   )
   const times: number[] = []
   const act = (client: LoadClient): PromiseLike<unknown> =>
-    kind === 'lock' ? client.lock() : client.write(`k${times.length % KEYS}`)
+    kind === 'lock' ? client.lock().then(lock => lock.release()) : client.write(`k${times.length % KEYS}`)
   await Promise.all(clients.map(act))
   const start = performance.now()
   const run = async (client: LoadClient): Promise<void> => {

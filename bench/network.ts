@@ -1,13 +1,16 @@
 // Makes the links of a testbed slow, long or broken, and waits for the programs that benchmarks run on its hosts.
 
+import { constants, setPriority } from 'node:os'
 import { compileClient } from '../test/support/testbed/clients.js'
-import { type HostProcess, type Testbed, until } from '../test/support/testbed/testbed.js'
+import { type Host, type HostProcess, type Testbed, until } from '../test/support/testbed/testbed.js'
 
 /** The transmit queue of an Ethernet interface: 1000 packets. */
 export const HOST_QUEUE_BYTES = 1_500_000
 /** A second at 100 Mbit/s, so that no frame is lost while a delay line waits for a processor. */
 const TAP_QUEUE_FRAMES = 10_000
 const OUTPUT_TIMEOUT_MS = 60_000
+const ROUTER = '10.77.0.254'
+const LINE_MAC_ADDRESS = '02:00:00:00:00:01'
 
 let delayLine: string | undefined
 
@@ -16,11 +19,43 @@ export function tokenBucket(device: string, megabits: number, queueBytes: number
   return `qdisc replace dev ${device} root tbf rate ${megabits}mbit burst 32k limit ${queueBytes}`.split(' ')
 }
 
+/** Joins two new TAP devices of the switch. */
+async function startDelayLine(testbed: Testbed, delayMs: number, near: string, far: string): Promise<HostProcess> {
+  delayLine ??= compileClient('delay-line', [])
+  const line = testbed.spawnAtSwitch(delayLine, [`${delayMs}`, near, far])
+  await ready(line)
+  return line
+}
+
+/**
+ * Delays each IPv4 packet from one of these hosts to another. They send through a router in the switch, which passes
+ * everything through one delay line. Packets from and to other hosts stay on the bridge, without a delay.
+ */
+export async function delayRoutes(testbed: Testbed, hosts: readonly Host[], oneWayMs: number): Promise<void> {
+  const line = await startDelayLine(testbed, oneWayMs, 'near', 'far')
+  // Busy servers must not prolong the delay.
+  setPriority(line.pid(), constants.priority.PRIORITY_HIGHEST)
+  // Packets leave the line at a device that has no route back to their source.
+  const settings = ['ip_forward=1', 'conf.all.rp_filter=0', 'conf.far.rp_filter=0']
+  testbed.switchCommand('sysctl', ['-w', ...settings.map(setting => `net.ipv4.${setting}`)])
+  const commands = [
+    `address add ${ROUTER}/24 dev br0`,
+    // Without ARP, a device sends frames to its own address, so both ends need the same one.
+    ...['near', 'far'].map(end => `link set ${end} address ${LINE_MAC_ADDRESS} arp off up`),
+    'route add default dev near table 1',
+    'rule add iif br0 table 1',
+  ]
+  testbed.switchCommand('ip', ['-batch', '-'], `${commands.join('\n')}\n`)
+  for (const host of hosts) {
+    const routes = hosts.filter(other => other !== host).map(other => `route add ${other.address()} via ${ROUTER}\n`)
+    host.network('ip', ['-batch', '-'], routes.join(''))
+  }
+}
+
 /** Delays the frames between a host and the switch, in each direction. */
 export async function delayCable(testbed: Testbed, host: number, delayMs: number): Promise<void> {
-  delayLine ??= compileClient('delay-line', [])
   const [near, far, bridge] = [`near${host}`, `far${host}`, `cable${host}`]
-  await ready(testbed.spawnAtSwitch(delayLine, [`${delayMs}`, near, far]))
+  await startDelayLine(testbed, delayMs, near, far)
   const commands = [
     `link add ${bridge} up type bridge mcast_snooping 0`,
     `link set v0-${host} master ${bridge}`,

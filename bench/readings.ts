@@ -34,6 +34,11 @@ export function loopbackBytes(): number {
   return Number(/^\s*lo:\s*(\d+)/m.exec(readFileSync('/proc/net/dev', 'utf8'))?.[1])
 }
 
+/** The UDP datagrams that all processes of this network namespace have sent so far. */
+export function sentDatagrams(): number {
+  return Number(/^Udp:(?: \d+){3} (\d+)/m.exec(readFileSync('/proc/net/snmp', 'utf8'))?.[1])
+}
+
 /** The monotonic clock in milliseconds, which all processes on this machine share. */
 export function clockMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000

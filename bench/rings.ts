@@ -7,6 +7,7 @@ import { type Crypto, cryptoLines, writeKey } from '../test/support/testbed/knet
 import { converged, createCluster, type Peer } from '../test/support/testbed/peers.js'
 import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import type { LoadedRing } from './load-table.js'
+import { delayRoutes } from './network.js'
 
 const FORMATION_MS = 30_000
 
@@ -21,6 +22,8 @@ export interface BenchRing {
   readonly crypto: Crypto
   /** Further lines of the totem section. */
   readonly totem?: string
+  /** The one-way delay between the nodes. */
+  readonly delayMs?: number | undefined
 }
 
 /** The reason why namespaces are unavailable and rings must use loopback, if any. */
@@ -39,6 +42,7 @@ async function createRing(engine: BenchEngine, ring: BenchRing): Promise<Running
   const { testbed, peers } = await createCluster(kinds, { offload: ring.offload, record: false })
   const crypto = cryptoLines(ring.crypto, writeKey(join(testbed.directory, 'authkey'), 1))
   testbed.configure({ transport: ring.transport, totem: `${crypto}${ring.totem ?? ''}` })
+  if (ring.delayMs !== undefined) await delayRoutes(testbed, testbed.hosts, ring.delayMs)
   return { engine, peers, down: () => testbed.down() }
 }
 

@@ -32,6 +32,8 @@ export interface StoreOptions {
   readonly measuresBlocks?: boolean
   /** For `ours`: the entry point of another release. */
   readonly library?: string
+  /** For `ours`: false sets `totem.fast_path: no`. */
+  readonly usesFastPath?: boolean
 }
 
 export interface StoreLoad {
@@ -77,9 +79,10 @@ interface StoreClient {
 }
 
 const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<StoreClient>>> = {
-  async ours({ nodeId, port, directory, measuresBlocks, library = 'corosync-ts' }) {
+  async ours({ nodeId, port, directory, measuresBlocks, library = 'corosync-ts', usesFastPath = true }) {
     const { startNode }: typeof import('corosync-ts') = await import(library)
-    const cluster = await startNode({ config: { nodeId, port, nodes: NODES }, logLevel: 'error', stateDir: directory })
+    const config = { nodeId, port, nodes: NODES, ...(usesFastPath ? {} : { totem: { fast_path: 'no' } }) }
+    const cluster = await startNode({ config, logLevel: 'error', stateDir: directory })
     while (cluster.members.length < NODES.length) await sleep(20)
     if (measuresBlocks) measureBlocks()
     const map = cluster.map('bench', { bytes: true })

@@ -31,10 +31,10 @@ export const TABLES: readonly BenchTable[] = [
   },
   {
     name: 'wire',
-    what: 'new rings, idle daemons and slow links, beside C',
+    what: 'new rings, idle daemons, and slow and long links, beside C',
     program: 'wire',
     quick: ['--nodes', '3', '--seconds', '1'],
-    places: ['wire', 'links'],
+    places: ['wire', 'links', 'delayed-ring'],
     peers: ['corosync'],
   },
   {
@@ -50,8 +50,16 @@ export const TABLES: readonly BenchTable[] = [
     name: 'everyday',
     what: 'isolated writes and reads over TLS, the start and the memory, beside etcd',
     program: 'everyday',
-    quick: ['--rounds', '1', '--calls', '3', '--idle', '0'],
+    quick: ['--rounds', '1', '--calls', '3', '--idle', '0', '--warm-up', '30'],
     places: ['everyday'],
+    peers: ['etcd'],
+  },
+  {
+    name: 'delay',
+    what: 'writes, reads and locks over TLS with a network delay between the servers, beside etcd',
+    program: 'delay',
+    quick: ['--rows', '3x1', '--calls', '1', '--idle', '0'],
+    places: ['delay'],
     peers: ['etcd'],
   },
   {

@@ -6,7 +6,7 @@ import { connect } from 'corosync-ts/client'
 
 const VALUE = Buffer.alloc(100, 'a')
 
-interface ClientSetup {
+export interface ClientSetup {
   readonly system: 'ours' | 'etcd'
   readonly ca: string
   readonly token: string
@@ -18,7 +18,7 @@ export interface LoadClient {
   write(key: string): PromiseLike<unknown>
   /** Linearizable. */
   read(key: string): PromiseLike<unknown>
-  lock(): Promise<unknown>
+  lock(): Promise<{ release(): Promise<unknown> }>
   close(): unknown
 }
 
@@ -28,7 +28,7 @@ async function ourClient({ ca, token }: ClientSetup, server: string): Promise<Lo
   return {
     write: key => map.set(key, VALUE),
     read: key => map.get(key),
-    lock: async () => (await client.lock('bench')).release(),
+    lock: () => client.lock('bench'),
     close: () => client.close(),
   }
 }
@@ -50,7 +50,7 @@ async function etcdClient({ ca, kind }: ClientSetup, server: string): Promise<Lo
       const put = client.put('lock').value('').lease(lease)
       if (!(await client.if('lock', 'Create', '==', 0).then(put).commit()).succeeded)
         throw new Error('the lock is held')
-      await client.delete().key('lock').exec()
+      return { release: () => client.delete().key('lock').exec() }
     },
     close: () => client.close(),
   }

@@ -5,9 +5,9 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { startEtcd } from './etcd.js'
+import { startEtcd, type TlsFiles } from './etcd.js'
 
-const NODE = fileURLToPath(new URL('../../bin/corosync-node', import.meta.url))
+export const NODE = fileURLToPath(new URL('../../bin/corosync-node', import.meta.url))
 const IDS = [1, 2, 3]
 
 export interface TlsServers {
@@ -20,31 +20,38 @@ export interface TlsServers {
 
 let lastPort = 21_000 + Math.floor(Math.random() * 4000)
 
-/**
- * The secrets are in `secrets` below the folder. Our nodes log to `nodes.log` there. `probe` has the options of Node.js
- * that preload a module into them, which gets an IPC channel.
- */
+interface NodeOptions {
+  /** The options of Node.js that preload a module into our nodes, which gets an IPC channel. */
+  readonly probe?: readonly string[]
+  /** Further options of `corosync-node`. */
+  readonly flags?: readonly string[]
+}
+
+/** The certificates of our nodes, which etcd uses too. */
+export function tlsFiles(folder: string): TlsFiles {
+  const file = (name: string): string => join(folder, 'secrets', name)
+  return { cert: file('node/server.crt'), key: file('node/server.key'), ca: file('ca.crt') }
+}
+
+/** The secrets are in `secrets` below the folder. Our nodes log to `nodes.log` there. */
 export function startTlsServers(
   system: 'ours' | 'etcd',
   folder: string,
   maxLeaseSeconds: number,
-  probe: readonly string[] = [],
+  { probe = [], flags = [] }: NodeOptions = {},
 ): TlsServers {
   lastPort += 100
   const port = lastPort
   const directory = join(folder, `${port}`)
   const secrets = join(folder, 'secrets', 'node')
   mkdirSync(directory)
-  if (system === 'etcd') {
-    const ca = join(folder, 'secrets', 'ca.crt')
-    return startEtcd(directory, port, { cert: join(secrets, 'server.crt'), key: join(secrets, 'server.key'), ca })
-  }
+  if (system === 'etcd') return startEtcd(directory, port, tlsFiles(folder))
   const addresses = IDS.map(id => `127.0.0.1:${port + id}`)
   const start = (id: number): ChildProcess => {
     const args = [
       ...['--node-id', `${id}`, '--nodes', IDS.map(each => `127.0.0.${each}`).join(), '--ring-port', `${port}`],
       ...['--state-dir', join(directory, `${id}`), '--secrets-dir', secrets, '--listen', addresses[id - 1]!],
-      ...['--max-lease', `${maxLeaseSeconds}`],
+      ...['--max-lease', `${maxLeaseSeconds}`, ...flags],
     ]
     const log = openSync(join(folder, 'nodes.log'), 'a')
     const channel = probe.length > 0 ? 'ipc' : 'ignore'

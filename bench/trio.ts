@@ -6,7 +6,7 @@ import { memoryKibibytes } from './readings.js'
 import { clients, end, Store } from './store.js'
 import type { StoreOptions, StoreReading } from './store-process.js'
 
-type TrioOptions = Pick<StoreOptions, 'measuresBlocks' | 'library'>
+type TrioOptions = Pick<StoreOptions, 'measuresBlocks' | 'library' | 'usesFastPath'>
 
 export class Trio {
   readonly #directory: string
@@ -21,10 +21,10 @@ export class Trio {
     this.#etcd = isEtcd ? startEtcd(directory, this.#port) : undefined
   }
 
-  /** Returns the writer. */
-  async start(): Promise<Store> {
+  /** Returns the writer: our node with that id, or the client of etcd. */
+  async start(writerId = 1): Promise<Store> {
     await Promise.all((this.#etcd ? [1] : [1, 2, 3]).map(nodeId => this.#begin(nodeId)))
-    return this.#stores[0]!
+    return this.#stores[this.#etcd ? 0 : writerId - 1]!
   }
 
   async #begin(nodeId: number): Promise<void> {

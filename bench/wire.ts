@@ -1,6 +1,6 @@
-// Measures new rings, idle daemons and slow links beside the C daemon. wire/ has the rows and the measurement. Needs
-// root. --write records each table whose rows are all selected in docs/reference/performance.md. If a ring fails, the
-// others are still measured, and the exit status is 1.
+// Measures new rings, idle daemons, and slow and long links beside the C daemon. wire/ has the rows and the
+// measurement. Needs root. --write records each table whose rows are all selected in docs/reference/performance.md. If
+// a ring fails, the others are still measured, and the exit status is 1.
 
 import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { choices, firstLine, refuse, wholeNumber } from './command-line.js'

@@ -27,7 +27,7 @@ const OTHERS = [
 ]
 
 /** These call internal modules, which the archive does not export, or need the git history. */
-const INTERNAL = ['alarms', 'recovery', 'release', 'simulated-nodes', 'threads']
+const INTERNAL = ['alarms', 'recovery', 'simulated-nodes', 'threads']
 
 const args = process.argv.slice(2)
 const names = [...TABLES, ...OTHERS].map(({ name }) => name).filter(name => !INTERNAL.includes(name))

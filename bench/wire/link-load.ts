@@ -39,18 +39,19 @@ export class LinkLoad {
   }
 
   /**
-   * The median latency on node 2, in ms. Messages are sent at fixed intervals: one that waited for its predecessor
-   * would always just miss the token.
+   * The median latency at the sending nodes, which take turns, in ms. Messages are sent at fixed intervals: one that
+   * waited for its predecessor would always just miss the token.
    */
-  async latency(messages: number, intervalMs: number): Promise<Reading> {
-    const client = this.#clients[1]!
+  async latency(messages: number, intervalMs: number, senders: readonly number[]): Promise<Reading> {
+    const turns = Array.from({ length: messages }, (_, i) => this.#clients[senders[i % senders.length]! - 1]!)
     const startMs = performance.now()
-    for (let sent = 1; sent <= messages; sent++) {
+    for (const [i, client] of turns.entries()) {
       client.child.stdin!.write('p')
-      await pause(Math.max(0, startMs + sent * intervalMs - performance.now()))
+      await pause(Math.max(0, startMs + (i + 1) * intervalMs - performance.now()))
     }
-    await lineOf(client, 'latency', messages - 1)
-    return this.#reading(median(linesOf(client, 'latency').flat()))
+    for (const client of new Set(turns))
+      await lineOf(client, 'latency', turns.filter(each => each === client).length - 1)
+    return this.#reading(median(this.#clients.flatMap(client => linesOf(client, 'latency').flat())))
   }
 
   async #count(): Promise<{ atMs: number; bytes: number }> {

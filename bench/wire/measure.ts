@@ -27,6 +27,7 @@ type Ring = LoadedRing<BenchEngine>
 type Pair<T> = readonly [c: T, ours: T]
 
 export function method(place: string, seconds: number): string {
+  if (place === 'delayed-ring') return `the nodes send in turn for ${2 * seconds} s`
   return place === 'links'
     ? `counted at the last node over ${seconds} s; the warm-up lasts ${seconds} s, and twice that with more than 3 nodes`
     : `the light load lasts ${seconds} s; floods are medians of ${ROUNDS} runs of ${seconds / 10} s after one to warm up; ` +
@@ -34,12 +35,14 @@ export function method(place: string, seconds: number): string {
 }
 
 export function measureRing(plan: Plan): Promise<void> {
-  const { nodes, transport, megabits } = plan.ring
+  const { nodes, transport, megabits, delayMs } = plan.ring
   const crypto = transport === 'knet' ? 'aes256/sha256' : 'none'
-  const totem = megabits === undefined ? '' : 'ring_forwarding: yes\n'
-  return withRings(['c', 'daemon'], { nodes, transport, offload: false, crypto, totem }, async ([c, ours]) => {
+  const forwarding = megabits === undefined ? '' : 'ring_forwarding: yes\n'
+  const totem = `${forwarding}${plan.loads.includes('fast-path') ? 'fast_path: yes\n' : ''}`
+  return withRings(['c', 'daemon'], { nodes, transport, offload: false, crypto, totem, delayMs }, async ([c, ours]) => {
     const rings = [c!, ours!] as const
-    if (plan.loads.includes('light')) return measureLight(rings, plan)
+    if (delayMs !== undefined) return measureDelayed(rings, plan)
+    if (plan.loads.includes('light')) return plan.report('light', await lightLatency(rings, plan.seconds, [2]))
     if (plan.loads.includes('cold')) return measureCold(rings, plan)
     if (plan.loads.includes('small')) return measureSmall(rings, plan)
     if (megabits === undefined) return measureIdle(rings, plan)
@@ -64,15 +67,20 @@ async function medianOf(measure: () => Promise<number>): Promise<number> {
 }
 
 /** The two rings alternate message by message, so that they have the same age and never work at the same time. */
-async function measureLight([c, ours]: Pair<Ring>, { seconds, report }: Plan): Promise<void> {
+async function lightLatency([c, ours]: Pair<Ring>, seconds: number, senders: readonly number[]): Promise<Result> {
   const loads = [new LinkLoad(hostsOf(c)), new LinkLoad(hostsOf(ours))] as const
   await Promise.all(loads.map(load => load.joined()))
-  const result = await atOnce(loads, async load => {
+  return atOnce(loads, async load => {
     await pause((loads.indexOf(load) * LIGHT_INTERVAL_MS) / 2)
-    const { value, note } = await load.latency((seconds * 1000) / LIGHT_INTERVAL_MS, LIGHT_INTERVAL_MS)
+    const { value, note } = await load.latency((seconds * 1000) / LIGHT_INTERVAL_MS, LIGHT_INTERVAL_MS, senders)
     return { value: value * 1000, note }
   })
-  report('light', result)
+}
+
+/** All nodes send, because the wait for a held token depends on a node's position in the ring. */
+async function measureDelayed(rings: Pair<Ring>, { loads, seconds, report }: Plan): Promise<void> {
+  const senders = rings[0].peers.map(({ node }) => node)
+  report(loads[0]!, await lightLatency(rings, 2 * seconds, senders))
 }
 
 async function measureIdle(rings: Pair<Ring>, { seconds, report }: Plan): Promise<void> {

@@ -10,6 +10,8 @@ export const LOADS = {
   start: ['one sender, no warm-up', 'MB/s'],
   small: ['64 B messages', '1000/s'],
   light: ['64 B latency at 10 messages a second, new ring', 'us'],
+  delayed: ['64 B latency at 10 messages a second', 'us'],
+  'fast-path': ['64 B latency at 10 messages a second, `fast_path: yes`', 'us'],
   cold: ['64 B latency, new ring', 'us'],
   memory: ['memory of an idle daemon', 'MB'],
   idle: ['idle daemon', '% of a core'],
@@ -21,6 +23,8 @@ export interface WireRing {
   readonly transport: keyof typeof TRANSPORT_TITLES
   /** The rate of each link; undefined if the links are not shaped. */
   readonly megabits?: number
+  /** The one-way delay between the nodes. */
+  readonly delayMs?: number
 }
 
 export interface WireRow {
@@ -48,7 +52,7 @@ const SHAPED_RINGS: readonly WireRing[] = [
 const IDLE_RINGS = [3, 16].map((nodes): WireRing => ({ nodes, transport: 'knet' }))
 
 /** The rows of each table, by its place in the page. */
-export const ROWS: Readonly<Record<'wire' | 'links', readonly WireRow[]>> = {
+export const ROWS: Readonly<Record<'wire' | 'links' | 'delayed-ring', readonly WireRow[]>> = {
   wire: [
     { load: 'light', ring: { nodes: 3, transport: 'knet' } },
     { load: 'light', ring: { nodes: 3, transport: 'udpu' } },
@@ -57,10 +61,19 @@ export const ROWS: Readonly<Record<'wire' | 'links', readonly WireRow[]>> = {
     ...(['idle', 'memory'] as const).flatMap(load => IDLE_RINGS.map(ring => ({ load, ring }))),
   ],
   links: (['start', 'one'] as const).flatMap(load => SHAPED_RINGS.map(ring => ({ load, ring }))),
+  'delayed-ring': (['delayed', 'fast-path'] as const).map(load => ({
+    load,
+    ring: { nodes: 16, transport: 'knet', delayMs: 1 },
+  })),
 }
 
-export function ringTitle({ nodes, transport, megabits }: WireRing): string {
-  const parts = [`${nodes} nodes`, TRANSPORT_TITLES[transport], megabits && `${megabits} Mbit/s`]
+export function ringTitle({ nodes, transport, megabits, delayMs }: WireRing): string {
+  const parts = [
+    `${nodes} nodes`,
+    TRANSPORT_TITLES[transport],
+    megabits && `${megabits} Mbit/s`,
+    delayMs && `${delayMs} ms`,
+  ]
   return parts.filter(Boolean).join(', ')
 }
 

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <sys/prctl.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -33,6 +34,8 @@ int main(int argc, char **argv) {
 	if (argc != 4) errx(2, "usage: delay-line MS TAP TAP");
 	int64_t delay_ns = atof(argv[1]) * 1e6;
 	struct pollfd ends[] = { attach(argv[2]), attach(argv[3]) };
+	/* By default, the kernel may prolong each wait by 50 us. */
+	prctl(PR_SET_TIMERSLACK, 1L);
 	setlinebuf(stdout);
 	puts("ready");
 	for (size_t head = 0, tail = 0;;) {
