@@ -6,7 +6,9 @@ import { readDelivery, readMembershipEvent, readRingEvent } from '../../../../sr
 import {
   ANSWERED_GUARANTEE,
   CpgSafetyEvent,
+  JOIN_EARLY_RECEIPTS,
   JOIN_SAFELY,
+  JOIN_SAFETY_FLAGS,
   readSafetyEvent,
 } from '../../../../src/base/wire/cpg-safety-ipc.js'
 import { ITERATIONS_MAX } from '../../../../src/engine/services/cpg/library.js'
@@ -136,6 +138,25 @@ describe('a program that joins safely', () => {
 
   it('changes not a byte for others', () => {
     assert.deepEqual(run(JOIN_SAFELY)[0], run(0)[0])
+  })
+
+  it('gets direct receipts only with their flag, which the library of 0.3.0 lacks', () => {
+    const world = new World(1)
+    const { layer, queue } = world.nodes[0]!
+    const [current, older] = [world.program(1, 10), world.program(1, 11)]
+    join(current, 'g', JOIN_SAFETY_FLAGS)
+    join(older, 'g', JOIN_SAFELY | JOIN_EARLY_RECEIPTS)
+    world.rest()
+    layer.safeReached(queue.position)
+    assert.deepEqual([current.look().length, older.look().length], [2, 1])
+    for (const isFastPathOn of [true, false]) {
+      Object.assign(queue, { isFastPathOn, sendDirect: () => {} })
+      mcast(current, 'RM\x024')
+      layer.table.expire(0)
+      world.rest()
+    }
+    const messages = [current, older].map(program => program.look().map(event => text(event.subarray(184))))
+    assert.deepEqual(messages, [['RM\x024', 'RM\x02)'], ['RM\x02)']])
   })
 })
 
