@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { BROKEN_DIRECT_REPORT_RULES } from '../sim/replica-rules/direct-report-rules.js'
 import { BROKEN_DIVERGENCE_RULES } from '../sim/replica-rules/divergence-rules.js'
 import { ANY_REPLICA_OPENS, BROKEN_JOINING_RULES } from '../sim/replica-rules/joining-rules.js'
 import { BROKEN_LEADER_RULES } from '../sim/replica-rules/leader-rules.js'
@@ -9,6 +10,7 @@ import { mutate } from '../support/mutants/mutate.js'
 import { Violation } from '../support/replication/search/checker.js'
 import { Setup } from '../support/replication/search/cluster.js'
 import { loadCode } from '../support/replication/search/code.js'
+import { DIRECT_REPORT_HISTORIES } from '../support/replication/search/direct-report-histories.js'
 import { DIVERGENCE_HISTORIES, playMixedDisks } from '../support/replication/search/divergence-histories.js'
 import { JOINING_HISTORIES } from '../support/replication/search/histories.js'
 import { LEADER_HISTORIES } from '../support/replication/search/leader-histories.js'
@@ -25,10 +27,12 @@ const code = await loadCode()
 for (const [name, mode] of Object.entries(MODES)) {
   describe(`replicas in the mode '${name}' are safe and become ready`, () => {
     const starting = mode.hasDisks ? 'restarted' : 'new'
-    for (const [words, start, bounds] of [
+    const searches = [
       ['after any one fault', 'running', { faults: 1 }],
       [`in any order of the starts of a ${starting} cluster, with a stall`, starting, { stalls: 1 }],
-    ] as const) {
+    ] as const
+    // Without a write, direct reports change nothing.
+    for (const [words, start, bounds] of mode.usesDirectReports ? [] : searches) {
       it(words, () => {
         const { violation, isComplete, messages, commits } = search(new Setup(mode, [code], true), start, bounds)
         assert.equal(violation, undefined)
@@ -41,6 +45,18 @@ for (const [name, mode] of Object.entries(MODES)) {
     })
   })
 }
+
+describe('replicas with direct reports are safe and become ready', () => {
+  it('after any one fault of a report, or the loss of a node or a ring, during a write', () => {
+    const mode = { ...MODES['direct-maps'], faults: /^direct|power 1|123 lost/ }
+    const { violation, isComplete, messages } = search(new Setup(mode, [code], true), 'running', {
+      faults: 1,
+      calls: 1,
+    })
+    assert.equal(violation, undefined)
+    assert.ok(isComplete && messages.DIRECT_STORED! > 0)
+  })
+})
 
 describe('with disks from two random runs', () => {
   it('the majority continues, and the others halt and keep their state', () => {
@@ -89,6 +105,13 @@ describe('a history detects a mutant in which', () => {
         () => LEADER_HISTORIES[history](mutant),
         (error: Error) => error instanceof Violation || error.name === 'AssertionError',
       )
+    })
+  }
+
+  for (const [words, history, change] of BROKEN_DIRECT_REPORT_RULES) {
+    it(words, async () => {
+      const mutant = await loadCode(undefined, mutate(change))
+      assert.throws(() => DIRECT_REPORT_HISTORIES[history](mutant), { name: 'AssertionError' })
     })
   }
 

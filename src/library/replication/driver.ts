@@ -18,6 +18,7 @@ import { handOver } from './handover.js'
 import { lossMessage, replicaLogMessages } from './log-messages.js'
 import type { Discarded, ReplicaHealth, ReplicaOutput, ReplicaState, ReplicationAlgorithm } from './machine/types.js'
 import { type ReplicaPresence, replicasGroup } from './presence.js'
+import { AdaptiveReportTimer } from './report-timer.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { ReplicaTimeouts } from './timeouts.js'
 
@@ -117,6 +118,7 @@ export class ReplicaDriver<Result> implements Leaver {
     const { isWitness, path, onDiscarded, onLost } = this.#options
     const output: ReplicaOutput = {
       wake: () => this.#groups.wake(),
+      reportTimer: new AdaptiveReportTimer(this.timers),
       runSteps: step => this.#runSteps(step),
       afterWriteStarted: call => this.#groups.afterWriteStarted(call),
       changed: () => {

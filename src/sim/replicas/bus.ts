@@ -3,9 +3,10 @@
 // that only some nodes have. Without Totem and process groups, it runs thousands of histories a minute. Input: single
 // steps of individual nodes. Output: events for the nodes' clients.
 
-import { earlyKindOf } from '../../base/wire/cpg-safety-ipc.js'
-import type { ReplicaAddress } from '../../library/replication/consensus/replica-id.js'
+import { earlyKindOf, isDirectReceipt } from '../../base/wire/cpg-safety-ipc.js'
+import { compareAddresses, type ReplicaAddress } from '../../library/replication/consensus/replica-id.js'
 import type { Prng } from '../prng.js'
+import { asOrderedReport, type DirectReport, type DirectReportNetwork } from './direct-reports.js'
 
 /** An event delivered to a client in the group. */
 export type BusEvent =
@@ -72,6 +73,12 @@ class BusDelivery {
 
   emit(event: BusEvent): void {
     for (const program of this.#served) program.inbox.push(event)
+  }
+
+  /** The address of the sender may belong to another process by now. */
+  deliverDirect({ from, bytes }: DirectReport): void {
+    if (!this.#group.some(member => compareAddresses(member, from) === 0)) return
+    for (const own of this.#served) own.inbox.push({ kind: 'message', from, bytes: bytes.slice() })
   }
 
   deliver(ring: BusRing, message: Ordered): void {
@@ -153,12 +160,20 @@ export class BusHost {
   }
 }
 
+/** True if all nodes are still on the ring, and have that many of its messages. */
+function isEverywhere(ring: BusRing, count: number): boolean {
+  return ring.hosts.every(other => other.isUp && other.ring === ring && other.whole >= count)
+}
+
 export class SafeBus {
   readonly hosts: readonly BusHost[]
   readonly #prng: Prng
+  readonly #direct: DirectReportNetwork | undefined
 
-  constructor(prng: Prng, nodes: number) {
+  /** Without `direct`, all reports are ordered. */
+  constructor(prng: Prng, nodes: number, direct?: DirectReportNetwork) {
     this.#prng = prng
+    this.#direct = direct
     this.hosts = Array.from({ length: nodes }, (_, i) => new BusHost(i + 1))
   }
 
@@ -185,7 +200,10 @@ export class SafeBus {
   }
 
   send(host: BusHost, program: BusProgram, bytes: Uint8Array): void {
-    host.queue.push({ kind: 'message', program, bytes })
+    const isDirect = isDirectReceipt(bytes, 0, bytes.length)
+    if (isDirect && this.#direct?.send({ from: program, bytes }, host.ring?.hosts.map(({ nodeId }) => nodeId) ?? []))
+      return
+    host.queue.push({ kind: 'message', program, bytes: isDirect ? asOrderedReport(bytes) : bytes })
   }
 
   /** Lets one message arrive at a node, possibly out of order. */
@@ -207,6 +225,7 @@ export class SafeBus {
   tell(host: BusHost): boolean {
     const { ring } = host
     if (ring === undefined) return false
+    this.#tellDirect(host, ring)
     let isTold = false
     for (const delivery of [host.safe, host.agreed]) {
       const { told, isSafe } = delivery
@@ -214,15 +233,20 @@ export class SafeBus {
       const message = ring.messages[told]!
       const kind = message.kind === 'message' ? earlyKindOf(message.bytes, 0, message.bytes.length) : undefined
       const needed = kind === 'record' ? 0 : kind === 'receipt' ? delivery.recorded : told + 1
-      const isEverywhere = ring.hosts.every(other => other.isUp && other.ring === ring && other.whole >= needed)
       // The membership exchange is not an application message, so it does not wait for safety.
-      if (isSafe && needed > 0 && !isEverywhere && message.kind !== 'begin') continue
+      if (isSafe && needed > 0 && !isEverywhere(ring, needed) && message.kind !== 'begin') continue
       if (kind === 'record') delivery.recorded = told + 1
       delivery.told++
       delivery.deliver(ring, message)
       isTold = true
     }
     return isTold
+  }
+
+  /** A direct report waits for the records before it, as a receipt does. It overtakes everything else. */
+  #tellDirect({ nodeId, safe }: BusHost, ring: BusRing): void {
+    if (this.#direct === undefined || safe.told === 0 || !isEverywhere(ring, safe.recorded)) return
+    for (const report of this.#direct.receive(nodeId)) safe.deliverDirect(report)
   }
 
   /** Assigns the node's next message its position in the total order. */

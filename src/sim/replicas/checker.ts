@@ -19,6 +19,7 @@ export const REPLICA_SIGHTS = [
   'memory lost',
   'continued by order',
   'confirmed by message',
+  'committed by direct reports',
   'continued from disks',
   'power cut',
   'witness',

@@ -25,6 +25,8 @@ export interface SimReplicaPlan {
   readonly stateBytes?: number
   readonly stepBytes?: number | undefined
   readonly delivery?: SimDelivery
+  /** Has no effect with agreed delivery. */
+  readonly usesDirectReports?: boolean
   readonly checker: CommitChecker
   /** The data directory. Without one, nothing is persisted. */
   readonly directory?: SimDirectory
@@ -61,7 +63,8 @@ export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusO
   keepsUncommittedLog = false
 
   constructor(plan: SimReplicaPlan) {
-    const { nodeId, pid, incarnation, checker, directory, isDurable = false, delivery = 'direct', ...options } = plan
+    const { nodeId, pid, incarnation, checker, directory, isDurable = false, delivery = 'direct', ...rest } = plan
+    const { usesDirectReports = false, ...options } = rest
     this.nodeId = nodeId
     this.pid = pid
     this.#checker = checker
@@ -74,7 +77,9 @@ export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusO
       ...(directory !== undefined && isDurable && { directoryId: directory.directoryId }),
     })
     this.hasSafeDelivery = delivery !== 'agreed'
+    this.core.usesDirectReports = usesDirectReports && this.hasSafeDelivery
     if (delivery !== 'direct') this.#views = new ConfirmedDelivery(this.core, this.hasSafeDelivery)
+    else if (usesDirectReports) this.core.mayHaveGaps = false
     if (directory === undefined) return
     this.#isResuming = true
     this.core.resume(directory.open(this.core))
@@ -153,6 +158,7 @@ export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusO
         break
       case 'message':
         group.deliver(event.from, event.bytes)
+        if (this.core.hasCommittedDirectly) this.#checker.sights.add('committed by direct reports')
     }
   }
 

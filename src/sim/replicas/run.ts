@@ -9,6 +9,7 @@ import { blockingOf, majorityOf } from '../../library/replication/consensus/vote
 import { Prng } from '../prng.js'
 import { type BusHost, SafeBus } from './bus.js'
 import { CommitChecker, CommitViolation, type ReplicaSight } from './checker.js'
+import { DirectReportNetwork } from './direct-reports.js'
 import { SimDisks } from './disks.js'
 import { CommittingProgram, type SimDelivery } from './replica.js'
 
@@ -47,6 +48,9 @@ const TIME_RATES = { direct: 0.005, views: 0.02 } as const
 const REPAIR_SECONDS = 120
 const ROUNDS_PER_SECOND = 20
 const ORDERS_MAX = 3
+/** The probability that the replicas of a history use direct reports, and that their timer expires in a turn. */
+const DIRECT_RATE = 0.7
+const REPORT_TIMEOUT_RATE = 0.05
 
 export interface ReplicaHistoryResult {
   /** The number of committed entries and of acknowledged commands. */
@@ -65,8 +69,9 @@ export function runReplicaHistory(
   seed: number,
   tell: (line: string) => void = () => {},
   deliveries: readonly SimDelivery[] = new Prng(seed, 'delivery').pick(DELIVERIES),
+  usesDirectReports = new Prng(seed, 'reports').chance(DIRECT_RATE),
 ): ReplicaHistoryResult {
-  const history = new ReplicaHistory(seed, deliveries, tell)
+  const history = new ReplicaHistory(seed, deliveries, usesDirectReports, tell)
   let fault: string | undefined
   try {
     history.run()
@@ -82,6 +87,8 @@ class ReplicaHistory {
   readonly checker: CommitChecker
   readonly #tell: (line: string) => void
   readonly #prng: Prng
+  /** Set if the replicas use direct reports. */
+  readonly #directPrng: Prng | undefined
   readonly #bus: SafeBus
   readonly #voters: readonly number[]
   readonly #configured: readonly number[]
@@ -102,14 +109,20 @@ class ReplicaHistory {
   #incarnations = 0
   #commands = 0
 
-  constructor(seed: number, deliveries: readonly SimDelivery[], tell: (line: string) => void) {
+  constructor(
+    seed: number,
+    deliveries: readonly SimDelivery[],
+    usesDirectReports: boolean,
+    tell: (line: string) => void,
+  ) {
     this.#tell = tell
     this.checker = new CommitChecker(() => this.#programs, tell)
     const prng = new Prng(seed, 'replicas')
     this.#prng = prng
     const voters = 2 + prng.int(4)
     const nodes = voters + (prng.chance(0.4) ? 1 + prng.int(2) : 0)
-    this.#bus = new SafeBus(prng, nodes)
+    this.#directPrng = usesDirectReports ? new Prng(seed, 'direct reports') : undefined
+    this.#bus = new SafeBus(prng, nodes, this.#directPrng && new DirectReportNetwork(this.#directPrng))
     this.#configured = this.#bus.hosts.map(({ nodeId }) => nodeId)
     this.#voters = this.#configured.slice(0, voters)
     this.#chunkBytes = prng.pick([50, 1000])
@@ -123,7 +136,7 @@ class ReplicaHistory {
     this.#disks = new SimDisks(seed)
     this.#witnesses = this.#disks.kind === 'durable' ? [] : chooseWitnesses(new Prng(seed, 'witnesses'), nodes)
     tell(`${nodes} nodes, voters ${this.#voters.join(' ')}, witnesses ${this.#witnesses.join(' ') || 'none'}`)
-    tell(`${this.#disks.kind}, delivery ${deliveries.join(' ')}`)
+    tell(`${this.#disks.kind}, delivery ${deliveries.join(' ')}${usesDirectReports ? ', direct reports' : ''}`)
   }
 
   get #programs(): readonly CommittingProgram[] {
@@ -189,6 +202,7 @@ class ReplicaHistory {
       if (!this.#areHoldersDoomed && this.#prng.chance(0.5)) program.finishSnapshot()
       if (program.core.hasSteps) program.core.step()
       this.#disks.write(program.directory)
+      if (this.#directPrng?.chance(REPORT_TIMEOUT_RATE)) program.core.requestReports(program.core.awaitedLength)
       for (let bytes = program.take(); bytes !== undefined; bytes = program.take()) {
         this.#bus.send(host, program, bytes)
       }
@@ -342,6 +356,7 @@ class ReplicaHistory {
         stepBytes: incarnation % 2 === 0 ? STEP_BYTES : undefined,
         backlogBytes: this.#prng.pick(BACKLOG_BYTES),
         delivery: this.#deliveries.length === 1 ? this.#deliveries[0]! : this.#prng.pick(this.#deliveries),
+        usesDirectReports: this.#directPrng !== undefined,
         checker: this.checker,
       }),
     )

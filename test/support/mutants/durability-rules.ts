@@ -42,6 +42,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'include any stall': [['no record means no pause', set('gap-is-pause', '0')]],
     'include a suspend': [['a suspend goes unnoticed', set('suspend-is-pause', '0')]],
   }),
+  ...caughtIn('unit/library/replication/report-timer', {
+    'expires once for each loss': [['each loss lengthens the timeout', skip('lost-report-is-no-sample')]],
+    'stops expiring beside slow disks': [['the timeout is fixed', set('report-timeout-adapts', '25')]],
+  }),
   ...caughtIn('sim/library/replication/majority/steps', {
     'closes its view and leaves the old state': [
       ['an aborted transfer keeps its view', skip('donor-closes-view')],

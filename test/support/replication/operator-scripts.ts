@@ -815,7 +815,12 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 }
 
 /** Returns the fault, if there is one. At the end, all nodes must recover. */
-export function playOperatorScript(name: string, seed: number, tell?: (line: string) => void): string | undefined {
+export function playOperatorScript(
+  name: string,
+  seed: number,
+  tell?: (line: string) => void,
+  usesDirectReports = false,
+): string | undefined {
   const script = OPERATOR_SCRIPTS[name]
   if (script === undefined) throw new Error(`no script '${name}'`)
   const { plan, startsNodes, createDisk = modelDisk } = script
@@ -824,5 +829,5 @@ export function playOperatorScript(name: string, seed: number, tell?: (line: str
     yield* script!.play(operator, operator.cluster.nodes as unknown as Nodes)
     yield* operator.recover()
   }
-  return runOperatorHistory(seed, { plan, createDisk, tell, script: play }).fault
+  return runOperatorHistory(seed, { plan: { ...plan, usesDirectReports }, createDisk, tell, script: play }).fault
 }

@@ -67,7 +67,7 @@ async function run({
   }
   const { runReplicaHistory } = await import('../../../src/sim/replicas/run.js')
   for (let seed = firstSeed; seed < firstSeed + shown; seed++) {
-    const { fault } = runReplicaHistory(seed, undefined, deliveries)
+    const { fault } = runReplicaHistory(seed, undefined, deliveries, false)
     if (fault !== undefined) return { fault }
   }
   return {}

@@ -7,6 +7,7 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runInNewContext } from 'node:vm'
 import { TABLE } from '../../mutations/engine/table.js'
+import { BROKEN_DIRECT_REPORT_RULES } from '../../sim/replica-rules/direct-report-rules.js'
 import { BROKEN_DIVERGENCE_RULES } from '../../sim/replica-rules/divergence-rules.js'
 import { BROKEN_JOINING_RULES } from '../../sim/replica-rules/joining-rules.js'
 import { BROKEN_LEADER_RULES } from '../../sim/replica-rules/leader-rules.js'
@@ -44,7 +45,9 @@ describe('the switch points in src/', () => {
     ...[
       ...tables,
       BROKEN_JOINING_RULES,
-      [...BROKEN_DIVERGENCE_RULES, ...BROKEN_LEADER_RULES].map(([, , change]) => ({ change })),
+      [...BROKEN_DIVERGENCE_RULES, ...BROKEN_LEADER_RULES, ...BROKEN_DIRECT_REPORT_RULES].map(([, , change]) => ({
+        change,
+      })),
       BROKEN_MEMBERSHIP_RULES,
       TIMED_RULES,
       SESSION_RULES,

@@ -241,6 +241,8 @@ export interface ReplicaContext {
   readonly isCertain: boolean
   /** False if all members have safe delivery, so that no log can have missed a message at the end of a ring. */
   readonly mayHaveGaps: boolean
+  /** True if the process group accepts reports that need not be ordered. */
+  readonly usesDirectReports: boolean
   /** False if this replica has joined its view after the start, so that it may have missed an OPEN. */
   readonly hasSeenWholeView: boolean
   /** While the ring ends: its nodes that move on with this one. Undefined if the members have changed since. */

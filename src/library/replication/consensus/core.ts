@@ -106,6 +106,7 @@ export class ConsensusCore implements ReplicaContext {
   survivors: readonly number[] | undefined
   isCertain = false
   mayHaveGaps = true
+  usesDirectReports = false
   hasSeenWholeView = true
   isQuorate = true
   /** `ringChanged` gets the number of a view, of which one Totem ring may have several. */
@@ -274,6 +275,21 @@ export class ConsensusCore implements ReplicaContext {
     return Math.min(committed, this.group.storedLength(voters, directoryIds))
   }
 
+  /** The length that should be committed soon, unless a direct report is lost; 0 if there is none. */
+  get awaitedLength(): number {
+    return this.#term?.direct.awaitedLength ?? 0
+  }
+
+  /** True if a direct report has completed the last commit. */
+  get hasCommittedDirectly(): boolean {
+    return this.#term?.direct.hasCommitted === true
+  }
+
+  /** Asks the followers for the ordered reports that they may put off. Returns true if there is a message to send. */
+  requestReports(length: number): boolean {
+    return this.follows && this.#term!.reports.request(length)
+  }
+
   /** Older replicas commit without the cluster's quorum, so it applies only above the base level. */
   get followsQuorum(): boolean {
     return this.options.service?.followsQuorum === true && hasRule(this.memory.log.features.level, 'clusterQuorum')
@@ -375,6 +391,10 @@ export class ConsensusCore implements ReplicaContext {
     if (this.#isDeparting) return
     this.#isDeparting = true
     this.#control.length = 0
+    // This replica will answer no request for a report that was lost.
+    // rule: departure-orders-last-report
+    const report = this.follows && this.isCertain && !this.#isUnfit ? this.#term!.reports.takeLast() : undefined
+    if (report !== undefined) this.#control.push(encodeGroupMessage(report))
     this.#announceDeparture()
   }
 
@@ -621,6 +641,10 @@ export class ConsensusCore implements ReplicaContext {
     const message = decodeGroupMessage(bytes)
     if (message === undefined || message.term.seq !== ring.seq || message.term.nodeId !== ring.nodeId) return
     const sender = { nodeId, pid, incarnation: message.incarnation }
+    if (message.type === GroupMessage.DIRECT_STORED) {
+      this.#term?.storedDirect(sender, message)
+      return
+    }
     if (!this.group.heard(sender)) return
     this.#electionTimeout.heard(sender)
     if (message.type === GroupMessage.LEAVE) {
@@ -651,6 +675,7 @@ export class ConsensusCore implements ReplicaContext {
     else if (message.type === GroupMessage.CHUNK) this.#term.receive(message)
     else if (message.type === GroupMessage.DECODED) this.#term.decoded(message)
     else if (message.type === GroupMessage.STORED) this.#term.stored(sender, message)
+    else if (message.type === GroupMessage.STORED_REQUEST) this.#term.reports.orderUpTo(message.length)
     else if (message.type === GroupMessage.COMMAND && !keepsState(this.options.self)) {
       this.#term.append(sender, { ...message, data: new Uint8Array() })
     } else this.#term.append(sender, message)

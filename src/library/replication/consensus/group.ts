@@ -264,16 +264,15 @@ export class ReplicaGroup {
   }
 
   /** The log length that a quorum of the voters has stored in their recorded directories. */
-  storedLength(voters: readonly number[], directoryIds: readonly ReplicaId[]): number {
+  storedLength(voters: readonly number[], directoryIds: readonly ReplicaId[], stored = this.#stored): number {
     // Called several times for each message. All three lists are replaced, never changed.
     const last = this.#lastStoredLength
-    if (last?.stored === this.#stored && last.voters === voters && last.directoryIds === directoryIds)
-      return last.length
+    if (last?.stored === stored && last.voters === voters && last.directoryIds === directoryIds) return last.length
     const needed = Math.max(majorityOf(voters), Math.min(this.#quorum, voters.length))
     const lengths: number[] = []
-    for (const voter of voters) lengths.push(this.#lengthOf(voter, directoryIds))
+    for (const voter of voters) lengths.push(this.#lengthOf(voter, directoryIds, stored))
     const length = reachedBy(needed, lengths)
-    this.#lastStoredLength = { stored: this.#stored, voters, directoryIds, length }
+    this.#lastStoredLength = { stored, voters, directoryIds, length }
     return length
   }
 
@@ -282,10 +281,10 @@ export class ReplicaGroup {
     return voters.filter(voter => this.#lengthOf(voter, directoryIds) === 0 || this.sickDisks.has(voter))
   }
 
-  #lengthOf(voter: number, directoryIds: readonly ReplicaId[]): number {
+  #lengthOf(voter: number, directoryIds: readonly ReplicaId[], logs = this.#stored): number {
     for (const directoryId of directoryIds) {
       if (directoryId.nodeId !== voter) continue
-      for (const stored of this.#stored) if (sameReplica(stored.directoryId, directoryId)) return stored.length
+      for (const stored of logs) if (sameReplica(stored.directoryId, directoryId)) return stored.length
       break
     }
     return 0

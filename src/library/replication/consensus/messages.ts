@@ -31,10 +31,13 @@
 //   CHECKSUM 49  follows u32, state id 8, commit index f64, checksum 8
 //   CONFLICT 50  replica 12
 //   HISTORY  51  root f64
+//   DIRECT_STORED  52  a STORED with a checksum that need not be ordered
+//   STORED_REQUEST 53  length f64
 //
 // Older releases ignore unknown flags, unknown types, and messages with optional fields that they do not know.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
 
+import { DIRECT_RECEIPT_TYPE } from '../../../base/wire/cpg-safety-ipc.js'
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { hasRule } from './feature-rules.js'
 import type { LogBound } from './journal.js'
@@ -79,6 +82,8 @@ export const GroupMessage = {
   CHECKSUM: 49,
   CONFLICT: 50,
   HISTORY: 51,
+  DIRECT_STORED: DIRECT_RECEIPT_TYPE,
+  STORED_REQUEST: 53,
 } as const
 
 /** The wire type of a COMMAND message that has `isRecord` set. */
@@ -293,6 +298,18 @@ export interface StoredMessage extends Header {
   readonly length: number
 }
 
+/** The engine either sends this outside the order (see JOIN_DIRECT_RECEIPTS), or orders it as a STORED message. */
+export interface DirectStoredMessage extends Omit<StoredMessage, 'type'> {
+  readonly type: typeof GroupMessage.DIRECT_STORED
+  readonly fingerprint: Fingerprint
+}
+
+/** Asks all followers to order their reports, until those cover `length`. */
+export interface StoredRequest extends Header {
+  readonly type: typeof GroupMessage.STORED_REQUEST
+  readonly length: number
+}
+
 /** The checksum of the first `length` entries of a log; NO_FINGERPRINT if the sender no longer knows it. */
 export type LogChecksum = Pick<LogPoint, 'length' | 'fingerprint'>
 
@@ -344,6 +361,8 @@ export type AnyGroupMessage =
   | DecodedMessage
   | HolderMessage
   | StoredMessage
+  | DirectStoredMessage
+  | StoredRequest
   | LeaveMessage
   | CatchUpMarker
 
@@ -430,6 +449,10 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
     case GroupMessage.CONFLICT:
       writeReplicaId(fields, message.other)
       break
+    case GroupMessage.STORED_REQUEST:
+      fields.u53(message.length)
+      break
+    case GroupMessage.DIRECT_STORED:
     case GroupMessage.STORED:
       writeReplicaId(fields, message.directoryId)
       if (message.fingerprint !== undefined) fields.fingerprint(message.fingerprint)
@@ -520,6 +543,13 @@ function readBody(fields: FieldReader, type: number, header: Header, size: numbe
       if (size === PLAIN_STORED_BYTES) return { type, incarnation, term, directoryId, length: fields.u53() }
       return { type, incarnation, term, directoryId, fingerprint: fields.fingerprint(), length: fields.u53() }
     }
+    case GroupMessage.DIRECT_STORED: {
+      const { incarnation, term } = header
+      const directoryId = readReplicaId(fields)
+      return { type, incarnation, term, directoryId, fingerprint: fields.fingerprint(), length: fields.u53() }
+    }
+    case GroupMessage.STORED_REQUEST:
+      return { type, ...header, length: fields.u53() }
     case GroupMessage.CHECKSUM: {
       const head = { type, ...header, follows: fields.u32() !== 0, stateId: fields.fingerprint() }
       return { ...head, committed: { length: fields.u53(), fingerprint: fields.fingerprint() } }

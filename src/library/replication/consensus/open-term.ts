@@ -8,11 +8,11 @@ import { hasDurableWrites } from './election/status.js'
 import { winsOverUnrelated } from './election/unrelated.js'
 import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
-import { LogReports } from './log-reports.js'
 import {
   type CatchUpMarker,
   type ChecksumMessage,
   type DecodedMessage,
+  type DirectStoredMessage,
   type EntryMessage,
   GroupMessage,
   type LogChecksum,
@@ -26,6 +26,8 @@ import {
   type TransferMarker,
 } from './messages.js'
 import { keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import { DirectReports } from './reports/direct-reports.js'
+import { LogReports } from './reports/log-reports.js'
 import {
   areInOrder,
   compareTerms,
@@ -55,6 +57,7 @@ export class OpenTerm {
   readonly id: Term
   readonly pace = new TransferPace()
   readonly reports: LogReports
+  readonly direct: DirectReports
   readonly #context: ReplicaContext
   /** The end of the continued log before this term opened. */
   #continued: LogPoint | undefined
@@ -80,7 +83,8 @@ export class OpenTerm {
   constructor(context: ReplicaContext, id: Term) {
     this.#context = context
     this.id = id
-    this.reports = new LogReports(context, id)
+    this.direct = new DirectReports(context)
+    this.reports = new LogReports(context, id, this.direct)
     this.#giving = new Donor(context, id, this.pace)
   }
 
@@ -121,7 +125,7 @@ export class OpenTerm {
   tick(): void {
     this.pace.tick()
     this.#giving.tick()
-    if (this.follows && this.#context.isCertain) this.reports.sendChecksum()
+    if (this.follows && this.#context.isCertain) this.reports.tick()
   }
 
   /** Handles the checksum of a follower. */
@@ -309,6 +313,7 @@ export class OpenTerm {
     if (kind === EntryKind.UPGRADE) memory.appendAll([entry])
     else memory.append(entry)
     // Entries of a durable state are committed when they are on disk.
+    // rule: record-is-not-safe-yet
     if (!this.#waitsForDisks) this.commit()
     if (kind === EntryKind.VOTERS || kind === EntryKind.UPGRADE) this.#upgrade()
     if (kind !== EntryKind.MEMBERS) return
@@ -319,9 +324,9 @@ export class OpenTerm {
 
   /**
    * Commits the entries that have reached all nodes of the ring, if the holders form a quorum. A durable state commits
-   * only what a majority has on disk.
+   * only what a majority has on disk, by the ordered reports or up to `directLength`.
    */
-  commit(): void {
+  commit(directLength = 0): void {
     const { group, memory, options, pending, isCertain, mayCommit } = this.#context
     const { log } = memory
     if (!this.#hasLog) return
@@ -337,7 +342,7 @@ export class OpenTerm {
     const length = this.#waitsForDisks ? group.storedLength(log.voters, log.directoryIds) : log.point.length
     const { writtenAt } = log
     // Stored lengths come from other members, and may be wrong.
-    this.#apply(log.commit(Math.min(length, log.point.length)))
+    this.#apply(log.commit(Math.min(Math.max(length, directLength), log.point.length)))
     if (this.#waitsForDisks && this.follows) this.#context.comparison.noteCommit(log.writtenAt > writtenAt)
     if (!this.#hasNotedCopies && log.isOpenCommitted && group.isHolder(options.self)) {
       this.#hasNotedCopies = true
@@ -448,8 +453,10 @@ export class OpenTerm {
   // Reports of stored log lengths.
 
   stored(sender: ReplicaId, message: StoredMessage): void {
-    const { comparison, group } = this.#context
+    const { comparison, group, memory, options } = this.#context
     const { directoryId, fingerprint, length } = message
+    const { committed } = memory.log
+    if (sameReplica(sender, options.self)) this.reports.returned(length)
     // The same report has come with a checksum. An older donor has dropped that one, so a receiver needs this copy.
     if (fingerprint === undefined && this.follows && comparison.isComparing(sender)) return
     if (fingerprint !== undefined) comparison.heard(sender)
@@ -461,9 +468,26 @@ export class OpenTerm {
       // rule: report-must-match-log
       if (result === 'counts') group.addStored({ replica: sender, directoryId, length })
     })
+    // rule: ordered-and-direct-reports-add-up
+    this.#commitDirect()
+    if (memory.log.committed > committed) this.direct.hasCommitted = false
     this.#recordNewDirectory()
     this.#upgrade()
     if (isDifferent) this.#differs(sender)
+  }
+
+  /** Replicas get different direct reports, so these change nothing but the commit index. */
+  storedDirect(sender: ReplicaId, message: DirectStoredMessage): void {
+    if (!this.follows || !this.#waitsForDisks || compareTerms(message.term, this.id) !== 0) return
+    this.direct.hear(sender, message)
+    if (this.#commitDirect()) this.direct.hasCommitted = true
+  }
+
+  #commitDirect(): boolean {
+    const length = this.direct.takeLength()
+    if (length <= this.#context.memory.log.committed) return false
+    this.commit(length)
+    return true
   }
 
   /**

@@ -131,6 +131,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #diskFailure: Error | undefined
   /** Seconds in a row in which calls were waiting, and nothing was committed. */
   #stalledSeconds = 0
+  /** The length whose commit the timer for lost direct reports waits for, or 0. */
+  #awaitedLength = 0
   #hasRing = false
   #isStepping = false
   #isReviewDeferred = false
@@ -329,7 +331,13 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   nodesReaching(length: number): readonly number[] {
+    // rule: probe-requests-reports
+    this.#requestReports(length)
     return nodesReaching(this.#core, length)
+  }
+
+  #requestReports(length: number): void {
+    if (!this.#isClosed && this.#core.requestReports(length)) this.#options.output.wake()
   }
 
   get position(): string {
@@ -403,7 +411,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return () => {
       const { log } = core.memory
       if (this.#isClosed || !log.isDurable || !sameFingerprint(log.stateId, stateId)) return false
-      return core.follows && core.securedLength >= Math.max(committed, log.features.durableAt) ? true : undefined
+      if (core.follows && core.securedLength >= Math.max(committed, log.features.durableAt)) return true
+      // rule: flush-requests-reports
+      this.#requestReports(committed)
+      return undefined
     }
   }
 
@@ -555,6 +566,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   /** Called before the first event if the group has agreed delivery only. Replicas then confirm by message. */
   confirmByMessage(): void {
     this.#group = new ConfirmedDelivery(this.#core, false)
+  }
+
+  useDirectReceipts(): void {
+    this.#core.usesDirectReports = true
   }
 
   membershipChanged(
@@ -812,6 +827,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #review(): void {
     this.#machine.run()
     this.#scheduleSteps()
+    this.#watchReports()
     this.#barriers.review()
     this.#voters.review()
     if (this.primary === undefined) this.#configuredVoters.review()
@@ -831,6 +847,23 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       output.changed()
     }
     output.wake()
+  }
+
+  #watchReports(): void {
+    const { output } = this.#options
+    const { awaitedLength, memory } = this.#core
+    if (this.#awaitedLength > 0) {
+      const isCommitted = memory.log.committed >= this.#awaitedLength
+      if (!isCommitted && awaitedLength > 0) return
+      output.reportTimer?.stop(isCommitted && this.#core.hasCommittedDirectly)
+    }
+    this.#awaitedLength = awaitedLength
+    if (awaitedLength > 0) output.reportTimer?.start(this.#reportsTimedOut)
+  }
+
+  readonly #reportsTimedOut = (): void => {
+    // rule: lost-report-is-requested
+    this.#requestReports(this.#core.memory.log.point.length)
   }
 
   #currentState(): ReplicaState {

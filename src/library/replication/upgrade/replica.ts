@@ -14,6 +14,7 @@
 // that ring. A replica without a state joins a side only when the other cannot be a majority (versions.ts).
 
 import { CsError } from '../../../base/cs-errors.js'
+import { isDirectReceipt } from '../../../base/wire/cpg-safety-ipc.js'
 import { callError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, keyOf, sameMember } from '../../core/members.js'
@@ -63,6 +64,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   readonly #versions = new ReplicaVersions()
   /** The group has agreed delivery only. */
   #confirmsByMessage = false
+  #usesDirectReceipts = false
   /** This replica has no state, and may still join either algorithm. */
   #isUndecided = true
   /** Calls that wait for the choice of algorithm. Undefined after the quorum timeout, when calls fail at once. */
@@ -113,6 +115,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     }
     const core = new MajorityReplica({ ...this.#options, output, ...(inherited === undefined ? {} : { inherited }) })
     if (this.#confirmsByMessage) core.confirmByMessage()
+    if (this.#usesDirectReceipts) core.useDirectReceipts()
     if (this.#decision !== undefined) core.quorumChanged(...this.#decision)
     return core
   }
@@ -121,6 +124,11 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   confirmByMessage(): void {
     this.#confirmsByMessage = true
     if (this.#core instanceof MajorityReplica) this.#core.confirmByMessage()
+  }
+
+  useDirectReceipts(): void {
+    this.#usesDirectReceipts = true
+    if (this.#core instanceof MajorityReplica) this.#core.useDirectReceipts()
   }
 
   /** The optimistic replica; undefined outside the optimistic phase. */
@@ -304,6 +312,8 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   }
 
   messageDelivered(from: Member, bytes: Uint8Array): void {
+    // The choice of an algorithm must follow from ordered messages alone.
+    if (this.successor === undefined && isDirectReceipt(bytes, 0, bytes.length)) return
     if (this.#later !== undefined) {
       this.#laterBytes += bytes.length
       this.#later.push(() => this.messageDelivered(from, bytes))

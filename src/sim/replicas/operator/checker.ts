@@ -21,6 +21,7 @@ export const OPERATOR_SIGHTS = [
   'last batch dropped',
   'waited for an unread directory',
   'flushed',
+  'committed by direct reports',
   'locks recovered',
   'continued alone',
   'ring paused',

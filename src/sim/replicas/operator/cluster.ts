@@ -9,6 +9,7 @@ import type { ReplicaId } from '../../../library/replication/consensus/replica-i
 import type { Prng } from '../../prng.js'
 import { type BusHost, SafeBus } from '../bus.js'
 import { CommitViolation } from '../checker.js'
+import { DirectReportNetwork } from '../direct-reports.js'
 import { OperatorChecker } from './checker.js'
 import { SimHosts } from './hosts.js'
 import type { DiskFactory, NodeDisk, RestoredLog } from './node-disk.js'
@@ -106,7 +107,7 @@ export class OperatedCluster {
     this.checker = new OperatorChecker(tell)
     this.lists = { nodes: plan.nodes, voters: plan.voters }
     this.#prng = prng
-    this.#bus = new SafeBus(prng, plan.nodes.length)
+    this.#bus = new SafeBus(prng, plan.nodes.length, plan.usesDirectReports ? new DirectReportNetwork(prng) : undefined)
     this.#createDisk = createDisk
     this.#quorum = plan.quorum && new SimQuorum(plan.quorum, prng)
     this.nodes = this.#bus.hosts.map(host => new OperatedNode(host))

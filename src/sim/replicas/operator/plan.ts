@@ -21,6 +21,8 @@ export interface ClusterPlan {
   readonly isEmbedded: boolean
   /** Whether the nodes offer safe delivery. C daemons do not. */
   readonly hasSafeDelivery: boolean
+  /** With safe delivery: replicas report their storage outside the order of the ring. */
+  readonly usesDirectReports?: boolean
   readonly commitsInMemory: boolean
   readonly quorum: QuorumKind | undefined
   readonly chunkBytes: number

@@ -32,6 +32,8 @@ export const TURNS_PER_SECOND = 100
 export const MS_PER_TURN = 1000 / TURNS_PER_SECOND
 /** The timeout for first replies, as in replication/timeouts.ts. */
 const FIRST_ANSWER_TURNS = TURNS_PER_SECOND / 10
+/** The timeout for direct reports, as in replication/report-timer.ts. */
+const REPORT_TIMEOUT_TURNS = 3
 /** The default limits of a handover, as in core/departure.ts. */
 const HAND_OVER_MS = 8000
 const ABSENT_VOTER_MS = 1000
@@ -88,6 +90,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
   #members: readonly Member[] = []
   #turns = 0
   #repliesDueAt: number | undefined
+  #reportTimer: { readonly dueAt: number; readonly timedOut: () => void } | undefined
 
   constructor({ self, hosts, plan, checker, isOld, release, directory, configuration, changing }: ProcessOptions) {
     const { nodeId, pid, incarnation } = self
@@ -129,6 +132,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
     this.#front = front
     this.replica = majority
     if (!plan.hasSafeDelivery) front.confirmByMessage()
+    else if (plan.usesDirectReports && !isOld) front.useDirectReceipts()
   }
 
   /** The algorithm that currently accepts commands. */
@@ -173,6 +177,15 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
   get #output(): ReplicaOutput {
     return {
       wake: () => {},
+      reportTimer: {
+        start: timedOut => {
+          this.#reportTimer = { dueAt: this.#turns + REPORT_TIMEOUT_TURNS, timedOut }
+        },
+        stop: hasArrived => {
+          this.#reportTimer = undefined
+          if (hasArrived) this.#checker.sights.add('committed by direct reports')
+        },
+      },
       ...(this.steps && { runSteps: step => this.steps?.run(step) }),
       diskTroubled: error => this.steps?.diskTroubled(error),
       changed: () => {},
@@ -288,6 +301,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
     const now = ++this.#turns
     this.steps?.turn()
     this.#watchFlush()
+    if (this.#reportTimer?.dueAt === now) this.#reportTimer.timedOut()
     if (now % TURNS_PER_SECOND === 0) {
       this.pauses.refresh(() => {})
       front.confirmationsTimedOut()

@@ -30,6 +30,8 @@ import { type ClusterPlan, planCluster, SETUPS, type Setup, TINY_STEP_BYTES } fr
 import { powerCutAndAnyOrder, restoreAndAnyOrder } from './start-orders.js'
 
 const OPERATIONS_PER_HISTORY = 2
+/** The probability that the replicas of a history use direct reports. */
+const DIRECT_RATE = 0.7
 
 const RESTARTS = [cleanRollingRestart, killedRollingRestart, restartOfAll, storm, flappingNetwork]
 const START_ORDERS = [powerCutAndAnyOrder, powerCutAndAnyOrder, restoreAndAnyOrder]
@@ -99,7 +101,9 @@ export function* operatorHistory(seed: number, options: OperatorOptions = {}): T
   const prng = new Prng(seed, 'operator')
   const setup = options.plan?.setup ?? SETUPS[seed % SETUPS.length]!
   const hasTinySteps = script === operate && new Prng(seed, 'steps').chance(0.5)
-  const plan = { ...planCluster(prng, setup), ...(hasTinySteps && { stepBytes: TINY_STEP_BYTES }), ...options.plan }
+  const usesDirectReports = script === operate && new Prng(seed, 'reports').chance(DIRECT_RATE)
+  const steps = hasTinySteps && { stepBytes: TINY_STEP_BYTES }
+  const plan = { ...planCluster(prng, setup), ...steps, usesDirectReports, ...options.plan }
   tell(
     `${setup}: ${plan.nodes.length} nodes, voters ${plan.voters.join(' ')}, on disk ${plan.onDisk.join(' ') || 'none'}`,
   )

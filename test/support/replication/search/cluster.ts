@@ -26,7 +26,7 @@ import type { Summary } from './process.js'
 import { type ProcessState, ProcessStates } from './process-states.js'
 
 /** In the order in which they run by default. */
-const ACTOR_KINDS = ['send', 'order', 'quorum', 'read', 'promise', 'disk'] as const
+const ACTOR_KINDS = ['send', 'order', 'quorum', 'read', 'direct', 'promise', 'disk'] as const
 
 export interface Actor {
   readonly kind: (typeof ACTOR_KINDS)[number]
@@ -77,6 +77,7 @@ export class Setup {
     const exists = (kind: Actor['kind'], slot: number) =>
       (kind !== 'order' || memberOf(mode, slot).pid === 1) &&
       (kind !== 'quorum' || mode.service?.followsQuorum) &&
+      (kind !== 'direct' || mode.usesDirectReports) &&
       (kind !== 'promise' || mode.hasDisks) &&
       (kind !== 'disk' || mode.hasDisks)
     this.actors = ACTOR_KINDS.flatMap(kind =>
@@ -161,11 +162,13 @@ export class Cluster {
     return (this.#stalled & this.setup.threads[slot]!) !== 0
   }
 
-  /** True unless the process is closing or stalled, or one of its steps is paused. */
+  /** True unless the process is closing or stalled, or one of its steps is paused. It needs no direct reports. */
   isHealthy(slot: number): boolean {
     const { actors, mode, threads } = this.setup
     const order = actors.find(actor => actor.kind === 'order' && mode.nodes[actor.slot] === mode.nodes[slot])!
-    return ((this.paused | this.#stalled) & (threads[slot]! | order.bit)) === 0 && !this.summary(slot)!.isDeparting
+    const direct = actors.find(actor => actor.kind === 'direct' && actor.slot === slot)?.bit ?? 0
+    const needed = (threads[slot]! & ~direct) | order.bit
+    return ((this.paused | this.#stalled) & needed) === 0 && !this.summary(slot)!.isDeparting
   }
 
   setStalled(slot: number, isStalled: boolean): void {
@@ -182,6 +185,7 @@ export class Cluster {
   #inputFor({ kind, slot }: Actor): Input | undefined {
     if (kind === 'read') return this.network.nextEvent(slot)
     if (kind === 'quorum') return this.network.nextDecision(slot)
+    if (kind === 'direct') return this.network.nextDirectReport(slot)
     if (kind === 'promise') return this.summary(slot)?.hasPromises ? PROMISE : undefined
     return kind === 'disk' && this.summary(slot)?.hasWrites ? DISK : undefined
   }
@@ -198,6 +202,7 @@ export class Cluster {
     const { kind, slot } = actor
     const input = this.#inputFor(actor)
     if (kind === 'read') this.network.takeEvent(slot)
+    if (kind === 'direct') this.network.takeDirectReport(slot)
     if (kind === 'quorum') this.network.takeDecision(slot)
     if (kind === 'order') this.network.order(this.setup.mode.nodes[slot]!)
     else this.input(slot, input ?? SEND)

@@ -25,8 +25,8 @@ type Event =
   | { readonly kind: 'start'; readonly release: number }
   | { readonly kind: 'write'; readonly command: string }
   | { readonly kind: 'voter'; readonly nodeId: number; readonly isVoter: boolean }
-  | { readonly kind: 'torn' | 'send' | 'promise' | 'disk' | 'timeout' | 'tick' | 'read' }
-  | { readonly kind: 'depart' | 'overflow' | 'recover' | 'kill' | 'swap' }
+  | { readonly kind: 'torn' | 'send' | 'promise' | 'disk' | 'timeout' | 'report timeout' | 'tick' | 'read' }
+  | { readonly kind: 'depart' | 'overflow' | 'recover' | 'kill' | 'swap' | 'disk error' | 'flush' | 'probe' }
 
 export type Input = Event & { readonly id: number }
 export type Message = Extract<Input, { kind: 'message' }>
@@ -57,6 +57,7 @@ export const SEND = inputOf({ kind: 'send' })
 export const PROMISE = inputOf({ kind: 'promise' })
 export const DISK = inputOf({ kind: 'disk' })
 export const TIMEOUT = inputOf({ kind: 'timeout' })
+export const REPORT_TIMEOUT = inputOf({ kind: 'report timeout' })
 export const TICK = inputOf({ kind: 'tick' })
 export const READ = inputOf({ kind: 'read' })
 export const DEPART = inputOf({ kind: 'depart' })
@@ -88,7 +89,7 @@ function describeMessage(message: Message): string {
   const details = [termText(decoded.term)]
   if ('point' in decoded) details.push(`log ${decoded.point.length}`)
   if (decoded.type === GroupMessage.OPEN) details.push(`holders ${nodesOf(decoded.holders)}`)
-  if (decoded.type === GroupMessage.STORED) details.push(`${decoded.length}`)
+  if ('length' in decoded) details.push(`${decoded.length}`)
   if (decoded.type === GroupMessage.STATUS)
     details.push(...Object.entries(decoded).flatMap(([name, value]) => (value === true ? [name] : [])))
   return `${typeOf(message)}(${details.join(', ')})`

@@ -7,6 +7,8 @@ export interface Mode {
   readonly nonVoter?: number
   /** Each replica has a directory with `fsync`. */
   readonly hasDisks?: boolean
+  /** The node whose replica has none, in spite of `hasDisks`. */
+  readonly diskless?: number
   /** Set for a coordination service. */
   readonly service?: { readonly commitsInMemory?: boolean; readonly followsQuorum?: boolean }
   /** The nodes with agreed delivery only, as behind a C daemon. */
@@ -21,6 +23,8 @@ export interface Mode {
   readonly faults?: RegExp | undefined
   /** Applications also add and remove voters. */
   readonly changesVoters?: boolean
+  /** Replicas report their storage outside the order of the ring. */
+  readonly usesDirectReports?: boolean
 }
 
 const nodes = [1, 2, 3]
@@ -45,13 +49,21 @@ const NAMED = {
   concurrent: { nodes, writesAtOnce: true },
   'memory-voters': { nodes, changesVoters: true },
   'first-witness': { nodes, witness: 1 },
+  // With direct reports.
+  'direct-maps': { nodes, hasDisks: true, service: {}, usesDirectReports: true },
+  'direct-locks': { nodes, hasDisks: true, service: { commitsInMemory: true }, usesDirectReports: true },
+  'direct-quorum': { nodes, hasDisks: true, service: { followsQuorum: true }, usesDirectReports: true },
+  'direct-two-nodes': { nodes, nonVoter: 3, hasDisks: true, service: { followsQuorum: true }, usesDirectReports: true },
+  'direct-voters': { nodes, hasDisks: true, changesVoters: true, usesDirectReports: true },
+  'direct-new-disk': { nodes, hasDisks: true, service: {}, swapsDirectories: true, usesDirectReports: true },
 } satisfies Record<string, Mode>
 
 export const MODES: Readonly<Record<string, Mode> & Record<keyof typeof NAMED, Mode>> = NAMED
 
-/** The same mode with more nodes. */
+/** The same mode with more nodes. With every kind of actor, only four nodes fit the 32 bits of a set of actors. */
 export function onFiveNodes(mode: Mode): Mode {
-  return { ...mode, nodes: [...mode.nodes, ...everywhere.filter(node => !mode.nodes.includes(node))] }
+  const all = mode.usesDirectReports && mode.service?.followsQuorum ? everywhere.slice(0, 4) : everywhere
+  return { ...mode, nodes: [...mode.nodes, ...all.filter(node => !mode.nodes.includes(node))] }
 }
 
 /** The name of a replica in histories: its node, with a letter for a second replica there. */

@@ -4,7 +4,7 @@
 import { majorityOf } from '../../../../src/library/replication/consensus/voters.js'
 import { checkMajority, checkRecovery, healthyMajority } from './availability.js'
 import { Cluster, type Setup } from './cluster.js'
-import { DEPART, inputOf, READ, SWAP, TICK, TIMEOUT } from './inputs.js'
+import { DEPART, inputOf, type Message, READ, REPORT_TIMEOUT, SWAP, TICK, TIMEOUT } from './inputs.js'
 import { isAgreed, isWitness } from './modes.js'
 import { RING_ENDS } from './network.js'
 
@@ -113,8 +113,16 @@ export function recoveriesOf({ slots, names, releases, mode }: Setup): readonly 
   ]
 }
 
-export function timersOf({ slots, names }: Setup): readonly Move[] {
+export function timersOf({ slots, names, mode }: Setup): readonly Move[] {
   return [
+    ...(mode.usesDirectReports ? slots : []).map(slot =>
+      move(
+        `report timeout ${names[slot]}`,
+        'timeouts',
+        cluster => cluster.summary(slot)?.awaitsReports === true,
+        cluster => cluster.input(slot, REPORT_TIMEOUT),
+      ),
+    ),
     ...slots.flatMap(slot => [
       move(
         `timeout ${names[slot]}`,
@@ -191,6 +199,30 @@ function partitionsOf({ mode }: Setup): readonly (readonly (readonly number[])[]
   return [[nodes], ...splits.filter(([first]) => mode.service?.followsQuorum || first!.length >= majorityOf(nodes))]
 }
 
+/** These faults excuse no outage, so they count as no change. */
+export function directFaultsOf({ slots, names, mode }: Setup): readonly Move[] {
+  if (!mode.usesDirectReports) return []
+  const change = (verb: string, least: number, edit: (reports: readonly Message[]) => readonly Message[]) =>
+    slots.map(slot =>
+      move(
+        `direct: ${verb} for ${names[slot]}`,
+        'faults',
+        ({ network }) => network.directReports(slot).length >= least,
+        ({ network }) => network.setDirectReports(slot, edit(network.directReports(slot))),
+      ),
+    )
+  const toggle = ({ network }: Cluster) => {
+    network.isFastPathOn = !network.isFastPathOn
+  }
+  return [
+    ...change('lose one', 1, reports => reports.slice(1)),
+    ...change('lose all', 2, () => []),
+    ...change('repeat one', 1, reports => [...reports, reports[0]!]),
+    ...change('defer one', 2, reports => [...reports.slice(1), reports[0]!]),
+    move('direct: switch', 'faults', () => true, toggle),
+  ]
+}
+
 export function faultsOf(setup: Setup): readonly Move[] {
   const { slots, names, mode } = setup
   const nodes = [...new Set(mode.nodes)]
@@ -208,6 +240,7 @@ export function faultsOf(setup: Setup): readonly Move[] {
     cluster.past = { ...cluster.past, swapped: slot }
   }
   return [
+    ...directFaultsOf(setup),
     ...(mode.swapsDirectories ? slots : []).map(slot =>
       fault(
         `swap disk ${names[slot]}`,

@@ -2,9 +2,11 @@
 // processes send. Ordering a message puts it into the inboxes of all members on that ring. When a ring ends, each side
 // has at least the messages that any replica has read as safe. Arrays are replaced, never changed, so a copy is cheap.
 
+import { isDirectReceipt } from '../../../../src/base/wire/cpg-safety-ipc.js'
 import type { Member } from '../../../../src/library/core/events.js'
+import { asOrderedReport } from '../../../../src/sim/replicas/direct-reports.js'
 import type { Hasher } from './hash.js'
-import { type Input, inputOf, type Message, TORN } from './inputs.js'
+import { type Input, inputOf, type Message, messageOf, TORN } from './inputs.js'
 import { isAgreed, type Mode } from './modes.js'
 
 /**
@@ -57,6 +59,10 @@ export class Network {
   #queues: readonly (readonly (Message | MemberChange)[])[]
   /** By slot; undefined unless its process is a member. */
   #inboxes: readonly (Inbox | undefined)[]
+  /** By slot: the direct reports in flight. They outlast rings and processes. */
+  #direct: readonly (readonly Message[])[]
+  /** While this is false, direct reports are ordered. */
+  isFastPathOn = true
 
   constructor(mode: Mode, from?: Network) {
     this.#mode = mode
@@ -64,12 +70,15 @@ export class Network {
       this.#rings = from.#rings
       this.#queues = from.#queues
       this.#inboxes = from.#inboxes
+      this.#direct = from.#direct
+      this.isFastPathOn = from.isFastPathOn
       return
     }
     const nodes = [...new Set(mode.nodes)]
     this.#rings = [{ seq: RING_STEP, nodes, members: [], unproven: 0, isQuorate: true }]
     this.#queues = [0, ...nodes].map(() => [])
     this.#inboxes = mode.nodes.map(() => undefined)
+    this.#direct = mode.nodes.map(() => [])
   }
 
   addTo(hasher: Hasher): void {
@@ -84,6 +93,8 @@ export class Network {
       for (const { id } of list) hasher.add(id)
     }
     for (const queue of this.#queues) addIds(queue)
+    for (const reports of this.#direct) addIds(reports)
+    hasher.add(Number(this.isFastPathOn))
     for (const inbox of this.#inboxes) {
       hasher.add(inbox?.current ?? -1)
       addIds((inbox ?? EMPTY).events)
@@ -123,9 +134,37 @@ export class Network {
     return this.#inboxes[slot]?.decisions[0]
   }
 
+  directReports(slot: number): readonly Message[] {
+    return this.#direct[slot]!
+  }
+
+  setDirectReports(slot: number, reports: readonly Message[]): void {
+    this.#direct = this.#direct.with(slot, reports)
+  }
+
+  /** A direct report overtakes the messages of the current ring, but not the end of an earlier one. */
+  nextDirectReport(slot: number): Input | undefined {
+    const inbox = this.#inboxes[slot]
+    return inbox !== undefined && inbox.events.length === inbox.current ? this.#direct[slot]![0] : undefined
+  }
+
+  /** Like a receipt, it is delivered only when the records before it are safe. */
+  takeDirectReport(slot: number): void {
+    this.setDirectReports(slot, this.#direct[slot]!.slice(1))
+    const ring = this.#ringOf(this.#mode.nodes[slot]!)
+    const { current } = this.#inboxes[slot]!
+    if (current < ring.unproven) this.#replace(ring, { ...ring, unproven: current })
+  }
+
   send(slot: number, items: readonly (Message | MemberChange)[]): void {
     const node = this.#mode.nodes[slot]!
-    this.#queues = this.#queues.with(node, [...this.#queues[node]!, ...items])
+    const ordered = items.flatMap(item => {
+      if (item.kind !== 'message' || !isDirectReceipt(item.bytes, 0, item.bytes.length)) return item
+      if (!this.isFastPathOn) return messageOf(item.from, asOrderedReport(item.bytes))
+      for (const member of this.#ringOf(node).members) this.setDirectReports(member, [...this.#direct[member]!, item])
+      return []
+    })
+    this.#queues = this.#queues.with(node, [...this.#queues[node]!, ...ordered])
   }
 
   join(slot: number): void {

@@ -42,6 +42,8 @@ export interface Summary {
   readonly hasPromises: boolean
   readonly hasWrites: boolean
   readonly awaitsReplies: boolean
+  /** Its timer for lost direct reports runs. */
+  readonly awaitsReports: boolean
   readonly mayDepart: boolean
   readonly isDeparting: boolean
   readonly hasDeparted: boolean
@@ -90,6 +92,7 @@ export class ReplicaProcess {
   #hasFailed = false
   #members: readonly Member[] | undefined
   #survivors: readonly number[] = []
+  #reportsTimedOut: (() => void) | undefined
 
   constructor(slot: Slot, release: number, { starts, disk, committed = 0, spare }: Remains) {
     const { index, self, mode, releases } = slot
@@ -99,7 +102,7 @@ export class ReplicaProcess {
     this.#release = release
     this.#spare = spare
     this.#isAgreed = isAgreed(mode, index)
-    if (mode.hasDisks)
+    if (mode.hasDisks && mode.diskless !== self.nodeId)
       this.#disk = Object.assign(new code.SimDirectory({ ...self, incarnation: this.#starts }), structuredClone(disk))
     const nodes = [...new Set(mode.nodes)]
     const lists = { nodes, voters: votersOf(mode) }
@@ -135,6 +138,14 @@ export class ReplicaProcess {
       },
       output: {
         wake: ignore,
+        reportTimer: {
+          start: timedOut => {
+            this.#reportsTimedOut = timedOut
+          },
+          stop: () => {
+            this.#reportsTimedOut = undefined
+          },
+        },
         changed: ignore,
         discarded: ignore,
         failed: fail,
@@ -144,6 +155,8 @@ export class ReplicaProcess {
     this.#replica = replica
     this.#core = privateMember(replica, 'core')
     if (this.#isAgreed) replica.confirmByMessage()
+    // Older releases lack the method.
+    else if (mode.usesDirectReports) replica.useDirectReceipts?.()
     this.#observeLog()
     // This applies the entries from the disk.
     replica.hostsChanged()
@@ -244,6 +257,10 @@ export class ReplicaProcess {
         return this.#completeWrites(Number.POSITIVE_INFINITY, false)
       case 'timeout':
         return replica.repliesTimedOut()
+      case 'report timeout':
+        this.#reportsTimedOut?.()
+        this.#reportsTimedOut = undefined
+        return undefined
       case 'tick':
         return replica.confirmationsTimedOut()
       case 'write': {
@@ -265,6 +282,12 @@ export class ReplicaProcess {
         return replica.depart()
       case 'recover':
         return replica.forceRecovery()
+      case 'disk error':
+        return this.#core.storageFailed()
+      case 'flush':
+        return replica.watchStored()()
+      case 'probe':
+        return replica.nodesReaching(replica.logProgress.committed)
       case 'overflow':
         this.#members = undefined
         return replica.missedEvents()
@@ -332,7 +355,7 @@ export class ReplicaProcess {
   /** Equal for processes that behave alike from here on. Undefined during a transfer, whose state is in closures. */
   get hash(): string | undefined {
     if (this.#replica.activity !== undefined) return undefined
-    const own = [this.#release, this.#applied, this.#calls, this.#members, this.#survivors]
+    const own = [this.#release, this.#applied, this.#calls, this.#members, this.#survivors, this.#reportsTimedOut]
     return hashObject([own, this.#disk, this.#spare, this.#replica])
   }
 
@@ -354,6 +377,7 @@ export class ReplicaProcess {
       hasPromises: disk !== undefined && privateMember<unknown[]>(disk, 'promises').length > 0,
       hasWrites: disk !== undefined && disk.waiting > 0,
       awaitsReplies: replica.awaitsReplies,
+      awaitsReports: this.#reportsTimedOut !== undefined,
       mayDepart: !this.#isDeparting && replica.handover === 'done',
       isDeparting: this.#isDeparting,
       asksForRecovery: waitsFor === 'memory' || waitsFor === 'witness',

@@ -8,6 +8,7 @@ import type { Actor, Cluster, Setup } from './cluster.js'
 import {
   CHECK_MAJORITY,
   callsOf,
+  directFaultsOf,
   faultsOf,
   finish,
   type Move,
@@ -71,6 +72,8 @@ function chooseKinds(setup: Setup, prng: Prng): readonly (readonly Move[])[] {
       resumptionsOf(setup).filter(({ name }) => name.startsWith('wake')),
     ),
     ...times(prng.int(5), callsOf(setup)),
+    // Only a write in a steady term has direct reports.
+    ...(setup.mode.usesDirectReports ? [...times(3, callsOf(setup)), ...times(2, directFaultsOf(setup))] : []),
     ...kinds.flatMap(kind =>
       times(
         1 + prng.int(4),

@@ -9,6 +9,7 @@
 // - Joining member: the view is extended. If that member then wins an election, it opens a new view first.
 // - End of a ring: messages still held back are passed to the core as uncertain.
 
+import { isDirectReceipt } from '../../../../base/wire/cpg-safety-ipc.js'
 import type { ConsensusCore } from '../core.js'
 import { decodeGroupMessage, GroupMessage } from '../messages.js'
 import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from '../replica-id.js'
@@ -165,6 +166,12 @@ export class ConfirmedDelivery {
 
   /** Handles a message from the group, and takes ownership of the bytes. */
   deliver(from: ReplicaAddress, bytes: Uint8Array): void {
+    // Not every member gets it, so it has no place in the view. The core counts it only while its ring is certain.
+    // rule: direct-report-has-no-place
+    if (isDirectReceipt(bytes, 0, bytes.length)) {
+      this.#core.deliver(from, bytes)
+      return
+    }
     const message = decodeViewMessage(bytes)
     if (message === undefined) this.#keep(from, bytes)
     else if (message.type === ViewMessage.CONFIRM && message.view.number === NO_VIEW.number) {

@@ -1,0 +1,121 @@
+// What a follower reports about its log in an open term: how much of it is on disk, and its checksum. In: the log, and
+// the reports of others. Out: reports, requests for them, checksums, and whether a report is about this log. In a
+// steady term (direct-reports.ts), the ordered reports are put off, so that the ring stays idle.
+
+import type { ReplicaContext } from '../context.js'
+import { type DirectStoredMessage, GroupMessage, type StoredMessage } from '../messages.js'
+import { NO_FINGERPRINT, type Term } from '../term.js'
+import type { DirectReports } from './direct-reports.js'
+
+export class LogReports {
+  readonly #context: ReplicaContext
+  readonly #term: Term
+  readonly #direct: DirectReports
+  /** The stored log length that this replica last reported: in any way, in order, and in order without a checksum. */
+  #sentLength = 0
+  #orderedLength = 0
+  #plainLength = 0
+  /** The length that the ordered reports of this replica must reach, and that it has asked of the others. */
+  #dueLength = 0
+  #requestedLength = 0
+  /** The highest index whose checksum this replica has sent. */
+  #comparedLength = 0
+
+  constructor(context: ReplicaContext, term: Term, direct: DirectReports) {
+    this.#direct = direct
+    this.#context = context
+    this.#term = term
+  }
+
+  /** Once a second: orders the reports that were put off, and sends a checksum unless a report covers it. */
+  tick(): void {
+    const { comparison, journal, memory } = this.#context
+    if (this.#mayPutOff(journal.storedLength)) {
+      // rule: tick-orders-reports
+      this.orderUpTo(journal.storedLength)
+      this.#comparedLength = Math.max(this.#comparedLength, journal.storedLength)
+    }
+    // rule: followers-send-checksums
+    if (memory.log.committed <= this.#comparedLength) return
+    this.#comparedLength = memory.log.committed
+    comparison.report(this.#term, true)
+  }
+
+  /** This replica orders its reports until they cover that length. */
+  orderUpTo(length: number): void {
+    this.#dueLength = Math.max(this.#dueLength, Math.min(length, this.#context.memory.log.point.length))
+  }
+
+  /** Asks all followers to do so. Returns true if that needs a message. */
+  request(length: number): boolean {
+    if (length <= this.#requestedLength || !this.#direct.isSteady) return false
+    const { options, send } = this.#context
+    this.#requestedLength = length
+    this.orderUpTo(length)
+    send({ type: GroupMessage.STORED_REQUEST, incarnation: options.self.incarnation, term: this.#term, length })
+    return true
+  }
+
+  /** A report of this replica was delivered in order. The engine may have ordered a direct one. */
+  returned(length: number): void {
+    // rule: ordered-direct-report-is-not-repeated
+    if (length !== this.#sentLength) return
+    this.#orderedLength = length
+    this.#comparedLength = Math.max(this.#comparedLength, length)
+  }
+
+  /** The last direct report as an ordered one, for a replica that is about to leave. */
+  takeLast(): StoredMessage | DirectStoredMessage | undefined {
+    return this.#sentLength === this.#orderedLength ? undefined : this.takeStored(true)
+  }
+
+  /** Each report is repeated without its checksum while a member may run an older release. */
+  takeStored(mustOrder = false): StoredMessage | DirectStoredMessage | undefined {
+    const { comparison, journal, memory, options, mayCommit } = this.#context
+    const { directoryId, self, service } = options
+    if (directoryId === undefined || !memory.log.isDurable) return undefined
+    // The others may commit on this report and close, so this replica must be able to commit the same entries.
+    // rule: stored-report-needs-quorum
+    if (!mayCommit) return undefined
+    const { incarnation } = self
+    const term = this.#term
+    const length = journal.storedLength < memory.log.openedAt ? 0 : journal.storedLength
+    if (length === this.#orderedLength) {
+      if (length === this.#plainLength || comparison.areAllComparing) return undefined
+      this.#plainLength = length
+      return { type: GroupMessage.STORED, incarnation, term, directoryId, fingerprint: undefined, length }
+    }
+    const mayPutOff = !mustOrder && this.#mayPutOff(length)
+    // Even when an ordered report is due, the direct one comes first: it shows the others that none was lost.
+    // rule: memory-commits-need-no-direct-report
+    const isDirect = mayPutOff && length > this.#sentLength && !service?.commitsInMemory
+    if (mayPutOff && !isDirect && this.#orderedLength >= this.#dueLength) return undefined
+    const fingerprint = memory.checksumAt(length) ?? NO_FINGERPRINT
+    this.#sentLength = length
+    if (isDirect) return { type: GroupMessage.DIRECT_STORED, incarnation, term, directoryId, fingerprint, length }
+    this.#orderedLength = length
+    this.#comparedLength = Math.max(this.#comparedLength, length)
+    return { type: GroupMessage.STORED, incarnation, term, directoryId, fingerprint, length }
+  }
+
+  /** True if the ordered report of this length may wait. */
+  #mayPutOff(length: number): boolean {
+    if (!this.#context.usesDirectReports) return false
+    // rule: withdrawal-is-ordered
+    if (length < this.#orderedLength) return false
+    // A majority may have secured a change without this replica, whose readiness and vote depend on its own report.
+    // rule: changes-are-reported-in-order
+    if (this.#orderedLength < this.#direct.changedAt) return false
+    // rule: unsteady-term-orders-reports
+    return this.#direct.isSteady
+  }
+
+  /** A report that cannot be compared counts only if it commits nothing, or comes from an older release. */
+  check({ fingerprint, length }: StoredMessage): 'counts' | 'ignored' | 'different' {
+    if (fingerprint === undefined) return 'counts'
+    const { comparison, memory } = this.#context
+    const result = comparison.compare({ length, fingerprint })
+    if (result === 'different') return result
+    return result === 'equal' || length <= memory.log.committed ? 'counts' : 'ignored'
+  }
+}

@@ -1,0 +1,216 @@
+// Schedules in which replicas report their storage outside the order of the ring.
+
+import assert from 'node:assert/strict'
+import type { ReplicaCode } from './code.js'
+import { inputOf, type Message, messageOf, typeOf } from './inputs.js'
+import { MODES, type Mode } from './modes.js'
+import { Script } from './script.js'
+
+const maps = MODES['direct-maps']
+const locks = MODES['direct-locks']
+const voters = MODES['direct-voters']
+/** The offsets of two fields of a report. */
+const DIRECTORY_INCARNATION_AT = 36
+const CHECKSUM_AT = 40
+
+/** Starts with the write 'a', and without a report that is put off. */
+class ReportScript extends Script {
+  #types: string[] = []
+
+  constructor(code: ReplicaCode, mode: Mode) {
+    super([code], mode, 'running')
+    this.wait(1)
+    const { setup } = this.cluster
+    const { onSent } = setup
+    setup.onSent = message => {
+      this.#types.push(`${typeOf(message)} ${message.from.nodeId}`)
+      onSent!(message)
+    }
+  }
+
+  /** Asserts which messages have been sent since the last call, each as `TYPE NODE`. */
+  assertSent(expected: readonly string[], pattern = /./): this {
+    assert.deepEqual(this.#types.filter(text => pattern.test(text)).sort(), expected.toSorted())
+    this.#types = []
+    return this
+  }
+
+  forgetSent(): this {
+    this.#types = []
+    return this
+  }
+
+  assertApplied(node: number, applied: string): this {
+    assert.equal(this.appliedOn(node - 1), applied)
+    return this
+  }
+
+  /** Replaces the direct reports that are in flight to a node. */
+  inFlight(node: number, edit: (reports: readonly Message[]) => readonly Message[]): this {
+    const { network } = this.cluster
+    network.setDirectReports(node - 1, edit(network.directReports(node - 1)))
+    return this
+  }
+
+  give(node: number, kind: 'disk error' | 'flush' | 'probe' | 'depart'): this {
+    this.cluster.input(node - 1, inputOf({ kind }))
+    return this.run()
+  }
+}
+
+const fromAll = (type: string) => [1, 2, 3].map(node => `${type} ${node}`)
+const onlyFrom = (node: number) => (reports: readonly Message[]) => reports.filter(({ from }) => from.nodeId === node)
+
+/** Node 1 has written 'b', which 1 and 2 have stored. Their reports are still in flight to 1. */
+function storedByTwo(code: ReplicaCode, mode: Mode = maps): ReportScript {
+  return new ReportScript(code, mode).run('pause direct 1', 'pause disk 3', 'write 1').assertApplied(2, 'a b ')
+}
+
+function withFlippedBit(code: ReplicaCode, at: number): ReportScript {
+  const flip = ({ from, bytes }: Message) =>
+    messageOf(from, from.nodeId === 2 ? bytes.with(at, bytes[at]! ^ 64) : bytes)
+  return storedByTwo(code)
+    .inFlight(1, reports => reports.map(flip))
+    .run('resume direct 1')
+    .assertApplied(1, 'a ')
+    .run('report timeout 1')
+    .assertApplied(1, 'a b ')
+}
+
+export const DIRECT_REPORT_HISTORIES = {
+  'writes order nothing but their commands, and one report a second': (code: ReplicaCode) =>
+    new ReportScript(code, maps)
+      .run('write 1')
+      .assertSent(['COMMAND 1', ...fromAll('DIRECT_STORED')])
+      .run('write 2')
+      .assertSent(['COMMAND 2', ...fromAll('DIRECT_STORED')])
+      .assertApplied(3, 'a b c ')
+      .wait(1)
+      .assertSent(fromAll('STORED'))
+      .wait(3)
+      .assertSent([]),
+
+  'a commit in memory sends only its command, and one report a second': (code: ReplicaCode) =>
+    new ReportScript(code, locks).run('write 1').assertSent(['COMMAND 1']).wait(3).assertSent(fromAll('STORED')),
+
+  'a flush gets the reports at once, even from a disk that is late': (code: ReplicaCode) =>
+    new ReportScript(code, locks)
+      .run('pause disk 2', 'write 1')
+      .give(1, 'flush')
+      .assertSent(['COMMAND 1', 'STORED_REQUEST 1', 'STORED 1', 'STORED 3'])
+      .run('resume disk 2')
+      .assertSent(['STORED 2']),
+
+  'a probe of the voters asks for the reports once': (code: ReplicaCode) =>
+    new ReportScript(code, maps)
+      .run('write 1')
+      .forgetSent()
+      .give(1, 'probe')
+      .give(1, 'probe')
+      .assertSent(['STORED_REQUEST 1', ...fromAll('STORED')]),
+
+  'reports that the engine has ordered are not repeated': (code: ReplicaCode) =>
+    new ReportScript(code, maps)
+      .run('direct: switch', 'write 1')
+      .assertApplied(1, 'a b ')
+      .forgetSent()
+      .wait(2)
+      .assertSent([]),
+
+  'a replica that has lost reports asks for ordered ones': (code: ReplicaCode) =>
+    storedByTwo(code)
+      .inFlight(1, onlyFrom(1))
+      .run('resume direct 1')
+      .assertApplied(1, 'a ')
+      .run('report timeout 1')
+      .assertApplied(1, 'a b ')
+      .forgetSent()
+      .run('write 1')
+      .assertSent(['COMMAND 1', 'DIRECT_STORED 1', 'DIRECT_STORED 2']),
+
+  'so does a replica without a directory that has lost all of them': (code: ReplicaCode) =>
+    new ReportScript(code, { ...maps, nonVoter: 3, diskless: 3 })
+      .run('write 1')
+      .run('pause direct 3', 'write 1')
+      .run('report timeout 3')
+      .assertApplied(3, 'a b c '),
+
+  'an ordered report and a direct one are a majority': (code: ReplicaCode) =>
+    new ReportScript(code, maps)
+      .run('pause disk 2', 'pause disk 3', 'write 1')
+      .run('direct: switch', 'resume disk 2')
+      .assertApplied(1, 'a b '),
+
+  'a late report does not replace a longer one': (code: ReplicaCode) =>
+    storedByTwo(code)
+      .run('write 1')
+      .inFlight(1, reports => [...onlyFrom(2)(reports).toReversed(), ...onlyFrom(1)(reports)])
+      .run('resume direct 1')
+      .assertApplied(1, 'a b c '),
+
+  'reports that overtake their entry count only when it is safe': (code: ReplicaCode) =>
+    new ReportScript(code, maps)
+      .run('pause read 3', 'pause disk 3', 'write 1')
+      .run('resume read 3')
+      .assertApplied(3, 'a ')
+      .run('resume disk 3')
+      .assertApplied(3, 'a b '),
+
+  'a report with another checksum does not count': (code: ReplicaCode) => withFlippedBit(code, CHECKSUM_AT),
+
+  'a report of another directory does not count': (code: ReplicaCode) => withFlippedBit(code, DIRECTORY_INCARNATION_AT),
+
+  'a disk error voids the reports in flight': (code: ReplicaCode) =>
+    storedByTwo(code).give(2, 'disk error').run('resume direct 1').assertApplied(1, 'a '),
+
+  'a report from before a restart does not count, and does not unseat the new process': (code: ReplicaCode) =>
+    storedByTwo(code)
+      .run('kill 2')
+      .run('start 2', 'resume disk 3')
+      .run('pause disk 3', 'resume direct 1')
+      .forgetSent()
+      .run('write 1')
+      .assertSent(['COMMAND 1', 'DIRECT_STORED 1', 'DIRECT_STORED 2'])
+      .assertApplied(1, 'a b c '),
+
+  'a replica that closes repeats its last report in order': (code: ReplicaCode) =>
+    storedByTwo(code).inFlight(1, onlyFrom(1)).run('resume direct 1').give(2, 'depart').assertApplied(1, 'a b '),
+
+  'a slow disk reports the opening of a term in order': (code: ReplicaCode) =>
+    new ReportScript(code, maps).run('pause disk 3', 'ring 123 safe').run('resume disk 3').assertServing(2),
+
+  'reports are ordered during a change of voters': (code: ReplicaCode) =>
+    new ReportScript(code, voters)
+      .run('pause disk 2', 'pause disk 3', '1 toggles voter 3')
+      .forgetSent()
+      .run('write 1')
+      .assertSent(['COMMAND 1', 'STORED 1']),
+
+  'a report that arrives during a change of voters does not count': (code: ReplicaCode) =>
+    storedByTwo(code, voters).run('pause send 2', '1 toggles voter 3').run('resume direct 1').assertApplied(1, 'a '),
+
+  'reports are ordered during a transfer': (code: ReplicaCode) =>
+    new ReportScript(code, maps)
+      .run('kill 3')
+      .move('start 3')
+      .until(/^1: (MARKER|CATCH_UP)/)
+      .run('stall 3')
+      .forgetSent()
+      .run('write 1')
+      .assertSent(['COMMAND 1', 'STORED 1', 'STORED 2']),
+
+  'reports are ordered beside a C daemon': (code: ReplicaCode) =>
+    new ReportScript(code, { ...maps, agreed: [3] }).run('write 1').assertSent(fromAll('STORED'), /STORED/),
+
+  'a late report is not confirmed as a message of the view': (code: ReplicaCode) =>
+    new ReportScript(code, { ...maps, agreed: [3] })
+      .run('kill 3')
+      .run('ring 123 safe')
+      .forgetSent()
+      .run('pause direct 1', 'write 1')
+      .assertSent(['DIRECT_STORED 1', 'DIRECT_STORED 2'], /STORED/)
+      .run('start 3')
+      .forgetSent()
+      .run('resume direct 1')
+      .assertSent([]),
+}

@@ -1,0 +1,76 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Timer, Timers } from '../../../../src/library/core/timers.js'
+import {
+  AdaptiveReportTimer,
+  REPORT_TIMEOUT_MAX_MS,
+  REPORT_TIMEOUT_MS,
+} from '../../../../src/library/replication/report-timer.js'
+
+class Waits {
+  nowMs = 0
+  created = 0
+  pending: { readonly dueAt: number; readonly act: () => unknown } | undefined
+  readonly #timer = new AdaptiveReportTimer({
+    now: () => this.nowMs,
+    after: (ms, act) => {
+      assert.equal(this.pending, undefined)
+      this.created++
+      this.pending = { dueAt: this.nowMs + ms, act }
+      const timer: Timer = { cancel: () => {}, unref: () => timer }
+      return timer
+    },
+  } as Timers)
+
+  async pass(ms: number): Promise<void> {
+    const until = this.nowMs + ms
+    while (this.pending !== undefined && this.pending.dueAt <= until) {
+      const { dueAt, act } = this.pending
+      this.pending = undefined
+      this.nowMs = dueAt
+      await act()
+    }
+    this.nowMs = until
+  }
+
+  /** Returns the times of the timeouts in a wait of that length. */
+  async wait(ms: number, hasArrived: boolean): Promise<readonly number[]> {
+    const startedAt = this.nowMs
+    const timeouts: number[] = []
+    this.#timer.start(() => timeouts.push(this.nowMs - startedAt))
+    await this.pass(ms)
+    this.#timer.stop(hasArrived)
+    return timeouts
+  }
+}
+
+describe('the timer for direct reports', () => {
+  it('expires once for each loss, and no later after many', async () => {
+    const waits = new Waits()
+    for (let i = 0; i < 5; i++) assert.deepEqual(await waits.wait(200, false), [REPORT_TIMEOUT_MS])
+  })
+
+  it('stops expiring beside slow disks, and is short again after fast ones', async () => {
+    const waits = new Waits()
+    assert.deepEqual(await waits.wait(100, true), [REPORT_TIMEOUT_MS])
+    for (let i = 0; i < 50; i++) assert.deepEqual(await waits.wait(i % 2 === 0 ? 100 : 60, true), [])
+    for (let i = 0; i < 50; i++) await waits.wait(1, true)
+    await waits.pass(REPORT_TIMEOUT_MAX_MS)
+    const [timeoutMs] = await waits.wait(200, false)
+    assert.ok(timeoutMs! < REPORT_TIMEOUT_MS + 5, `${timeoutMs}`)
+  })
+
+  it('has an upper limit', async () => {
+    const waits = new Waits()
+    for (let i = 0; i < 3; i++) await waits.wait(60_000, true)
+    assert.deepEqual(await waits.wait(60_000, false), [REPORT_TIMEOUT_MAX_MS])
+  })
+
+  it('shares a timer among consecutive writes, and leaves none behind', async () => {
+    const waits = new Waits()
+    for (let i = 0; i < 100; i++) assert.deepEqual(await waits.wait(1, true), [])
+    assert.ok(waits.created <= 5, `${waits.created}`)
+    await waits.pass(2 * REPORT_TIMEOUT_MS)
+    assert.equal(waits.pending, undefined)
+  })
+})
