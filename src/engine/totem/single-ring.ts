@@ -742,6 +742,9 @@ export class SingleRing {
   #passToken(token: OrfToken): void {
     const timers = this.#timers
     const { copy, hold, outbox } = this.#ordering
+    // A delivery in this visit has asked for the token that was to be parked.
+    // rule: wanted-token-is-not-parked
+    if (!hold.isHeld) hold.end()
     copy.write(token)
     this.stats.token_last_received = timers.now
     this.#samples.add(timers.now, outbox.waiting, hold.isHeld)

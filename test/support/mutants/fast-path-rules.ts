@@ -57,6 +57,9 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
   ],
   'during a backlog': [['a backlog is light', set('backlog-ends-fast-path', '$1')]],
   'at a high rate': [['any rate is light', skip('load-ends-fast-path')]],
+  'returns after a burst': [['the ordered reports count as load', force('slow-path-load-does-not-count', true)]],
+  'does not hasten the removal': [['a lasting gap keeps the token moving', skip('lasting-gap-ends-fast-path')]],
+  'of the same visit asks for': [['a token stays without a hold timer', skip('wanted-token-is-not-parked')]],
   'needs another visit': [
     ['no member vetoes parking', set('member-vetoes-parking', 'this.isOn')],
     ['a request for a visit is forgotten', skip('visit-request-prevents-parking')],

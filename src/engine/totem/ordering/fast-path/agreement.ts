@@ -14,7 +14,7 @@ export const FAST_PATH_MEMBERS_MAX = 64
 export const LIGHT_FRAMES_MAX = 4
 /**
  * The fast path spends datagrams to save delays, which does not pay once processors are the limit. The load is a leaky
- * bucket of the ring's frames, in which a node counts its own twice.
+ * bucket of this node's frames and, while the fast path is on, of all frames of the ring. So its own count twice.
  */
 export const LIGHT_FRAMES_PER_MS = 1
 export const BUSY_LOAD = 64
@@ -63,7 +63,10 @@ export class Agreement {
   measure(sent: number): void {
     const { environment, ordering } = this.#context
     const { now } = environment.timers
-    const frames = ((ordering.log.aru - this.#loadSeq) >>> 0) + sent
+    // Without the fast path, every member orders a report for each write. That load would keep the fast path off.
+    // rule: slow-path-load-does-not-count
+    const ringFrames = this.isOn ? (ordering.log.aru - this.#loadSeq) >>> 0 : 0
+    const frames = ringFrames + sent
     this.#load = Math.max(0, Math.min(this.#load + frames - (now - this.#loadAt) * LIGHT_FRAMES_PER_MS, 2 * BUSY_LOAD))
     // rule: load-ends-fast-path
     this.#isBusy = this.#load >= BUSY_LOAD || (this.#isBusy && this.#load > 0)
@@ -88,8 +91,11 @@ export class Agreement {
     const { environment, ordering, members } = this.#context
     const { usesFastPath, parksToken } = environment.timers.parameters
     if (!usesFastPath || !parksToken || members.length < 2 || members.length > FAST_PATH_MEMBERS_MAX) return false
-    const { hold, repeats, outbox, forwarding } = ordering
-    return hold.mayPark && repeats.isEnabled && !outbox.isTransitional && !forwarding.isActive && !this.isBusy
+    const { hold, history, repeats, outbox, forwarding } = ordering
+    // The fallback would keep the token at full speed, and a member would reach `fail_recv_const` within seconds.
+    // rule: lasting-gap-ends-fast-path
+    if (history.stuckVisits >= repeats.graceVisits) return false
+    return hold.mayPark && !outbox.isTransitional && !forwarding.isActive && !this.isBusy
   }
 
   /** Writes the token's fields when the visit's frames are sent, and parks the token if the ring is idle. */

@@ -71,6 +71,7 @@ export class FastPath implements VisitShortcuts {
   #toldRound = 0
   /** True from a timeout until the next visit. */
   #isLate = false
+  #timedOutAt = Number.NEGATIVE_INFINITY
 
   constructor(environment: RingEnvironment, membership: Membership, ordering: Ordering, ring: FastPathRing) {
     const { wire } = environment
@@ -275,6 +276,7 @@ export class FastPath implements VisitShortcuts {
   timeout(): void {
     this.counts.timeouts++
     this.#isLate = true
+    this.#timedOutAt = this.#environment.timers.now
     // rule: late-shortcut-starts-rotation
     this.#cancelHold()
   }
@@ -290,7 +292,7 @@ export class FastPath implements VisitShortcuts {
       if (this.#isInRing) this.#reportRounds()
       // rule: borrower-has-all-messages
       if (this.#isInRing && this.#loanSeq === this.#ordering.log.aru) this.#borrow({ seq: this.#loanSeq })
-      if (this.isOn) this.#lender.serve()
+      if (this.#isInRing) this.#lender.serve(this.#agreement.isOn)
     } while (this.#isReviewDue)
     this.#isReviewing = false
     if (this.#isInRing) this.#askAndWatch()
@@ -362,6 +364,7 @@ export class FastPath implements VisitShortcuts {
     let since = this.#rounds.waitsSince
     // rule: unsafe-message-has-timeout
     if (this.#agreement.isOn) since = Math.min(since, this.#wantsSince, this.#unsafeSince)
+    since = Math.max(since, this.#timedOutAt)
     if (since !== NOT_WAITING && !this.#isLate) timers.start(RingTimer.fastPath, since + repeats.timeoutMs)
     else if (timers.isRunning(RingTimer.fastPath)) timers.cancel(RingTimer.fastPath)
   }

@@ -53,8 +53,8 @@ export class Lender {
     held.retransFlag &= ~BORROWER_BITS
   }
 
-  /** Makes the next loan, if the token is here and free. */
-  serve(): void {
+  /** Makes the next loan, if the token is here and free. Unless the fast path is on, requests release the token. */
+  serve(isOn: boolean): void {
     if (this.#requests.size === 0) return
     const context = this.#context
     const { members, ordering } = context
@@ -62,8 +62,9 @@ export class Lender {
       const { held } = ordering.copy
       // rule: one-loan-at-a-time
       if (held === undefined || !ordering.hold.isHeld || (held.retransFlag & BORROWER_BITS) !== 0) return
+      const isCrowded = this.#requests.size * TURN_DELAYS > members.length
       // rule: loans-give-way-to-rotation
-      if (this.#requests.size * TURN_DELAYS > members.length || this.#lentFrames >= LENT_FRAMES_MAX) {
+      if (!isOn || isCrowded || this.#lentFrames >= LENT_FRAMES_MAX) {
         this.#requests.clear()
         context.cancelHold()
         return

@@ -299,7 +299,7 @@ describe('the fast path', () => {
   it('is off in a ring of one node, and in a very large one', () => {
     const isOnWith = (size: number) => {
       const environment = { timers: { parameters: FAST_PATH } }
-      const ordering = { hold: { mayPark: true }, repeats: { isEnabled: true }, outbox: { waiting: 0 }, forwarding: {} }
+      const ordering = { hold: { mayPark: true }, history: {}, repeats: {}, outbox: { waiting: 0 }, forwarding: {} }
       const agreement = new Agreement({ environment, ordering, members: Array(size), position: 0 } as never)
       for (let i = 0; i < 3; i++) agreement.decide((size << COUNT_SHIFT) | ON_FLAG)
       return agreement.isOn
@@ -324,6 +324,40 @@ describe('the fast path', () => {
     assert.deepEqual(isOn(ring), [false, false, false])
     ring.network.run(5 * FAST_PATH.holdMs)
     assert.deepEqual(isOn(ring), [true, true, true])
+  })
+
+  it('returns after a burst although each write then orders a report from every member', () => {
+    const ring = new FastPathRing(5)
+    ring.network.transitMs = (from, to) => (from === to ? 0 : 0.1)
+    for (let i = 0; i < 200; i++) ring.node(2).send('burst')
+    for (let i = 0; i < 100; i++) {
+      ring.submit(2, 'write')
+      ring.network.run(2.5)
+      for (const id of ring.ids) if (!ring.node(id).ring.isFastPathOn) ring.submit(id, 'report')
+      ring.network.run(2.5)
+    }
+    assert.deepEqual(isOn(ring), [true, true, true, true, true])
+  })
+
+  it('does not hasten the removal of a member that receives no messages', () => {
+    const ring = new FastPathRing(3, { failRecvConst: 200 })
+    const { seq } = ring.node(1).ring.ring
+    ring.lose(({ kind, to }) => kind === 'mcast' && to === 3)
+    ring.submit(2, 'a')
+    ring.network.run(10_000)
+    assert.deepEqual([ring.node(3).ring.state, ring.node(3).ring.ring.seq], ['operational', seq])
+  })
+
+  it('does not park a token that a delivery of the same visit asks for', () => {
+    const ring = new FastPathRing(3)
+    ring.until(() => ring.count('orfToken') > 0)
+    const { story, ring: representative } = ring.node(1)
+    story.push = () => Number(representative.requestToken())
+    ring.submit(1, 'a')
+    ring.network.run(3)
+    assert.equal(ring.count('orfToken'), 4)
+    ring.network.run(100)
+    assert.ok(!ring.node(2).events.some(({ kind }) => kind === 'tokenRecovered'))
   })
 
   it('does not park the token while a member needs another visit', () => {
