@@ -24,6 +24,12 @@ await runNamed(
       args: ['run', '--forwarding', '--resume'],
     },
     {
+      name: 'fast-path',
+      what: 'light loads with the fast path on and off, while its packets are lost, late or duplicated; resumable',
+      file: SIMULATOR,
+      args: ['run', '--fast-path', '--seeds', '1..50000', '--resume'],
+    },
+    {
       name: 'sick',
       what: 'rings with lossy, slow or unstable nodes; takes --remove-slow-nodes; resumable',
       file: SIMULATOR,

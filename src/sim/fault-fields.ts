@@ -9,6 +9,7 @@ import type { Fault, FaultKind } from './faults.js'
  * `duration`: milliseconds; shorter is milder. `amount`: a positive number, where smaller is not milder.
  * `count`: an integer amount. `damage`: optional disk damage. `link`: a link number.
  * `share`: a fraction from 0 to 1. `key`: a key number, or 0 for none.
+ * `packet`: a kind of packet. `fate`: what happens to it.
  */
 export type FieldKind =
   | 'host'
@@ -23,6 +24,8 @@ export type FieldKind =
   | 'link'
   | 'share'
   | 'key'
+  | 'packet'
+  | 'fate'
 
 type FieldsOf<K extends FaultKind> = Readonly<Record<Exclude<keyof Extract<Fault, { kind: K }>, 'kind'>, FieldKind>>
 
@@ -48,6 +51,16 @@ export const FAULT_FIELDS: { readonly [K in FaultKind]: FieldsOf<K> } = {
   linkmtu: { link: 'link', hosts: 'pair', bytes: 'count', told: 'flag', forMs: 'duration' },
   relink: { link: 'link', forMs: 'duration' },
   rekey: { key: 'key', everyMs: 'duration' },
+  packets: {
+    packet: 'packet',
+    senders: 'hosts',
+    receivers: 'hosts',
+    share: 'share',
+    fate: 'fate',
+    delayMs: 'duration',
+    forMs: 'duration',
+  },
+  fastpath: { hosts: 'hosts', forMs: 'duration' },
 }
 
 export const FAULT_KINDS = Object.keys(FAULT_FIELDS) as FaultKind[]

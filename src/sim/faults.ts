@@ -8,6 +8,8 @@ import type { EventSchedule } from './event-schedule.js'
 import type { SimHost } from './host.js'
 import { KEY_PHASES } from './host-configuration.js'
 import type { Network } from './network.js'
+import type { PacketFate } from './packet-faults.js'
+import type { PacketKind } from './packet-tap.js'
 
 /** A fault. Hosts are identified by index, and the fault is reverted after `forMs`. */
 export type Fault =
@@ -118,14 +120,34 @@ export type Fault =
   | { readonly kind: 'relink'; readonly link: number; readonly forMs: number }
   /** All hosts switch to another key in three phases. Key 0 disables encryption. */
   | { readonly kind: 'rekey'; readonly key: number; readonly everyMs: number }
+  /**
+   * The fraction `share` of one kind of packet is lost, is late by up to `delayMs`, arrives again after up to
+   * `delayMs`, or is withheld until its receiver changes state.
+   */
+  | {
+      readonly kind: 'packets'
+      readonly packet: PacketKind
+      readonly senders: readonly number[]
+      readonly receivers: readonly number[]
+      readonly share: number
+      readonly fate: PacketFate
+      readonly delayMs: number
+      readonly forMs: number
+    }
+  /** These hosts switch the fast path to the opposite of their configuration, without a restart. */
+  | { readonly kind: 'fastpath'; readonly hosts: readonly number[]; readonly forMs: number }
 
 export type FaultKind = Fault['kind']
+
+/** A trigger fires the nth time in the run that any node enters a state, or sends a kind of packet. */
+export type Trigger =
+  | { readonly state: TotemState; readonly nth: number }
+  | { readonly packet: PacketKind; readonly nth: number }
 
 export interface ScheduledFault {
   /** The virtual time of the fault, relative to the trigger if `after` is set. */
   readonly atMs: number
-  /** A trigger that fires the nth time in the run that any node enters this state. */
-  readonly after?: { readonly state: TotemState; readonly nth: number }
+  readonly after?: Trigger
   readonly fault: Fault
 }
 
@@ -411,6 +433,21 @@ export function carryOut(target: FaultTarget, now: number, fault: Fault): void {
         })
       })
       break
+    case 'packets':
+      network.packetFaults?.active.add(fault)
+      ends(() => network.packetFaults?.active.delete(fault), fault.forMs)
+      break
+    case 'fastpath': {
+      const invert = (at: number, isInverted: boolean): void => {
+        for (const index of fault.hosts) {
+          target.hosts[index]!.configuration.invertFastPath(isInverted)
+          target.hosts[index]!.reload(at)
+        }
+      }
+      invert(now, true)
+      ends(at => invert(at, false), fault.forMs)
+      break
+    }
   }
 }
 
@@ -523,6 +560,15 @@ export function describeFault(hosts: readonly { readonly nodeId: number }[], fau
       const what = fault.key === 0 ? 'packets in the clear' : `key ${fault.key}`
       return `all nodes change to ${what}, a phase every ${ms(fault.everyMs)}`
     }
+    case 'packets': {
+      const delay = fault.fate === 'late' || fault.fate === 'duplicated' ? ` (up to ${ms(fault.delayMs)})` : ''
+      return (
+        `${(100 * fault.share).toFixed(0)} % of the ${fault.packet} packets from ${named(fault.senders)} ` +
+        `to ${named(fault.receivers)} are ${fault.fate}${delay}, for ${ms(fault.forMs)}`
+      )
+    }
+    case 'fastpath':
+      return `the switch of the fast path is inverted on ${named(fault.hosts)} for ${ms(fault.forMs)}`
   }
 }
 

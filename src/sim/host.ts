@@ -11,6 +11,7 @@ import { SimDeathNotice, toyHashOf } from './death-notice.js'
 import { SimDisk } from './disk.js'
 import { HostConfiguration } from './host-configuration.js'
 import type { Datagram, Network } from './network.js'
+import { type PacketTap, tapped } from './packet-tap.js'
 import type { Prng } from './prng.js'
 import type { HostLinks, HostServices, SimNode, SimNodeConfig, SimNodeFactory } from './sim-node.js'
 import { Worst } from './worst.js'
@@ -28,6 +29,7 @@ const AT_ONCE_MS = 0.02
 /** The events that a host reports to the simulation. */
 export interface HostEvents {
   readonly observer: (host: SimHost) => TotemObserver
+  tapOf?(host: SimHost): PacketTap | undefined
   log(host: SimHost, level: LogLevel, subsystem: Subsystem, message: string): void
   persisted(host: SimHost, seq: number): void
   shutdownRequested(host: SimHost, reason: string): void
@@ -66,6 +68,8 @@ export class SimHost {
   readonly configuration: HostConfiguration
   /** Virtual time, as the whole simulation sees it. */
   now = 0
+  /** The virtual time at which the node last read a datagram of another node. */
+  lastInputMs = Number.NEGATIVE_INFINITY
 
   readonly #config: SimNodeConfig
   readonly #factory: SimNodeFactory
@@ -126,7 +130,7 @@ export class SimHost {
     this.#listed = nodeIds.map(nodeId => config.memberNodeIds.includes(nodeId))
     this.#heardAt = new Float64Array(nodeIds.length)
     this.#echoedAt = new Float64Array(nodeIds.length)
-    this.configuration = new HostConfiguration(network.linksPerPair)
+    this.configuration = new HostConfiguration(network.linksPerPair, config.totem)
     // Every host gets a random clock offset.
     this.clock = new HostClock(prng.int(1_000_000), clockRate)
   }
@@ -142,14 +146,17 @@ export class SimHost {
     this.totemState = 'gather'
     this.configuration.restart()
     if (this.#config.totem.usesDeathNotices) this.deathNotice = new SimDeathNotice(this.nodeId, this.incarnation)
+    const tap = this.#events.tapOf?.(this)
+    const output = this.#output()
     this.#services = {
-      output: this.#output(),
+      tap,
+      output: { ...output, network: tapped(tap, output.network) },
       random: this.#prng.float,
       observer: this.#events.observer(this),
       links: this.#links(),
       forwarded: () => this.#events.forwarded?.(this),
     }
-    this.node = this.#factory(this.#config, this.#services)
+    this.node = this.#factory({ ...this.#config, totem: this.configuration.totem }, this.#services)
     this.#events.started(this)
     this.node.start(this.clock.local(now), this.disk.read())
     this.touched()
@@ -275,6 +282,7 @@ export class SimHost {
     else if (isDeathNotice(buf, 0, len)) node.deathNotice?.(local, nodeIdOfDeathNotice(buf, 0), toyHashOf(buf))
     else {
       this.#heardAt[from] = local
+      this.lastInputMs = now
       node.receive(local, buf, 0, len, this.#addresses[from]![link]!)
     }
   }
@@ -292,6 +300,17 @@ export class SimHost {
     this.now = now
     this.node!.interfaceChanged(this.clock.local(now))
     this.touched()
+  }
+
+  /** To be called before a client calls the node. */
+  advance(now: number): void {
+    this.now = now
+    // Only the fast path needs the time of a call. Other runs leave it out, so that their seeds keep their histories.
+    if (this.state === 'running' && this.#advancesNode) this.node!.advance?.(this.clock.local(now))
+  }
+
+  get #advancesNode(): boolean {
+    return this.#services?.tap !== undefined || this.configuration.totem.usesFastPath
   }
 
   /** To be called whenever something may have changed the node's next deadline. */

@@ -4,8 +4,10 @@
 
 import { KnetEndpoint } from '../engine/knet/endpoint.js'
 import { KNET_PACKET_MAX, type KnetOutput, type KnetPeer, type ProbeResult } from '../engine/knet/types.js'
+import type { TotemParameters } from '../engine/totem/parameters.js'
 import type { KeyPhase } from './host-configuration.js'
 import { type KnetPlan, plannedKnetSettings } from './knet-plan.js'
+import { tapped } from './packet-tap.js'
 import type { HostLinks, HostServices, SimNode, SimNodeConfig, SimNodeFactory } from './sim-node.js'
 import { ToySecurity } from './toy-security.js'
 
@@ -67,7 +69,7 @@ export class KnetNode implements SimNode {
       ...services,
       output: {
         ...output,
-        network: {
+        network: tapped(services.tap, {
           ...output.network,
           cutsAreMutual: true,
           signs: signs && {
@@ -92,7 +94,7 @@ export class KnetNode implements SimNode {
           },
           // Discarding input also drops the heartbeats in it, as a full socket would. The real daemon discards less.
           discardInput: () => output.network.discardInput(),
-        },
+        }),
       },
     })
     const { cpg, ring, layer } = this.#node
@@ -171,6 +173,18 @@ export class KnetNode implements SimNode {
 
   interfaceChanged(now: number): void {
     this.#node.interfaceChanged(now)
+  }
+
+  advance(now: number): void {
+    this.#node.advance?.(now)
+  }
+
+  setTotemParameters(now: number, parameters: TotemParameters): void {
+    this.#node.setTotemParameters?.(now, parameters)
+  }
+
+  takeShortcuts(): void {
+    this.#node.takeShortcuts?.()
   }
 
   prepareToLeave(now: number): void {

@@ -4,6 +4,7 @@
 
 import type { EventSchedule } from './event-schedule.js'
 import { DROPPED, Links } from './links.js'
+import type { PacketFaults } from './packet-faults.js'
 import type { Prng } from './prng.js'
 import { RefusalLimit } from './refusal-limit.js'
 import { Worst } from './worst.js'
@@ -52,6 +53,9 @@ export interface Datagram {
 
 export type Icmp = 'refusal' | 'echo' | 'echoReply'
 
+/** The delay of a datagram that waits until its receiver changes state. */
+export const WITHHELD = Number.POSITIVE_INFINITY
+
 /** Datagrams up to this size use reused buffers; nearly all traffic is below it. */
 const POOLED_SIZE = 2048
 /** A frozen or clogged path keeps this many datagrams, as the queues of a real one would; the newest are dropped. */
@@ -82,6 +86,8 @@ export class Network {
   readonly extraDelayMs: Worst
   /** For each direction of each link, the loss rate caused by faults. It applies if it exceeds the base rate. */
   readonly extraLoss: Worst
+  /** The faults of single kinds of packets, if the packets are tapped. */
+  packetFaults: PacketFaults | undefined
   readonly #size: number
   readonly #queue: EventSchedule
   readonly #prng: Prng
@@ -91,6 +97,7 @@ export class Network {
   readonly #clogs: Uint16Array
   readonly #frozen: Map<number, Datagram[]> = new Map()
   readonly #clogged: Map<number, Datagram[]> = new Map()
+  readonly #withheld: Map<number, Datagram[]> = new Map()
   readonly #refusalLimit: RefusalLimit
   readonly #delayFactor: Float64Array
   /** For each direction of each link, the earliest arrival time that preserves FIFO order. */
@@ -181,6 +188,13 @@ export class Network {
     }
   }
 
+  /** Releases some of the datagrams that packet faults withhold from a host. */
+  releaseWithheld(now: number, to: number): void {
+    for (const way of [...this.#withheld.keys()]) {
+      if (this.#receiverOf(way) === to && this.packetFaults?.releasesWithheld()) this.#pour(now, way, this.#withheld)
+    }
+  }
+
   /** Sends a refusal for a datagram that reached a closed port. It arrives only if the return path is open. */
   refuse(now: number, to: number, datagram: Datagram): void {
     const { from, link } = datagram
@@ -215,8 +229,9 @@ export class Network {
     this.#freezes.fill(0)
     this.#clogs.fill(0)
     this.links.endAll()
+    this.packetFaults?.active.clear()
     for (const changed of [this.mtu, this.knownMtu, this.extraDelayMs, this.extraLoss, this.rejected]) changed.endAll()
-    for (const held of [this.#frozen, this.#clogged]) {
+    for (const held of [this.#frozen, this.#clogged, this.#withheld]) {
       for (const way of [...held.keys()].sort((a, b) => a - b)) this.#pour(now, way, held)
     }
     this.conditions.loss = 0
@@ -241,8 +256,28 @@ export class Network {
       this.#hold(way, datagram, this.#frozen)
       return
     }
+    const delays = this.packetFaults?.delaysOf(datagram.from, to)
+    if (delays !== undefined) {
+      this.#deliverCopies(leaves, way, datagram, delays)
+      return
+    }
     this.#deliver(leaves, way, to, datagram)
     if (this.#prng.chance(conditions.duplicate)) this.#deliver(leaves, way, to, datagram)
+  }
+
+  /** Later datagrams overtake a copy with an additional delay. */
+  #deliverCopies(now: number, way: number, datagram: Datagram, delays: readonly number[]): void {
+    const to = this.#receiverOf(way)
+    if (delays.length === 0) this.dropped++
+    for (const extraMs of delays) {
+      if (extraMs === WITHHELD) this.#hold(way, datagram, this.#withheld)
+      else if (extraMs === 0) this.#deliver(now, way, to, datagram)
+      else this.#schedule(now + this.conditions.delayMs + extraMs, to, datagram)
+    }
+  }
+
+  #receiverOf(way: number): number {
+    return Math.floor(way / this.linksPerPair) % this.#size
   }
 
   #deliver(now: number, way: number, to: number, datagram: Datagram): void {
@@ -284,7 +319,7 @@ export class Network {
     if (held === undefined) return
     from.delete(way)
     for (const datagram of held) {
-      this.#deliver(now, way, Math.floor(way / this.linksPerPair) % this.#size, datagram)
+      this.#deliver(now, way, this.#receiverOf(way), datagram)
       this.release(datagram)
     }
   }

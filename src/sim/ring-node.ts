@@ -5,7 +5,9 @@ import { packetDataOffset, writePacketHeader, writePieceLength } from '../base/w
 import { Loopback } from '../engine/node/loopback.js'
 import { RingOutput } from '../engine/node/ring-output.js'
 import { TotemLog } from '../engine/node/totem-log.js'
+import type { TotemParameters } from '../engine/totem/parameters.js'
 import { SingleRing } from '../engine/totem/single-ring.js'
+import { ringText } from '../engine/totem/types.js'
 import type { HostServices, SimNode, SimNodeConfig } from './sim-node.js'
 
 export interface RingNodeOptions {
@@ -18,9 +20,13 @@ export interface RingNodeOptions {
 /** A full node synchronises its services in light rotations, from which forwarding learns the delay of the ring. */
 const SYNC_VISITS = 3
 
+const encoder = new TextEncoder()
+const decoder = new TextDecoder()
+
 export class RingNode implements SimNode {
   readonly ring: SingleRing
   readonly #loopback = new Loopback()
+  readonly #nodeId: number
   readonly #room: number
   /** True if payloads need a packing header, because receivers use it to find the end of a packet. */
   readonly #packs: boolean
@@ -38,6 +44,7 @@ export class RingNode implements SimNode {
 
   constructor(config: SimNodeConfig, services: Omit<HostServices, 'links'>, options: RingNodeOptions = {}) {
     const { output } = services
+    this.#nodeId = config.nodeId
     this.#packs = config.wire.behaviour.hasTrailingBytes
     this.#littleEndian = config.wire.littleEndian
     const log = new TotemLog(output.log)
@@ -65,6 +72,7 @@ export class RingNode implements SimNode {
           this.#safe = position
         },
         awaitsSafe: () => options.awaitsSafe === true && this.#delivered > this.#safe,
+        deliverDirect: (buf, off, len, origin) => this.#checkDirect(buf.subarray(off, off + len), origin),
         flushPacking() {},
         useTransitionalContexts() {},
         configurationChanged: change => {
@@ -106,6 +114,11 @@ export class RingNode implements SimNode {
     this.#drain()
   }
 
+  advance(now: number): void {
+    this.#now = now
+    this.ring.advance(now)
+  }
+
   nextDeadline(): number {
     return this.#loopback.pending ? 0 : this.ring.nextDeadline()
   }
@@ -133,8 +146,29 @@ export class RingNode implements SimNode {
     for (let i = 0; i < len; i++) frame.buf[packet + packing + i] = buf[off + i]!
     frame.len = this.ring.headerLength + packing + len
     this.ring.queue(frame)
-    this.ring.requestToken()
+    this.ring.requestToken(len)
     return true
+  }
+
+  takeShortcuts(): void {
+    if (!this.ring.isFastPathOn) return
+    const direct = encoder.encode(this.#directText(this.#nodeId))
+    this.ring.startRound()
+    this.ring.sendDirect(direct, 0, direct.length)
+  }
+
+  #directText(origin: number): string {
+    return `from ${origin} while ${this.ring.state} in ${ringText(this.ring.ring)}`
+  }
+
+  #checkDirect(bytes: Uint8Array, origin: number): void {
+    const [found, expected] = [decoder.decode(bytes), this.#directText(origin)]
+    if (found !== expected) throw new Error(`a direct message ${found} was delivered as one ${expected}`)
+  }
+
+  setTotemParameters(now: number, parameters: TotemParameters): void {
+    this.#now = now
+    this.ring.setParameters(now, parameters)
   }
 
   #drain(): void {

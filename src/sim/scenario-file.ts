@@ -12,11 +12,13 @@ import type { TotemState } from '../engine/totem/types.js'
 import { MIN_RING_BYTES } from '../runtime/ipc/ring-buffer.js'
 import type { DiskDamage } from './disk.js'
 import { FAULT_KINDS, type FieldKind, fieldKinds } from './fault-fields.js'
-import type { Fault, ScheduledFault } from './faults.js'
+import type { Fault, ScheduledFault, Trigger } from './faults.js'
 import type { KnetPlan } from './knet-plan.js'
 import type { Uplink } from './links.js'
 import type { Misconfiguration } from './misconfiguration.js'
 import { type NetworkConditions, QUIET_NETWORK } from './network.js'
+import { PACKET_FATES } from './packet-faults.js'
+import { PACKET_KINDS } from './packet-tap.js'
 import {
   DataError,
   distinct,
@@ -32,6 +34,7 @@ import {
 } from './plain-data.js'
 import type { RingsPlan } from './rings-plan.js'
 import {
+  isTapped,
   LARGEST_CLUSTER,
   linksOf,
   type ReplicaPlan,
@@ -127,10 +130,11 @@ const readReplicas = object<ReplicaPlan>(
     diskMs: number(0.1, LONGEST_MS),
     agreed: whole(0, LARGEST_CLUSTER),
     gapMs: number(0.1, LONGEST_MS),
+    reads: probability,
     churn: probability,
     chunkBytes: whole(1, LONGEST_MESSAGE / 2),
   },
-  { committed: undefined, diskMs: undefined, agreed: undefined },
+  { committed: undefined, diskMs: undefined, agreed: undefined, reads: undefined },
 )
 
 const readSlow = object<SlowPlan>({
@@ -155,23 +159,34 @@ const readWorkload = object<WorkloadPlan>(
     groups: whole(1, MOST),
     programsPerNode: whole(0, MOST),
     gapMs: number(0.1, LONGEST_MS),
+    calmFromMs: time,
     burst: probability,
     burstLength: whole(1, MOST),
     churn: probability,
     bigMessages: whole(0, MOST),
     length: whole(0, CPG_MAX_ATOMIC_LENGTH),
     safe: flag,
+    shortcuts: probability,
     replicas: readReplicas,
     slow: readSlow,
     flood: readFlood,
   },
-  { length: undefined, safe: undefined, replicas: undefined, slow: undefined, flood: undefined },
+  {
+    length: undefined,
+    safe: undefined,
+    shortcuts: undefined,
+    calmFromMs: undefined,
+    replicas: undefined,
+    slow: undefined,
+    flood: undefined,
+  },
 )
 
-const readTrigger = object<NonNullable<ScheduledFault['after']>>({
-  state: oneOf<TotemState>(['operational', 'gather', 'commit', 'recovery']),
-  nth: whole(1, U32_MAX),
-})
+const readTrigger: Reader<Trigger> = (value, at) => {
+  const nth = whole(1, U32_MAX)
+  if (fieldsOf(value, at).has('packet')) return object({ packet: oneOf(PACKET_KINDS), nth })(value, at)
+  return object({ state: oneOf<TotemState>(['operational', 'gather', 'commit', 'recovery']), nth })(value, at)
+}
 
 const readDamage: Reader<DiskDamage> = (value, at) => {
   const kindOf = oneOf(['lost', 'torn', 'old'])
@@ -215,6 +230,8 @@ function faultReader(host: Reader<number>, links: number): Reader<Fault> {
     link: whole(0, links - 1),
     share: probability,
     key: whole(0, KEY_MAX),
+    packet: oneOf(PACKET_KINDS),
+    fate: oneOf(PACKET_FATES),
   }
   const kindOf = oneOf(FAULT_KINDS)
   return (value, at) => {
@@ -291,10 +308,14 @@ export function readScenario(value: unknown): Scenario {
   )(value, '')
   if (scenario.workload.safe && scenario.engine !== 'ring')
     throw new DataError('workload.safe', 'needs the engine ring')
+  if (scenario.workload.shortcuts !== undefined && scenario.engine !== 'ring')
+    throw new DataError('workload.shortcuts', 'needs the engine ring')
+  if (scenario.wire !== undefined && isTapped(scenario))
+    throw new DataError('wire', 'a legacy wire generation has no fast path, and no faults or triggers by packet')
   const { replicas } = scenario.workload
   if (replicas?.committed && !replicas.majority)
     throw new DataError('workload.replicas.committed', 'needs the majority')
-  for (const field of ['diskMs', 'agreed'] as const) {
+  for (const field of ['diskMs', 'agreed', 'reads'] as const) {
     if (replicas?.[field] !== undefined && !replicas.committed)
       throw new DataError(`workload.replicas.${field}`, 'needs replicas that acknowledge on commit')
   }

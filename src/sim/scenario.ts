@@ -6,6 +6,7 @@ import { LEGACY_NAMES, type LegacyName } from '../base/wire/legacy-behaviour.js'
 import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../engine/totem/parameters.js'
 import type { TotemState } from '../engine/totem/types.js'
 import { chooseFault } from './choose-fault.js'
+import { FAST_PATH_KNET_RUNS, FAST_PATH_SIZES, FAST_PATH_TOKEN_MS, withFastPath } from './fast-path-plan.js'
 import { type FaultName, KNOWN_FAULTS, type ScheduledFault } from './faults.js'
 import { cheapKnet, FORWARDING_SIZES, withForwarding } from './forwarding-plan.js'
 import { chooseKnet, chooseNetMtu, type KnetPlan, linksUpMs } from './knet-plan.js'
@@ -36,6 +37,8 @@ export interface WorkloadPlan {
   readonly programsPerNode: number
   /** The mean interval between two sends of one client. */
   readonly gapMs: number
+  /** From this time on, all clients act a tenth as often, which makes the end of a run cheap. */
+  readonly calmFromMs?: number
   /** The probability that a send is a burst, and the maximum burst length. */
   readonly burst: number
   readonly burstLength: number
@@ -47,6 +50,8 @@ export interface WorkloadPlan {
   readonly length?: number
   /** If true, receivers wait until all members have a packet. Requires the 'ring' engine. */
   readonly safe?: boolean
+  /** The probability that a send is a round and a direct message instead. Requires the 'ring' engine. */
+  readonly shortcuts?: number
   /** Replicated state machines, one per node. */
   readonly replicas?: ReplicaPlan
   /** Adds a slow consumer on each node. */
@@ -69,6 +74,8 @@ export interface ReplicaPlan {
   readonly agreed?: number
   /** The mean interval between two commands of one replica. */
   readonly gapMs: number
+  /** The fraction of calls that are linearizable reads, which requires `committed`. Defaults to a tenth. */
+  readonly reads?: number
   /** The probability per command that the replica exits instead, and is replaced later. */
   readonly churn: number
   /** The chunk size of a state transfer, in bytes. */
@@ -103,7 +110,7 @@ export interface Scenario {
   readonly clockRates?: readonly number[]
   /** Hosts with a deviating configuration. If present, liveness (L1, L2) is not required. */
   readonly misconfigured?: readonly Misconfiguration[]
-  /** Hosts whose nodes send no probes, answer none and do not offer forwarding, like C daemons. */
+  /** Hosts whose nodes send no probes, answer none and offer neither forwarding nor the fast path, like C daemons. */
   readonly passive?: readonly number[]
   /** Hosts on which `removesSlowNodes` is off, whatever `totem` says. */
   readonly keepSlowNodes?: readonly number[]
@@ -152,6 +159,8 @@ export interface ScenarioOptions {
   readonly sick?: boolean
   /** If true, all or some nodes remove slow nodes. Requires `sick`. */
   readonly removesSlowNodes?: boolean
+  /** If true, the load is light, most rings use the fast path, and faults single out its packets. */
+  readonly fastPath?: boolean
   /** Allow hosts of the other byte order. */
   readonly mixedByteOrder?: boolean
   readonly firstSeq?: number
@@ -205,6 +214,10 @@ export const NEAR_WRAP = 0xfffffe00
 const CLUSTER_SIZES = [1, 2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 5, 6, 7, 8, 9, 12, 16]
 
 export function generateScenario(seed: number, options: ScenarioOptions = {}): Scenario {
+  if (options.fastPath) {
+    const transport = options.transport ?? (new Prng(seed, 'transport').chance(FAST_PATH_KNET_RUNS) ? 'knet' : 'udpu')
+    return withFastPath(generate(seed, { ...options, transport, faults: [] }, timersOf(FAST_PATH_TOKEN_MS)), options)
+  }
   if (!options.sick) return generate(seed, options, SHORT_TIMERS)
   const transport = options.transport ?? (new Prng(seed, 'transport').chance(SICK_KNET_RUNS) ? 'knet' : 'udpu')
   const healthy = generate(seed, { ...options, transport, faults: [] }, timersOf(SICK_TOKEN_MS))
@@ -218,7 +231,7 @@ function generate(seed: number, options: ScenarioOptions, usualTimers: TotemPara
   // knet and redundant rings use their own random streams.
   const links = new Prng(seed, 'knet')
   let knet = options.transport === 'knet' ? chooseKnet(links, nodes) : undefined
-  if (knet !== undefined && (options.forwarding || options.sick)) knet = cheapKnet(links, knet)
+  if (knet !== undefined && (options.forwarding || options.sick || options.fastPath)) knet = cheapKnet(links, knet)
   const forRings = new Prng(seed, 'rings')
   const rings = options.transport === 'rings' ? chooseRings(forRings) : undefined
   const wire = options.wire ?? (rings === undefined ? undefined : forRings.pick(LEGACY_NAMES))
@@ -297,6 +310,16 @@ function generate(seed: number, options: ScenarioOptions, usualTimers: TotemPara
   return sparing ? withOneRingLeft(scenario, forRings) : scenario
 }
 
+/** Whether a run must decode the packets that the nodes send. */
+export function isTapped({ totem, faults }: Scenario): boolean {
+  return (
+    totem.usesFastPath ||
+    faults.some(
+      ({ fault, after }) => fault.kind === 'packets' || fault.kind === 'fastpath' || (after && 'packet' in after),
+    )
+  )
+}
+
 /** How many links there are between two hosts. */
 export function linksOf({ knet, rings }: { knet?: KnetPlan | undefined; rings?: RingsPlan | undefined }): number {
   return knet?.priorities.length ?? (rings === undefined ? 1 : RINGS)
@@ -330,7 +353,8 @@ function chooseDetection(
   return { usesDeathNotices, removesDeadDaemons, removesSilentHosts, passive }
 }
 
-function chooseSize(prng: Prng, { nodes, forwarding, sick }: ScenarioOptions): number {
+function chooseSize(prng: Prng, { nodes, forwarding, sick, fastPath }: ScenarioOptions): number {
+  if (nodes === undefined && fastPath) return prng.pick(FAST_PATH_SIZES)
   if (nodes === undefined) return prng.pick(forwarding ? FORWARDING_SIZES : sick ? SICK_SIZES : CLUSTER_SIZES)
   const [least, most] = typeof nodes === 'number' ? [nodes, nodes] : nodes
   return least + prng.int(most - least + 1)
@@ -495,6 +519,7 @@ const PASSIVE = {
   removesDeadDaemons: false,
   removesSilentHosts: false,
   forwardsBulk: false,
+  usesFastPath: false,
 }
 
 /** The configuration of a host's node, including its misconfiguration, if any. */

@@ -4,15 +4,19 @@
 import type { WireGeneration } from '../base/wire/generation.js'
 import type { NodeOutput } from '../engine/node/types.js'
 import type { CpgConnection, CpgListener } from '../engine/services/cpg/types.js'
+import type { FastPathCounts } from '../engine/totem/ordering/fast-path/context.js'
 import type { TotemParameters } from '../engine/totem/parameters.js'
 import type { TotemObserver } from '../engine/totem/types.js'
 import type { KeyPhase } from './host-configuration.js'
+import type { PacketTap } from './packet-tap.js'
 
 export interface SimNode {
   start(now: number, ringSequence: number): void
   /** Passes a received datagram to the node. `from` names the sender in log lines. */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
   expire(now: number): void
+  /** Sets the node's clock before a client's call. */
+  advance?(now: number): void
   /** The time at which `expire` should be called. A time not in the future means as soon as possible. */
   nextDeadline(): number
   interfaceChanged(now: number): void
@@ -27,10 +31,18 @@ export interface SimNode {
   /** Closed process groups, where the node offers them. */
   readonly cpg?: { connect(listener: CpgListener): CpgConnection }
   /** The components whose memory use is checked, if the node exposes them. */
-  readonly ring?: { readonly pool: { readonly inUse: number }; readonly queueSize: number }
+  readonly ring?: {
+    readonly pool: { readonly inUse: number }
+    readonly queueSize: number
+    readonly isFastPathOn?: boolean
+    readonly fastPathCounts?: Readonly<FastPathCounts>
+  }
   readonly layer?: { readonly reassembly: { readonly heldOrigins: number; readonly heldBytes: number } }
   /** Sends a raw packet, if the node supports that. Returns false while the queue is full. */
   sendRaw?(buf: Uint8Array, off: number, len: number): boolean
+  /** Starts a round and sends a direct message, if the node offers these and its fast path is on. */
+  takeShortcuts?(): void
+  setTotemParameters?(now: number, parameters: TotemParameters): void
   /** Reports that a datagram sent on this link was refused, because the peer's port is closed. */
   refused?(now: number, nodeId: number, link: number): void
   deathNotice?(now: number, nodeId: number, hash: Uint8Array): void
@@ -61,6 +73,8 @@ export interface HostLinks {
 export interface HostServices {
   /** Reports that the node has sent a frame along the ring. */
   readonly forwarded?: () => void
+  /** `output` has this tap. A transport that replaces `output.network` must add it again. */
+  readonly tap?: PacketTap | undefined
   readonly output: NodeOutput
   readonly random: () => number
   readonly observer: TotemObserver

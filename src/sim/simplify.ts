@@ -189,8 +189,9 @@ function onLinks(faults: readonly ScheduledFault[], links: number): ScheduledFau
  * unchanged.
  */
 function* shortTimers(scenario: Scenario): Steps {
-  const { usesDeathNotices, removesDeadDaemons, removesSilentHosts } = scenario.totem
-  const short = { ...SHORT_TIMERS, usesDeathNotices, removesDeadDaemons, removesSilentHosts }
+  const { usesDeathNotices, removesDeadDaemons, removesSilentHosts, usesFastPath, parksToken } = scenario.totem
+  const fastPath = usesFastPath ? { usesFastPath, parksToken } : {}
+  const short = { ...SHORT_TIMERS, usesDeathNotices, removesDeadDaemons, removesSilentHosts, ...fastPath }
   if (JSON.stringify(scenario.totem) === JSON.stringify(short)) return scenario
   const share = SHORT_TIMERS.tokenTimeoutMs / scenario.totem.tokenTimeoutMs
   const { totem } = scenario

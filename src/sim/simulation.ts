@@ -8,6 +8,7 @@ import { PROBE_MS } from '../engine/totem/failure-detection/failure-detector.js'
 import type { ConfigurationChange, RingIdentity, TotemObserver, TotemState } from '../engine/totem/types.js'
 import { hashBytes } from '../runtime/recorder/payload-hash.js'
 import { Checker } from './checker/checker.js'
+import { FallbackBound } from './checker/fallback.js'
 import { GroupChecker } from './checker/groups.js'
 import { checkAtRest, checkFrames, checkHalfMessages } from './checker/memory.js'
 import type { Process, Violation } from './checker/model.js'
@@ -17,13 +18,17 @@ import { quietOf } from './checker/rest.js'
 import { SafeChecker } from './checker/safe.js'
 import { SlowRemovalChecker } from './checker/slow-removal.js'
 import { TokenChecker, tokenLimits } from './checker/token.js'
+import { Counts } from './counts.js'
 import { EventSchedule } from './event-schedule.js'
+import { Occurs } from './fast-path-coverage.js'
+import { bothObservers, FastPathWatch } from './fast-path-watch.js'
 import { carryOut, type Fault, type FaultTarget, type ScheduledFault } from './faults.js'
 import { type HostEvents, SimHost } from './host.js'
 import { Network } from './network.js'
 import type { SimEventBody, SimObserver } from './observe.js'
+import type { PacketKind, PacketTap } from './packet-tap.js'
 import { Prng } from './prng.js'
-import { configurationOf, linksOf, type Scenario } from './scenario.js'
+import { configurationOf, isTapped, linksOf, type Scenario } from './scenario.js'
 import type { SimNodeFactory } from './sim-node.js'
 import { Narrator } from './story.js'
 import { type StoryTeller, TraceHash } from './trace.js'
@@ -74,6 +79,8 @@ export interface RunResult {
   readonly framesForwarded: number
   /** The faults that began within a token retransmit timeout after such a frame. */
   readonly faultsWhileForwarding: number
+  /** How often each shortcut, fallback and packet fault occurred (see fast-path-coverage.ts). */
+  readonly counts: Readonly<Record<string, number>>
 }
 
 /** After convergence, clients keep running for this long, and the configuration must not change. */
@@ -101,6 +108,7 @@ export class Simulation implements FaultTarget, HostEvents {
   readonly tokens: TokenChecker
   readonly safe: SafeChecker
   readonly hash = new TraceHash()
+  readonly counts = new Counts()
   readonly workload: Workload
   now = 0
   /** True until the end of the faults. */
@@ -109,7 +117,10 @@ export class Simulation implements FaultTarget, HostEvents {
   readonly #watch: TotemObserver | undefined
   readonly #guardInput: boolean
   readonly #eventLimit: number
-  readonly #stateEntries: Record<TotemState, number> = { operational: 0, gather: 0, commit: 0, recovery: 0 }
+  /** The entries into each state and the packets of each kind, which trigger faults. */
+  readonly #occurrences = new Counts()
+  readonly #fallback: FallbackBound
+  readonly #fastPath: FastPathWatch | undefined
   readonly #notice: NoticeBound
   readonly #slowRemovals: SlowRemovalChecker
   #waiting: ScheduledFault[] = []
@@ -156,7 +167,14 @@ export class Simulation implements FaultTarget, HostEvents {
       this.checker.model,
       tokenLimits(scenario.nodeIds.map((_, index) => configurationOf(scenario, index).totem)),
     )
-    this.safe = new SafeChecker(this.checker.model, this.tokens)
+    const { model } = this.checker
+    this.safe = new SafeChecker(model, this.tokens, view => this.#fastPath?.checker.acknowledgedOn(view) ?? 0)
+    this.#fallback = new FallbackBound(scenario, model, this.queue, () => this.#isWhole())
+    if (isTapped(scenario)) {
+      const { network, counts, safe } = this
+      const sends = (kind: PacketKind): void => this.#triggerFaults(kind)
+      this.#fastPath = new FastPathWatch({ scenario, model, network, counts, safe, fallback: this.#fallback, sends })
+    }
     this.#changes = scenario.nodeIds.map(() => 0)
     this.#changesUnderFault = scenario.nodeIds.map(() => 0)
     this.hosts = scenario.nodeIds.map(
@@ -184,6 +202,8 @@ export class Simulation implements FaultTarget, HostEvents {
       groups: this.groups,
       replicas: this.replicas,
       hash: this.hash,
+      counts: this.counts,
+      ...(this.#fastPath && { fallback: this.#fallback }),
       processOf: (host: SimHost) => this.#process(host),
       fail: (property: string, host: SimHost, text: string) => this.#fail(property, host.nodeId, text),
       tell: (now: number, host: SimHost, text: () => string) => {
@@ -220,6 +240,7 @@ export class Simulation implements FaultTarget, HostEvents {
       this.#emit(violation.time, violation.nodeId, { kind: 'violation', violation })
     }
     this.#emit(this.now, 0, { kind: 'end' })
+    this.#countRun()
     return {
       seed: this.scenario.seed,
       violations: this.checker.violations,
@@ -236,7 +257,15 @@ export class Simulation implements FaultTarget, HostEvents {
       undecided: this.replicas.checker.undecided,
       framesForwarded: this.#framesForwarded,
       faultsWhileForwarding: this.#faultsWhileForwarding,
+      counts: this.counts.totals,
     }
+  }
+
+  #countRun(): void {
+    const { totem, passive } = this.scenario
+    this.counts.add(!totem.usesFastPath ? Occurs.runOff : passive === undefined ? Occurs.runOn : Occurs.runMixed)
+    this.counts.add(Occurs.boundedWait, this.#fallback.checked)
+    for (const { node } of this.hosts) this.counts.add(Occurs.timeout, node?.ring?.fastPathCounts?.timeouts ?? 0)
   }
 
   // ---- the phases ------------------------------------------------------------------------------------------------
@@ -386,6 +415,7 @@ export class Simulation implements FaultTarget, HostEvents {
       else this.#dispatch(time)
     }
     if (!this.#over) this.now = Math.max(this.now, end)
+    this.checker.at(this.now)
   }
 
   #dispatch(now: number): void {
@@ -471,10 +501,14 @@ export class Simulation implements FaultTarget, HostEvents {
     this.checker.diskDamaged(host.nodeId, host.disk.read())
   }
 
-  #triggerFaults(state: TotemState): void {
-    const count = ++this.#stateEntries[state]
+  #triggerFaults(what: TotemState | PacketKind): void {
     if (this.#waiting.length === 0) return
-    const due = this.#waiting.filter(({ after }) => after!.state === state && after!.nth === count)
+    this.#occurrences.add(what)
+    const count = this.#occurrences.totals[what]
+    const due = this.#waiting.filter(
+      ({ after }) =>
+        after !== undefined && after.nth === count && what === ('state' in after ? after.state : after.packet),
+    )
     if (due.length === 0) return
     this.#waiting = this.#waiting.filter(scheduled => !due.includes(scheduled))
     for (const scheduled of due) {
@@ -519,7 +553,12 @@ export class Simulation implements FaultTarget, HostEvents {
     this.tokens.forwarded(this.#process(host))
   }
 
+  tapOf(host: SimHost): PacketTap | undefined {
+    return this.#fastPath?.tapOf(host)
+  }
+
   paused(host: SimHost): void {
+    this.#fastPath?.paused(host)
     this.#slowRemovals.stopped(this.now, host.nodeId)
     this.#emit(this.now, host.nodeId, { kind: 'paused' })
   }
@@ -539,6 +578,11 @@ export class Simulation implements FaultTarget, HostEvents {
   }
 
   observer(host: SimHost): TotemObserver {
+    const observer = this.#observerOf(host)
+    return this.#fastPath === undefined ? observer : bothObservers(observer, this.#fastPath.observerOf(host))
+  }
+
+  #observerOf(host: SimHost): TotemObserver {
     const incarnation = host.incarnation
     // Events from a dead incarnation must not be attributed to its successor.
     const process = () => (host.incarnation === incarnation ? host.process : -1)

@@ -1,6 +1,7 @@
 // A worker process of a campaign: it receives ranges of seeds, runs them, and returns the results of each range. It
 // exits when its parent disconnects.
 
+import { Counts } from '../../sim/counts.js'
 import { runSeed } from '../../sim/run.js'
 import type { ScenarioOptions } from '../../sim/scenario.js'
 import { formatFailure } from '../../sim/trace.js'
@@ -23,6 +24,7 @@ export interface TaskResult {
   readonly undecided: number
   readonly seedsForwarded: number
   readonly faultsWhileForwarding: number
+  readonly counts: Readonly<Record<string, number>>
 }
 
 function run(task: Task): TaskResult {
@@ -30,12 +32,14 @@ function run(task: Task): TaskResult {
   const settleChanges: number[] = []
   let [virtualMs, packetsDelivered, installations, undecided] = [0, 0, 0, 0]
   const forwarding = { seedsForwarded: 0, faultsWhileForwarding: 0 }
+  const counts = new Counts()
   for (let seed = task.first; seed <= task.last; seed++) {
     const result = runSeed(seed, task.options)
     virtualMs += result.virtualMs
     packetsDelivered += result.packetsDelivered
     installations += result.installations
     undecided += result.undecided
+    counts.addAll(result.counts)
     if (result.framesForwarded > 0) forwarding.seedsForwarded++
     forwarding.faultsWhileForwarding += result.faultsWhileForwarding
     while (settleChanges.length <= result.settleChanges) settleChanges.push(0)
@@ -43,7 +47,8 @@ function run(task: Task): TaskResult {
     if (result.violations.length > 0) failures.push({ seed, line: formatFailure(result) })
   }
   const { first, last } = task
-  return { first, last, failures, virtualMs, packetsDelivered, installations, settleChanges, undecided, ...forwarding }
+  const sums = { virtualMs, packetsDelivered, installations, undecided, ...forwarding }
+  return { first, last, failures, settleChanges, ...sums, counts: counts.totals }
 }
 
 process.on('message', (task: Task) => {

@@ -4,6 +4,8 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { packageFile } from '../../base/sys/package-files.js'
+import { Counts } from '../../sim/counts.js'
+import { describeCoverage, missingCoverage } from '../../sim/fast-path-coverage.js'
 import { KNOWN_FAULTS } from '../../sim/faults.js'
 import type { ScenarioOptions } from '../../sim/scenario.js'
 import type { Task, TaskResult } from './campaign-worker.js'
@@ -38,6 +40,8 @@ export interface CampaignRecord {
   /** Present in campaigns with forwarding. */
   seedsForwarded?: number
   faultsWhileForwarding?: number
+  /** Present in campaigns of the fast path: how often each shortcut, fallback and packet fault occurred. */
+  counts?: Record<string, number>
   realSeconds: number
   lastRun: string
 }
@@ -50,6 +54,8 @@ interface StateFile {
 const WORKER = pathToFileURL(packageFile('bin/campaign-worker.cjs'))
 /** Seeds that a worker is given at a time. */
 const SEEDS_PER_TASK = 10
+/** From this many seeds on, a campaign of the fast path fails unless it has exercised everything. */
+const COVERING_SEEDS = 1000
 const SAVE_INTERVAL_MS = 5000
 const PROGRESS_INTERVAL_MS = 1000
 const BAR_LENGTH = 20
@@ -66,6 +72,9 @@ export function campaignKey(options: CampaignOptions): string {
   const size = nodes === undefined ? 'any' : typeof nodes === 'number' ? `${nodes}` : nodes.join('..')
   const names = faults ?? KNOWN_FAULTS[transport ?? 'udpu']
   const kind = `${committed ? 'committed' : (engine ?? 'any')}${forwarding ? ' forwarding' : ''}`
+  if (options.scenario.fastPath) {
+    return `from ${options.firstSeed} nodes ${size} fast path engine ${kind} transport ${transport ?? 'any'}`
+  }
   if (sick) {
     const mode = removesSlowNodes ? 'removed' : 'kept'
     return `from ${options.firstSeed} nodes ${size} sick ${mode} engine ${kind} transport ${transport ?? 'any'}`
@@ -97,6 +106,9 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
   const record = state.campaigns[key] ?? freshRecord(options.firstSeed)
   state.campaigns[key] = record
   const failedBefore = record.failures.length
+  const counts = new Counts()
+  counts.addAll(record.counts ?? {})
+  if (options.scenario.fastPath) record.counts = counts.totals
   const began = Date.now()
   const realBefore = record.realSeconds
   let saved = began
@@ -138,6 +150,7 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
       record.packetsDelivered += next.packetsDelivered
       record.installations += next.installations
       record.undecided = (record.undecided ?? 0) + next.undecided
+      if (options.scenario.fastPath) counts.addAll(next.counts)
       if (options.scenario.forwarding) {
         record.seedsForwarded = (record.seedsForwarded ?? 0) + next.seedsForwarded
         record.faultsWhileForwarding = (record.faultsWhileForwarding ?? 0) + next.faultsWhileForwarding
@@ -195,6 +208,14 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
     process.stderr.write(
       `too many concurrent operations to check the results of replicas: ${record.undecided} registers or queues\n`,
     )
+  }
+  if (options.scenario.fastPath) {
+    process.stderr.write(`${describeCoverage(counts.totals).join('\n')}\n`)
+    // Any further option narrows the scenarios.
+    const mustCover = record.seeds >= COVERING_SEEDS && Object.keys(options.scenario).length === 1
+    const missing = mustCover ? missingCoverage(counts.totals) : []
+    if (missing.length > 0) print(`never occurred: ${missing.join('; ')}`)
+    broken ||= missing.length > 0
   }
   return broken || record.failures.length > failedBefore ? 1 : 0
 }

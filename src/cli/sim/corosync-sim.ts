@@ -67,6 +67,7 @@ options of run, replay and shrink:
   --engine KIND       node: whole nodes; ring: the single-ring protocol alone (chosen by the seed)
   --committed         whole nodes, each with a replica that acknowledges commands on commit
   --forwarding        slow links and a flood, so that the ring forwards bulk data
+  --fast-path         a light load on rings with the fast path, and faults of its packets
   --sick              lossy, frozen, stuttering, flapping and crash-looping nodes, over udpu or knet
   --remove-slow-nodes with --sick: totem.remove_slow_nodes on all nodes, or on some
   --transport NAME    transport between the nodes: ${TRANSPORTS.join(', ')} (${TRANSPORTS[0]});
@@ -213,6 +214,7 @@ function readArguments(argv: readonly string[]) {
         engine: { type: 'string' },
         committed: { type: 'boolean' },
         forwarding: { type: 'boolean' },
+        'fast-path': { type: 'boolean' },
         sick: { type: 'boolean' },
         'remove-slow-nodes': { type: 'boolean' },
         transport: { type: 'string' },
@@ -256,7 +258,8 @@ function oneScenario(
   }
   if (seeds.length > 0 || Object.keys(options).length > 0) {
     throw new UsageError(
-      '--scenario cannot be combined with a seed, --nodes, --faults, --engine, --committed, --forwarding, --sick, --transport or --wire',
+      '--scenario cannot be combined with a seed, --nodes, --faults, --engine, --committed, --forwarding, ' +
+        '--fast-path, --sick, --transport or --wire',
     )
   }
   return loadScenario(file)
@@ -272,6 +275,7 @@ function scenarioOptions(values: {
   engine?: string
   committed?: boolean
   forwarding?: boolean
+  'fast-path'?: boolean
   sick?: boolean
   'remove-slow-nodes'?: boolean
   transport?: string
@@ -283,6 +287,7 @@ function scenarioOptions(values: {
     engine?: 'node' | 'ring'
     committed?: boolean
     forwarding?: boolean
+    fastPath?: boolean
     sick?: boolean
     removesSlowNodes?: boolean
     transport?: SimTransport
@@ -325,6 +330,12 @@ function scenarioOptions(values: {
     if (wire !== undefined || options.transport === 'rings')
       throw new UsageError('--forwarding needs the wire of 3, over udpu or knet')
     options.forwarding = true
+  }
+  if (values['fast-path']) {
+    if (wire !== undefined || options.transport === 'rings')
+      throw new UsageError('--fast-path needs the wire of 3, over udpu or knet')
+    refuse(values, 'a run with --fast-path', ['faults', 'forwarding', 'sick'])
+    options.fastPath = true
   }
   if (values.sick) {
     if (wire !== undefined || options.transport === 'rings')

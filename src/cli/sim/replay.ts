@@ -2,7 +2,7 @@
 // result. The exit status is 1 if a property was violated.
 
 import { describeRate } from '../../sim/clock.js'
-import { describeFault } from '../../sim/faults.js'
+import { describeFault, type Trigger } from '../../sim/faults.js'
 import type { KnetPlan } from '../../sim/knet-plan.js'
 import { describeMisconfiguration } from '../../sim/misconfiguration.js'
 import { runScenario } from '../../sim/run.js'
@@ -65,6 +65,7 @@ export function describeScenario(scenario: Scenario): string[] {
     `token ${totem.tokenTimeoutMs} ms, consensus ${totem.consensusMs} ms; delay ${conditions.delayMs.toFixed(2)} + ` +
       `${conditions.jitterMs.toFixed(2)} ms, loss ${percent(conditions.loss)}, duplicates ${percent(conditions.duplicate)}, ` +
       `reordered ${percent(conditions.reorder)} by ${conditions.reorderMs.toFixed(1)} ms`,
+    ...(totem.usesFastPath ? ['the fast path is on'] : []),
     ...(scenario.knet === undefined ? [] : [describeKnet(scenario.knet)]),
     ...(scenario.rings === undefined ? [] : [`two redundant rings, ${scenario.rings.mode}`]),
     ...(scenario.clockRates === undefined ? [] : [`clocks run at ${scenario.clockRates.map(describeRate).join(', ')}`]),
@@ -76,12 +77,16 @@ export function describeScenario(scenario: Scenario): string[] {
       const when =
         after === undefined
           ? `${(atMs / 1000).toFixed(3)} s`
-          : `${atMs.toFixed(1)} ms after the ${after.nth}th entry of ${after.state.toUpperCase()}`
+          : `${atMs.toFixed(1)} ms after the ${after.nth}th ${describeTrigger(after)}`
       return `  ${when}: ${describeFault(hosts, fault)}`
     }),
     `faults end at ${(scenario.faultEndMs / 1000).toFixed(3)} s; settled within ${scenario.settleMs} ms and ` +
       `${scenario.settleChanges} configurations`,
   ]
+}
+
+function describeTrigger(after: Trigger): string {
+  return 'state' in after ? `entry of ${after.state.toUpperCase()}` : `${after.packet} packet`
 }
 
 function describeKnet({ priorities, mode, mtu, key }: KnetPlan): string {

@@ -1,9 +1,10 @@
 // Checks D8 - D10 and S7, the guarantees of safe delivery. Input: the sequence number up to which each process reports
 // messages as safe. It is compared with what the members had received when they last forwarded the token
-// (TokenChecker), and with what they have delivered. Output: violations in the model.
+// (TokenChecker) or sent an acknowledgement (FastPathChecker), and with what they have delivered. Output: violations in
+// the model.
 
 import { seqLess } from '../../engine/totem/sequence.js'
-import type { Process, RingRecord, TraceModel } from './model.js'
+import type { Process, ProcessOnRing, RingRecord, TraceModel } from './model.js'
 import type { TokenChecker } from './token.js'
 
 /** The prefix of one ring's messages that one process has reported as safe (received by all members). */
@@ -16,10 +17,13 @@ interface Line {
 export class SafeChecker {
   readonly #model: TraceModel
   readonly #tokens: TokenChecker
+  readonly #acknowledged: (view: ProcessOnRing) => number
   /** The prefix that each process has reported as safe, by process index. */
   readonly #lines: (Line | undefined)[] = []
 
-  constructor(model: TraceModel, tokens: TokenChecker) {
+  /** `acknowledged` returns the number of messages that a process has directly acknowledged on a ring. */
+  constructor(model: TraceModel, tokens: TokenChecker, acknowledged: (view: ProcessOnRing) => number = () => 0) {
+    this.#acknowledged = acknowledged
     this.#model = model
     this.#tokens = tokens
   }
@@ -51,19 +55,27 @@ export class SafeChecker {
   checkAtRest(process: Process): void {
     const ring = process.view?.ring
     if (ring === undefined) return
-    const line = this.#lines[process.index]
-    const count = line?.ring === ring ? line.count : 0
+    const count = this.countOf(process)
     if (count === ring.senders.length) return
     this.#fail('S7', process, ring, `of ${ring.senders.length} messages, ${count} were reported as safe`)
   }
 
+  /** The number of messages of its installed ring that the process has reported as safe. */
+  countOf(process: Process): number {
+    const line = this.#lines[process.index]
+    return line !== undefined && line.ring === process.view?.ring ? line.count : 0
+  }
+
   #checkMember(process: Process, ring: RingRecord, member: Process, seq: number, index: number): void {
     const received = this.#tokens.receivedUpTo(member, ring)
-    if (received !== undefined && seqLess(received, seq)) {
+    const view = member.views.get(ring)!
+    // The reporting process needs no message to know what it has delivered itself.
+    const isShown = index < (member === process ? view.prefix : this.#acknowledged(view))
+    if (received !== undefined && seqLess(received, seq) && !isShown) {
       this.#fail('D8', process, ring, `calls message ${seq} safe, ${member.nodeId} has them up to ${received}`)
     }
     // A member delivers the messages it has received by the end of its token visit.
-    if (member.alive && member.views.get(ring)!.prefix <= index) {
+    if (member.alive && view.prefix <= index) {
       this.#fail('D9', process, ring, `calls message ${seq} safe, which ${member.nodeId} has not delivered`)
     }
   }

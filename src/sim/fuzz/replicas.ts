@@ -168,7 +168,7 @@ export class Replicas {
   #as(listener: Listener, action: () => void): void {
     const host = this.#ring.hosts[listener.index]!
     if (host.state !== 'running') return
-    host.now = this.#ring.now
+    host.advance(this.#ring.now)
     action()
     host.touched()
   }

@@ -463,7 +463,7 @@ export class FuzzSession {
     const cut = this.ring.plan.wire === '1.4' ? packetLength(frame.buf, at, length, totem.littleEndian) : length
     frame.len = totem.headerLength + (cut < 0 ? length : cut)
     this.summary.countOrdered(this.#payloads.about as Label)
-    host.now = this.ring.now
+    host.advance(this.ring.now)
     totem.requestToken()
     totem.queue(frame)
     host.touched()

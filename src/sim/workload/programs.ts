@@ -6,6 +6,7 @@ import { CPG_MAX_ATOMIC_LENGTH, type CpgConnection } from '../../engine/services
 import type { Session } from '../checker/groups.js'
 import type { SimHost } from '../host.js'
 import { floodOf } from './flood.js'
+import { chooseGapMs } from './gap.js'
 import { LONGEST_MESSAGE, MESSAGE_HEADER_LENGTH, randomPlace, writeMessage } from './message.js'
 import { sessionListener } from './session-listener.js'
 import type { Workload, WorkloadContext } from './types.js'
@@ -103,7 +104,7 @@ export class ProgramWorkload implements Workload {
     for (const program of this.#programs) {
       program.ended = true
       if (program.host.state === 'down') continue
-      program.host.now = now
+      program.host.advance(now)
       program.connection?.close()
       program.host.touched()
     }
@@ -124,8 +125,7 @@ export class ProgramWorkload implements Workload {
   }
 
   #gapMs(now: number, host: SimHost): number {
-    const { plan, prng } = this.#context
-    return floodOf(plan, host, now)?.everyMs ?? prng.exponential(plan.gapMs)
+    return floodOf(this.#context.plan, host, now)?.everyMs ?? chooseGapMs(this.#context, now)
   }
 
   #again(now: number, program: Program, afterMs: number): void {
@@ -133,7 +133,7 @@ export class ProgramWorkload implements Workload {
       if (!program.alive) return
       let nextMs = this.#gapMs(at, program.host)
       if (program.host.state === 'running') {
-        program.host.now = at
+        program.host.advance(at)
         program.refused = !this.#step(at, program)
         if (program.refused) nextMs = RETRY_MS
         program.host.touched()
@@ -239,7 +239,7 @@ export class ProgramWorkload implements Workload {
         continue
       if (!session.joined || session.ending !== 'no') continue
       const counter = session.places.length
-      program.host.now = now
+      program.host.advance(now)
       const sent = this.#send(program, session, Math.max(MESSAGE_HEADER_LENGTH, this.#chooseLength()))
       program.host.touched()
       if (sent) groups.beginReplica(session, counter)

@@ -2,6 +2,7 @@
 
 import type { SimHost } from '../host.js'
 import { floodOf } from './flood.js'
+import { chooseGapMs } from './gap.js'
 import type { Workload, WorkloadContext } from './types.js'
 
 /** The maximum raw packet length, which still fits a frame with two headers. */
@@ -47,8 +48,8 @@ export class RawWorkload implements Workload {
 
   #again(now: number, host: SimHost): void {
     const incarnation = host.incarnation
-    const { plan, prng, queue } = this.#context
-    queue.pushAction(now + (floodOf(plan, host, now)?.everyMs ?? prng.exponential(plan.gapMs)), at => {
+    const { plan, queue } = this.#context
+    queue.pushAction(now + (floodOf(plan, host, now)?.everyMs ?? chooseGapMs(this.#context, now)), at => {
       if (this.#stopped || host.state === 'down' || host.incarnation !== incarnation) return
       if (host.state === 'running') this.#send(at, host)
       this.#again(at, host)
@@ -57,11 +58,16 @@ export class RawWorkload implements Workload {
 
   #send(now: number, host: SimHost): void {
     const { plan, prng } = this.#context
+    host.advance(now)
+    if (prng.chance(plan.shortcuts ?? 0)) {
+      host.node!.takeShortcuts?.()
+      host.touched()
+      return
+    }
     const flood = floodOf(plan, host, now)
     let count = prng.chance(plan.burst) ? 1 + prng.int(plan.burstLength) : 1
     if (flood !== undefined)
       count = flood.backlog - this.#acceptedOf[host.index]! + this.#context.processOf(host).ownDeliveries
-    host.now = now
     for (let i = 0; i < count; i++) {
       const length = flood?.length ?? (prng.chance(0.1) ? 0 : prng.int(LONGEST_PACKET))
       const place = prng.int(BUFFER_LENGTH - Math.max(length, LONGEST_PACKET))
@@ -70,5 +76,8 @@ export class RawWorkload implements Workload {
       this.#acceptedOf[host.index]!++
     }
     host.touched()
+    const process = this.#context.processOf(host)
+    const accepted = this.#acceptedOf[host.index]!
+    this.#context.fallback?.expect(process, 'a message is not sent', 2, () => process.ownDeliveries >= accepted)
   }
 }

@@ -84,7 +84,7 @@ export class ReplicaDisk implements StateDirectory {
         return
       }
       this.#isWriting = false
-      this.#host.now = at
+      this.#host.advance(at)
       this.#directory.write(Number.POSITIVE_INFINITY)
       this.#wake()
       this.#host.touched()

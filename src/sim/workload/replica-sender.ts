@@ -2,6 +2,7 @@
 // that triggered the send, and retries later if the node's queue is full.
 
 import { CsError } from '../../base/cs-errors.js'
+import { isReadBarrier } from '../../base/wire/cpg-safety-ipc.js'
 import { CPG_DELIVER_INITIAL_TOTEM_CONF, type CpgConnection } from '../../engine/services/cpg/types.js'
 import type { SimHost } from '../host.js'
 import type { WorkloadContext } from './types.js'
@@ -24,6 +25,8 @@ export interface SendingReplica {
 export class ReplicaSender {
   /** True once the replica has asked to leave. Messages that the node then rejects are dropped. */
   isLeaving = false
+  /** The number of read barriers that have started a round, and of those that were ordered. */
+  readonly barriers = { rounds: 0, ordered: 0 }
   readonly #context: WorkloadContext
   readonly #replica: SendingReplica
   #joined = false
@@ -57,7 +60,7 @@ export class ReplicaSender {
     this.#context.queue.pushAction(now + afterMs, at => {
       if (!this.#replica.open) return
       if (host.state === 'running') {
-        host.now = at
+        host.advance(at)
         this.#woken = false
         if (!this.#pump()) this.#retry(at)
         host.touched()
@@ -80,7 +83,12 @@ export class ReplicaSender {
     for (;;) {
       this.#unsent ??= core.take()
       if (this.#unsent === undefined) return true
+      const { ring } = this.#replica.host.node!
+      const rounds = ring?.fastPathCounts?.rounds
       if (connection.mcast(this.#unsent, 0, this.#unsent.length) !== CsError.OK) return this.isLeaving
+      if (isReadBarrier(this.#unsent, 0, this.#unsent.length)) {
+        this.barriers[ring?.fastPathCounts?.rounds === rounds ? 'ordered' : 'rounds']++
+      }
       this.#unsent = undefined
     }
   }

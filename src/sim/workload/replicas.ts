@@ -4,6 +4,7 @@
 
 import type { SimHost } from '../host.js'
 import type { ReplicaPlan } from '../scenario.js'
+import { chooseGapMs } from './gap.js'
 import { RETRY_MS, type ReplicaSender, type SendingReplica } from './replica-sender.js'
 import type { Workload, WorkloadContext } from './types.js'
 
@@ -91,9 +92,10 @@ export class ReplicaWorkload<Replica extends SimReplica> implements Workload {
   #again(now: number, host: SimHost, incarnation: number, afterMs: number): void {
     this.#context.queue.pushAction(now + afterMs, at => {
       if (host.state === 'down' || host.incarnation !== incarnation || host.isLeaving) return
-      let nextMs = this.#context.prng.exponential(this.#plan.gapMs)
+      const isBegun = this.#replicas[host.index]?.open === true
+      let nextMs = chooseGapMs(this.#context, isBegun ? at : 0, this.#plan.gapMs)
       if (host.state === 'running') {
-        host.now = at
+        host.advance(at)
         nextMs = this.#step(at, host) ?? nextMs
         host.touched()
       }

@@ -309,7 +309,7 @@ export class SlowWorkload implements Workload {
     this.#context.queue.pushAction(now + this.#context.prng.exponential(meanMs), at => {
       if (this.#served[host.index] !== served) return
       if (host.state === 'running') {
-        host.now = at
+        host.advance(at)
         action(at)
         host.touched()
       }

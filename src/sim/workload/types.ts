@@ -1,8 +1,10 @@
 // The interfaces between the simulation and its workloads.
 
+import type { FallbackBound } from '../checker/fallback.js'
 import type { GroupChecker } from '../checker/groups.js'
 import type { Process } from '../checker/model.js'
 import type { ReplicaChecker } from '../checker/replicas.js'
+import type { Counts } from '../counts.js'
 import type { EventSchedule } from '../event-schedule.js'
 import type { SimHost } from '../host.js'
 import type { Prng } from '../prng.js'
@@ -19,6 +21,9 @@ export interface WorkloadContext {
   readonly groups: GroupChecker
   readonly replicas: ReplicaChecker
   readonly hash: TraceHash
+  readonly counts?: Counts
+  /** Present in runs with the fast path. */
+  readonly fallback?: FallbackBound
   /** Returns the checker's process for the host's running incarnation. */
   processOf(host: SimHost): Process
   /** Reports a violation that the workload itself detected. */

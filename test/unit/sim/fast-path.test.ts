@@ -1,0 +1,161 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { createMergeDetect } from '../../../src/base/wire/generation.js'
+import { FastPathChecker } from '../../../src/sim/checker/fast-path.js'
+import type { Process } from '../../../src/sim/checker/model.js'
+import { SafeChecker } from '../../../src/sim/checker/safe.js'
+import { Counts } from '../../../src/sim/counts.js'
+import { missingCoverage, Occurs } from '../../../src/sim/fast-path-coverage.js'
+import { runScenario } from '../../../src/sim/run.js'
+import { generateScenario } from '../../../src/sim/scenario.js'
+import { readScenario } from '../../../src/sim/scenario-file.js'
+import { formatFailure } from '../../../src/sim/trace.js'
+import { RING, Rotation } from '../../support/sim/rotation.js'
+
+const HOLD_MS = 100
+
+describe('scenarios with the fast path', () => {
+  it('keep all properties, and use shortcuts and fallbacks', () => {
+    const counts = new Counts()
+    for (let seed = 1; seed <= 8; seed++) {
+      const result = runScenario(generateScenario(seed, { fastPath: true, nodes: 3, transport: 'udpu' }))
+      assert.deepEqual(result.violations, [], formatFailure(result))
+      counts.addAll(result.counts)
+    }
+    const missing = missingCoverage(counts.totals)
+    const { loan, ownLoan, safeDirectly, roundByAnswers, timeout, safeByToken } = Occurs
+    for (const name of [loan, ownLoan, safeDirectly, roundByAnswers, timeout, safeByToken]) {
+      assert.ok(!missing.includes(name), name)
+    }
+  })
+
+  it('can be stored in a file', () => {
+    for (let seed = 1; seed <= 30; seed++) {
+      const scenario = generateScenario(seed, { fastPath: true })
+      assert.deepEqual(readScenario(JSON.parse(JSON.stringify(scenario))), scenario)
+    }
+  })
+
+  it('are refused on a legacy wire', () => {
+    const scenario = { ...generateScenario(1, { fastPath: true, transport: 'udpu' }), wire: '2.4' }
+    assert.throws(() => readScenario(scenario), /wire: a legacy wire generation has no fast path/)
+  })
+
+  it('are not what an older file describes', () => {
+    const { totem, ...rest } = generateScenario(1)
+    const { usesFastPath: _, ...older } = totem
+    assert.equal(readScenario({ ...rest, totem: older }).totem.usesFastPath, false)
+  })
+})
+
+/** A ring of two, whose representative holds the token after a visit of both. */
+class Parked extends Rotation {
+  readonly fast = new FastPathChecker(this.checker.model)
+  readonly safe = new SafeChecker(this.checker.model, this.tokens, view => this.fast.acknowledgedOn(view))
+  readonly lender = this.members[0]!
+  readonly member = this.members[1]!
+
+  constructor() {
+    super()
+    this.pass(this.member)
+    this.fast.tokenLeft(this.member, this.token.tokenSeq)
+    this.pass(this.lender)
+  }
+
+  pass(process: Process): void {
+    this.fast.accepted(process, this.token)
+    this.visit(process)
+    this.fast.passed(process, this.token, HOLD_MS)
+  }
+
+  borrow(process: Process, frames = 1, hasInput = true): void {
+    this.fast.borrows(process, 0, hasInput)
+    for (let seq = 1; seq <= frames; seq++) this.fast.numbered(process, seq)
+  }
+
+  /** Message 1 of the representative, as far as these processes have it. */
+  deliverOn(...processes: Process[]): void {
+    this.checker.numbered(this.lender.index, RING, 1, 1)
+    for (const { index } of processes) this.checker.delivered(index, RING, 1, 1, 1)
+  }
+
+  acknowledge(process: Process, seq = 0): void {
+    this.fast.acknowledges(process, { ...createMergeDetect(), ring: { rep: 1, seq: RING.seq }, values: [seq] })
+  }
+
+  round(): void {
+    this.fast.roundStarted(this.lender, 1)
+    this.acknowledge(this.member)
+    this.fast.roundCompleted(this.lender, 1)
+  }
+}
+
+const HISTORIES: Record<string, (ring: Parked) => void> = {
+  'nothing in a loan to a member': ring => {
+    ring.fast.lends(ring.lender, 2, 0)
+    ring.borrow(ring.member, 4)
+  },
+  'nothing in a loan to the representative after a round': ring => {
+    ring.round()
+    ring.borrow(ring.lender)
+  },
+  'nothing in a message that is safe by an acknowledgement': ring => {
+    ring.deliverOn(ring.lender, ring.member)
+    ring.acknowledge(ring.member, 1)
+    ring.safe.reached(ring.lender, 1)
+  },
+  'D8 in a safe message that a member has not acknowledged': ring => {
+    ring.deliverOn(ring.lender, ring.member)
+    ring.safe.reached(ring.lender, 1)
+  },
+  'F1 in an acknowledgement of a missing message': ring => {
+    ring.deliverOn(ring.lender)
+    ring.acknowledge(ring.member, 1)
+  },
+  'F1 in an acknowledgement during GATHER': ring => {
+    ring.fast.entered(ring.member, 'gather')
+    ring.acknowledge(ring.member)
+  },
+  'F2 in a message without a loan': ring => ring.borrow(ring.member),
+  'F2 in a fifth frame': ring => {
+    ring.fast.lends(ring.lender, 2, 0)
+    ring.borrow(ring.member, 5)
+  },
+  'F2 in a loan that is used after a visit': ring => {
+    ring.fast.lends(ring.lender, 2, 0)
+    ring.pass(ring.member)
+    ring.borrow(ring.member)
+  },
+  'F2 in a loan of a token that has left': ring => {
+    ring.fast.tokenLeft(ring.lender, ring.token.tokenSeq)
+    ring.fast.lends(ring.lender, 2, 0)
+  },
+  'F2 in a held token that is used without a round': ring => ring.borrow(ring.lender),
+  'F2 in a held token that is used while no datagram arrives': ring => {
+    ring.round()
+    ring.borrow(ring.lender, 1, false)
+  },
+  'F3 in an aru that changes between two visits': ring => ring.fast.accepted(ring.member, { ...ring.token, aru: 1 }),
+  'F3 in messages that are freed outside a visit': ring => ring.fast.released(ring.lender),
+  'F4 in a token that is held too long': ring => {
+    ring.checker.at(HOLD_MS + 1)
+    ring.fast.checkHold(ring.lender)
+  },
+  'F5 in a round that completes on an earlier answer': ring => {
+    ring.acknowledge(ring.member)
+    ring.fast.roundStarted(ring.lender, 1)
+    ring.fast.roundCompleted(ring.lender, 1)
+  },
+  'F5 in a round that was never started': ring => ring.fast.roundCompleted(ring.lender, 1),
+}
+
+describe('the checkers of the fast path find', () => {
+  for (const [title, write] of Object.entries(HISTORIES)) {
+    it(title, () => {
+      const ring = new Parked()
+      write(ring)
+      const found = ring.checker.violations.map(({ property }) => property)
+      assert.equal(found.join(' ') || 'nothing', title.split(' ')[0])
+    })
+  }
+})
