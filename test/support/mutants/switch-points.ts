@@ -12,6 +12,7 @@ export interface Marker {
 }
 
 const MARKER = /\/([/*]) rule: ([\w-]+)/g
+const COMMENT = /\/\/.*|\/\*[\s\S]*?\*\//g
 /** An inline marker belongs to the first operand of these, not to the whole. */
 const COMPOUNDS = new Set(['LogicalExpression', 'ConditionalExpression', 'ExpressionStatement'])
 
@@ -41,6 +42,9 @@ export function findSwitchPoints(source: string): Map<string, AnyNode> {
   for (const { 1: opener, 2: rule, index } of source.matchAll(MARKER)) {
     const found = findNodeAfter(program, index, (_, node) => opener === '/' || !COMPOUNDS.has(node.type))
     if (found === undefined) throw new Error(`rule '${rule}' marks nothing`)
+    // The search follows the order of the syntax tree, in which the condition of `do ... while` precedes the body.
+    if (source.slice(index, found.node.start).replace(COMMENT, '').includes(';'))
+      throw new Error(`rule '${rule}' does not mark the code that follows it`)
     points.set(rule!, found.node as AnyNode)
   }
   return points

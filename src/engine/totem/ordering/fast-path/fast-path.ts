@@ -286,14 +286,15 @@ export class FastPath implements VisitShortcuts {
   /** Does whatever the last event has made possible. A delivery may end the ring, or queue a message. */
   #review(): void {
     this.#isReviewing = true
-    do {
+    this.#isReviewDue = true
+    while (this.#isReviewDue) {
       this.#isReviewDue = false
       if (this.#isInRing) this.#acknowledgements.flush()
       if (this.#isInRing) this.#reportRounds()
       // rule: borrower-has-all-messages
       if (this.#isInRing && this.#loanSeq === this.#ordering.log.aru) this.#borrow({ seq: this.#loanSeq })
       if (this.#isInRing) this.#lender.serve(this.#agreement.isOn)
-    } while (this.#isReviewDue)
+    }
     this.#isReviewing = false
     if (this.#isInRing) this.#askAndWatch()
   }
