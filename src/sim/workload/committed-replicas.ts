@@ -1,6 +1,7 @@
 // Simulated replicas that acknowledge a command once it is committed. They run the library's majority core over safe
 // delivery, and report applied entries and their clients' results to the checker of committed histories.
 
+import { earlyKindOf, isDirectReceipt } from '../../base/wire/cpg-safety-ipc.js'
 import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
 import { ClusterError } from '../../library/core/errors.js'
@@ -10,6 +11,7 @@ import type { MajorityReplica } from '../../library/replication/majority/replica
 import type { UpgradingReplica } from '../../library/replication/upgrade/replica.js'
 import { routeMessage } from '../../library/replication/upgrade/routing.js'
 import { type CommittedChecker, CommittedCopy } from '../checker/committed.js'
+import { Occurs } from '../fast-path-coverage.js'
 import type { SimHost } from '../host.js'
 import { SimDirectory } from '../replicas/disk.js'
 import { startUpgradingReplica } from '../replicas/upgrading.js'
@@ -26,6 +28,8 @@ const SYNCED_READS = 0.1
 const LOCAL_READS = 0.1
 /** The interval at which a replica's timeouts fire. */
 const TIMEOUT_MS = 500
+/** The time after which a direct report counts as lost. */
+const REPORT_TIMEOUT_MS = 25
 /** The number of timeout intervals (TIMEOUT_MS) after which commands stop waiting for quorum. */
 const QUORUM_TIMEOUTS = 6
 
@@ -46,6 +50,11 @@ class CommittedReplica implements CpgListener, SimReplica {
   /** The number of pending commands and reads. */
   waiting = 0
   #members: readonly string[] = []
+  readonly #syncedReads: number
+  /** While a report of storage is delivered: what a write that it commits counts as. */
+  #commitCounted: string | undefined
+  /** The running report timer. Each start makes a new one. */
+  #reportTimedOut: (() => void) | undefined
   #submitted = 0
   #reads = 0
   /** The number of consecutive intervals in which the replica was not active. */
@@ -63,6 +72,7 @@ class CommittedReplica implements CpgListener, SimReplica {
     this.#context = context
     this.#isAtRest = isAtRest
     this.#disk = disk
+    this.#syncedReads = plan.reads ?? SYNCED_READS
     this.#checker = committed
     this.host = host
     this.pid = pid
@@ -92,6 +102,12 @@ class CommittedReplica implements CpgListener, SimReplica {
       directory: disk,
       output: {
         wake: () => this.sender.wake(),
+        reportTimer: {
+          start: timedOut => this.#startReportTimer(timedOut, host.now),
+          stop: () => {
+            this.#reportTimedOut = undefined
+          },
+        },
         changed: () => context.tell(host.now, host, () => `replica ${pid} is ${this.#standing}`),
         discarded: () => context.fail('R4', host, `replica ${pid} gives up commands`),
         failed: error => context.fail('R4', host, `replica ${pid} cannot continue: ${error}`),
@@ -129,8 +145,8 @@ class CommittedReplica implements CpgListener, SimReplica {
     if (this.waiting >= MAX_PENDING) return false
     const { prng } = this.#context
     const kind = prng.float()
-    if (kind < SYNCED_READS) this.#read()
-    else if (kind < SYNCED_READS + LOCAL_READS) {
+    if (kind < this.#syncedReads) this.#read()
+    else if (kind < this.#syncedReads + LOCAL_READS) {
       this.#checker.looked(this.copy, this.machine.place, this.machine.digest())
     } else this.#command()
     return true
@@ -145,6 +161,7 @@ class CommittedReplica implements CpgListener, SimReplica {
       bytes,
       ({ result }) => {
         this.waiting--
+        if (this.#commitCounted !== undefined) this.#context.counts?.add(this.#commitCounted)
         this.#checker.answeredCommand(this.copy, call, result)
       },
       error => {
@@ -162,8 +179,12 @@ class CommittedReplica implements CpgListener, SimReplica {
     // Reads use a separate client id, because a replica's reads and commands may overtake each other.
     const call = this.#checker.called(`read ${this.#reads++} of ${this.pid}`, command, -this.pid, this.copy)
     this.waiting++
+    const { rounds, ordered } = this.sender.barriers
     const resolve = (): void => {
       this.waiting--
+      const { barriers } = this.sender
+      if (barriers.ordered > ordered) this.#context.counts?.add(Occurs.orderedRead)
+      else if (barriers.rounds > rounds) this.#context.counts?.add(Occurs.readByRound)
       this.#checker.answeredRead(this.copy, call, audited.read(command))
     }
     const reject = (): void => {
@@ -188,12 +209,29 @@ class CommittedReplica implements CpgListener, SimReplica {
     this.#disk?.close()
   }
 
+  #startReportTimer(timedOut: () => void, now: number): void {
+    const timer = (): void => timedOut()
+    this.#reportTimedOut = timer
+    this.#context.queue.pushAction(now + REPORT_TIMEOUT_MS, at => {
+      if (!this.open || this.#reportTimedOut !== timer) return
+      if (this.host.state !== 'running') {
+        this.#startReportTimer(timedOut, at)
+        return
+      }
+      this.#reportTimedOut = undefined
+      this.host.advance(at)
+      this.#context.counts?.add(Occurs.reportTimeout)
+      timedOut()
+      this.host.touched()
+    })
+  }
+
   /** Fires the core's timeouts periodically, since the core has no clock. */
   #watch(now: number): void {
     this.#context.queue.pushAction(now + TIMEOUT_MS, at => {
       if (!this.open) return
       if (this.host.state === 'running' && !this.#isAtRest()) {
-        this.host.now = at
+        this.host.advance(at)
         this.#stuck = this.core.state === 'active' ? 0 : this.#stuck + 1
         if (this.#front.awaitsReplies) this.#front.repliesTimedOut()
         this.#front.confirmationsTimedOut()
@@ -211,7 +249,11 @@ class CommittedReplica implements CpgListener, SimReplica {
     this.#context.hash.add(pid ^ Math.imul(this.pid, 31))
     this.#context.hash.add(len)
     const wasBlank = this.#majority.isBlank
+    if (earlyKindOf(buf, off, len) === 'receipt') {
+      this.#commitCounted = isDirectReceipt(buf, off, len) ? Occurs.directCommit : Occurs.orderedCommit
+    }
     routeMessage(this.#front, { nodeId, pid }, buf.slice(off, off + len))
+    this.#commitCounted = undefined
     if (wasBlank && !this.#majority.isBlank) this.#checker.sawState(this.#members)
   }
 
