@@ -15,6 +15,8 @@ const SEEDS = [
   50, 53, 56, 58, 60,
 ]
 const STORAGE_HISTORIES = 6
+/** The seeds of past faults need ordered reports to repeat their histories. */
+const ORDERED = { usesDirectReports: false }
 
 describe('replicas under a simulated operator', () => {
   it('lose writes only in the permitted cases, and recover automatically', () => {
@@ -27,6 +29,7 @@ describe('replicas under a simulated operator', () => {
       'upgrade',
       'restore',
       'directory damaged',
+      'committed by direct reports',
     ]
     for (const sight of sights) assert.ok(counts.sights[sight]! > 0, `no history with: ${sight}`)
     assert.ok(counts.answers > 20 * SEEDS.length, `${counts.answers} writes`)
@@ -59,15 +62,15 @@ describe('replicas under a simulated operator', () => {
   })
 
   it('report exactly the lost writes after rare takeovers', () => {
-    for (const seed of [701, 6893, 7762]) assert.equal(runOperatorHistory(seed).fault, undefined)
+    for (const seed of [701, 6893, 7762]) assert.equal(runOperatorHistory(seed, { plan: ORDERED }).fault, undefined)
   })
 
   it('report a lost write when both sides have opened equal terms', () => {
-    assert.equal(runOperatorHistory(5773, { plan: { setup: 'both sides' } }).fault, undefined)
+    assert.equal(runOperatorHistory(5773, { plan: { setup: 'both sides', ...ORDERED } }).fault, undefined)
   })
 
   it('recover when a ring ends at a takeover or a departure', async () => {
-    for (const seed of [58_157, 83_856]) assert.equal((await runOnStorage(seed)).fault, undefined)
+    for (const seed of [58_157, 83_856]) assert.equal((await runOnStorage(seed, { plan: ORDERED })).fault, undefined)
   })
 
   it('repeat a history from its seed', () => {
@@ -80,6 +83,9 @@ describe('replicas under a simulated operator', () => {
   })
 
   for (const name of Object.keys(OPERATOR_SCRIPTS)) {
-    it(`pass the script: ${name}`, () => assert.equal(playOperatorScript(name, 1), undefined))
+    it(`pass the script: ${name}`, () => {
+      for (const usesDirectReports of [false, true])
+        assert.equal(playOperatorScript(name, 1, undefined, usesDirectReports), undefined)
+    })
   }
 })

@@ -1,10 +1,12 @@
 // The direct reports of storage on the idealised ring. They are lost, repeated, reordered and delayed, also into later
-// rings. Input: reports, and the turns of nodes. Output: the reports that arrive. It has its own random stream.
+// rings. Input: reports, and the turns of nodes. Output: the reports that arrive.
 
 import { GroupMessage } from '../../library/replication/consensus/messages.js'
 import type { ReplicaAddress } from '../../library/replication/consensus/replica-id.js'
-import type { Prng } from '../prng.js'
+import { Prng } from '../prng.js'
 
+/** The share of the histories in which the replicas use direct reports. */
+const DIRECT_RATE = 0.7
 /** The probabilities that a copy is lost, and that the engine orders a report instead. The seed selects one of each. */
 const LOSS_RATES = [0, 0.1, 0.5] as const
 const ORDER_RATES = [0, 0.05, 0.5] as const
@@ -17,6 +19,10 @@ const TYPE_AT = 3
 export interface DirectReport {
   readonly from: ReplicaAddress
   readonly bytes: Uint8Array
+}
+
+export function drawsDirectReports(seed: number): boolean {
+  return new Prng(seed, 'reports').chance(DIRECT_RATE)
 }
 
 export class DirectReportNetwork {

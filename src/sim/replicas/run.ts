@@ -9,7 +9,7 @@ import { blockingOf, majorityOf } from '../../library/replication/consensus/vote
 import { Prng } from '../prng.js'
 import { type BusHost, SafeBus } from './bus.js'
 import { CommitChecker, CommitViolation, type ReplicaSight } from './checker.js'
-import { DirectReportNetwork } from './direct-reports.js'
+import { DirectReportNetwork, drawsDirectReports } from './direct-reports.js'
 import { SimDisks } from './disks.js'
 import { CommittingProgram, type SimDelivery } from './replica.js'
 
@@ -48,8 +48,7 @@ const TIME_RATES = { direct: 0.005, views: 0.02 } as const
 const REPAIR_SECONDS = 120
 const ROUNDS_PER_SECOND = 20
 const ORDERS_MAX = 3
-/** The probability that the replicas of a history use direct reports, and that their timer expires in a turn. */
-const DIRECT_RATE = 0.7
+/** The probability that the timer for direct reports expires in a turn. */
 const REPORT_TIMEOUT_RATE = 0.05
 
 export interface ReplicaHistoryResult {
@@ -69,7 +68,7 @@ export function runReplicaHistory(
   seed: number,
   tell: (line: string) => void = () => {},
   deliveries: readonly SimDelivery[] = new Prng(seed, 'delivery').pick(DELIVERIES),
-  usesDirectReports = new Prng(seed, 'reports').chance(DIRECT_RATE),
+  usesDirectReports = drawsDirectReports(seed),
 ): ReplicaHistoryResult {
   const history = new ReplicaHistory(seed, deliveries, usesDirectReports, tell)
   let fault: string | undefined

@@ -5,11 +5,14 @@ import assert from 'node:assert/strict'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { SafeBus } from '../../../src/sim/replicas/bus.js'
+import { DirectReportNetwork } from '../../../src/sim/replicas/direct-reports.js'
 import { copyOf, NodeDisks, PrimaryNode } from './node.js'
 
 /** The slowest disk writes in one of four turns, so none is still at work after this many. */
 const QUIET_TURNS = 60
 const TURNS_MAX = 20_000
+/** Just over a second, within which the replicas repeat their direct reports in order. */
+const REPORT_TICKS = 5
 export const NODE_IDS = [1, 2, 3, 4, 5, 6, 7]
 
 export class PrimaryCluster {
@@ -23,6 +26,7 @@ export class PrimaryCluster {
   maxLevel = FEATURE_LEVEL
   /** False while the nodes may belong to independent primaries. */
   isChecked = true
+  readonly #usesDirectReports: boolean
   readonly #prng: Prng
   readonly #buses: readonly SafeBus[]
   readonly #acknowledged: (readonly string[])[] = [[], []]
@@ -32,9 +36,16 @@ export class PrimaryCluster {
   #failure: unknown
 
   /** Starts the nodes of a partition, such as '12|345'. */
-  constructor(sides: string, { seed = 1, hasDisks = true, hasKey = true, maxLevel = FEATURE_LEVEL } = {}) {
+  constructor(
+    sides: string,
+    { seed = 1, hasDisks = true, hasKey = true, maxLevel = FEATURE_LEVEL, usesDirectReports = false } = {},
+  ) {
+    this.#usesDirectReports = usesDirectReports
     this.#prng = new Prng(seed, 'primary')
-    this.#buses = [0, 1, 2].map(() => new SafeBus(this.#prng, NODE_IDS.length))
+    this.#buses = [0, 1, 2].map(
+      () =>
+        new SafeBus(this.#prng, NODE_IDS.length, usesDirectReports ? new DirectReportNetwork(this.#prng) : undefined),
+    )
     this.maxLevel = maxLevel
     for (const id of NODE_IDS) this.disks.set(id, hasDisks ? new NodeDisks(this.#prng) : undefined)
     for (const id of sides.replaceAll('|', '')) this.start(Number(id), hasKey)
@@ -53,6 +64,7 @@ export class PrimaryCluster {
       maxLevel: () => this.maxLevel,
     })
     this.nodes.set(nodeId, node)
+    if (this.#usesDirectReports) for (const { replica } of node.logs) replica.useDirectReceipts()
     for (const bus of this.#buses) bus.hosts[nodeId - 1]!.isUp = true
     return this.join(nodeId, groups)
   }
@@ -170,7 +182,7 @@ export class PrimaryCluster {
     const rings: string[] = []
     this.settle(ticks)
       .write(ring => rings.push(ring))
-      .settle(0)
+      .settle(this.#usesDirectReports ? REPORT_TICKS : 0)
     if (this.isChecked) {
       const primaries = this.rings.filter(([id]) => this.nodes.get(id!)!.voting.isPrimary()).map(ring => ring.join(''))
       assert(primaries.length <= 1, `two primaries: ${primaries}`)

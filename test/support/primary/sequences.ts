@@ -35,7 +35,7 @@ function inject(cluster: PrimaryCluster, event: string): PrimaryCluster {
 
 export function runSequence(events: readonly string[], seed: number): void {
   const prng = new Prng(seed, 'interruptions')
-  const cluster = new PrimaryCluster(ALL, { seed })
+  const cluster = new PrimaryCluster(ALL, { seed, usesDirectReports: seed % 2 === 1 })
   assert.equal(cluster.serving(), ALL)
   /** The primary by the rule of the manual, until a reaction is interrupted. */
   let expected: string | undefined = ALL

@@ -117,6 +117,7 @@ export function runOnSickDisks(seed: number, tell?: OperatorOptions['tell']): Pr
     setup: SICK_SETUPS[seed % SICK_SETUPS.length]!,
     onDisk: [1, 2, 3, 4, 5, 6, 7],
     stepBytes: TINY_STEP_BYTES,
+    usesDirectReports: seed % 2 === 1,
   }
   return runOnStorage(seed, { tell, plan, script: diskFaultHistory })
 }

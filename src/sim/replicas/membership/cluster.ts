@@ -28,6 +28,7 @@ export interface MembershipPlan {
   /** A new list takes up to this many turns to reach a further service. */
   readonly lagTurns: number
   readonly isAuthenticated: boolean
+  readonly usesDirectReports: boolean
 }
 
 export interface MemberHost {
@@ -263,7 +264,10 @@ export class MembershipCluster {
   }
 }
 
-function servicePlan({ hasDisks }: MembershipPlan, name: MembershipPlan['services'][number]): ClusterPlan {
+function servicePlan(
+  { hasDisks, usesDirectReports }: MembershipPlan,
+  name: MembershipPlan['services'][number],
+): ClusterPlan {
   return {
     setup: hasDisks ? 'durable' : 'memory',
     nodes: HOST_IDS,
@@ -271,6 +275,7 @@ function servicePlan({ hasDisks }: MembershipPlan, name: MembershipPlan['service
     onDisk: hasDisks ? HOST_IDS : [],
     isEmbedded: true,
     hasSafeDelivery: true,
+    usesDirectReports,
     commitsInMemory: name === 'locks',
     quorum: undefined,
     chunkBytes: 2000,

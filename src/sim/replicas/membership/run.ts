@@ -6,6 +6,7 @@ import { setImmediate as runPromises } from 'node:timers/promises'
 import { Prng } from '../../prng.js'
 import type { HistoryOutcome } from '../campaign.js'
 import { CommitViolation } from '../checker.js'
+import { drawsDirectReports } from '../direct-reports.js'
 import type { Turns } from '../operator/operator.js'
 import { Administrator } from './administrator.js'
 import { MembershipCluster, type MembershipPlan } from './cluster.js'
@@ -27,7 +28,8 @@ export interface MembershipOptions {
 export async function runMembershipHistory(seed: number, options: MembershipOptions = {}): Promise<HistoryOutcome> {
   const { tell = () => {}, script } = options
   const prng = new Prng(seed, 'membership')
-  const plan = { ...planCluster(prng), ...options.plan }
+  const usesDirectReports = script === undefined && drawsDirectReports(seed)
+  const plan = { ...planCluster(prng), usesDirectReports, ...options.plan }
   tell(JSON.stringify(plan))
   const cluster = new MembershipCluster(plan, seed, line => tell(`${cluster.turns} ${line}`))
   const { checker, services } = cluster
@@ -53,7 +55,7 @@ export async function runMembershipHistory(seed: number, options: MembershipOpti
   }
 }
 
-function planCluster(prng: Prng): MembershipPlan {
+function planCluster(prng: Prng): Omit<MembershipPlan, 'usesDirectReports'> {
   const nodes = Array.from({ length: prng.pick(NODE_COUNTS) }, (_, i) => i + 1)
   return {
     nodes,

@@ -3,6 +3,7 @@
 
 import { Prng } from '../../prng.js'
 import { CommitViolation } from '../checker.js'
+import { drawsDirectReports } from '../direct-reports.js'
 import type { OperatorSight } from './checker.js'
 import { OperatedCluster } from './cluster.js'
 import { type DiskFactory, modelDisk } from './node-disk.js'
@@ -30,8 +31,6 @@ import { type ClusterPlan, planCluster, SETUPS, type Setup, TINY_STEP_BYTES } fr
 import { powerCutAndAnyOrder, restoreAndAnyOrder } from './start-orders.js'
 
 const OPERATIONS_PER_HISTORY = 2
-/** The probability that the replicas of a history use direct reports. */
-const DIRECT_RATE = 0.7
 
 const RESTARTS = [cleanRollingRestart, killedRollingRestart, restartOfAll, storm, flappingNetwork]
 const START_ORDERS = [powerCutAndAnyOrder, powerCutAndAnyOrder, restoreAndAnyOrder]
@@ -101,7 +100,7 @@ export function* operatorHistory(seed: number, options: OperatorOptions = {}): T
   const prng = new Prng(seed, 'operator')
   const setup = options.plan?.setup ?? SETUPS[seed % SETUPS.length]!
   const hasTinySteps = script === operate && new Prng(seed, 'steps').chance(0.5)
-  const usesDirectReports = script === operate && new Prng(seed, 'reports').chance(DIRECT_RATE)
+  const usesDirectReports = script === operate && drawsDirectReports(seed)
   const steps = hasTinySteps && { stepBytes: TINY_STEP_BYTES }
   const plan = { ...planCluster(prng, setup), ...steps, usesDirectReports, ...options.plan }
   tell(
