@@ -45,7 +45,7 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
   ],
   'names another ring': [
     ['packets of other rings count', skip('fast-path-packets-name-ring')],
-    ['packets of non-members count', skip('fast-path-packets-from-members')],
+    ['packets of non-members count', set('fast-path-packets-from-members', 'isMalformed')],
   ],
   'has not delivered': [
     ['an acknowledgement is believed', set('safe-within-delivered', 'safe.position + ((seq - safe.seq) | 0)')],

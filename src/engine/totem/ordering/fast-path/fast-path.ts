@@ -233,16 +233,14 @@ export class FastPath implements VisitShortcuts {
     const position = context.members.indexOf(nodeId)
     // rule: fast-path-packets-name-ring
     if (!this.#isInRing || !sameRingId(ring, this.#membership.ring)) return true
+    const { upper, wire, stats } = this.#environment
+    const isDirect = probe === Probe.directMessage
+    const isMalformed = isDirect ? end - payload > DIRECT_BYTES_MAX : values?.[0] === undefined
     // rule: fast-path-packets-from-members
-    if (position < 0 || position === context.position) return true
-    if (probe === Probe.directMessage) {
-      const { upper, wire } = this.#environment
-      if (end - payload <= DIRECT_BYTES_MAX)
-        upper.deliverDirect?.(buf, payload, end - payload, nodeId, wire.header.foreign)
-      return true
-    }
-    const first = values?.[0]
-    if (first !== undefined) this.#handle(probe, position, first, values?.[1])
+    if (position < 0 || isMalformed) stats.rx_msg_dropped++
+    else if (position === context.position) return true
+    else if (isDirect) upper.deliverDirect?.(buf, payload, end - payload, nodeId, wire.header.foreign)
+    else this.#handle(probe, position, values![0]!, values![1])
     this.#review()
     return true
   }

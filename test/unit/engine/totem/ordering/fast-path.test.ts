@@ -267,7 +267,7 @@ describe('a packet of the fast path', () => {
     const ring = new FastPathRing(3)
     ring.forge(2, 1, 'directMessage', [1], ring.node(1).ring.ring.seq - 4)
     ring.forge(9, 1, 'directMessage', [1])
-    assert.deepEqual(ring.node(1).direct, [])
+    assert.deepEqual([ring.node(1).direct, ring.node(1).ring.stats.rx_msg_dropped], [[], 1])
   })
 
   it('makes nothing safe that this node has not delivered', () => {
