@@ -21,7 +21,7 @@ const MINUTE_MS = 60_000
 
 const HELP = `usage: npm run bench -- [--only NAME,...] [--wait MINUTES] [--quick]
 
-Measures the tables of docs/reference/performance.md and writes them there: about 50 minutes.
+Measures the tables of docs/reference/performance.md and writes them there: about an hour.
 
   --only NAME,...   only these tables
   --wait MINUTES    how long to wait for a quiet machine before each table (10)

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 /* The line holds 50 ms of full frames at 1 Gbit/s. Further frames wait in the queues of the devices. */
-enum { FRAMES = 4096, SECOND_NS = 1000000000 };
+enum { FRAMES = 4096, SECOND_NS = 1000000000, LAST_WAIT_NS = 150000 };
 
 static struct frame { int64_t due_ns; int to; ssize_t length; char bytes[ETH_FRAME_LEN]; } line[FRAMES];
 
@@ -52,6 +52,8 @@ int main(int argc, char **argv) {
 			struct frame *frame = &line[head % FRAMES];
 			if (write(frame->to, frame->bytes, frame->length) < 0) warn("a frame is lost");
 		}
+		/* A processor wakes late from a long sleep, so a short one follows it. */
+		if (wait_ns > 2 * LAST_WAIT_NS) wait_ns -= LAST_WAIT_NS;
 		struct timespec timeout = { wait_ns / SECOND_NS, wait_ns % SECOND_NS };
 		ppoll(ends, tail - head < FRAMES ? 2 : 0, head < tail ? &timeout : NULL, NULL);
 	}
