@@ -125,7 +125,7 @@ export const Probe = {
   probationPassed: 0x18,
   /** Sent to all while a member lacks a message. Its values are the message's number, its length or 0, and padding. */
   gapReport: 0x19,
-  /** The fast path's kinds follow. Asks the representative for a loan, with the `tokenSeq` that last left the sender. */
+  /** The fast path's kinds follow. Asks for a loan, with the `tokenSeq` that last left the sender. */
   tokenRequest: 0x1a,
   /** Its values are the request's, and the last number that a message has. */
   tokenLoan: 0x1b,
