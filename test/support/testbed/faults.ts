@@ -164,7 +164,7 @@ export async function endTraces(peers: readonly Peer[]): Promise<void> {
     'everything that was sent to be delivered',
     20_000,
     () => {
-      const living = peers.flatMap(peer => lastMember(peer) ?? [])
+      const living = peers.filter(peer => peer.engine.running).flatMap(peer => lastMember(peer) ?? [])
       const counts = living.map(countsOf)
       const now = counts
         .map(({ name, sent, own, all }) => `${name} sent ${sent} has ${own} of them and ${all} in all`)

@@ -13,7 +13,7 @@ type Request =
   | ({ readonly do: 'listen' } & ListenOptions)
   | { readonly do: 'ping'; readonly group: string; readonly bytes: number; readonly count: number }
   | ({ readonly do: 'trace'; readonly file: string } & TraceOptions)
-  | { readonly do: 'ring' | 'quiet' | 'endTrace' | 'memory' }
+  | { readonly do: 'ring' | 'quiet' | 'endTrace' | 'memory' | 'metrics' }
 
 /** A corosync.conf, or a description as JSON where the addresses of loopback nodes do not tell which node this is. */
 function configuration(path: string): string | NodeDescription {
@@ -54,6 +54,8 @@ async function perform(request: Request): Promise<unknown> {
       return undefined
     case 'memory':
       return process.memoryUsage()
+    case 'metrics':
+      return cluster.health.metrics()
   }
 }
 

@@ -351,6 +351,12 @@ export class OurPeer extends Peer {
     this.#ask(START_MS, { do: 'quiet' }).catch(() => {})
   }
 
+  /** The value of a metric without labels. */
+  async metric(name: string): Promise<number> {
+    const lines = (await this.#ask<string>(START_MS, { do: 'metrics' })).split('\n')
+    return Number(lines.find(line => line.startsWith(`${name} `))?.slice(name.length))
+  }
+
   /** The memory usage of the whole process, including the load, the library and the executive's thread. */
   memory(): Promise<NodeJS.MemoryUsage> {
     return this.#ask(START_MS, { do: 'memory' })
