@@ -18,6 +18,7 @@ import {
   createMcastHeader,
   createOrfToken,
   PROCESSOR_COUNT_MAX,
+  Probe,
   type Processor,
   RETRANSMIT_ENTRIES_MAX,
   type WireGeneration,
@@ -103,6 +104,9 @@ function ringMessages(wire: WireGeneration): Uint8Array[] {
     commit(1),
     commit(PROCESSOR_COUNT_MAX),
     made(100, buf => wire.writeMergeDetect({ ...sender, systemFrom: 1 }, buf, 0)),
+    ...Object.values(Probe).map(probe =>
+      made(100, buf => wire.writeMergeDetect({ ...sender, systemFrom: 1, probe, values: [9, 9] }, buf, 0)),
+    ),
     made(100, buf => wire.writeTokenHoldCancel(sender, buf, 0)),
   ]
 }
