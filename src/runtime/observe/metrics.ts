@@ -334,11 +334,7 @@ function fastPathMetrics(out: Writer, { fastPath }: NodeSnapshot): void {
     'Sends that became safe through direct acknowledgements.',
     fastPath.acknowledgedSends,
   )
-  out.counter(
-    'corosync_fast_path_rounds',
-    'Direct rounds of this node, which serve linearizable reads.',
-    fastPath.rounds,
-  )
+  out.counter('corosync_fast_path_rounds', 'Direct rounds to all members, as for a linearizable read.', fastPath.rounds)
   out.counter(
     'corosync_fast_path_direct_messages',
     'Reports of storage sent without the token.',
