@@ -50,7 +50,7 @@ export class UpgradeSite {
     const testbed = await Testbed.create({ hosts: 3 })
     testbed.configure({
       transport: 'udpu',
-      totem: `token: ${TOKEN_MS}`,
+      totem: `token: ${TOKEN_MS}\nfast_path: yes`,
       quorum: `max_feature_level: ${RELEASES[from].level}`,
     })
     return new UpgradeSite(kind, testbed, builds, from)
@@ -87,13 +87,15 @@ export class UpgradeSite {
 
   /**
    * Restarts one host after the other. Every application writes in every mix of releases. With `losesMaps`, the first
-   * host receives the ballast from the other release, in a transfer of several chunks.
+   * host receives the ballast from the other release, in a transfer of several chunks. The hosts in
+   * `mixed` run the coordination server of the other release on their daemon.
    */
-  async roll(version: Version, losesMaps = false): Promise<void> {
+  async roll(version: Version, losesMaps = false, mixed: readonly number[] = []): Promise<void> {
     for (const host of this.#testbed.hosts) {
       await this.#stop(host)
       if (losesMaps && host.index === 1) removeMaps(host)
-      await this.#start(host, version)
+      const other = version === 'current' ? 'previous' : 'current'
+      await this.#start(host, version, mixed.includes(host.index) ? other : version)
       await this.#working()
     }
   }
@@ -201,11 +203,10 @@ export class UpgradeSite {
     if (this.#previous.hasSessions) await this.#all(each => each.call({ kind: 'quiet' }))
   }
 
-  async #start(host: Host, version: Version): Promise<void> {
+  async #start(host: Host, version: Version, serverVersion = version): Promise<void> {
     if (this.#kind === 'embedded nodes') return this.#launch(host, [version])
-    const bin = join(this.#builds[version], 'bin')
     const logged = host.log().length
-    const daemon = host.start([process.execPath, join(bin, 'corosync')])
+    const daemon = host.start([process.execPath, join(this.#builds[version], 'bin/corosync')])
     await eventually(
       'the daemon',
       () => READY.test(host.log().slice(logged)),
@@ -215,9 +216,10 @@ export class UpgradeSite {
     const options = listen
       ? ['--listen', listen.address, '--secrets-dir', listen.secretsDir, `--max-lease=${LEASE_MS / 1000}`]
       : []
-    const server = host.spawn(process.execPath, [join(bin, 'corosync-services'), 'serve', ...options])
+    const program = join(this.#builds[serverVersion], 'bin/corosync-services')
+    const server = host.spawn(process.execPath, [program, 'serve', ...options])
     for (const output of [server.child.stdout!, server.child.stderr!]) {
-      output.on('data', text => appendFileSync(this.#log, `${version} server ${host.index}: ${text}`))
+      output.on('data', text => appendFileSync(this.#log, `${serverVersion} server ${host.index}: ${text}`))
     }
     this.#servers.set(host, server)
     await printed(server, /serves programs/)

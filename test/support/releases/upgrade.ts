@@ -12,7 +12,15 @@ import { testStoredAgents } from './agents.js'
 import { Nodes, storedFiles } from './nodes.js'
 import { testStoredPrimary, writePrimary } from './primary.js'
 import { nodesOnCopy, testStoredBackup, testStoredState } from './read-state.js'
-import { loadRelease, previousBuild, RELEASES, type ReleasedVersion, releaseHas, THIS_BUILD } from './release.js'
+import {
+  loadRelease,
+  PREVIOUS_RELEASE,
+  previousBuild,
+  RELEASES,
+  type ReleasedVersion,
+  releaseHas,
+  THIS_BUILD,
+} from './release.js'
 import { UpgradeSite } from './site.js'
 import { writeState } from './write-state.js'
 
@@ -21,10 +29,13 @@ const AGENTS_WRITER = join(THIS_BUILD, 'dist/test/support/releases/agents-writer
 /** `level` is the feature level after the step. Version 0.1.0 does not report it. */
 type Step = readonly [name: string, step: (site: UpgradeSite) => Promise<void>, level?: number]
 
-function stepsOf(heldLevel: number): readonly Step[] {
+function stepsOf(version: ReleasedVersion): readonly Step[] {
+  const heldLevel = RELEASES[version].level
+  // An old server on a new daemon, whose ring uses the fast path.
+  const mixed = version === PREVIOUS_RELEASE ? [2] : []
   return [
     ['previous release', site => site.found()],
-    ['upgrade with the hold', site => site.roll('current'), heldLevel],
+    ['upgrade with the hold', site => site.roll('current', false, mixed), heldLevel],
     ['crash of all nodes with the hold', site => site.crash(), heldLevel],
     ['rollback', site => site.roll('previous', true)],
     ['second upgrade', site => site.roll('current', true), heldLevel],
@@ -35,13 +46,11 @@ function stepsOf(heldLevel: number): readonly Step[] {
 }
 
 export function testUpgradeFrom(version: ReleasedVersion, kind: 'embedded nodes' | 'daemons'): void {
-  const released = RELEASES[version]
-
   describe(`an upgrade from ${version} under load, with a rollback`, () => {
     it(`loses no acknowledged write on ${kind}`, async t => {
       const site = await UpgradeSite.create(kind, version)
       t.after(() => site.down())
-      for (const [name, step, level] of stepsOf(released.level)) {
+      for (const [name, step, level] of stepsOf(version)) {
         const began = performance.now()
         try {
           await step(site)
