@@ -151,7 +151,8 @@ export class TestNode {
 function setupOf(nodeId: number, nodeIds: readonly number[]): ExecutiveSetup {
   const addressOf = (id: number): string => `192.0.2.${id}`
   const nodes = nodeIds.map(id => ({ nodeId: id, address: addressOf(id) }))
-  const text = configurationText({ nodeId, nodes, port: PORT, totem: { seqno_unchanged_const: IDLE_ROTATIONS } })
+  const totem = { seqno_unchanged_const: IDLE_ROTATIONS, fast_path: 'yes' }
+  const text = configurationText({ nodeId, nodes, port: PORT, totem })
   const result = loadConfiguration({
     path: '(test cluster)',
     read: () => new TextEncoder().encode(text),
