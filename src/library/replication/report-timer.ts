@@ -31,7 +31,7 @@ export class AdaptiveReportTimer implements ReportTimer {
 
   stop(hasArrived: boolean): void {
     this.#timedOut = undefined
-    // A wait that ordered reports have ended includes the timeout, which would then grow with each loss.
+    // After a loss, the wait includes the timeout, which would then grow with each further loss.
     // rule: lost-report-is-no-sample
     if (!hasArrived) return
     const errorMs = Math.min(this.#timers.now() - this.#startedAt, REPORT_TIMEOUT_MAX_MS) - this.#meanMs

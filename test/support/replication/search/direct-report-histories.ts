@@ -93,6 +93,16 @@ export const DIRECT_REPORT_HISTORIES = {
   'a commit in memory sends only its command, and one report a second': (code: ReplicaCode) =>
     new ReportScript(code, locks).run('write 1').assertSent(['COMMAND 1']).wait(3).assertSent(fromAll('STORED')),
 
+  'a replica whose disk is behind sends a report or a checksum, not both': (code: ReplicaCode) =>
+    new ReportScript(code, locks)
+      .run('write 1')
+      .run('pause disk 3', 'write 1')
+      .forgetSent()
+      .wait(1)
+      .assertSent(fromAll('STORED'))
+      .wait(3)
+      .assertSent(['CHECKSUM 3']),
+
   'a flush gets the reports at once, even from a disk that is late': (code: ReplicaCode) =>
     new ReportScript(code, locks)
       .run('pause disk 2', 'write 1')

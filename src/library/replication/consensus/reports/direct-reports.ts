@@ -1,6 +1,6 @@
 // Reports of stored entries that bypass the order of the ring, so that a commit does not wait for the token. They may
-// be lost, repeated and reordered. In: such reports, and requests for ordered ones. Out: a length that may be committed,
-// and whether a report must be ordered. It knows no clock. docs/internals/safety.md has the safety argument.
+// be lost, repeated and reordered. In: such reports, and requests for ordered ones. Out: the length to commit,
+// and whether the term is steady. It knows no clock. docs/internals/safety.md has the safety argument.
 
 import type { ReplicaContext } from '../context.js'
 import type { StoredLog } from '../group.js'

@@ -27,13 +27,13 @@ export class LogReports {
     this.#term = term
   }
 
-  /** Once a second: orders the reports that were put off, and sends a checksum unless a report covers it. */
+  /** Once a second: orders the report that was put off, or else sends a checksum that no report has covered. */
   tick(): void {
     const { comparison, journal, memory } = this.#context
-    if (this.#mayPutOff(journal.storedLength)) {
+    if (journal.storedLength > this.#orderedLength && this.#mayPutOff(journal.storedLength)) {
       // rule: tick-orders-reports
       this.orderUpTo(journal.storedLength)
-      this.#comparedLength = Math.max(this.#comparedLength, journal.storedLength)
+      return
     }
     // rule: followers-send-checksums
     if (memory.log.committed <= this.#comparedLength) return
