@@ -27,6 +27,10 @@ export type PacketKind = (typeof PACKET_KINDS)[number]
 
 const KIND_OF_PROBE = new Map<number | undefined, PacketKind>(SHORTCUT_PACKETS.map(kind => [Probe[kind], kind]))
 
+export function isShortcutProbe(probe: number | undefined): boolean {
+  return KIND_OF_PROBE.has(probe)
+}
+
 /** Decodes packets. Its fields hold the last packet of each type. */
 export class PacketReader {
   readonly token = createOrfToken()

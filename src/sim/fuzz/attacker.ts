@@ -9,9 +9,10 @@
 // or checkers.
 
 import { copyRingId, FRAME_SIZE_MAX, PROCESSOR_COUNT_MAX, type WireGeneration } from '../../base/wire/generation.js'
+import { MERGE_LENGTH } from '../../base/wire/generation3.js'
 import { WRAPPER } from '../../engine/totem/ordering/receive-log.js'
 import type { Prng } from '../prng.js'
-import { type Captured, type Captures, EVERYBODY, KINDS, type Kind } from './captures.js'
+import { type Captured, type Captures, EVERYBODY, FAST_PATH_KINDS, KINDS, type Kind } from './captures.js'
 import { type Layout, layoutOf, setCount } from './layout.js'
 import { MessageForge } from './message-forge.js'
 import type { Payload, PayloadForge } from './payload.js'
@@ -39,6 +40,7 @@ export interface AttackerOptions {
   readonly hosts: number
   /** Longest datagram that members send. */
   readonly frameSize: number
+  readonly hasFastPath?: boolean
 }
 
 const BUFFER_LENGTH = FRAME_SIZE_MAX + 4096
@@ -53,6 +55,7 @@ const FLAWS: Readonly<Record<Kind, readonly Flaw[]>> = {
   mcast: ['truncated', 'header', 'type', 'number', 'nobody', 'non-member'],
   'mcast (wrapper)': ['truncated', 'header', 'type', 'number', 'nobody', 'non-member'],
   memb_merge_detect: ['truncated', 'header', 'type', 'number', 'nobody'],
+  'fast path probe': ['truncated', 'header', 'type', 'number', 'nobody'],
   memb_join: ['truncated', 'header', 'type', 'count', 'count', 'number', 'nobody'],
   'memb_join (leave)': ['truncated', 'header', 'type', 'count', 'number', 'nobody'],
   memb_commit_token: ['truncated', 'header', 'type', 'count', 'count', 'number', 'nobody'],
@@ -67,6 +70,14 @@ const TASTES: readonly (readonly Kind[])[] = [
   ['memb_commit_token', 'orf_token', 'mcast (wrapper)'],
 ]
 
+const FAST_PATH_TASTES: readonly (readonly Kind[])[] = [
+  ...TASTES,
+  ['fast path probe'],
+  ['fast path probe'],
+  ['fast path probe', 'mcast'],
+  ['fast path probe', 'orf_token', 'token_hold_cancel'],
+]
+
 export class Attacker {
   readonly #prng: Prng
   readonly #wires: readonly [WireGeneration, WireGeneration]
@@ -77,6 +88,8 @@ export class Attacker {
   readonly #hosts: number
   readonly #frameSize: number
   readonly #shot: Shot = { label: 'orf_token', buf: new Uint8Array(BUFFER_LENGTH), len: 0, to: 0 }
+  readonly #kinds: readonly Kind[]
+  readonly #tastes: readonly (readonly Kind[])[]
   #order: 0 | 1 = 0
   /** The message kinds currently forged in insider mode. */
   #taste: readonly Kind[] = KINDS
@@ -91,6 +104,8 @@ export class Attacker {
     this.#payloads = options.payloads
     this.#hosts = options.hosts
     this.#frameSize = options.frameSize
+    this.#kinds = options.hasFastPath ? FAST_PATH_KINDS : KINDS
+    this.#tastes = options.hasFastPath ? FAST_PATH_TASTES : TASTES
     this.#forge = new MessageForge({ ...options, wire: options.wires[0], datagram: this.#shot })
   }
 
@@ -106,7 +121,7 @@ export class Attacker {
    * Picks new message kinds for insider mode. A single kind reaches states that a mixture would disrupt immediately.
    */
   choose(): void {
-    this.#taste = this.#prng.chance(0.3) ? KINDS : this.#prng.pick(TASTES)
+    this.#taste = this.#prng.chance(0.3) ? this.#kinds : this.#prng.pick(this.#tastes)
   }
 
   // ---- garbage ---------------------------------------------------------------------------------------------------
@@ -117,7 +132,7 @@ export class Attacker {
    */
   garbage(settled: boolean): Shot {
     const prng = this.#prng
-    const shot = this.#begin(prng.pick(KINDS))
+    const shot = this.#begin(prng.pick(this.#kinds))
     this.#aim()
     const kind = shot.label as Kind
     this.#load(kind)
@@ -132,6 +147,8 @@ export class Attacker {
     this.#forge.encode(kind)
     switch (flaw) {
       case 'truncated':
+        // A probe is valid without its values.
+        if (kind === 'fast path probe') shot.len = MERGE_LENGTH
         shot.len = prng.int(isMcast(kind) ? this.#wire.mcastHeaderLength : shot.len)
         break
       case 'header':
@@ -191,7 +208,7 @@ export class Attacker {
 
   /** Copies a captured datagram. Returns undefined if there is none yet. */
   replay(): Shot | undefined {
-    const shot = this.#begin(this.#prng.pick(KINDS))
+    const shot = this.#begin(this.#prng.pick(this.#kinds))
     const captured = this.#pick(shot.label as Kind)
     if (captured === undefined) return undefined
     shot.buf.set(captured.bytes)
@@ -209,7 +226,7 @@ export class Attacker {
   /** Builds an outsider's datagram. All members have left every ring with a sequence number below `oldest`. */
   outsider(oldest: number): Shot {
     const prng = this.#prng
-    const kind = prng.pick([...KINDS, 'memb_join', 'memb_join', 'memb_merge_detect'] as const)
+    const kind = prng.pick([...this.#kinds, 'memb_join', 'memb_join', 'memb_merge_detect'] as const)
     const shot = this.#begin(kind)
     this.#aim()
     this.#load(kind)
@@ -221,6 +238,10 @@ export class Attacker {
       case 'mcast':
       case 'mcast (wrapper)':
         this.#values.deadRing(this.#forge.mcast.ring, oldest)
+        break
+      case 'fast path probe':
+        if (prng.chance(0.5)) this.#values.deadRing(this.#forge.probe.ring, oldest)
+        else this.#forge.probe.nodeId = this.#values.nonMemberId()
         break
       case 'memb_commit_token':
         // A node in the gather state would accept a higher number as a proposed ring.
@@ -262,6 +283,22 @@ export class Attacker {
     return shot
   }
 
+  /**
+   * Builds an insider's datagram that is wrong only in what the fast path reads. Unlike other forgeries, most of these
+   * leave the ring working, so they reach its loans and rounds.
+   */
+  shortcut(): Shot {
+    const prng = this.#prng
+    const kind = prng.chance(0.9) ? 'fast path probe' : prng.pick(['mcast', 'mcast', 'orf_token'] as const)
+    const shot = this.#begin(kind)
+    this.#aim()
+    const captured = prng.chance(0.7) ? this.#captures.latest(kind) : this.#pick(kind)
+    if (captured === undefined || !this.#forge.decode(kind, captured.bytes)) this.#forge.invent(kind)
+    this.#forge.changeFastPath(kind)
+    this.#forge.encode(kind)
+    return shot
+  }
+
   /** Encapsulates the multicast in the buffer in another multicast. */
   #wrap(): void {
     const shot = this.#shot
@@ -293,7 +330,7 @@ export class Attacker {
         break
       }
       default: {
-        const tail = this.#pick(prng.pick(KINDS))?.bytes
+        const tail = this.#pick(prng.pick(this.#kinds))?.bytes
         if (tail === undefined) break
         const at = prng.int(Math.min(shot.len, tail.length) + 1)
         shot.buf.set(tail.subarray(at), at)

@@ -7,6 +7,7 @@ import {
   createCommitToken,
   createJoin,
   createMcastHeader,
+  createMergeDetect,
   createOrfToken,
   createRingId,
   MessageType,
@@ -14,6 +15,7 @@ import {
   sameRingId,
   type WireGeneration,
 } from '../../base/wire/generation.js'
+import { isShortcutProbe } from '../packet-tap.js'
 
 /**
  * The datagram kinds that the fuzzer distinguishes: the message types, with two variants each of mcast and memb_join.
@@ -28,7 +30,9 @@ export const KINDS = [
   'memb_commit_token',
   'token_hold_cancel',
 ] as const
-export type Kind = (typeof KINDS)[number]
+/** On a ring with the fast path, its probes are one more kind. */
+export const FAST_PATH_KINDS = [...KINDS, 'fast path probe'] as const
+export type Kind = (typeof FAST_PATH_KINDS)[number]
 
 /** Destination of a datagram that was sent to all others. */
 export const EVERYBODY = -1
@@ -66,13 +70,14 @@ class Shelf {
 
 export class Captures {
   readonly #wire: WireGeneration
-  readonly #shelves = new Map<Kind, Shelf>(KINDS.map(kind => [kind, new Shelf()]))
+  readonly #shelves = new Map<Kind, Shelf>(FAST_PATH_KINDS.map(kind => [kind, new Shelf()]))
   /** Ring ids seen, the latest last. */
   readonly rings: RingId[] = []
   /** The most recently captured token. */
   readonly token = createOrfToken()
   /** The header of the most recently captured multicast. */
   readonly mcast = createMcastHeader()
+  readonly #merge = createMergeDetect()
   readonly #join = createJoin()
   readonly #commit = createCommitToken()
 
@@ -108,7 +113,8 @@ export class Captures {
         if (wire.readMcast(buf, off, len, this.mcast)) this.#noteRing(this.mcast.ring)
         return this.mcast.encapsulated === WRAPPED ? 'mcast (wrapper)' : 'mcast'
       case MessageType.mergeDetect:
-        return 'memb_merge_detect'
+        wire.readMergeDetect(buf, off, len, this.#merge)
+        return isShortcutProbe(this.#merge.probe) ? 'fast path probe' : 'memb_merge_detect'
       case MessageType.join:
         wire.readJoin(buf, off, len, this.#join)
         return this.#join.leave ? 'memb_join (leave)' : 'memb_join'

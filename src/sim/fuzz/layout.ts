@@ -92,6 +92,7 @@ export function layoutOf(wire: WireGeneration): Layout {
       mcast: mcastHigh,
       'mcast (wrapper)': mcastHigh,
       memb_merge_detect: high(merge(0), merge(SEVENTH_BYTE)),
+      'fast path probe': high(merge(0), merge(SEVENTH_BYTE)),
       memb_join: joinHigh,
       'memb_join (leave)': joinHigh,
       memb_commit_token: high(commit(1), commit(1, 0, SEVENTH_BYTE)),

@@ -3,6 +3,7 @@
 // construction. Must not depend on the receiver or on the intended flaw.
 
 import {
+  ACK_WANTED,
   createCommitEntry,
   createCommitToken,
   createJoin,
@@ -12,9 +13,18 @@ import {
   createTokenHoldCancel,
   FRAME_SIZE_MAX,
   MessageType,
+  Probe,
   type WireGeneration,
 } from '../../base/wire/generation.js'
+import {
+  BORROWER_SHIFT,
+  COUNT_SHIFT,
+  FAST_PATH_BITS,
+  ON_FLAG,
+  WILL_PARK_FLAG,
+} from '../../engine/totem/ordering/fast-path/token-fields.js'
 import { ORDINARY, WRAPPER } from '../../engine/totem/ordering/receive-log.js'
+import { SHORTCUT_PACKETS } from '../packet-tap.js'
 import type { Prng } from '../prng.js'
 import type { Kind } from './captures.js'
 import type { PayloadForge } from './payload.js'
@@ -22,6 +32,8 @@ import type { Values } from './values.js'
 
 /** The maximum number of fields mutated in one message. */
 const CHANGES_MAX = 3
+/** The fraction of the changes to tokens and multicasts that hit the fields of the fast path, if the ring uses it. */
+const FAST_PATH_CHANGES = 0.35
 
 /** The datagram that is being made. */
 export interface DatagramDraft {
@@ -38,12 +50,15 @@ export interface MessageForgeOptions {
   /** Longest datagram that members send. */
   readonly frameSize: number
   readonly datagram: DatagramDraft
+  readonly hasFastPath?: boolean
 }
 
 export class MessageForge {
   readonly token = createOrfToken()
   readonly mcast = createMcastHeader()
   readonly merge = createMergeDetect()
+  /** A probe of the fast path. */
+  readonly probe = createMergeDetect()
   readonly join = createJoin()
   readonly commit = createCommitToken()
   readonly cancel = createTokenHoldCancel()
@@ -55,6 +70,7 @@ export class MessageForge {
   readonly #payloads: PayloadForge
   readonly #frameSize: number
   readonly #datagram: DatagramDraft
+  readonly #hasFastPath: boolean
 
   constructor(options: MessageForgeOptions) {
     this.wire = options.wire
@@ -64,6 +80,7 @@ export class MessageForge {
     this.#payloads = options.payloads
     this.#frameSize = options.frameSize
     this.#datagram = options.datagram
+    this.#hasFastPath = options.hasFastPath ?? false
   }
 
   /** Fills the record for `kind` from a datagram. A multicast's payload is copied to the buffer. */
@@ -81,6 +98,8 @@ export class MessageForge {
         return wire.readMcast(bytes, 0, length, this.mcast)
       case 'memb_merge_detect':
         return wire.readMergeDetect(bytes, 0, length, this.merge)
+      case 'fast path probe':
+        return wire.readMergeDetect(bytes, 0, length, this.probe)
       case 'memb_join':
       case 'memb_join (leave)':
         return wire.readJoin(bytes, 0, length, this.join)
@@ -124,6 +143,9 @@ export class MessageForge {
         this.merge.systemFrom = values.processor()
         values.ring(this.merge.ring)
         break
+      case 'fast path probe':
+        this.#changeProbe(-1)
+        break
       case 'memb_join':
       case 'memb_join (leave)':
         this.join.nodeId = values.nodeId()
@@ -154,12 +176,28 @@ export class MessageForge {
     for (let changes = 1 + this.#prng.int(CHANGES_MAX); changes > 0; changes--) this.#changeOne(kind)
   }
 
+  /** Alters what the fast path reads in a token, a multicast or one of its probes. */
+  changeFastPath(kind: Kind): void {
+    if (kind === 'orf_token') this.#changeFastPathBits()
+    else if (kind === 'mcast') this.mcast.guarantee ^= ACK_WANTED
+    else
+      for (let left = 1 + this.#prng.int(CHANGES_MAX); left > 0; left--)
+        this.#changeProbe(this.#prng.pick([0, 1, 4, 5]))
+  }
+
   #changeOne(kind: Kind): void {
     const values = this.#values
     const prng = this.#prng
+    if (this.#hasFastPath && (kind === 'orf_token' || kind === 'mcast') && prng.chance(FAST_PATH_CHANGES)) {
+      this.changeFastPath(kind)
+      return
+    }
     switch (kind) {
       case 'orf_token':
         this.#changeToken(prng.int(9))
+        break
+      case 'fast path probe':
+        this.#changeProbe(prng.int(6))
         break
       case 'mcast':
       case 'mcast (wrapper)': {
@@ -208,6 +246,39 @@ export class MessageForge {
         values.ring(this.cancel.ring)
         break
     }
+  }
+
+  #changeFastPathBits(): void {
+    const prng = this.#prng
+    const position = (): number => prng.pick([0, 0, 1, 2, prng.int(6), 0x7f])
+    const flags = prng.pick([0, ON_FLAG, WILL_PARK_FLAG, ON_FLAG | WILL_PARK_FLAG])
+    const bits = flags | (position() << COUNT_SHIFT) | (position() << BORROWER_SHIFT)
+    this.token.retransFlag = (this.token.retransFlag & ~FAST_PATH_BITS) | bits
+    // Otherwise it would be dropped as a copy.
+    this.token.tokenSeq = this.#values.tokenSeq()
+  }
+
+  /** Mutates one field of the fast path's probe, or all fields if `field` is -1. */
+  #changeProbe(field: number): void {
+    const values = this.#values
+    const prng = this.#prng
+    const { probe } = this
+    const value = (): number => (prng.chance(0.5) ? values.seq() : values.tokenSeq())
+    if (field === 0 || field < 0) probe.probe = Probe[prng.pick(SHORTCUT_PACKETS)]
+    if (field === 1 || field < 0) probe.nodeId = values.nodeId()
+    if (field === 2 || field < 0) probe.systemFrom = values.processor()
+    if (field === 3 || field < 0) values.ring(probe.ring)
+    if (field === 4 || field < 0) probe.values = Array.from({ length: prng.pick([0, 1, 1, 2, 2, 3]) }, value)
+    // A value next to a real one names another visit, loan or round.
+    if (field === 5) probe.values = probe.values?.map(real => (real + prng.int(5) - 2) >>> 0)
+  }
+
+  #encodeProbe(): void {
+    const { probe, wire } = this
+    const datagram = this.#datagram
+    const isDirect = probe.probe === Probe.directMessage
+    datagram.len = wire.writeMergeDetect(isDirect ? { ...probe, values: undefined } : probe, datagram.buf, 0)
+    if (isDirect) datagram.len += this.#payloads.writeDirect(datagram.buf, datagram.len, wire.littleEndian)
   }
 
   /** Turns the multicast into a forwarded frame, or into a part of one whose fields often match its length. */
@@ -270,6 +341,9 @@ export class MessageForge {
       case 'memb_merge_detect':
         datagram.len = wire.writeMergeDetect(this.merge, buf, 0)
         break
+      case 'fast path probe':
+        this.#encodeProbe()
+        break
       case 'memb_join':
       case 'memb_join (leave)':
         this.join.leave = kind === 'memb_join (leave)'
@@ -295,6 +369,9 @@ export class MessageForge {
         break
       case 'memb_merge_detect':
         this.merge.systemFrom = 0
+        break
+      case 'fast path probe':
+        this.probe.systemFrom = 0
         break
       case 'memb_join':
       case 'memb_join (leave)':

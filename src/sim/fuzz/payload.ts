@@ -17,6 +17,7 @@ import {
   writeCpgPartialMcastHeader,
   writeCpgProc,
 } from '../../base/wire/cpg.js'
+import { DIRECT_RECEIPT_TYPE } from '../../base/wire/cpg-safety-ipc.js'
 import { writeU16, writeU32 } from '../../base/wire/cursor.js'
 import { createRingId, type WireGeneration } from '../../base/wire/generation.js'
 import {
@@ -42,6 +43,8 @@ const ANY_LENGTH_MAX = 200
 /** Longer than any message header. Corrupting a byte within this length is likely to hit a field. */
 const FIELDS_LENGTH = 240
 const MESSAGE_ROOM = 8192
+/** The magic and the version of a replica's message, and its type. */
+const RECEIPT_START = Uint8Array.of(0x52, 0x4d, 2, DIRECT_RECEIPT_TYPE)
 
 export class PayloadForge {
   /** The category of the most recently written payload. */
@@ -81,6 +84,23 @@ export class PayloadForge {
     const [fragmented, continuation] = this.#fragmentation()
     writePacketHeader(buf, off, fragmented, continuation, count, little)
     return this.#spoil(buf, off, data - off, room, count, little)
+  }
+
+  /** Writes the payload of a direct message, which is one service message, and returns its length. */
+  writeDirect(buf: Uint8Array, off: number, little: boolean): number {
+    const { prng } = this.#values
+    const length = prng.chance(0.5) ? this.#writeReceipt(buf, off, little) : this.#writeService(buf, off, little)
+    if (prng.chance(0.3)) writeU32(buf, off + prng.int(Math.min(length, FIELDS_LENGTH)), this.#values.u32(), little)
+    return length
+  }
+
+  #writeReceipt(buf: Uint8Array, off: number, little: boolean): number {
+    const { group, pid } = this.#process()
+    const length = this.#values.prng.int(ANY_LENGTH_MAX)
+    const header = writeCpgMcastHeader(group, pid, length, this.#values.nodeId(), 1, buf, off, little)
+    buf.fill(0x41, off + header, off + header + length)
+    buf.set(RECEIPT_START, off + header)
+    return header + length
   }
 
   /** Chooses the fragment fields. Most packets are unfragmented, because only complete messages reach the services. */

@@ -16,6 +16,9 @@ export const LARGEST_RING = 16
  */
 const FAIL_RECV_VISITS = 100
 
+/** The rings of even seeds have these parameters. */
+const FAST_PATH = { usesFastPath: true, parksToken: true, repeatsEarly: true }
+
 export function fuzzTimers(): TotemParameters {
   return { ...SHORT_TIMERS, failRecvConst: FAIL_RECV_VISITS, forwardsBulk: true }
 }
@@ -30,13 +33,14 @@ export function choosePlan(
   const large = prng.chance(0.3)
   const ids = new Set<number>()
   while (ids.size < size) ids.add(large ? 1 + prng.int(NON_MEMBERS - 1) : ids.size + 1)
+  const hasFastPath = wire === undefined && seed % 2 === 0
   const mixed = prng.chance(0.3)
   return {
     seed,
     nodeIds: [...ids],
     bigEndian: Array.from({ length: size }, () => mixed && prng.chance(0.5)),
     ...(wire === undefined ? {} : { wire }),
-    totem: fuzzTimers(),
+    totem: { ...fuzzTimers(), ...(hasFastPath ? FAST_PATH : {}) },
     firstSeq: prng.chance(0.3) ? NEAR_WRAP : 0,
     conditions: { ...QUIET_NETWORK },
   }

@@ -107,6 +107,12 @@ const SHORT_WAVE_PACKETS = 10
 const SETTLED_WAVES = 0.15
 /** The probability that a wave starts with an honest node requesting a new ring. */
 const REFORMATIONS = 0.4
+/** On a ring with the fast path, this fraction of an insider round attacks only that. */
+const SHORTCUT_SHARE = 0.4
+/** The mean time between two such forgeries. */
+const SHORTCUT_GAP_MS = 2
+/** The time after which the ring is formed again if its fast path is off, as it is for long after a forged token. */
+const FAST_PATH_OFF_MS = 300
 
 export class FuzzSession {
   readonly ring: FuzzRing
@@ -162,6 +168,7 @@ export class FuzzSession {
       payloads: this.#payloads,
       hosts: plan.nodeIds.length,
       frameSize: plan.totem.netMtu,
+      hasFastPath: plan.totem.usesFastPath,
     })
   }
 
@@ -284,8 +291,10 @@ export class FuzzSession {
     this.#checkedRing.local = local
     const workload = this.#programs(new DeafGroups(new Epoch().checker.model))
     for (const host of ring.hosts) workload.hostStarted(ring.now, host)
+    const shortcuts = ring.plan.totem.usesFastPath ? Math.floor(packets * SHORTCUT_SHARE) : 0
+    this.#attackShortcuts(shortcuts)
     if (this.#prng.chance(0.5)) this.#disturb()
-    this.#attack('insider', packets)
+    this.#attack('insider', packets - shortcuts)
     this.#recover()
     workload.close(ring.now)
     this.#checkedRing.checkBounds()
@@ -395,6 +404,23 @@ export class FuzzSession {
       left -= wave
       if (this.#temper !== 'garbage' && this.#temper !== 'payload' && prng.chance(SETTLED_WAVES)) this.#recover()
       else this.#checkedRing.run(this.ring.now + prng.pick([0, 5, 100, 600]) * prng.float())
+    }
+  }
+
+  #attackShortcuts(packets: number): void {
+    const { ring } = this
+    let onAtMs = ring.now
+    for (let left = packets; left > 0; ) {
+      this.#checkedRing.run(ring.now + this.#prng.exponential(SHORTCUT_GAP_MS))
+      if (ring.hosts.some(({ index }) => ring.node(index).ring.isFastPathOn)) {
+        onAtMs = ring.now
+        left -= this.#fire(this.#attacker.shortcut(), false)
+      } else if (ring.now - onAtMs > FAST_PATH_OFF_MS) {
+        this.#reform()
+        this.#recover()
+        onAtMs = ring.now
+        left--
+      }
     }
   }
 

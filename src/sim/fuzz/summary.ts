@@ -1,7 +1,7 @@
 // Fuzzing statistics, by message type and by how the receiving node handled the message.
 
 import type { Label } from './attacker.js'
-import { KINDS } from './captures.js'
+import { FAST_PATH_KINDS } from './captures.js'
 import { PAYLOADS } from './payload.js'
 
 /** The ways in which a node can handle an injected datagram. */
@@ -13,7 +13,7 @@ export const OUTCOMES = ['refused', 'dropped', 'unmoved', 'acted'] as const
  */
 export type Outcome = (typeof OUTCOMES)[number]
 
-export const LABELS: readonly Label[] = [...KINDS, ...PAYLOADS]
+export const LABELS: readonly Label[] = [...FAST_PATH_KINDS, ...PAYLOADS]
 
 export type Tally = Record<Outcome, number>
 

@@ -39,7 +39,7 @@ describe(`${PACKETS} forged packets`, () => {
     )
     assert.ok(summary.packets >= PACKETS)
     // Guard against runs that pass because the forged packets were all dropped or had no effect.
-    for (const label of LABELS) {
+    for (const label of LABELS.filter(label => label !== 'fast path probe')) {
       const tally = summary.tallies.get(label)!
       for (const outcome of OUTCOMES) {
         if (outcome !== 'dropped' && outcome !== 'acted') assert.ok(tally[outcome] > 0, `${label} was never ${outcome}`)
@@ -50,6 +50,13 @@ describe(`${PACKETS} forged packets`, () => {
     }
     for (const [payload, count] of summary.ordered) assert.ok(count > 0, `no ${payload} was put in order`)
     for (const [layer, count] of Object.entries(summary.services)) assert.ok(count > 0, `${layer} refused nothing`)
+  })
+
+  it('in a shorter run leave the members of a ring with the fast path in agreement', () => {
+    const { failure, summary } = new FuzzSession({ seed: 2, packets: 10_000, nodes: 3 }).run()
+    assert.equal(failure, undefined)
+    const { refused, unmoved, acted } = summary.tallies.get('fast path probe')!
+    assert.ok(refused > 0 && unmoved > 0 && acted > 0, `${refused} refused, ${unmoved} unmoved, ${acted} acted`)
   })
 
   for (const generation of LEGACY_NAMES) {
