@@ -20,6 +20,9 @@ const OFF_RUNS = 0.08
 const MIXED_RUNS = 0.05
 /** The runs in which only the fast path's own packets have faults, so that L8 applies. */
 const SHORTCUT_FAULT_RUNS = 0.25
+/** Among the runs with replicas. */
+const STALE_READER_RUNS = 0.08
+const POWER_CUT_RUNS = 0.15
 /** The time from the start until the ring has formed and uses the fast path. */
 const LEAD_MS = 200
 /** The load continues while the last late packets arrive. */
@@ -64,7 +67,7 @@ export function withFastPath(scenario: Scenario, options: ScenarioOptions): Scen
     forMs: prng.between(400, 1600),
   }
   const isGentle = prng.chance(SHORTCUT_FAULT_RUNS)
-  return {
+  const planned: Scenario = {
     ...rest,
     ...(prng.chance(MIXED_RUNS) ? { passive: [prng.pick(hosts)] } : {}),
     ...(prng.chance(0.1) ? { clockRates: hosts.map(() => prng.between(0.9, 1.1)) } : {}),
@@ -77,6 +80,38 @@ export function withFastPath(scenario: Scenario, options: ScenarioOptions): Scen
     faultEndMs: plan.fromMs + plan.forMs,
     workload: { ...chooseWorkload(prng, engine, hosts.length), calmFromMs: plan.fromMs + plan.forMs + AFTERMATH_MS },
   }
+  if (isGentle || planned.workload.replicas === undefined || hosts.length < 3) return planned
+  if (prng.chance(STALE_READER_RUNS)) return withStaleReader(planned, plan)
+  return prng.chance(POWER_CUT_RUNS) ? withPowerCut(planned, plan) : planned
+}
+
+/**
+ * A partitioned node has a far longer token timeout than the others, which form a ring and commit writes before it
+ * notices. Only its rounds then keep its reads linearizable.
+ */
+function withStaleReader(scenario: Scenario, { prng, hosts, fromMs, forMs }: Plan): Scenario {
+  const { tokenTimeoutMs, consensusMs } = scenario.totem
+  const host = prng.pick(hosts)
+  const cutMs = 2 * tokenTimeoutMs + consensusMs
+  const atMs = fromMs + prng.between(0, forMs)
+  const sides = [[host], hosts.filter(other => other !== host)]
+  return {
+    ...scenario,
+    misconfigured: [{ host, totem: { tokenTimeoutMs: cutMs } }],
+    faults: [...scenario.faults.slice(0, 1), { atMs, fault: { kind: 'partition', sides, forMs: cutMs } }],
+    faultEndMs: atMs + cutMs,
+    workload: { ...scenario.workload, calmFromMs: atMs + cutMs },
+  }
+}
+
+/** All hosts lose power while reports of storage are in flight. Only the disks then have the acknowledged writes. */
+function withPowerCut(scenario: Scenario, { prng, hosts }: Plan): Scenario {
+  const after: Trigger = { packet: 'directMessage', nth: 1 + prng.int(10 * hosts.length) }
+  const atMs = prng.between(0, 3 * scenario.conditions.delayMs)
+  const cuts = hosts.map(
+    (host): ScheduledFault => ({ atMs, after, fault: { kind: 'poweroff', host, forMs: prng.between(0, 300) } }),
+  )
+  return { ...scenario, faults: [...scenario.faults, ...cuts] }
 }
 
 /** Most runs have none, because a lost token turns the fast path off for the rest of its ring. */

@@ -1,4 +1,4 @@
-// Decides what the active `packets` faults do to a datagram. Input: the faults, and the kind of the packet that is being
+// Decides what the active `packets` faults do to a datagram. Input: the faults, and the kind of the packet being
 // sent. Output: the delays of the datagram's copies, and counts. Must not depend on how datagrams travel.
 
 import type { Counts } from './counts.js'
@@ -12,7 +12,7 @@ export type PacketFault = Extract<Fault, { kind: 'packets' }>
 export const PACKET_FATES = ['lost', 'late', 'duplicated', 'withheld'] as const
 export type PacketFate = (typeof PACKET_FATES)[number]
 
-/** The probability that withheld datagrams arrive when their receiver changes state. The others wait for a later one. */
+/** The probability that withheld datagrams arrive at one state change of their receiver. */
 const RELEASE_CHANCE = 0.35
 
 export class PacketFaults {

@@ -11,7 +11,7 @@ import type { Process, ProcessOnRing, TraceModel } from './model.js'
 /** Allows for the rounding of a host's clock, and for its delay of a timer that is already due. */
 const TIMER_SLACK_MS = 0.1
 
-/** What one process has done on its installed ring. Steps are those of the checker's logical clock. */
+/** The activity of one process on its installed ring. Steps are those of the checker's logical clock. */
 class Member {
   isOperational = true
   /** The last step at which the process, while operational, answered another member or passed the token on. */
