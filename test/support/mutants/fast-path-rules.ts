@@ -57,6 +57,8 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
   ],
   'during a backlog': [['a backlog is light', set('backlog-ends-fast-path', '$1')]],
   'at a high rate': [['any rate is light', skip('load-ends-fast-path')]],
+  'save as many frames': [['direct messages earn no credit', set('direct-messages-offset-load', '0')]],
+  'sends in a loop': [['a loop keeps borrowing', skip('loop-prefers-rotation')]],
   'returns after a burst': [['the ordered reports count as load', force('slow-path-load-does-not-count', true)]],
   'does not hasten the removal': [['a lasting gap keeps the token moving', skip('lasting-gap-ends-fast-path')]],
   'of the same visit asks for': [['a token stays without a hold timer', skip('wanted-token-is-not-parked')]],

@@ -7,6 +7,8 @@ import { seqLess } from '../../sequence.js'
 import type { FastPathContext } from './context.js'
 
 export class Acknowledgements {
+  /** When this node's frames last became safe. */
+  ownSafeAt = Number.NEGATIVE_INFINITY
   readonly #context: FastPathContext
   /** How far each member has acknowledged, counted like `SafeLine.position`, which neither wraps nor resets. */
   #acknowledged: number[] = []
@@ -51,6 +53,7 @@ export class Acknowledgements {
     }
     if (this.#ownSeq === undefined || seqLess(safe.seq, this.#ownSeq)) return
     this.#ownSeq = undefined
+    this.ownSafeAt = context.environment.timers.now
     context.multicast(Probe.safeNotice, [safe.seq])
   }
 

@@ -14,14 +14,28 @@ export const FAST_PATH_MEMBERS_MAX = 64
 export const LIGHT_FRAMES_MAX = 4
 /**
  * The fast path spends datagrams to save delays, which does not pay once processors are the limit. The load is a leaky
- * bucket of this node's frames and, while the fast path is on, of all frames of the ring. So its own count twice.
+ * bucket of the ring's frames, in which a node counts its own twice.
  */
 export const LIGHT_FRAMES_PER_MS = 1
 export const BUSY_LOAD = 64
+/**
+ * How long an overflow of the bucket lasts. The load is not measured meanwhile: without the fast path, every member
+ * orders a report for each write, which would keep it off.
+ */
+export const BUSY_MS = 1000
+/** A direct message saves an ordered one, so it makes up for a frame of this node. */
+const DIRECT_MESSAGE_CREDIT = 2
 /** Members that have not installed the ring yet still use the token's field. */
 const SETTLING_VISITS = 2
 /** A loan and its acknowledgements take this many message delays. A rotation takes one for each member. */
 const LOAN_DELAYS = 4
+
+/**
+ * A client that takes and releases locks in a loop needs two loans for each, but only one rotation, because the token
+ * lingers for it. Such a loop is this many loans in a row, each asked for at once, without a direct message.
+ */
+export const LOOP_LOANS = 8
+export const LOOP_PAUSE_MS = 0.5
 
 export class Agreement {
   /** True if all members, this one included, were willing when the token last passed them. */
@@ -29,8 +43,11 @@ export class Agreement {
   readonly #context: FastPathContext
   #visits = 0
   #load = 0
-  #isBusy = false
+  #busyUntil = Number.NEGATIVE_INFINITY
+  /** The count of direct messages at the last measurement. */
+  #loadMessages = 0
   #loadAt = 0
+  #loopLoans = 0
   #loadSeq = 0
   /** The fast path's bits of the token of this visit, on arrival. */
   #arrived = 0
@@ -45,8 +62,9 @@ export class Agreement {
   }
 
   get isBusy(): boolean {
+    const { environment, ordering } = this.#context
     // rule: backlog-ends-fast-path
-    return this.#isBusy || this.#context.ordering.outbox.waiting > LIGHT_FRAMES_MAX
+    return environment.timers.now < this.#busyUntil || ordering.outbox.waiting > LIGHT_FRAMES_MAX
   }
 
   ringInstalled(): void {
@@ -59,17 +77,28 @@ export class Agreement {
     this.#isRotationWanted = true
   }
 
+  /** Call this for each loan, before `measure`. `pauseMs` is the time from its last safe frame to this node's request. */
+  loanUsed(pauseMs: number): void {
+    const { environment, members, counts } = this.#context
+    const isInLoop = pauseMs >= 0 && pauseMs <= LOOP_PAUSE_MS && counts.directMessages === this.#loadMessages
+    this.#loopLoans = isInLoop && members.length < 2 * LOAN_DELAYS ? this.#loopLoans + 1 : 0
+    // rule: loop-prefers-rotation
+    if (this.#loopLoans >= LOOP_LOANS) this.#busyUntil = environment.timers.now + BUSY_MS
+  }
+
   /** Call this after each visit and loan, with the number of frames that this node has sent. */
   measure(sent: number): void {
-    const { environment, ordering } = this.#context
+    const { environment, ordering, counts } = this.#context
     const { now } = environment.timers
-    // Without the fast path, every member orders a report for each write. That load would keep the fast path off.
+    const frames = ((ordering.log.aru - this.#loadSeq) >>> 0) + sent
+    // rule: direct-messages-offset-load
+    const credit = DIRECT_MESSAGE_CREDIT * (counts.directMessages - this.#loadMessages)
+    const load = Math.max(0, this.#load + frames - credit - (now - this.#loadAt) * LIGHT_FRAMES_PER_MS)
     // rule: slow-path-load-does-not-count
-    const ringFrames = this.isOn ? (ordering.log.aru - this.#loadSeq) >>> 0 : 0
-    const frames = ringFrames + sent
-    this.#load = Math.max(0, Math.min(this.#load + frames - (now - this.#loadAt) * LIGHT_FRAMES_PER_MS, 2 * BUSY_LOAD))
+    this.#load = this.isOn ? load : 0
     // rule: load-ends-fast-path
-    this.#isBusy = this.#load >= BUSY_LOAD || (this.#isBusy && this.#load > 0)
+    if (this.#load >= BUSY_LOAD) this.#busyUntil = now + BUSY_MS
+    this.#loadMessages = counts.directMessages
     this.#loadAt = now
     this.#loadSeq = ordering.log.aru
   }

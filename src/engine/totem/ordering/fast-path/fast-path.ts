@@ -329,6 +329,7 @@ export class FastPath implements VisitShortcuts {
     const { upper, stats, timers, observer } = this.#environment
     const { log, outbox } = this.#ordering
     observer?.loanUsed?.(token.seq)
+    this.#agreement.loanUsed(this.#wantsSince - this.#acknowledgements.ownSafeAt)
     upper.flushPacking()
     this.#endLoan()
     const allowed = Math.min(LIGHT_FRAMES_MAX, timers.parameters.maxMessages)

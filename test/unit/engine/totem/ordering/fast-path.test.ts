@@ -5,8 +5,10 @@ import { describe, it } from 'node:test'
 import {
   Agreement,
   BUSY_LOAD,
+  BUSY_MS,
   FAST_PATH_MEMBERS_MAX,
   LIGHT_FRAMES_MAX,
+  LOOP_LOANS,
 } from '../../../../../src/engine/totem/ordering/fast-path/agreement.js'
 import { DIRECT_BYTES_MAX, LOAN_BYTES_MAX } from '../../../../../src/engine/totem/ordering/fast-path/fast-path.js'
 import { LENT_FRAMES_MAX } from '../../../../../src/engine/totem/ordering/fast-path/lender.js'
@@ -314,23 +316,47 @@ describe('the fast path', () => {
     assert.equal(ring.node(2).ring.isFastPathOn, false)
   })
 
-  it('is off at a high rate of frames, and returns afterwards', () => {
-    const ring = new FastPathRing(3)
+  /** Node 2 sends a message every half ms, on a fast network. */
+  function sendQuickly(withDirectMessages: boolean): FastPathRing {
+    const ring = new FastPathRing(9)
     ring.network.transitMs = (from, to) => (from === to ? 0 : 0.1)
     for (let i = 0; i < BUSY_LOAD; i++) {
       ring.submit(2, 'm')
+      if (withDirectMessages) ring.node(2).ring.sendDirect(new Uint8Array(1), 0, 1)
       ring.network.run(0.5)
     }
-    assert.deepEqual(isOn(ring), [false, false, false])
-    ring.network.run(5 * FAST_PATH.holdMs)
-    assert.deepEqual(isOn(ring), [true, true, true])
+    return ring
+  }
+
+  it('is off at a high rate of frames, and returns afterwards', () => {
+    const ring = sendQuickly(false)
+    assert.ok(!isOn(ring).includes(true))
+    ring.network.run(BUSY_MS + 4 * FAST_PATH.holdMs)
+    assert.ok(!isOn(ring).includes(false))
+  })
+
+  it('stays on at that rate if direct messages save as many frames', () => {
+    assert.ok(!isOn(sendQuickly(true)).includes(false))
+  })
+
+  it('is off for a client that sends in a loop, unless a rotation takes as long as two loans', () => {
+    const isOnAfterLoop = (size: number, pauseMs: number) => {
+      const ring = new FastPathRing(size)
+      for (let i = 0; i <= LOOP_LOANS + 1; i++) {
+        ring.submit(2, `m${i}`)
+        ring.until(() => ring.isSafe(2, `m${i}`))
+        ring.network.run(pauseMs)
+      }
+      return ring.node(2).ring.isFastPathOn
+    }
+    assert.deepEqual([isOnAfterLoop(7, 0), isOnAfterLoop(8, 0), isOnAfterLoop(7, 1)], [false, true, true])
   })
 
   it('returns after a burst although each write then orders a report from every member', () => {
     const ring = new FastPathRing(5)
     ring.network.transitMs = (from, to) => (from === to ? 0 : 0.1)
     for (let i = 0; i < 200; i++) ring.node(2).send('burst')
-    for (let i = 0; i < 100; i++) {
+    for (let i = 0; i < BUSY_MS / 4; i++) {
       ring.submit(2, 'write')
       ring.network.run(2.5)
       for (const id of ring.ids) if (!ring.node(id).ring.isFastPathOn) ring.submit(id, 'report')
