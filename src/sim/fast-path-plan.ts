@@ -23,6 +23,8 @@ const SHORTCUT_FAULT_RUNS = 0.25
 /** Among the runs with replicas. */
 const STALE_READER_RUNS = 0.08
 const POWER_CUT_RUNS = 0.15
+/** Enough for the others to form a ring and a term after a power cut. */
+const LATE_RETURN_MS = 3000
 /** The time from the start until the ring has formed and uses the fast path. */
 const LEAD_MS = 200
 /** The load continues while the last late packets arrive. */
@@ -91,27 +93,40 @@ export function withFastPath(scenario: Scenario, options: ScenarioOptions): Scen
  */
 function withStaleReader(scenario: Scenario, { prng, hosts, fromMs, forMs }: Plan): Scenario {
   const { tokenTimeoutMs, consensusMs } = scenario.totem
-  const host = prng.pick(hosts)
   const cutMs = 2 * tokenTimeoutMs + consensusMs
   const atMs = fromMs + prng.between(0, forMs)
-  const sides = [[host], hosts.filter(other => other !== host)]
+  const sides = [[0], hosts.slice(1)]
   return {
     ...scenario,
-    misconfigured: [{ host, totem: { tokenTimeoutMs: cutMs } }],
+    // The reader is the first host, at any position in the ring.
+    nodeIds: prng.shuffled(scenario.nodeIds),
+    misconfigured: [{ host: 0, totem: { tokenTimeoutMs: cutMs } }],
     faults: [...scenario.faults.slice(0, 1), { atMs, fault: { kind: 'partition', sides, forMs: cutMs } }],
     faultEndMs: atMs + cutMs,
-    workload: { ...scenario.workload, calmFromMs: atMs + cutMs },
+    workload: {
+      ...scenario.workload,
+      calmFromMs: atMs + cutMs,
+      replicas: { ...scenario.workload.replicas!, readers: 1 },
+    },
   }
 }
 
-/** All hosts lose power while reports of storage are in flight. Only the disks then have the acknowledged writes. */
+/**
+ * All hosts lose power while reports of storage are in flight, and one returns late. The disks of the others must then
+ * have every acknowledged write.
+ */
 function withPowerCut(scenario: Scenario, { prng, hosts }: Plan): Scenario {
   const after: Trigger = { packet: 'directMessage', nth: 1 + prng.int(10 * hosts.length) }
   const atMs = prng.between(0, 3 * scenario.conditions.delayMs)
+  const late = prng.pick(hosts)
   const cuts = hosts.map(
-    (host): ScheduledFault => ({ atMs, after, fault: { kind: 'poweroff', host, forMs: prng.between(0, 300) } }),
+    (host): ScheduledFault => ({
+      atMs,
+      after,
+      fault: { kind: 'poweroff', host, forMs: host === late ? LATE_RETURN_MS : prng.between(0, 50) },
+    }),
   )
-  return { ...scenario, faults: [...scenario.faults, ...cuts] }
+  return { ...scenario, faults: [...scenario.faults, ...cuts], faultEndMs: scenario.faultEndMs + LATE_RETURN_MS }
 }
 
 /** Most runs have none, because a lost token turns the fast path off for the rest of its ring. */

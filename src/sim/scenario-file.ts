@@ -131,10 +131,11 @@ const readReplicas = object<ReplicaPlan>(
     agreed: whole(0, LARGEST_CLUSTER),
     gapMs: number(0.1, LONGEST_MS),
     reads: probability,
+    readers: whole(0, LARGEST_CLUSTER),
     churn: probability,
     chunkBytes: whole(1, LONGEST_MESSAGE / 2),
   },
-  { committed: undefined, diskMs: undefined, agreed: undefined, reads: undefined },
+  { committed: undefined, diskMs: undefined, agreed: undefined, reads: undefined, readers: undefined },
 )
 
 const readSlow = object<SlowPlan>({
@@ -315,7 +316,7 @@ export function readScenario(value: unknown): Scenario {
   const { replicas } = scenario.workload
   if (replicas?.committed && !replicas.majority)
     throw new DataError('workload.replicas.committed', 'needs the majority')
-  for (const field of ['diskMs', 'agreed', 'reads'] as const) {
+  for (const field of ['diskMs', 'agreed', 'reads', 'readers'] as const) {
     if (replicas?.[field] !== undefined && !replicas.committed)
       throw new DataError(`workload.replicas.${field}`, 'needs replicas that acknowledge on commit')
   }

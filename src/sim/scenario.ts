@@ -76,6 +76,8 @@ export interface ReplicaPlan {
   readonly gapMs: number
   /** The fraction of calls that are linearizable reads, which requires `committed`. Defaults to a tenth. */
   readonly reads?: number
+  /** The number of hosts, from the first, that only read with barriers. A pending command keeps reads in the log. */
+  readonly readers?: number
   /** The probability per command that the replica exits instead, and is replaced later. */
   readonly churn: number
   /** The chunk size of a state transfer, in bytes. */
