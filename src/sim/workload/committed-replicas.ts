@@ -51,6 +51,7 @@ class CommittedReplica implements CpgListener, SimReplica {
   waiting = 0
   #members: readonly string[] = []
   readonly #syncedReads: number
+  readonly #onlyReads: boolean
   /** While a report of storage is delivered: what a write that it commits counts as. */
   #commitCounted: string | undefined
   /** The running report timer. Each start makes a new one. */
@@ -72,7 +73,8 @@ class CommittedReplica implements CpgListener, SimReplica {
     this.#context = context
     this.#isAtRest = isAtRest
     this.#disk = disk
-    this.#syncedReads = plan.reads ?? SYNCED_READS
+    this.#onlyReads = host.index < (plan.readers ?? 0)
+    this.#syncedReads = this.#onlyReads ? 1 : (plan.reads ?? SYNCED_READS)
     this.#checker = committed
     this.host = host
     this.pid = pid
@@ -190,7 +192,7 @@ class CommittedReplica implements CpgListener, SimReplica {
     const reject = (): void => {
       this.waiting--
     }
-    if (this.#reads % 2 === 0 || this.core.state !== 'active') this.core.sync(resolve, reject)
+    if ((this.#reads % 2 === 0 && !this.#onlyReads) || this.core.state !== 'active') this.core.sync(resolve, reject)
     else this.#majority.read(resolve, reject)
   }
 
