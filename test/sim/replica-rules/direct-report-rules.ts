@@ -9,7 +9,11 @@ const DISK_ERROR: History = 'a disk error voids the reports in flight'
 const TRANSFER: History = 'reports are ordered during a transfer'
 
 export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, history: History, change: Change])[] = [
-  ['a term beside a C daemon is steady', 'reports are ordered beside a C daemon', skip('steady-needs-this-release')],
+  [
+    'reports are put off beside a C daemon',
+    'reports are ordered beside a C daemon',
+    skip('direct-reports-need-this-release'),
+  ],
   ['a term is steady during a transfer', TRANSFER, skip('steady-needs-all-holders')],
   [
     'a term is steady during a change of voters',
@@ -67,7 +71,22 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
   [
     'a replica without a directory waits only after a report',
     'so does a replica without a directory that has lost all of them',
-    set('diskless-replica-awaits-reports', '0'),
+    set('new-entry-awaits-reports', '0'),
+  ],
+  [
+    'reports are requested only in a steady term',
+    'so does a replica whose term is not steady when its timer expires',
+    rewrite('unsteady-replica-requests-reports', '{ $it; if (!this.#direct.isSteady) return false }'),
+  ],
+  [
+    'a late ordered report causes a takeover',
+    'a stalled disk causes a takeover only when a write waits for it',
+    skip('committed-write-needs-no-takeover'),
+  ],
+  [
+    'a withdrawn report counts as late',
+    'a failed disk causes a takeover without a write',
+    set('withdrawn-report-allows-takeover', 'true'),
   ],
   [
     'reports are put off for good',

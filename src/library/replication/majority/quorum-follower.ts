@@ -211,8 +211,8 @@ export class QuorumFollower {
 
   /** True if a majority needs a sick disk, and waits for a write that this replica's disk has completed. */
   get #waitsForSickDisks(): boolean {
-    const { group, memory, journal, options, follows, blockingReason } = this.#core
-    const { voters, directoryIds, isDurable, features, openedAt } = memory.log
+    const { group, memory, journal, options, follows, blockingReason, awaitsDisks } = this.#core
+    const { voters, directoryIds, isDurable, features, openedAt, committed } = memory.log
     const { sickDisks } = group
     const { nodeId } = options.self
     if (!voters.some(voter => sickDisks.has(voter)) || !isDurable || !hasRule(features.level, 'sickDiskTakeover'))
@@ -221,6 +221,10 @@ export class QuorumFollower {
     const healthy = group.members.map(member => member.nodeId).filter(node => !sickDisks.has(node))
     if (countVoters(voters, new Set(healthy)) >= majorityOf(voters)) return false
     if (!follows) return blockingReason?.kind === 'disk' && !blockingReason.nodes.includes(nodeId)
+    // Ordered reports lag behind a commit by direct ones. A report that is withdrawn after a disk error does not lag.
+    const mayLag = !options.service?.commitsInMemory && /* rule: withdrawn-report-allows-takeover */ !awaitsDisks
+    // rule: committed-write-needs-no-takeover
+    if (mayLag && journal.storedLength <= committed) return false
     return journal.storedLength >= openedAt && journal.storedLength > group.storedLength(voters, directoryIds)
   }
 

@@ -9,6 +9,7 @@ import { Script } from './script.js'
 const maps = MODES['direct-maps']
 const locks = MODES['direct-locks']
 const voters = MODES['direct-voters']
+const twoNodes = MODES['direct-two-nodes']
 /** The offsets of two fields of a report. */
 const DIRECTORY_INCARNATION_AT = 36
 const CHECKSUM_AT = 40
@@ -52,7 +53,7 @@ class ReportScript extends Script {
     return this
   }
 
-  give(node: number, kind: 'disk error' | 'flush' | 'probe' | 'depart'): this {
+  give(node: number, kind: 'disk error' | 'disk stall' | 'flush' | 'probe' | 'depart'): this {
     this.cluster.input(node - 1, inputOf({ kind }))
     return this.run()
   }
@@ -144,6 +145,67 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('pause direct 3', 'write 1')
       .run('report timeout 3')
       .assertApplied(3, 'a b c '),
+
+  'so does a replica whose disk has failed': (code: ReplicaCode) =>
+    new ReportScript(code, maps)
+      .run('write 1')
+      .give(3, 'disk error')
+      .run('pause direct 3', 'write 3')
+      .run('report timeout 3')
+      .assertApplied(3, 'a b c '),
+
+  'so does a replica whose own report the engine has ordered': (code: ReplicaCode) =>
+    new ReportScript(code, maps)
+      .run('write 1')
+      .run('pause direct 3', 'pause disk 3', 'write 3')
+      .run('direct: switch', 'resume disk 3')
+      .run('report timeout 3')
+      .assertApplied(3, 'a b c '),
+
+  'so does a replica whose term is not steady when its timer expires': (code: ReplicaCode) =>
+    storedByTwo(code, voters)
+      .run('pause send 2', '1 toggles voter 3')
+      .run('resume direct 1')
+      .forgetSent()
+      .run('report timeout 1')
+      .assertSent(['STORED_REQUEST 1']),
+
+  'a replica that has no checksum from a frozen one counts direct reports': (code: ReplicaCode) =>
+    new ReportScript(code, maps)
+      .run('kill 3')
+      .wait(2)
+      .run('stall 2')
+      .run('start 3')
+      .wait(10)
+      .run('write 3')
+      .assertApplied(3, 'a b '),
+
+  'a replica that has no checksum from one without a directory can flush': (code: ReplicaCode) =>
+    new ReportScript(code, { ...locks, nodes: [1, 2, 3, 4], nonVoter: 4, diskless: 4 })
+      .run('kill 3')
+      .wait(2)
+      .run('start 3')
+      .run('write 3')
+      .forgetSent()
+      .give(3, 'flush')
+      .assertSent(['STORED_REQUEST 3', 'STORED 1', 'STORED 2']),
+
+  'a stalled disk causes a takeover only when a write waits for it': (code: ReplicaCode) =>
+    new ReportScript(code, twoNodes)
+      .run('write 1')
+      .forgetSent()
+      .give(2, 'disk stall')
+      .assertSent(['DISK 2'])
+      .run('pause disk 2', 'write 1')
+      .assertSent(['OPEN 1'], /OPEN/),
+
+  'a failed disk causes a takeover without a write': (code: ReplicaCode) =>
+    new ReportScript(code, twoNodes)
+      .run('write 1')
+      .run('pause disk 2')
+      .forgetSent()
+      .give(2, 'disk error')
+      .assertSent(['OPEN 1'], /OPEN/),
 
   'an ordered report and a direct one are a majority': (code: ReplicaCode) =>
     new ReportScript(code, maps)

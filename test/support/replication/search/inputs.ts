@@ -27,6 +27,7 @@ type Event =
   | { readonly kind: 'voter'; readonly nodeId: number; readonly isVoter: boolean }
   | { readonly kind: 'torn' | 'send' | 'promise' | 'disk' | 'timeout' | 'report timeout' | 'tick' | 'read' }
   | { readonly kind: 'depart' | 'overflow' | 'recover' | 'kill' | 'swap' | 'disk error' | 'flush' | 'probe' }
+  | { readonly kind: 'disk stall' }
 
 export type Input = Event & { readonly id: number }
 export type Message = Extract<Input, { kind: 'message' }>

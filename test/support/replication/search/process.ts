@@ -284,6 +284,9 @@ export class ReplicaProcess {
         return replica.forceRecovery()
       case 'disk error':
         return this.#core.storageFailed()
+      case 'disk stall':
+        this.#core.group.sickDisks.isStalled = true
+        return undefined
       case 'flush':
         return replica.watchStored()()
       case 'probe':

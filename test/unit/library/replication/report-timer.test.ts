@@ -60,6 +60,23 @@ describe('the timer for direct reports', () => {
     assert.ok(timeoutMs! < REPORT_TIMEOUT_MS + 5, `${timeoutMs}`)
   })
 
+  it('expires at most at the start if the network and the disks are slow', async () => {
+    for (const delayMs of [5, 10, 20, 30]) {
+      for (const diskMs of [1, 20, 100]) {
+        const waits = new Waits()
+        const expired = []
+        for (let i = 0; i < 100; i++) {
+          const waitMs = (1 + (i % 3)) * delayMs + (i % 7 === 0 ? 1.5 : 1) * diskMs
+          if ((await waits.wait(waitMs, true)).length > 0) expired.push(i)
+        }
+        assert.ok(
+          expired.every(i => i < 3),
+          `${delayMs} ms, ${diskMs} ms: ${expired}`,
+        )
+      }
+    }
+  })
+
   it('has an upper limit', async () => {
     const waits = new Waits()
     for (let i = 0; i < 3; i++) await waits.wait(60_000, true)

@@ -32,10 +32,8 @@ export class DirectReports {
   /** True while nothing but commands depends on the reports of a term that this replica follows. */
   get isSteady(): boolean {
     const context = this.#context
-    const { comparison, group, memory } = context
+    const { group, memory } = context
     if (!context.isCertain || !context.mayCommit || !memory.log.isDurable) return false
-    // rule: steady-needs-this-release
-    if (context.mayHaveGaps || !comparison.areAllComparing) return false
     // rule: steady-needs-all-holders
     if (group.holders.length !== group.members.length) return false
     // rule: steady-needs-secured-changes
@@ -44,11 +42,10 @@ export class DirectReports {
 
   /** The length that should be committed soon, unless a direct report is lost; 0 if there is none. */
   get awaitedLength(): number {
-    const { memory, options } = this.#context
-    const { committed, point } = memory.log
-    // A replica with a directory gets at least its own report.
-    // rule: diskless-replica-awaits-reports
-    let length = this.hasCommitted && options.directoryId === undefined ? point.length : 0
+    const { committed, point } = this.#context.memory.log
+    // A replica may get no direct report at all: its own disk may be missing, slow or broken.
+    // rule: new-entry-awaits-reports
+    let length = this.hasCommitted ? point.length : 0
     for (const report of this.#reports) length = Math.max(length, Math.min(report.length, point.length))
     return length > committed ? length : 0
   }

@@ -48,8 +48,10 @@ export class LogReports {
 
   /** Asks all followers to do so. Returns true if that needs a message. */
   request(length: number): boolean {
-    if (length <= this.#requestedLength || !this.#direct.isSteady) return false
-    const { options, send } = this.#context
+    const { isCertain, options, send } = this.#context
+    // The term may be steady for the others, though not for this replica.
+    // rule: unsteady-replica-requests-reports
+    if (length <= this.#requestedLength || !isCertain) return false
     this.#requestedLength = length
     this.orderUpTo(length)
     send({ type: GroupMessage.STORED_REQUEST, incarnation: options.self.incarnation, term: this.#term, length })
@@ -100,7 +102,11 @@ export class LogReports {
 
   /** True if the ordered report of this length may wait. */
   #mayPutOff(length: number): boolean {
-    if (!this.#context.usesDirectReports) return false
+    const { comparison, mayHaveGaps, usesDirectReports } = this.#context
+    if (!usesDirectReports) return false
+    // Replicas can disagree on this for a whole term, so it does not keep them from counting the reports of others.
+    // rule: direct-reports-need-this-release
+    if (mayHaveGaps || !comparison.areAllComparing) return false
     // rule: withdrawal-is-ordered
     if (length < this.#orderedLength) return false
     // A majority may have secured a change without this replica, whose readiness and vote depend on its own report.
