@@ -5,8 +5,8 @@ import { describe, it } from 'node:test'
 import { countHistory, createReplicaCounts, HISTORY_KINDS } from '../../src/sim/replicas/campaign.js'
 import { REPLICA_SIGHTS } from '../../src/sim/replicas/checker.js'
 
-/** These reach the same kinds of event as seeds 1 to 50. */
-const SEEDS = [1, 4, 7, 10, 11, 14, 17, 18, 19, 20, 21, 22, 23, 24, 29, 30, 31, 32, 35, 38, 40, 44, 46, 47, 48]
+/** Together, these reach every kind of event. */
+const SEEDS = [1, 4, 7, 10, 11, 14, 17, 18, 19, 20, 21, 22, 23, 24, 29, 30, 31, 32, 35, 38, 40, 44, 46, 47, 48, 166]
 
 describe('replicas that acknowledge on commit', () => {
   it('have one history, and continue when all is repaired', () => {

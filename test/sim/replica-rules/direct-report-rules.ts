@@ -74,6 +74,11 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
     set('new-entry-awaits-reports', '0'),
   ],
   [
+    'direct reports count only after a checksum from every member',
+    'a replica that has no checksum from a frozen one counts direct reports',
+    rewrite('steady-needs-all-holders', '{ $it; if (!context.comparison.areAllComparing) return false }'),
+  ],
+  [
     'reports are requested only in a steady term',
     'so does a replica whose term is not steady when its timer expires',
     rewrite('unsteady-replica-requests-reports', '{ $it; if (!this.#direct.isSteady) return false }'),
