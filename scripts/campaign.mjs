@@ -42,12 +42,6 @@ await runNamed(
       usage: HISTORIES_USAGE,
     },
     {
-      name: 'pacing',
-      what: 'series of durable writes with and without token pacing, under faults',
-      file: 'dist/test/support/pacing/campaign.js',
-      usage: HISTORIES_USAGE,
-    },
-    {
       name: 'votequorum',
       what: 'votequorum against its reference model; resumable',
       file: SIMULATOR,

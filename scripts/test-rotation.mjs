@@ -87,7 +87,6 @@ const SLOW_FILES = {
   'integration/library/saforum/pipelined-writes': 8,
   'integration/library/startup/connect': 4,
   'integration/library/startup/start': 43,
-  'integration/runtime/executive/token-pacer': 9,
   'integration/runtime/ipc/client': 7,
   'integration/scripts/build': 15,
   'integration/scripts/programs': 8,

@@ -99,8 +99,6 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
     stop.abort()
   })
   try {
-    // A node that has joined takes its configuration from the cluster, so this is not a part of it.
-    if (!options.pacesToken) await cluster.cmap.set('totem.token_pacing', { type: 'str', value: 'no' })
     const warn = (message: string): void => log({ level: 'warning', message })
     reportToSystemd(cluster.health, stop.signal, warn).catch(error =>
       warn(`Cannot report to systemd: ${error.message}`),

@@ -65,16 +65,6 @@ export function earlyKindOf(buf: Uint8Array, off: number, len: number): 'record'
   return prefix === RECEIPT_PREFIX || prefix === DIRECT_RECEIPT_PREFIX ? 'receipt' : undefined
 }
 
-const LAST_FIELD = new DataView(new ArrayBuffer(8))
-
-/** The length of the log that the sender of a receipt has stored, which is its last field. */
-export function receiptLength(buf: Uint8Array, off: number, len: number): number {
-  if (len < 8) return 0
-  LAST_FIELD.setUint32(0, readU32(buf, off + len - 8, true), true)
-  LAST_FIELD.setUint32(4, readU32(buf, off + len - 4, true), true)
-  return LAST_FIELD.getFloat64(0, true)
-}
-
 /**
  * A multicast guarantee (cpg-ipc.ts), in addition to the C library's four: the sender is notified when every node has
  * the message. For a fragmented message, only the last fragment's guarantee counts.

@@ -57,7 +57,7 @@ this node:
                            serve that port over HTTPS
   --engine ENGINE          native, dgram (portable), or auto
   --no-fast-path           make every call wait for token rotations, on all nodes
-  --no-token-pacing        never delay the token or watches to speed up a series of writes
+  --no-token-pacing        has no effect
   -v, --verbose            also log routine events
   --version                print the version, and exit
 
@@ -103,7 +103,6 @@ export interface StandaloneOptions {
     readonly listen: { readonly socket: string }
   }
   readonly backupFile: string | undefined
-  readonly pacesToken: boolean
 }
 
 export function parseStandaloneOptions(
@@ -153,7 +152,6 @@ function checkedOptions(options: OptionValues): StandaloneOptions {
     ring: ringOf(options),
     node: nodeOf(options),
     backupFile: options.get('restore'),
-    pacesToken: !options.has('no-token-pacing'),
   }
 }
 

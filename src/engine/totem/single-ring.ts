@@ -516,11 +516,6 @@ export class SingleRing {
     return this.#samples.rotationMs
   }
 
-  /** True after a recent loss, while late tokens are repeated after a short timeout. */
-  get isLossy(): boolean {
-    return this.#ordering.repeats.isLossy
-  }
-
   /** The mean number of messages still queued when recent tokens were forwarded. */
   get meanBacklog(): number {
     return this.#samples.meanBacklog

@@ -43,7 +43,6 @@ import { Reconfiguration } from './reconfiguration.js'
 import { RingIdReserve } from './ring-id-reserve.js'
 import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore, ringsPartsOf } from './setup.js'
 import { sleepMaxMs } from './stall-watch.js'
-import { TokenPacer } from './token-pacer.js'
 import { Tracer } from './tracer.js'
 
 /**
@@ -53,7 +52,6 @@ import { Tracer } from './tracer.js'
 const DRAIN_MS = 1000
 /** Used instead of a membership record number when probing the hosts of nodes that have not joined. */
 const NO_RECORD = 0
-const PACING_KEY = 'totem.token_pacing'
 /** A ring is in use once it has delivered this many packets. On Node.js 20, optimising an idle one wastes CPU. */
 const IN_USE_PACKETS = 50
 /** A flood of joins must not fill the main thread's queue. */
@@ -77,7 +75,6 @@ export class Executive {
   /** The clients: group members in this process, IPC clients on this host, and in-process service connections. */
   readonly #members: LocalMembers
   readonly #lingering: Lingering
-  readonly #pacer: TokenPacer
   readonly #programs: LibraryServer | undefined
   readonly #local: LocalPrograms
   readonly #tracer: Tracer
@@ -132,14 +129,7 @@ export class Executive {
       hostsWanted: hosts => main.tell({ type: 'hostsWanted', record: NO_RECORD, hosts }),
     })
     this.#loop.addWorker(this.#housekeeping())
-    this.#pacer = new TokenPacer(this.#node.nodeId, {
-      now: () => this.#loop.now,
-      awaitRequests: timeoutMs => this.#awaitRequests(timeoutMs),
-      isFastPathOn: () => this.#node.layer.port.fastPath?.isFastPathOn === true,
-    })
-    if (setup.ipc === undefined) this.#startPacer()
     this.#members = new LocalMembers({
-      pacer: this.#pacer,
       cpg: this.#node.cpg,
       nodeId: this.#node.nodeId,
       ringUser: () => main.ringMembers(),
@@ -190,7 +180,6 @@ export class Executive {
       this.#programs?.abort()
       throw error
     }
-    this.#pacer.endWait()
     this.#members.notify()
     const { killedReason, leaveReason } = this.#main
     this.#programs?.close()
@@ -235,7 +224,7 @@ export class Executive {
       nextDeadline: () =>
         earlier(
           earlier(this.#reconfiguration.nextDeadline(), this.#peers.nextDeadline()),
-          earlier(earlier(this.#absences.nextDeadline(), this.#mtu.nextDeadline()), this.#pacer.nextDeadline()),
+          earlier(this.#absences.nextDeadline(), this.#mtu.nextDeadline()),
         ),
       work: now => {
         let worked = this.#reconfiguration.work(now)
@@ -320,8 +309,7 @@ export class Executive {
         if (!this.#isTuned) this.#tuneOnceInUse()
         // Events that this token has made safe need not wait until it is forwarded.
         if (this.#node.ring.isAllSafe) this.#programs?.announce()
-        this.#pacer.tokenCame(now, this.#node.ring.isLossy)
-        if (!this.#pacer.isPacing) this.#lingering.tokenCame()
+        this.#lingering.tokenCame()
       },
       deliveredEarly: () => {
         this.#members.notify()
@@ -354,24 +342,6 @@ export class Executive {
 
   // ---- clients ---------------------------------------------------------------------------------------------------
 
-  #startPacer(): void {
-    const { cpg, map } = this.#node
-    const readSwitch = (): void => {
-      this.#pacer.isEnabled = map.getString(PACING_KEY) !== 'no'
-    }
-    readSwitch()
-    map.track(PACING_KEY, readSwitch)
-    cpg.observer = this.#pacer
-  }
-
-  #awaitRequests(timeoutMs: number): boolean {
-    this.#members.notify()
-    const isRung = this.#main.awaitRing(timeoutMs)
-    this.#loop.clock()
-    if (isRung) this.#members.service()
-    return isRung
-  }
-
   /** Retries the client requests that the ring refused earlier. */
   #resumeRequests(): void {
     this.#members.service()
@@ -382,7 +352,6 @@ export class Executive {
   #membershipChanged({ ring, members, synchronised }: NodeMembership): void {
     this.#loop.transport.ringFormed(members.length)
     this.#peers.ringChanged(members)
-    this.#pacer.ringChanged(members)
     this.#inUseFrom = synchronised ? this.#node.ring.position + IN_USE_PACKETS : undefined
     if (synchronised) {
       if (!this.#hasSynchronised && this.#programs !== undefined) preferQuickCompiler('daemon')
@@ -469,8 +438,7 @@ export class Executive {
       explanations: this.#explanations,
       time: Date.now(),
     })
-    const pacing = this.#programs === undefined ? this.#pacer.counts : undefined
-    this.#main.tell({ type: 'snapshot', snapshot: { ...snapshot, pacing } })
+    this.#main.tell({ type: 'snapshot', snapshot })
   }
 
   /** Checked before every loop turn. A graceful shutdown waits until the services' final messages are sent. */

@@ -26,7 +26,6 @@ import {
   SharedWord,
   StopWish,
   type ToExecutive,
-  WAITS_ON_WORD,
   type WorkerData,
 } from './protocol.js'
 import { RingIdWriter } from './ring-id-writer.js'
@@ -129,9 +128,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   /** Wakes the executive, unless a wake-up is already pending. */
   ring(): void {
     if (this.#ended) return
-    const before = Atomics.exchange(this.#words, SharedWord.TO_EXECUTIVE, 1)
-    if (before === WAITS_ON_WORD) Atomics.notify(this.#words, SharedWord.TO_EXECUTIVE)
-    else if (before === 0) this.#wake()
+    if (Atomics.exchange(this.#words, SharedWord.TO_EXECUTIVE, 1) === 0) this.#wake()
   }
 
   /** Passes the shared-memory mailbox of a new in-process group member to the executive. */

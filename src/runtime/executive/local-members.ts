@@ -36,7 +36,6 @@ import {
   type SharedMemory,
 } from './mailbox.js'
 import type { MailboxBell, MailboxBells } from './mailbox-bell.js'
-import type { TokenPacer } from './token-pacer.js'
 
 /** Unread bytes that an in-process member may have beyond its mailbox's ring before it is disconnected. */
 export const DEFAULT_MAX_QUEUED_BYTES = 64 << 20
@@ -88,7 +87,6 @@ class LocalMember implements CpgListener {
   readonly #maxQueuedBytes: number
   readonly #nodeId: number
   readonly #leaving: LeavingRoom
-  readonly #pacer: TokenPacer | undefined
   readonly #queue = new Fifo<QueuedEvent>()
   #queuedBytes = 0
   /**
@@ -113,7 +111,7 @@ class LocalMember implements CpgListener {
   #isAnswered = false
 
   constructor(
-    { cpg, nodeId, pacer }: LocalMembersOptions,
+    { cpg, nodeId }: LocalMembersOptions,
     memory: SharedMemory,
     maxQueuedBytes: number,
     leaving: LeavingRoom,
@@ -129,7 +127,6 @@ class LocalMember implements CpgListener {
     this.#ungrownBytes = Math.max(0, this.#control[MailboxWord.LARGEST_RING]! - layout.ringDataBytes)
     this.#nodeId = nodeId
     this.#leaving = leaving
-    this.#pacer = pacer
     this.#changed = changed
     this.#connection = cpg.connect(this)
   }
@@ -248,7 +245,6 @@ class LocalMember implements CpgListener {
 
   membershipChanged(change: CpgMembershipChange): void {
     const { members, left, joined } = change
-    this.#pacer?.endWait()
     const bytes = encodeAddresses(members, left, joined)
     this.#tell(EventKind.MEMBERSHIP, members.length, left.length, joined.length, bytes, 0, bytes.length)
     // The member's own leave is its last event. The connection is closed later, not from within the service's callback.
@@ -294,7 +290,6 @@ class LocalMember implements CpgListener {
 
   #perform(): CsErrorCode {
     const { buf, off, len, a, b } = this.#requests
-    this.#pacer?.submitted(buf, off, len)
     switch (this.#requests.kind) {
       case RequestKind.JOIN:
         this.#pid = a
@@ -362,7 +357,6 @@ class LocalMember implements CpgListener {
       const { kind, a, b, c, bytes } = event
       const written = this.#events.write(kind, a, b, c, bytes, 0, bytes.length, this.#written)
       if (written < 0) return
-      this.#pacer?.endWait()
       this.#noteChange()
       this.#written = written
       if (written < bytes.length) return
@@ -381,7 +375,6 @@ export interface LocalMembersOptions {
   /** The queues of changed mailboxes. Without them, `service` checks every member. */
   readonly bells?: MailboxBells
   readonly maxQueuedBytes?: number
-  readonly pacer?: TokenPacer
 }
 
 export class LocalMembers {
@@ -455,8 +448,6 @@ export class LocalMembers {
     // For fairness, serve the first deferred member last next time: it has just used the remaining space in the send
     // queue.
     if (refused !== undefined) this.#makeDue(refused)
-    // A released mailbox must not be written again.
-    if (finished !== undefined) this.#options.pacer?.endWait()
     const isAnswered = this.notify()
     if (finished !== undefined) for (const member of finished) this.#release(member)
     return isAnswered
@@ -467,7 +458,7 @@ export class LocalMembers {
    * member received a response.
    */
   notify(): boolean {
-    if (this.#changed.length === 0 || this.#options.pacer?.defersWakeUp()) return false
+    if (this.#changed.length === 0) return false
     let isAnswered = false
     for (let member = this.#changed.pop(); member !== undefined; member = this.#changed.pop()) {
       if (member.publishChanges(this.#options.bells?.toUser)) isAnswered = true

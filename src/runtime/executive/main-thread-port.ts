@@ -14,7 +14,6 @@ import {
   SIDE_WAITING_MAX,
   type StopWish,
   type ToExecutive,
-  WAITS_ON_WORD,
 } from './protocol.js'
 import type { MainThread } from './reconfiguration.js'
 
@@ -82,13 +81,6 @@ export class MainThreadPort implements MainThread {
    */
   expectRing(): void {
     Atomics.store(this.#words, SharedWord.TO_EXECUTIVE, 0)
-  }
-
-  /** Sleeps until the main thread signals, and clears the flag. Returns false if the time has run out first. */
-  awaitRing(timeoutMs: number): boolean {
-    Atomics.compareExchange(this.#words, SharedWord.TO_EXECUTIVE, 0, WAITS_ON_WORD)
-    Atomics.wait(this.#words, SharedWord.TO_EXECUTIVE, WAITS_ON_WORD, timeoutMs)
-    return Atomics.exchange(this.#words, SharedWord.TO_EXECUTIVE, 0) !== WAITS_ON_WORD
   }
 
   /** Wakes the main thread for its group members, unless a wake-up is already pending. */

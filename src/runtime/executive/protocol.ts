@@ -22,7 +22,7 @@ export const SharedWord = {
   STOP: 1,
   /** Set when the executive has stopped; the main thread may be waiting for it. */
   STOPPED: 2,
-  /** 1 while a wake-up of the executive is pending, or WAITS_ON_WORD. */
+  /** Set while a wake-up of the executive is pending. */
   TO_EXECUTIVE: 3,
   /** Set while a wake-up of the main thread is pending. */
   TO_MAIN: 4,
@@ -33,8 +33,6 @@ export const SharedWord = {
   /** Side datagrams that the main thread has not taken yet. */
   SIDE_WAITING: 7,
 } as const
-/** The executive sleeps in `Atomics.wait` on TO_EXECUTIVE, and not on its descriptors. */
-export const WAITS_ON_WORD = 2
 export const SHARED_BYTES = 64
 /** The memory from this byte on belongs to pause-record.ts. */
 export const PAUSES_OFFSET = 40

@@ -318,7 +318,7 @@ function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
   out.counter('corosync_executive_stalls', 'Stalls of the thread that runs the ring.', main.stalls)
   out.gauge('corosync_start_time_seconds', 'Start time of the process, since the epoch.', main.startedAt / 1000)
   fastPathMetrics(out, node)
-  pacingMetrics(out, node)
+  pacingMetrics(out)
   exporterMetrics(out, node)
 }
 
@@ -343,11 +343,10 @@ function fastPathMetrics(out: Writer, { fastPath }: NodeSnapshot): void {
   out.counter('corosync_fast_path_timeouts', 'Waits that ended with an ordinary token rotation.', fastPath.timeouts)
 }
 
-function pacingMetrics(out: Writer, { pacing }: NodeSnapshot): void {
-  if (pacing === undefined) return
-  out.counter('corosync_pacing_writes', 'Durable writes during which this node paced the token.', pacing.writes)
-  out.counter('corosync_pacing_misses', 'Times that a message of a paced write was late.', pacing.misses)
-  out.counter('corosync_pacing_wait_seconds', 'Time for which pacing has held the token here.', pacing.waitedMs / 1000)
+/** Earlier releases paced the token. Their metrics remain for the queries that name them. */
+function pacingMetrics(out: Writer): void {
+  for (const name of ['writes', 'misses', 'wait_seconds'])
+    out.counter(`corosync_pacing_${name}`, 'Always 0: the fast path has replaced token pacing.', 0)
 }
 
 /** Every peer has a series from the start, because Prometheus does not see the first increase of a new series. */

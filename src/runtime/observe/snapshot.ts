@@ -18,14 +18,6 @@ export interface RingReading {
   readonly status: string
 }
 
-/** The totals of token pacing on this node. */
-export interface PacingCounts {
-  writes: number
-  /** Waits that timed out, and batches that a late write ended. */
-  misses: number
-  waitedMs: number
-}
-
 export interface NodeSnapshot {
   /** The time of the snapshot, in ms since 1970. */
   readonly time: number
@@ -65,8 +57,6 @@ export interface NodeSnapshot {
     readonly sumMs: number
   }
   readonly fastPath: Readonly<FastPathCounts> & { readonly isOn: boolean }
-  /** Undefined on a node that cannot pace the token. */
-  readonly pacing?: Readonly<PacingCounts> | undefined
   /** A histogram of the timer delay in the executive's thread. */
   readonly delay: { readonly counts: readonly number[]; readonly sumMs: number }
   /** Free slots in the send queue. */

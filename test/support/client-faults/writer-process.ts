@@ -1,13 +1,12 @@
-// A client that increments one counter without a pause, so that the nodes pace the token. In: lines. Out: each line
+// A client that increments one counter without a pause. In: lines. Out: each line
 // again, after a further series of writes that the watches on all servers have shown in order.
 
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import { connect } from '../../../src/client.js'
-import { QUIET_WRITES } from '../../../src/runtime/executive/token-pacer.js'
 import { eventually } from '../processes/eventually.js'
 
-const SERIES_WRITES = 4 * QUIET_WRITES
+const SERIES_WRITES = 48
 /** Well within the history from which a watch catches up, however long its node is away. */
 const LEAD_WRITES_MAX = 5000
 const options = JSON.parse(process.argv[2]!)

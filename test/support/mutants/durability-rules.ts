@@ -412,14 +412,6 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/engine/services/safe-delivery', {
     'gets a record at once': [['a command is committed before it is safe', set('receipt-waits-for-safe-records', '0')]],
   }),
-  ...caughtIn('integration/runtime/executive/token-pacer', {
-    'keep their guarantees': [
-      ['the token waits for a hung disk', set('paced-wait-is-bounded', '1000')],
-      ['a replica is not woken on a stalled ring', force('late-wake-up-is-bounded', true)],
-    ],
-    'waits three times': [['each write waits for a hung disk', skip('misses-end-pacing')]],
-    'two rotations anyway': [['pacing slows writes on a slow network', skip('pacing-must-save-rotations')]],
-  }),
   ...caughtIn('unit/library/backup/file', {
     'with any damaged byte': [['a damaged backup is restored', skip('backup-checksum')]],
     'is refused if a newer release wrote it': [['a newer backup is restored', skip('refuse-newer-backup')]],

@@ -47,7 +47,4 @@ export const UNORDERED_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/library/daemon-ipc/ipc-member', {
     'an older daemon refuses': [['an older daemon gets direct receipts', force('direct-receipts-need-daemon', true)]],
   }),
-  ...caughtIn('unit/runtime/executive/token-pacer', {
-    'while the fast path is on': [['a replica is woken late', set('no-pacing-on-fast-path', '$1')]],
-  }),
 ]

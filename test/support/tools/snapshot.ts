@@ -49,7 +49,6 @@ export const SNAPSHOT: NodeSnapshot = {
   programs: 5,
   heapBytes: 12_000_000,
   fastPath: { isOn: true, loans: 31, acknowledgedSends: 30, rounds: 12, directMessages: 29, timeouts: 1 },
-  pacing: { writes: 92, misses: 2, waitedMs: 40 },
 }
 
 /** The membership record of node 3's failure. */

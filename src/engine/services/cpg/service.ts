@@ -97,8 +97,6 @@ export class CpgService implements Service, LocalConnectionHost {
   readonly unordered: UnorderedMessages
   readonly reusableHandles: boolean
   readonly stats: CpgStats = { malformed: 0, unknownNode: 0, delivered: 0 }
-  /** Sees the messages of all groups in their order, before they are safe. A fragment appears as an empty message. */
-  observer: { ordered(nodeId: number, buf: Uint8Array, off: number, len: number): void } | undefined
   readonly #log: LogSink
   readonly #hasWhitetankMember: (() => boolean) | undefined
 
@@ -366,7 +364,6 @@ export class CpgService implements Service, LocalConnectionHost {
       this.stats.malformed++
       return
     }
-    this.observer?.ordered(origin, buf, message.dataOff, message.dataLength)
     if (origin === this.port.nodeId) this.#cameBack(readCpgConn(message, buf, little))
     const listeners = this.#groupFor(buf, message.groupOff, message.groupLength, origin)?.listeners
     if (listeners === undefined) return
@@ -400,7 +397,6 @@ export class CpgService implements Service, LocalConnectionHost {
 
   #partialMcast(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const message = this.#multicast
-    this.observer?.ordered(origin, buf, off, 0)
     if (!readCpgPartialMcast(buf, off, len, little, message) || message.dataLength > CPG_MAX_ATOMIC_LENGTH) {
       this.stats.malformed++
       return

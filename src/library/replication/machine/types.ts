@@ -85,7 +85,7 @@ export type ReplicaState = 'joining' | 'electing' | 'waiting' | 'active' | 'read
 export interface ReportTimer {
   /** Calls back at most once, unless `stop` comes first. */
   start(timedOut: () => void): void
-  /** `hasArrived`: direct reports have ended the wait, so its length shows how long they take. */
+  /** `hasArrived`: direct reports completed the commit, so the wait shows how long they take. */
   stop(hasArrived: boolean): void
 }
 
