@@ -55,7 +55,7 @@ const FLAWS: Readonly<Record<Kind, readonly Flaw[]>> = {
   mcast: ['truncated', 'header', 'type', 'number', 'nobody', 'non-member'],
   'mcast (wrapper)': ['truncated', 'header', 'type', 'number', 'nobody', 'non-member'],
   memb_merge_detect: ['truncated', 'header', 'type', 'number', 'nobody'],
-  'fast path probe': ['truncated', 'header', 'type', 'number', 'no node'],
+  'fast path probe': ['truncated', 'header', 'type', 'number', 'nobody'],
   memb_join: ['truncated', 'header', 'type', 'count', 'count', 'number', 'nobody'],
   'memb_join (leave)': ['truncated', 'header', 'type', 'count', 'number', 'nobody'],
   memb_commit_token: ['truncated', 'header', 'type', 'count', 'count', 'number', 'nobody'],
