@@ -17,6 +17,10 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
     ['an answer names the highest frame', set('answer-stops-at-gap', '$0.high')],
     ['a gap uses up the acknowledgement', skip('acknowledgement-waits-for-gap')],
   ],
+  'early in a series': [
+    ['no member asks early', force('series-asks-early', false)],
+    ['a series never ends', force('late-message-ends-series', true)],
+  ],
   'one member at a time': [['loans overlap', set('one-loan-at-a-time', '$1')]],
   'until the token has reached the borrower': [
     ['the token names no borrower', skip('token-names-borrower')],

@@ -19,6 +19,12 @@ export const DIRECT_BYTES_MAX = 512
 /** More than this waits for a visit, which has flow control. */
 export const LOAN_BYTES_MAX = 16 << 10
 
+/**
+ * After this many loans whose message came sooner than a loan takes, a member asks for the next one without a message.
+ * The client's turnaround then overlaps the request. An unused loan costs a few rotations.
+ */
+export const SERIES_LOANS = 3
+
 /** The current ring, and the means to send in it. */
 interface Membership {
   readonly ring: RingId
@@ -61,6 +67,8 @@ export class FastPath implements VisitShortcuts {
   #wantedBytes = 0
   #wantsSince = NOT_WAITING
   #hasAsked = false
+  #askedAt = 0
+  #seriesLoans = 0
   /** The number after which an unused loan starts. */
   #loanSeq: number | undefined
   /** On the representative: the round that must be complete before it uses the token that it holds. */
@@ -311,8 +319,12 @@ export class FastPath implements VisitShortcuts {
   }
 
   #askAndWatch(): void {
-    const wants = this.#wantsSince !== NOT_WAITING && !this.#hasAsked && this.#ordering.hold.isHeld
-    if (wants && (!this.#agreement.isOn || this.#agreement.isBusy)) this.#cancelHold()
+    const mayBorrow = this.#agreement.isOn && !this.#agreement.isBusy
+    if (!mayBorrow) this.#seriesLoans = 0
+    // rule: series-asks-early
+    const isExpected = this.#seriesLoans >= SERIES_LOANS
+    const wants = (this.#wantsSince !== NOT_WAITING || isExpected) && !this.#hasAsked && this.#ordering.hold.isHeld
+    if (wants && !mayBorrow) this.#cancelHold()
     // A member that is partitioned together with the representative delivers one batch at most, as with a visit.
     else if (wants && /* rule: loan-waits-for-own-frames */ this.#acknowledgements.areOwnFramesSafe) this.#ask()
     this.#watch()
@@ -320,6 +332,7 @@ export class FastPath implements VisitShortcuts {
 
   #ask(): void {
     this.#hasAsked = true
+    this.#askedAt = this.#environment.timers.now
     if (this.#context.position === 0) this.#ownRound = this.#rounds.start()
     else this.#context.send(0, Probe.tokenRequest, [this.#tokenSeq])
   }
@@ -329,7 +342,10 @@ export class FastPath implements VisitShortcuts {
     const { upper, stats, timers, observer } = this.#environment
     const { log, outbox } = this.#ordering
     observer?.loanUsed?.(token.seq)
-    this.#agreement.loanUsed(this.#wantsSince - this.#acknowledgements.ownSafeAt)
+    const pauseMs = this.#wantsSince - this.#acknowledgements.ownSafeAt
+    // rule: late-message-ends-series
+    this.#seriesLoans = pauseMs >= 0 && pauseMs < timers.now - this.#askedAt ? this.#seriesLoans + 1 : 0
+    this.#agreement.loanUsed(pauseMs)
     upper.flushPacking()
     this.#endLoan()
     const allowed = Math.min(LIGHT_FRAMES_MAX, timers.parameters.maxMessages)

@@ -10,7 +10,11 @@ import {
   LIGHT_FRAMES_MAX,
   LOOP_LOANS,
 } from '../../../../../src/engine/totem/ordering/fast-path/agreement.js'
-import { DIRECT_BYTES_MAX, LOAN_BYTES_MAX } from '../../../../../src/engine/totem/ordering/fast-path/fast-path.js'
+import {
+  DIRECT_BYTES_MAX,
+  LOAN_BYTES_MAX,
+  SERIES_LOANS,
+} from '../../../../../src/engine/totem/ordering/fast-path/fast-path.js'
 import { LENT_FRAMES_MAX } from '../../../../../src/engine/totem/ordering/fast-path/lender.js'
 import { COUNT_SHIFT, ON_FLAG } from '../../../../../src/engine/totem/ordering/fast-path/token-fields.js'
 import { FAST_PATH, FastPathRing, type PacketKind, TIMEOUT_MS } from '../../../../support/engine/fast-path-ring.js'
@@ -115,6 +119,21 @@ describe('a loan of the token', () => {
     ring.until(() => ring.lost.length === 4)
     return ring
   }
+
+  it('is asked for early in a series of messages, until one is unused', () => {
+    for (const id of [1, 3]) {
+      const ring = new FastPathRing(5)
+      const delays = Array.from({ length: SERIES_LOANS + 3 }, (_, i) => {
+        ring.network.run(1.5)
+        ring.submit(id, `m${i}`)
+        return ring.until(() => ring.isSafe(id, `m${i}`))
+      })
+      assert.deepEqual(delays, [4, 4, 4, 4, 2.5, 2.5])
+      ring.network.run(100)
+      assert.equal(ring.count('tokenHoldCancel'), 4)
+      assertFast(ring, 2, 'other')
+    }
+  })
 
   it('goes to one member at a time', () => {
     const ring = new FastPathRing(5)
