@@ -454,7 +454,8 @@ describe('3.x records survive encoding and decoding', () => {
         off,
         wire,
         ({ values, ...plain }, at, w) => {
-          const m: ReturnType<typeof createMergeDetect> = plain.probe === undefined ? plain : { ...plain, values }
+          const extra = { values: plain.probe === Probe.directMessage ? undefined : values }
+          const m: ReturnType<typeof createMergeDetect> = plain.probe === undefined ? plain : { ...plain, ...extra }
           const write = (buf: Uint8Array, o: number) => w.writeMergeDetect(m, buf, o)
           check(
             2,

@@ -77,7 +77,7 @@ export class Agreement {
     this.#isRotationWanted = true
   }
 
-  /** Call this for each loan, before `measure`. `pauseMs` is the time from its last safe frame to this node's request. */
+  /** Call this for each loan, before `measure`. `pauseMs`: from this node's last safe frame to its next message. */
   loanUsed(pauseMs: number): void {
     const { environment, members, counts } = this.#context
     const isInLoop = pauseMs >= 0 && pauseMs <= LOOP_PAUSE_MS && counts.directMessages === this.#loadMessages
