@@ -80,10 +80,6 @@ export class CommitChecker {
     }
   }
 
-  hasCommitted(stateId: string): boolean {
-    return this.#histories.has(stateId)
-  }
-
   /** The committed entries up to a log index. */
   upTo(index: number): readonly string[] {
     return this.#history.slice(0, index)

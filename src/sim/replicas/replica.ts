@@ -2,7 +2,7 @@
 // events from its inbox, handled at its own pace. Output: messages, and its commits for the checker.
 
 import { ConfirmedDelivery } from '../../library/replication/consensus/confirmed/delivery.js'
-import type { ConsensusOutput, HaltReason } from '../../library/replication/consensus/context.js'
+import type { ConsensusOutput } from '../../library/replication/consensus/context.js'
 import { ConsensusCore } from '../../library/replication/consensus/core.js'
 import { type CommittedEntry, EntryKind, type LogEntry } from '../../library/replication/consensus/log.js'
 import type { LoggedMembersChange } from '../../library/replication/consensus/logged-members.js'
@@ -56,11 +56,6 @@ export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusO
   /** The size of a state that was too large to transfer. */
   refusedBytes = 0
   isUnfit = false
-  /**
-   * True if the replica has stopped to keep an unrelated log, of which nothing was committed. Two interrupted first
-   * starts can leave such a log, and the replica cannot tell it from that of another cluster.
-   */
-  keepsUncommittedLog = false
 
   constructor(plan: SimReplicaPlan) {
     const { nodeId, pid, incarnation, checker, directory, isDurable = false, delivery = 'direct', ...rest } = plan
@@ -211,10 +206,6 @@ export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusO
 
   tooLarge(bytes: number): void {
     this.refusedBytes = bytes
-  }
-
-  halted(reason: HaltReason): void {
-    this.keepsUncommittedLog = reason === 'other cluster' && !this.#checker.hasCommitted(this.stateId)
   }
 
   differed({ nodeId }: ReplicaId): void {

@@ -396,8 +396,7 @@ class ReplicaHistory {
   /** The replicas that lack committed entries or have pending commands. */
   get #behind(): readonly CommittingProgram[] {
     return this.#programs.filter(
-      ({ length, core, keepsUncommittedLog }) =>
-        !keepsUncommittedLog && (length < this.checker.length || !core.follows || core.pending.count > 0),
+      ({ length, core }) => length < this.checker.length || !core.follows || core.pending.count > 0,
     )
   }
 

@@ -518,6 +518,9 @@ export class ConsensusCore implements ReplicaContext {
     // The voters may still crash and forget the takeover. With a write, a non-voter's copy would then win the merge.
     // rule: commands-wait-for-takeover
     if (this.#term.isTakingOver) return undefined
+    // This first start may still fail. With a write, its log would then look like that of another cluster.
+    // rule: commands-wait-for-first-commit
+    if (this.memory.log.isDurable && this.memory.log.committed === 0) return undefined
     const command = this.pending.next(this.departures)
     if (command === undefined) return undefined
     const { incarnation } = this.options.self
