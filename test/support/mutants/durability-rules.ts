@@ -413,7 +413,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'gets a record at once': [['a command is committed before it is safe', set('receipt-waits-for-safe-records', '0')]],
   }),
   ...caughtIn('sim/regressions', {
-    'a scenario that once failed': [['a failed first start has writes', skip('commands-wait-for-first-commit')]],
+    'founder exits': [['a failed first start has writes', skip('commands-wait-for-first-commit')]],
   }),
   ...caughtIn('unit/library/backup/file', {
     'with any damaged byte': [['a damaged backup is restored', skip('backup-checksum')]],

@@ -1,7 +1,7 @@
 // The marker comments in src/ and the tables of mutations match, and each operation edits what it should.
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -71,7 +71,14 @@ describe('the switch points in src/', () => {
   })
 
   it('name tests that exist', () => {
-    for (const { test } of TESTED_MUTATIONS) assert.ok(textOfSuite(test.file).includes(test.name), test.name)
+    // The regression tests take their titles from the scenario files.
+    const scenarios = readdirSync(new URL('../../../../test/data/scenarios/', import.meta.url))
+      .join()
+      .replaceAll('-', ' ')
+    for (const { test } of TESTED_MUTATIONS) {
+      const titles = test.file.includes('sim/regressions') ? scenarios : textOfSuite(test.file)
+      assert.ok(titles.includes(test.name), test.name)
+    }
   })
 })
 
