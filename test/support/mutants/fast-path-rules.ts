@@ -42,6 +42,9 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
     ['one answer is enough', skip('all-members-answer-round')],
     ['any answer counts for the last round', set('answer-names-round', 'this.#started')],
   ],
+  'from its own start': [
+    ['an earlier round extends the timeout', set('round-timeout-runs-from-start', '$it + this.completed * 20')],
+  ],
   'has left and returned': [['one visit completes a round', set('round-needs-whole-rotation', 'this.#started')]],
   'if a member has left the ring': [
     ['a round continues in the next ring', skip('rounds-end-with-ring')],

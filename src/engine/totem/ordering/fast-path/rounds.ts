@@ -8,10 +8,10 @@ import { type FastPathContext, NOT_WAITING } from './context.js'
 export class Rounds {
   /** The id of the last completed round. Ids count from 1, and never wrap. */
   completed = 0
-  /** Since when the oldest incomplete round has been the oldest. */
-  waitsSince = NOT_WAITING
   readonly #context: FastPathContext
   #started = 0
+  /** When each incomplete round started, oldest first. */
+  readonly #startTimes: number[] = []
   /** The last round that had started when the token left. */
   #startedBeforeToken = 0
   /** The last round that each member has answered, by position. */
@@ -23,18 +23,23 @@ export class Rounds {
     this.#context = context
   }
 
+  get waitsSince(): number {
+    // rule: round-timeout-runs-from-start
+    return this.#startTimes[0] ?? NOT_WAITING
+  }
+
   /** Abandons the incomplete rounds. */
   ringInstalled(): void {
     // rule: rounds-end-with-ring
     this.completed = this.#started
-    this.waitsSince = NOT_WAITING
+    this.#startTimes.length = 0
     this.#answered = this.#context.members.map(() => 0)
   }
 
   start(): number {
     const { environment, counts } = this.#context
     this.#offset ??= Math.floor(environment.random() * 2 ** 32)
-    this.waitsSince = Math.min(this.waitsSince, environment.timers.now)
+    this.#startTimes.push(environment.timers.now)
     counts.rounds++
     this.#started++
     environment.observer?.roundStarted?.(this.#started)
@@ -65,8 +70,8 @@ export class Rounds {
 
   #complete(id: number): boolean {
     if (id <= this.completed) return false
+    this.#startTimes.splice(0, id - this.completed)
     this.completed = id
-    this.waitsSince = id === this.#started ? NOT_WAITING : this.#context.environment.timers.now
     return true
   }
 }

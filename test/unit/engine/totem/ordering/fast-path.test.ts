@@ -258,6 +258,18 @@ describe('a round', () => {
     assert.equal(ring.packets.filter(({ kind, from }) => kind === 'orfToken' && from === 2).length, 2)
   })
 
+  it('times out from its own start, even if an earlier one completes meanwhile', () => {
+    const ring = new FastPathRing(2)
+    ring.lose(({ kind }) => kind === 'acknowledgement')
+    for (let i = 0; i < 2; i++) ring.node(2).ring.startRound()
+    ring.network.run(TIMEOUT_MS - 1)
+    ring.replay(ring.lost[0]!)
+    assert.equal(
+      ring.until(() => ring.count('tokenHoldCancel') > 0),
+      1,
+    )
+  })
+
   it('never completes if a member has left the ring', () => {
     const ring = new FastPathRing(3)
     ring.lose(({ kind, from }) => kind === 'join' && from === 3 && ring.network.now < end)
