@@ -1,5 +1,5 @@
-// The messages that embedded nodes exchange outside the ring (docs/internals/replication.md). A node needs them because
-// it cannot enter a ring without knowing all its members.
+// The messages that embedded nodes exchange outside the ring (docs/internals/replication/node-list.md). A node needs
+// them because it cannot enter a ring without knowing all its members.
 
 import { type Decoded, FLAG, listOf, optional, recordOf, TEXT, U32, U53, variantOf } from '../codecs/codecs.js'
 import { LIST_ID, LIST_RECORD } from './node-list.js'

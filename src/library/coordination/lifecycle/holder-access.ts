@@ -1,6 +1,7 @@
-// The reads and writes of one holder in one service (docs/internals/replication.md, "Writes under a lock"). It places a
-// mark, and then confirms that it still holds the lock, so the mark of every later holder replaces its own. In: calls.
-// Out: the same in their order, the writes with the mark. If only the mark was lost, it repeats them with a new one.
+// The reads and writes of one holder in one service (docs/internals/replication/locks.md, "Writes under a lock"). It
+// places a mark, and then confirms that it still holds the lock, so the mark of every later holder replaces its own.
+// In: calls. Out: the same in their order, the writes with the mark. If only the mark was lost, it repeats them with a
+// new one.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { Fifo } from '../../../base/fifo.js'

@@ -1,6 +1,6 @@
 // Decides when an absent replica (../state/absences.ts) is gone, so that its locks, jobs and ephemeral entries are
 // released. Every replica runs one; repeated commands have no effect. In: the absences, the processes in the group of
-// replicas, the clock. Out: evictions. docs/internals/replication.md has the rules.
+// replicas, the clock. Out: evictions. docs/internals/replication/leases.md has the rules.
 
 import { EXITED_NODES_KEY } from '../../../base/wire/cpg-safety-ipc.js'
 import type { GroupEvent } from '../../core/events.js'

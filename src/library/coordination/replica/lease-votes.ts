@@ -1,6 +1,6 @@
-// One replica's part in leases that are renewed without the log (docs/internals/replication.md, "Leases in memory").
-// In: messages, which may be lost or late, and a monotonic clock. Out: messages, confirmed renewals, and proofs that a
-// lease has expired. Must not know: disks, rings, or what a lease protects.
+// One replica's part in leases that are renewed without the log (docs/internals/replication/leases.md, "Leases in
+// memory"). In: messages, which may be lost or late, and a monotonic clock. Out: messages, confirmed renewals, and
+// proofs that a lease has expired. Must not know: disks, rings, or what a lease protects.
 //
 // A renewal needs acknowledgements from a majority, and an expiry needs a majority that has acknowledged none.
 

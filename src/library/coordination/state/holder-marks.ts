@@ -1,6 +1,6 @@
-// Refuses the writes of former holders (docs/internals/replication.md, "Writes under a lock"). Each name has one mark,
-// which its latest holder has placed, and a marked write applies only while all its marks exist. So dropping a mark is
-// always safe. In: commands that place a mark, or carry marks. Out: the service's own command, or a refusal.
+// Refuses the writes of former holders (docs/internals/replication/locks.md, "Writes under a lock"). Each name has one
+// mark, which its latest holder has placed, and a marked write applies only while all its marks exist. So dropping a
+// mark is always safe. In: commands that place a mark, or carry marks. Out: the service's own command, or a refusal.
 // Must not know: the state of the locks, which have another log.
 
 import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'

@@ -1,5 +1,5 @@
 // How the state machines of the services react to a violated invariant, which always indicates a bug. They report it,
-// refuse the one affected grant, and continue. docs/internals/replication.md lists the invariants.
+// refuse the one affected grant, and continue. docs/internals/replication/locks.md lists the invariants.
 
 import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 

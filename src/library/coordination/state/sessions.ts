@@ -1,6 +1,6 @@
 // The sessions of one service: owners that belong to the cluster, and not to a replica. In: the commands of
 // session-commands.ts. Out: commands and departures for the service's state machine. It has no clock;
-// ../replica/session-expiry.ts decides when a lease has expired. docs/internals/replication.md has the rules.
+// ../replica/session-expiry.ts decides when a lease has expired. docs/internals/replication/locks.md has the rules.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { type Decoded, listOf, recordOf, TEXT, U32, U53 } from '../../codecs/codecs.js'

@@ -1,5 +1,6 @@
 // The feature level of a log, and the other facts that decide which replicas may join it. In: entries that raise the
-// level or make the state durable. Out: the level at a position. docs/internals/replication.md has the rules.
+// level or make the state durable. Out: the level at a position. docs/internals/replication/feature-levels.md has the
+// rules.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'

@@ -1,5 +1,5 @@
 // The error for a violated invariant of a replica's log or storage. Messages and files are validated before they reach
-// an invariant, so it always indicates a bug. docs/internals/replication.md lists the invariants.
+// an invariant, so it always indicates a bug. docs/internals/replication/elections.md lists the invariants.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, keepErrorNames } from '../../core/errors.js'

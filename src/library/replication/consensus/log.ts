@@ -478,7 +478,8 @@ export class ReplicaLog {
   }
 
   /**
-   * Encodes the log. Files use this layout too (docs/internals/replication.md), so a change needs a new file version.
+   * Encodes the log. Files use this layout too (docs/internals/replication/storage.md), so a change needs a new file
+   * version.
    */
   write(fields: FieldWriter): void {
     fields.fingerprint(this.#stateId)

@@ -1,7 +1,7 @@
 // A replica's storage in a directory. Entries are appended to a log file in batches; when the log has grown, an image
 // of the state replaces it. Writes never block the caller. In: what the replica's core stores. Out: how much of it is
-// on disk, and disk errors, after which everything is rewritten to new files. docs/internals/replication.md has the
-// layout.
+// on disk, and disk errors, after which everything is rewritten to new files. docs/internals/replication/storage.md has
+// the layout.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'

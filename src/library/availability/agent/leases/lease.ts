@@ -5,7 +5,7 @@
 //
 // Other nodes measure the lease from the commit of a heartbeat, and this node from before its submission. So the lease
 // always expires here first, however slow the ring is. While a heartbeat waits for the disks, the replicas renew the
-// lease in memory (docs/internals/replication.md, "Leases in memory").
+// lease in memory (docs/internals/replication/leases.md, "Leases in memory").
 
 import { guardOf } from '../guard/process-guard.js'
 import { stopByOf } from '../guard/stop-deadlines.js'
