@@ -3,7 +3,7 @@
 // the nodes, or on the flags of the token.
 
 import type { MergeDetect, OrfToken } from '../../base/wire/generation.js'
-import { LIGHT_FRAMES_MAX } from '../../engine/totem/ordering/fast-path/agreement.js'
+import { LIGHT_FRAMES_MAX } from '../../engine/totem/ordering/fast-path/load.js'
 import { seqNext } from '../../engine/totem/sequence.js'
 import type { TotemState } from '../../engine/totem/types.js'
 import type { Process, ProcessOnRing, TraceModel } from './model.js'

@@ -8,9 +8,10 @@ import type { RingEnvironment } from '../../environment.js'
 import { RingTimer } from '../../timers.js'
 import type { Ordering, VisitShortcuts } from '../ordering.js'
 import { Acknowledgements } from './acknowledgements.js'
-import { Agreement, LIGHT_FRAMES_MAX } from './agreement.js'
+import { Agreement } from './agreement.js'
 import { type FastPathContext, type FastPathCounts, NOT_WAITING } from './context.js'
 import { Lender } from './lender.js'
+import { LIGHT_FRAMES_MAX, type RingLoad } from './load.js'
 import { Rounds } from './rounds.js'
 import { BORROWER_SHIFT, FAST_PATH_BITS, fieldAt, WILL_PARK_FLAG } from './token-fields.js'
 
@@ -48,6 +49,7 @@ export class FastPath implements VisitShortcuts {
   readonly #ordering: Ordering
   readonly #ring: FastPathRing
   readonly #context: FastPathContext
+  readonly #load: RingLoad
   readonly #agreement: Agreement
   readonly #acknowledgements: Acknowledgements
   readonly #rounds: Rounds
@@ -101,6 +103,7 @@ export class FastPath implements VisitShortcuts {
     this.#ring = ring
     this.#context = context
     this.#agreement = new Agreement(context)
+    this.#load = this.#agreement.load
     this.#acknowledgements = new Acknowledgements(context)
     this.#rounds = new Rounds(context)
     this.#lender = new Lender(context, token => this.#borrow(token))
@@ -160,7 +163,7 @@ export class FastPath implements VisitShortcuts {
   sendingEnds(token: OrfToken, sent: number): void {
     if (!this.#isVisited) return
     if (sent > 0 && this.#agreement.isOn) this.#acknowledgements.frameSent(token.seq)
-    this.#agreement.measure(sent)
+    this.#load.measure(sent, this.#agreement.isOn)
     this.#agreement.conclude(token)
     if (this.isLent) token.retransFlag |= fieldAt(this.#flags, BORROWER_SHIFT) << BORROWER_SHIFT
     this.#rounds.tokenPasses()
@@ -197,7 +200,7 @@ export class FastPath implements VisitShortcuts {
     if (!this.isOn) return false
     this.#wantedBytes += bytes
     const fits = this.#wantedBytes <= Math.min(LOAN_BYTES_MAX, (LIGHT_FRAMES_MAX - 1) * frameRoom)
-    if (!fits || this.#agreement.isBusy) this.#agreement.rotationWanted()
+    if (!fits || this.#load.isBusy) this.#agreement.rotationWanted()
     else if (this.#isVisited || this.#ordering.hold.isHeld) {
       this.#wantsSince = Math.min(this.#wantsSince, this.#environment.timers.now)
       if (this.#isReviewing) this.#isReviewDue = true
@@ -319,7 +322,7 @@ export class FastPath implements VisitShortcuts {
   }
 
   #askAndWatch(): void {
-    const mayBorrow = this.#agreement.isOn && !this.#agreement.isBusy
+    const mayBorrow = this.#agreement.isOn && !this.#load.isBusy
     if (!mayBorrow) this.#seriesLoans = 0
     // rule: series-asks-early
     const isExpected = this.#seriesLoans >= SERIES_LOANS
@@ -345,14 +348,14 @@ export class FastPath implements VisitShortcuts {
     const pauseMs = this.#wantsSince - this.#acknowledgements.ownSafeAt
     // rule: late-message-ends-series
     this.#seriesLoans = pauseMs >= 0 && pauseMs < timers.now - this.#askedAt ? this.#seriesLoans + 1 : 0
-    this.#agreement.loanUsed(pauseMs)
+    this.#load.loanUsed(pauseMs)
     upper.flushPacking()
     this.#endLoan()
     const allowed = Math.min(LIGHT_FRAMES_MAX, timers.parameters.maxMessages)
     const sent = outbox.send(token, this.#membership.ring, allowed, true)
     stats.mcast_tx += sent
     log.advanceAru()
-    this.#agreement.measure(sent)
+    this.#load.measure(sent, this.#agreement.isOn)
     if (sent > 0) {
       this.counts.loans++
       this.#acknowledgements.frameSent(token.seq)

@@ -6,8 +6,8 @@
 
 import { type OrfToken, Probe } from '../../../../base/wire/generation.js'
 import { seqLess } from '../../sequence.js'
-import { LIGHT_FRAMES_MAX } from './agreement.js'
 import type { FastPathContext } from './context.js'
+import { LIGHT_FRAMES_MAX } from './load.js'
 import { BORROWER_BITS, BORROWER_SHIFT, fieldAt } from './token-fields.js'
 
 /** Only rotations free frames, and `hold` can be long. */

@@ -2,20 +2,19 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import {
-  Agreement,
-  BUSY_LOAD,
-  BUSY_MS,
-  FAST_PATH_MEMBERS_MAX,
-  LIGHT_FRAMES_MAX,
-  LOOP_LOANS,
-} from '../../../../../src/engine/totem/ordering/fast-path/agreement.js'
+import { Agreement, FAST_PATH_MEMBERS_MAX } from '../../../../../src/engine/totem/ordering/fast-path/agreement.js'
 import {
   DIRECT_BYTES_MAX,
   LOAN_BYTES_MAX,
   SERIES_LOANS,
 } from '../../../../../src/engine/totem/ordering/fast-path/fast-path.js'
 import { LENT_FRAMES_MAX } from '../../../../../src/engine/totem/ordering/fast-path/lender.js'
+import {
+  BUSY_LOAD,
+  BUSY_MS,
+  LIGHT_FRAMES_MAX,
+  LOOP_LOANS,
+} from '../../../../../src/engine/totem/ordering/fast-path/load.js'
 import { COUNT_SHIFT, ON_FLAG } from '../../../../../src/engine/totem/ordering/fast-path/token-fields.js'
 import { FAST_PATH, FastPathRing, type PacketKind, TIMEOUT_MS } from '../../../../support/engine/fast-path-ring.js'
 
