@@ -1,4 +1,4 @@
-// The programs of the README and of the tutorial, run in an empty project. Only their port differs.
+// The programs of the first guide and of the tutorial, run in an empty project. Only their port differs.
 
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -29,7 +29,7 @@ describe('the README', { timeout: 120_000 }, () => {
     ['more', 'send mail\nhello\n'],
   ] as const) {
     it(`has a program that runs as printed: ${name}`, async () => {
-      await save('app.mjs', 'README.md', name)
+      await save('app.mjs', 'docs/how-to/embedded-node.md', name)
       const child = new Child(process.execPath, ['app.mjs'], { cwd: PROJECT })
       assert.deepEqual([(await child.ended).code, child.stdout, child.stderr], [0, output, ''])
     })
