@@ -70,8 +70,8 @@ async function storageOf(cluster: Cluster): Promise<readonly string[]> {
   return [...new Set((await cluster.serviceStatus()).map(({ storage }) => storage))]
 }
 
-describe('embedded nodes in memory only', { timeout: 280_000 }, () => {
-  it('keep entries and jobs through a deploy without pauses', async t => {
+describe('memory-only embedded nodes', { timeout: 280_000 }, () => {
+  it('keep map entries and jobs through a rolling deploy without pauses', async t => {
     const { start, startAll, warnings } = await site(t, 3)
     const options = { memoryOnly: true, handOverMs: WAIT_MS }
     const nodes = await startAll(options)
@@ -89,7 +89,7 @@ describe('embedded nodes in memory only', { timeout: 280_000 }, () => {
     assert.deepEqual(warnings, [])
   })
 
-  it('serve an unused service with a majority, and name the node that a deploy must wait for', async t => {
+  it('serve a previously unused service with a majority, and name the node that a deploy must wait for', async t => {
     const { startAll } = await site(t, 3)
     const [one, two] = await startAll({ memoryOnly: true })
     await two!.close()
@@ -120,7 +120,7 @@ describe('embedded nodes in memory only', { timeout: 280_000 }, () => {
     await Promise.all(closing)
   })
 
-  it('hand over at SIGTERM while the application still writes', async t => {
+  it('hand over their state at SIGTERM while the application is still writing', async t => {
     const { optionsOf, start } = await site(t, 2)
     const child = new Child(process.execPath, [
       DEPLOYED_NODE,
@@ -160,7 +160,7 @@ describe('embedded nodes with a state directory', { timeout: 280_000 }, () => {
     assert.deepEqual(warnings, [])
   })
 
-  it('refuse calls and name the disk while it hangs at the start, and serve once it works', async t => {
+  it('refuse calls and name the disk while it hangs at startup, and serve calls once it works', async t => {
     const { start, stateDir, warnings } = await site(t, 1)
     await (await start(1, { stateDir })).close()
     const { open } = ReplicaDirectory
@@ -194,7 +194,7 @@ describe('embedded nodes with a state directory', { timeout: 280_000 }, () => {
     assert.match(warnings[0]!, /in memory only: startNode has no stateDir/)
   })
 
-  it('keep their files inside it for any cluster name', () => {
+  it('keep their files inside that directory for any cluster name', () => {
     assert.equal(nodeDirectoryPath('/s', '../a b', 7), '/s/services-..%2fa%20b-7')
     assert.match(nodeDirectoryPath('/s', 'ä'.repeat(100), 7), /^\/s\/services-[0-9a-f]{64}-7$/)
   })
@@ -208,7 +208,7 @@ describe('embedded nodes with a state directory', { timeout: 280_000 }, () => {
 
 describe('embedded nodes that are replaced one by one with empty directories', { timeout: 280_000 }, () => {
   for (const count of [2, 3]) {
-    it(`keep all services and a durable replica, with ${count} voters`, async t => {
+    it(`keep the state of all services and of a durable replica, with ${count} voters`, async t => {
       const { start, stateDir } = await site(t, count)
       const startEmpty = async (nodeId: number) => {
         const folder = mkdtempSync(join(stateDir, 'disk-'))
@@ -240,7 +240,10 @@ describe('embedded nodes that are replaced one by one with empty directories', {
   }
 })
 
-describe('with "shared_state: follow", one of two nodes continues', { concurrency: true, timeout: 280_000 }, () => {
+describe('with "shared_state: follow", one of two nodes continues alone', {
+  concurrency: true,
+  timeout: 280_000,
+}, () => {
   const QUORUMS = {
     'without a provider': {},
     'with two_node': { provider: 'corosync_votequorum', two_node: 1 },

@@ -35,8 +35,8 @@ function node(t: TestContext) {
   return { cluster, map }
 }
 
-describe('a configuration map that cannot be read', () => {
-  it('gives a holder the shortest lease, and other nodes no time to evict it', async t => {
+describe('a configuration map (cmap) that cannot be read', () => {
+  it('makes a lock holder assume the shortest lease, and gives other nodes no lease length to evict it by', async t => {
     const { cluster } = node(t)
     const get = t.mock.method(cluster.cmap, 'get', fail)
     const length = LeaseLength.of(cluster)
@@ -46,7 +46,7 @@ describe('a configuration map that cannot be read', () => {
     assert.equal(await length.read(), 27_000)
   })
 
-  it('starts no replica with guessed voters, and is read again', async t => {
+  it('does not start a replica with guessed voters, and is read again', async t => {
     const { cluster, map } = node(t)
     map.beforeKey = fail
     await assert.rejects(serviceVoters(cluster, 'maps'), /EMFILE/)
@@ -57,7 +57,7 @@ describe('a configuration map that cannot be read', () => {
     assert.deepEqual((await ConfiguredNodes.of(cluster)).lists?.voters, [1])
   })
 
-  it('is tracked again', async t => {
+  it('is tracked again after the failure', async t => {
     const { cluster, map } = node(t)
     t.mock.method(cluster.cmap, 'trackInternally', async () => fail(), { times: 1 })
     const configured = await ConfiguredNodes.of(cluster)
@@ -69,7 +69,7 @@ describe('a configuration map that cannot be read', () => {
   })
 })
 
-describe('a service that cannot be loaded', () => {
+describe('a coordination service that cannot be loaded', () => {
   it('keeps its node from being ready', async t => {
     const { cluster } = node(t)
     cluster.context.logger = () => {}
@@ -79,8 +79,8 @@ describe('a service that cannot be loaded', () => {
   })
 })
 
-describe('a service that does not finish starting', () => {
-  it('fails a forced recovery, which still recovers the others', async t => {
+describe('a coordination service that does not finish starting', () => {
+  it('makes a forced recovery fail, which still recovers the other services', async t => {
     const { cluster } = node(t)
     const [locks, maps] = [(await serviceReplica(cluster, 'locks'))!, (await serviceReplica(cluster, 'maps'))!]
     let finishStart = () => {}
@@ -101,8 +101,8 @@ describe('a service that does not finish starting', () => {
   })
 })
 
-describe('a socket with a full backlog', () => {
-  it('is not an absent server or guard', async t => {
+describe('a Unix socket with a full listen backlog', () => {
+  it('is not mistaken for an absent coordination server or guard process', async t => {
     let code = 'EAGAIN'
     t.mock.method(net, 'connect', () => new net.Socket().destroy(systemError(code)))
     mockImports(t)
@@ -113,7 +113,7 @@ describe('a socket with a full backlog', () => {
   })
 })
 
-describe('a component may be running', () => {
+describe('a managed component is assumed to be still running', () => {
   it('while /proc hides its process group', t => {
     const child = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' })
     t.after(() => child.kill('SIGKILL'))

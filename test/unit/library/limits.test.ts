@@ -30,7 +30,7 @@ async function refusal(call: Promise<unknown>): Promise<string> {
   return error.message
 }
 
-describe('a program that meets a limit', () => {
+describe('a client that exceeds a limit', () => {
   let cluster: Cluster
   before(async () => {
     const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port: await freePort() }
@@ -38,7 +38,7 @@ describe('a program that meets a limit', () => {
   })
   after(() => cluster?.close())
 
-  it('hears the length of names and values', async () => {
+  it('gets an error with the allowed length of cmap keys and values', async () => {
     const { cmap, cpg, cfg, votequorum } = cluster
     const long = 'k'.repeat(300)
     const lengths = 'a key name must have 3 to 255 bytes, not'
@@ -72,7 +72,7 @@ describe('a program that meets a limit', () => {
     )
   })
 
-  it('reads it from corosync-cmapctl, too, where the name of the error does not say it', async () => {
+  it('sees the limit in the output of corosync-cmapctl too, unless the error name makes it clear', async () => {
     const set = (key: string, value: string) => setKey(cluster.cmap, key, { type: 'str', value })
     await assert.rejects(set('a.key', 'v'.repeat(20_000)), {
       message: 'Failed to set key a.key. Error CS_ERR_INVALID_PARAM: a value may have at most 16384 bytes, not 20000',
@@ -80,7 +80,7 @@ describe('a program that meets a limit', () => {
     await assert.rejects(set('ab', 'v'), { message: 'Failed to set key ab. Error CS_ERR_NAME_TOO_LONG' })
   })
 
-  it('hears that the map is full', async () => {
+  it('gets an error that says that cmap is full', async () => {
     let keys = 0
     for await (const _ of cluster.cmap.keys()) keys++
     for (let i = keys; i < PROGRAM_KEYS_MAX; i++) await cluster.cmap.set(`full.${i}`, { type: 'u8', value: 1 })
@@ -90,7 +90,7 @@ describe('a program that meets a limit', () => {
     )
   })
 
-  it('hears that it has too many trackers', async () => {
+  it('gets an error that says that it has too many trackers', async () => {
     for (let i = 0; i < CMAP_HANDLES_MAX; i++) await cluster.stats.track('stats.some.key')
     assert.match(
       await refusal(cluster.stats.track('stats.some.key')),
@@ -98,7 +98,7 @@ describe('a program that meets a limit', () => {
     )
   })
 
-  it('hears that a group is full', async () => {
+  it('gets an error that says that a CPG group is full', async () => {
     const connection = { ...CONNECTION, join: () => CsError.NO_RESOURCES }
     const options = { nodeId: 1, configuredNodeIds: [1], cpg: { connect: () => connection }, stop: async () => {} }
     const beside = new Cluster(() => new InlineConnection(options))
@@ -109,7 +109,7 @@ describe('a program that meets a limit', () => {
     await beside.close()
   })
 
-  it('hears why it loses its place in a group', async () => {
+  it('gets an error that explains why it lost its CPG membership', async () => {
     const self = { nodeId: 1, pid: process.pid }
     const group = new TextEncoder().encode('crowd')
     let listener: CpgListener | undefined

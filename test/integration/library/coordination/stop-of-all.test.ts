@@ -59,7 +59,7 @@ async function threeNodes(t: TestContext) {
   }
 }
 
-describe('after a power cut of all nodes', { timeout: 280_000 }, () => {
+describe('the coordination services after a power cut of all nodes', { timeout: 280_000 }, () => {
   it('tokens rise although the clock was set back, and the first grant waits for a missing node', async t => {
     const { first, setClock, cutPower } = await threeNodes(t)
     const beforeMicros = Date.now() * 1000
@@ -82,7 +82,7 @@ describe('after a power cut of all nodes', { timeout: 280_000 }, () => {
     assert.ok(lock.fence > last && lead.term > last)
   })
 
-  it('the downtime counts against every retention time, and owned resources are released', async t => {
+  it('count the downtime against every retention time, and release owned resources', async t => {
     const { first, cutPower } = await threeNodes(t)
     const channel = await first.channel('news')
     const [checkpoints, events, messages] = [ckptStateOf(first), evtStateOf(first), msgStateOf(first)]

@@ -13,7 +13,7 @@ import { lockSetBehaviour } from './locks/set-behaviour.js'
 import { mapBehaviour } from './maps/behaviour.js'
 import { queueBehaviour } from './queues/behaviour.js'
 
-it('a call for several locks ends when its node closes, and leaves none held', async () => {
+it('a call that waits for several locks fails when its node closes, and leaves no lock held', async () => {
   await using cluster = await createTestCluster()
   await cluster.node(2).lock('b')
   const failed = assert.rejects(cluster.node(1).lock(['a', 'b']), { name: 'ClosedError' })
@@ -24,24 +24,24 @@ it('a call for several locks ends when its node closes, and leaves none held', a
 })
 
 for (const kind of STORE_KINDS) {
-  describe(`${kind} stores`, { timeout: 600_000 }, () => {
+  describe(`the coordination API of a ${kind} client`, { timeout: 600_000 }, () => {
     const stores = new StoreCluster(kind)
     before(() => stores.start())
     after(() => stores.close())
 
-    describe('of locks', () => lockBehaviour(stores))
-    describe('of queues', () => queueBehaviour(stores))
-    describe('of maps', () => mapBehaviour(stores))
-    describe('of channels', () => channelBehaviour(stores))
-    describe('with a signal', () => signalBehaviour(stores))
+    describe('locks', () => lockBehaviour(stores))
+    describe('queues', () => queueBehaviour(stores))
+    describe('maps', () => mapBehaviour(stores))
+    describe('channels', () => channelBehaviour(stores))
+    describe('calls with an abort signal', () => signalBehaviour(stores))
     // Only a server below feature level 6 has the other kinds of client.
     if (kind !== 'replicating' && kind !== 'submitting') {
-      describe('for holders', () => holderBehaviour(stores))
-      describe('of several locks', () => lockSetBehaviour(stores))
+      describe('lock holders', () => holderBehaviour(stores))
+      describe('calls for several locks', () => lockSetBehaviour(stores))
     }
 
     if (kind === 'tls') return
-    it('list what another node lists, and hold a copy only if they must', async () => {
+    it('lists the same data as another node, and holds a copy of the state only if it must', async () => {
       const client = stores.on(1)
       await Promise.all([client.map('listed').set('a', 1), client.queue('listed').put(1), client.lock('listed')])
       for (const service of ['locks', 'maps']) {

@@ -19,15 +19,15 @@ const locks = () => threePrograms(cluster => cluster.locks())
 const maps = () => threePrograms(cluster => cluster.map('m').entries())
 const queues = () => threePrograms(cluster => cluster.queue('q').info())
 
-describe('a node', () => {
-  it('ignores a group whose name matches no service', async () => {
+describe('a node with coordination services', () => {
+  it('ignores a CPG group whose name matches no service', async () => {
     const { a } = await locks()
     for (const name of ['constructor', 'toString', '__proto__', 'other'])
       assert.equal(await serviceReplica(a, name), undefined)
   })
 })
 
-describe('a watch', () => {
+describe('a watch on a map', () => {
   it('ends without an error when the client closes the cluster', async () => {
     const { a, run } = await maps()
     const changes = await run(a.map('m').watch())
@@ -36,7 +36,7 @@ describe('a watch', () => {
   })
 })
 
-describe('a lock', () => {
+describe('a distributed lock', () => {
   it('is not granted to a request that was aborted with a library error as the reason', async () => {
     const { a, b, c, cpg, run } = await locks()
     const held = await run(a.lock('x'))
@@ -134,7 +134,7 @@ describe('a lock', () => {
   })
 })
 
-describe('a map', () => {
+describe('a replicated map', () => {
   it('stays consistent on all nodes if a client watches it in the wrong format', async () => {
     const { a, b, cpg, run } = await maps()
     await run(b.map('m').watch())
@@ -177,7 +177,7 @@ describe('a map', () => {
   })
 })
 
-describe('a queue', () => {
+describe('a job queue', () => {
   it('redelivers a job whose consumer loop has thrown', async () => {
     const { a, b, cpg, run } = await queues()
     await run(a.queue('q').put(1))
@@ -190,7 +190,7 @@ describe('a queue', () => {
   })
 })
 
-describe('a channel', () => {
+describe('a publish/subscribe channel', () => {
   it('removes a subscription that has failed', async () => {
     const { a, b, c, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
     await run(Promise.all([a, b, c].map(async each => (await each.channel('n')).clear())))

@@ -67,9 +67,9 @@ class ClockFixture extends Fixture {
 }
 
 for (const year of WRONG_YEARS) {
-  describe(`with a wall clock in ${year}, the services work`, () => {
+  describe(`the coordination services with a wall clock in the year ${year}`, () => {
     for (const kind of ['embedded', 'server'] as const) {
-      it(`if all nodes have it, and after it is corrected: ${kind}`, () => {
+      it(`work if all nodes have that clock, and after it is corrected: ${kind}`, () => {
         const fixture = new ClockFixture({ kind, isAgreedOnly: kind === 'server' })
         fixture.setClocks(year)
         return fixture.play(async () => {
@@ -83,7 +83,7 @@ for (const year of WRONG_YEARS) {
     }
 
     for (const isDurable of [true, false]) {
-      it(`if one node joins with it, and after it has left: ${isDurable ? 'on disk' : 'in memory'}`, () => {
+      it(`work if one node joins with that clock, and after it has left: ${isDurable ? 'on disk' : 'in memory'}`, () => {
         const fixture = new ClockFixture({ isDurable })
         const [wrong, ...others] = fixture.hosts
         return fixture.play(async () => {
@@ -108,7 +108,7 @@ for (const year of WRONG_YEARS) {
     }
 
     for (const nodes of [[1], [1, 2, 3]]) {
-      it(`if the nodes ${nodes} always boot with it, and it is corrected while they run`, () => {
+      it(`work if the nodes ${nodes} always boot with that clock, and it is corrected while they run`, () => {
         const fixture = new ClockFixture({ nodes })
         return fixture.play(async () => {
           await fixture.assertServices()
@@ -124,7 +124,7 @@ for (const year of WRONG_YEARS) {
   })
 }
 
-describe('fencing tokens from a clock in 2200', () => {
+describe('fencing tokens from a clock set to the year 2200', () => {
   for (const [takenIn, restoredIn] of [
     [1970, RIGHT_YEAR],
     [RIGHT_YEAR, 2200],

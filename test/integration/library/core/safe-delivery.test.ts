@@ -36,7 +36,7 @@ async function read(group: Group<SafeGroupEvent>, messages: number): Promise<Saf
   return events
 }
 
-describe('a group with safe delivery', () => {
+describe('a CPG group with safe delivery', () => {
   it('delivers in the same order to all members', async () => {
     const reading = groups.map(group => read(group, 3 * MESSAGES))
     for (const [i, group] of groups.entries())

@@ -33,7 +33,8 @@ for (const engine of ['native', 'dgram'] as const) {
     })
     after(() => cluster?.close())
 
-    for (const [name, check] of Object.entries(serviceChecks)) it(`pass the check of ${name}`, () => check(cluster))
+    for (const [name, check] of Object.entries(serviceChecks))
+      it(`pass the API check for ${name}`, () => check(cluster))
 
     it('report the cluster name and the local node', async () => {
       assert.deepEqual(await cluster.cmap.get('totem.cluster_name'), { type: 'str', value: 'embedded' })
@@ -42,14 +43,14 @@ for (const engine of ['native', 'dgram'] as const) {
       if (engine === 'native') assert.deepEqual(await cluster.cfg.addresses(), ['127.0.0.1'])
     })
 
-    it('count votes', async () => {
+    it('report the quorum votes', async () => {
       const info = await cluster.votequorum.info()
       assert.equal(info.quorate, true)
       assert.equal(info.totalVotes, 1)
       await rejects(cluster.votequorum.info(9), 'CS_ERR_NOT_EXIST')
     })
 
-    it('list groups and their members', async () => {
+    it('list CPG groups and their members', async () => {
       const group = await cluster.cpg.join('listed')
       assert.deepEqual(await cluster.cpg.groups(), ['listed'])
       assert.deepEqual(await cluster.cpg.members('listed'), [group.self])

@@ -61,7 +61,7 @@ async function pair(t: TestContext, first: Partial<KnetTransportConfig> = {}, se
   return { port, a: await open(t, 1, port, first), b: await open(t, 2, port, second) }
 }
 
-describe('knet on the portable engine', () => {
+describe('knet on the portable (node:dgram) engine', () => {
   it('carries the largest packet in datagrams that macOS and BSD can send', async t => {
     const { a, b } = await pair(t)
     await eventually(() => b.linksUp() === 1 && a.driver.transport.readings()[0]?.mtu === 8885)
@@ -96,7 +96,7 @@ describe('knet on the portable engine', () => {
     assert.deepEqual(a.driver.transport.readings(), [])
   })
 
-  it('exchanges side datagrams with a host that it does not list', async t => {
+  it('exchanges out-of-band datagrams with a host that is not in its node list', async t => {
     const { port, a, b } = await pair(t, { members: membersAt('127.0.0.1') }, {})
     a.driver.sendSide('127.0.0.2', port, Uint8Array.of(...SIDE_MAGIC, 1))
     b.driver.sendSide('127.0.0.1', port, SIDE_MAGIC)
@@ -120,7 +120,7 @@ describe('knet on the portable engine', () => {
   })
 })
 
-describe('settings that need the native engine', () => {
+describe('settings that need the native engine, used on the portable engine', () => {
   const describeNode = async (totem: NodeDescription['totem'] & {}): Promise<NodeDescription> => ({
     nodeId: 1,
     nodes: [{ nodeId: 1, address: '127.0.0.1' }],
@@ -128,7 +128,7 @@ describe('settings that need the native engine', () => {
     totem,
   })
 
-  it('are refused if the node could not talk to the others', async () => {
+  it('are refused if the node could not communicate with the others', async () => {
     const config = await describeNode({ knet_compression_model: 'lz4' })
     await assert.rejects(
       startNode({ config, engine: 'dgram', encryption: { key: KEY } }),
@@ -136,7 +136,7 @@ describe('settings that need the native engine', () => {
     )
   })
 
-  it('cause a warning otherwise', async () => {
+  it('cause only a warning if the node can still communicate with the others', async () => {
     const totem = { crypto_model: 'openssl', remove_dead_daemons: 'yes', remove_silent_hosts: 'yes', ip_dscp: 10 }
     const named: string[] = []
     const cluster = await startNode({
@@ -150,7 +150,7 @@ describe('settings that need the native engine', () => {
   })
 })
 
-describe('a socket of the portable engine', () => {
+describe('a socket of the portable (node:dgram) engine', () => {
   it('halves a buffer size that the system rejects, and never shrinks the buffer', () => {
     const tried: number[] = []
     const limitedTo = (limit: number) => (bytes: number) => {

@@ -12,9 +12,11 @@ async function count(cluster: Cluster, name: string): Promise<number> {
   return Number(new RegExp(`^corosync_fast_path_${name}_total (\\d+)`, 'm').exec(await cluster.health.metrics())![1])
 }
 
-describe('a map on the fast path', { skip: unless('loopback network') }, () => {
+describe('a replicated map with the fast path enabled', { skip: unless('loopback network') }, () => {
   for (const engine of ['native', 'dgram'] as const) {
-    it(`bypasses the token on the ${engine} engine`, { skip: engine === 'native' && unless('binding') }, async t => {
+    it(`does not wait for the Totem token on the ${engine} engine`, {
+      skip: engine === 'native' && unless('binding'),
+    }, async t => {
       const port = await freePort()
       const stateDir = newStateFolder('corosync-fast-')
       const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))

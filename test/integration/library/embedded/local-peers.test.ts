@@ -41,9 +41,9 @@ async function start(t: TestContext, kind: (typeof KINDS)[number], config: NodeD
 const ringOf = (members: string, ...nodes: { cluster: Cluster }[]) =>
   eventually(`a ring of ${members}`, () => nodes.every(({ cluster }) => cluster.members.join() === members))
 
-describe('the peers of an embedded node', { concurrency: true }, () => {
+describe('the peer list of an embedded node', { concurrency: true }, () => {
   for (const kind of KINDS) {
-    it(`grow from one node, move and shrink (${kind})`, async t => {
+    it(`grows from one node, follows address changes, and shrinks (${kind})`, async t => {
       const port = await freePort()
       const one = await start(t, kind, { nodeId: 1, port, nodes: list(1) })
       const configured = await ConfiguredNodes.of(one.cluster)
@@ -80,7 +80,7 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
       assert.equal(await one.value('nodelist.node.1.nodeid'), undefined)
     })
 
-    it(`exchange side datagrams with any host, take hints, and drop a removed node (${kind})`, async t => {
+    it(`allows out-of-band datagrams with any host, accepts address hints, and drops a removed node (${kind})`, async t => {
       const port = await freePort()
       const nodes = [...list(1), { nodeId: 2, address: '127.0.0.99' }]
       const one = await start(t, kind, { nodeId: 1, port, nodes })
@@ -117,7 +117,7 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
     })
   }
 
-  it('refuse an invalid list or datagram, and change nothing', async t => {
+  it('is unchanged after an invalid list or datagram, which is refused', async t => {
     const port = await freePort()
     const { cluster, peers } = await start(t, 'dgram udpu', { nodeId: 1, port, nodes: list(1, 2) })
     await assert.rejects(peers.setNodes(list(2)), /it lacks this node, 1/)

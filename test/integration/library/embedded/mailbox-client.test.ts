@@ -124,7 +124,7 @@ const sizes = fc.array(
   { minLength: 1, maxLength: 12 },
 )
 
-describe('a channel', () => {
+describe('the mailbox channel between a client thread and the executive', () => {
   it('delivers every event to the client, whichever side polls first', () => {
     fc.assert(
       fc.property(sizes, fc.infiniteStream(fc.boolean()), (lengths, coin) => {
@@ -165,7 +165,7 @@ describe('a channel', () => {
     )
   })
 
-  it('does not wake the client for an accepted quiet message, and settles it with the next event', async () => {
+  it('does not wake the client just to accept a message, and resolves the send with the next event', async () => {
     const { service, members, client, settle, isUserRung } = channel()
     settle()
     const sent = client.mcast(pattern(100, 1), true)
@@ -202,7 +202,7 @@ describe('a channel', () => {
     assert.deepEqual(told, ['first', 'second'])
   })
 
-  it('wakes the executive once for concurrent requests', async () => {
+  it('wakes the executive only once for concurrent requests', async () => {
     const { service, client, settle, rings } = channel()
     const before = rings()
     const sent: Promise<CsErrorCode>[] = []
@@ -218,7 +218,7 @@ describe('a channel', () => {
     assert.equal(rings(), before + 1, 'nothing to tell')
   })
 
-  it('wakes the client for a quiet message that is refused', async () => {
+  it('wakes the client when a message that needs no reply is refused', async () => {
     const { service, client, settle } = channel()
     service.accepts = () => CsError.NO_MEMORY
     const sent = client.mcast(pattern(100, 1), true)
@@ -307,7 +307,7 @@ describe('a channel', () => {
     )
   })
 
-  it('stays small while its rings are never full, and grows up to a limit when they are', () => {
+  it('stays small while its ring buffers are never full, and grows up to a limit when they are', () => {
     const { service, members, client, settle, events } = channel()
     const ringSizes = () => client.memories.map(memory => mailboxLayoutOf(memory).ringDataBytes)
     const deliver = (count: number): void => {

@@ -69,7 +69,7 @@ describe('an encryption setting that would have no effect', () => {
     })
   }
 
-  it('is refused with a correction that differs from what was written', async () => {
+  it('is refused with a suggested correction that differs from the input', async () => {
     const corrections: [fields: object, path: string, help: string][] = [
       [{ totem: { secuath: 'on' } }, 'config.totem.secuath', 'rename it to secauth'],
       [{ totem: { secAuth: 'on' } }, 'config.totem.secAuth', 'rename it to secauth'],
@@ -87,7 +87,7 @@ describe('an encryption setting that would have no effect', () => {
     }
   })
 
-  it('is refused with the cause, and without its value, if a file cannot hold it', async () => {
+  it('is refused with the cause, but without its value, if corosync.conf cannot represent it', async () => {
     const faults: [totem: object, cause: RegExp][] = [
       [{ key: `${key}\n` }, /^'key' of config\.totem .*line break$/],
       [{ key: ` ${key}` }, /white space$/],
@@ -100,17 +100,17 @@ describe('an encryption setting that would have no effect', () => {
     }
   })
 
-  it('is reported before the error that it causes', async () => {
+  it('is reported before the secondary error that it causes', async () => {
     assert.match(await refusalOf({ transport: 'knet', totem: { secauth: 'on', key } }), /^config\.transport has no/)
     const totem = { transport: 'knet', secauth: 'on', keyfile: join(folder, 'missing') }
     assert.match(await refusalOf({ key, totem }), /^config\.key has no effect.*Could not open/s)
   })
 
-  it('does not lead to advice about files of corosync 2', async () => {
+  it('does not produce advice about corosync 2 configuration files', async () => {
     assert.doesNotMatch(await refusalOf({ totem: { secauth: 'on', key } }), /wire|2\.x/)
   })
 
-  it('is refused beside a configuration file', async () => {
+  it('is refused when a configuration file is also given', async () => {
     const config = join(folder, 'corosync.conf')
     writeFileSync(config, configurationText({ nodeId: 4, nodes: [NODE], port: await freePort() }))
     const message = await refusalOf({}, { config, stateDir: folder, secauth: 'on' })
@@ -135,7 +135,7 @@ describe('an encryption setting that would have no effect', () => {
     )
   })
 
-  it('is a warning if the same value is in force', { skip }, async () => {
+  it('causes only a warning if the same value is already in effect', { skip }, async () => {
     const warnings = await warningsOf({ ...ENCRYPTED, crypto_cipher: 'aes256', encrypt: true, totem: ENCRYPTED })
     assert.deepEqual(warnings.match(/^\S+/gm), [
       'config.transport',
@@ -147,7 +147,7 @@ describe('an encryption setting that would have no effect', () => {
     assert.match(await warningsOf({ transport: 'udpu', secauth: false }), /^config\.transport .*\nconfig\.secauth /)
   })
 
-  it('is a warning if the name is ambiguous, or the key is unused', async () => {
+  it('causes only a warning if the name is ambiguous, or the key is unused', async () => {
     assert.match(
       await warningsOf({ tls: { key, cert: 'x' } }),
       /^config\.tls is not a setting.*sent unencrypted[^\n]*$/,
@@ -155,15 +155,15 @@ describe('an encryption setting that would have no effect', () => {
     assert.match(await warningsOf({ totem: { key } }), /sent unencrypted, although config\.totem has a key/)
   })
 
-  it('is a warning of Node.js if the program has no log', async t => {
+  it('is reported as a Node.js process warning if the application has no logger', async t => {
     const emitted = t.mock.method(process, 'emitWarning', () => {})
     await warningsOf({ secret: key }, { log: undefined })
     assert.match(String(emitted.mock.calls[0]?.arguments[0]), /^config\.secret is not a setting/)
   })
 })
 
-describe('fields that are unrelated to ring encryption', () => {
-  it('cause at most a warning if no encryption setting takes their value', async () => {
+describe('configuration fields that are unrelated to ring encryption', () => {
+  it('cause at most a warning if their value is not valid for an encryption setting', async () => {
     assert.equal(await warningsOf({ transport: 'http' }, { transport: 'stdio' }), '')
     for (const fields of [
       { key: 'my-app' },
@@ -202,7 +202,7 @@ describe('fields that are unrelated to ring encryption', () => {
   })
 })
 
-describe('the example of encryption in docs/reference/library.md', { skip }, () => {
+describe('the encryption example in docs/reference/library.md', { skip }, () => {
   it('starts a node that encrypts', async () => {
     const example = exampleOf('docs/reference/library.md', 'encryption')
     const program = `import { startNode } from '${import.meta.resolve('corosync-ts')}'

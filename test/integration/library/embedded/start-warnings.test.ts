@@ -28,7 +28,7 @@ function warningsOf(t: TestContext) {
 }
 
 describe('the fast path of an embedded node', () => {
-  it('is allowed unless the configuration or corosync-node turns it off', async () => {
+  it('is enabled unless the configuration or corosync-node turns it off', async () => {
     const loads = [load(), load({}, { totem: { fast_path: 'no' } }), load({ withoutFastPath: true })]
     assert.deepEqual(
       (await Promise.all(loads)).map(({ totem }) => totem.usesFastPath),
@@ -37,11 +37,11 @@ describe('the fast path of an embedded node', () => {
   })
 })
 
-describe('the encryption option', () => {
+describe('the encryption option of startNode', () => {
   const keyOf = async (options: object, fields = {}) =>
     Buffer.from((await load(options, fields)).crypto!.key).toString('hex')
 
-  it('selects the same key as the totem section', async () => {
+  it('yields the same key as the totem section of the configuration', async () => {
     const [text, bytes, keyFile] = [randomBytes(128).toString('hex'), randomBytes(256), join(folder, 'authkey')]
     writeFileSync(keyFile, bytes, { mode: 0o600 })
     const totem = { transport: 'knet', secauth: 'on', key: text }
@@ -62,7 +62,7 @@ describe('the encryption option', () => {
     assert.match(warnings().join('\n'), /looks like a path.* pass encryption\.keyFile$/)
   })
 
-  it('warns of a next key that is weak, or equals the key', async t => {
+  it('warns if the next key of a rotation is weak, or equals the current key', async t => {
     const warnings = warningsOf(t)
     const nextKeyFile = join(folder, 'weak')
     writeFileSync(nextKeyFile, Buffer.alloc(128), { mode: 0o600 })
@@ -71,7 +71,7 @@ describe('the encryption option', () => {
     assert.match(warnings().join('\n'), /^encryption\.nextKey is weak.*\nThe next key equals.*\n.*weak is weak.*$/)
   })
 
-  it('adds nextKeyFile to a corosync.conf, if that encrypts', async () => {
+  it('adds nextKeyFile to a corosync.conf only if that file enables encryption', async () => {
     const [config, nextKeyFile, bytes] = [join(folder, 'next.conf'), join(folder, 'next'), randomBytes(128)]
     writeFileSync(nextKeyFile, bytes, { mode: 0o600 })
     const loadWith = (totem: Record<string, string>) => {
@@ -119,8 +119,8 @@ describe('the encryption option', () => {
   })
 })
 
-describe('unknown fields of startNode', () => {
-  it('cause one warning each, with the right name and place', async t => {
+describe('unknown options of startNode', () => {
+  it('cause one warning each, with the correct name and location', async t => {
     const warnings = warningsOf(t)
     const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}`, sharedstate: false }))
     const fields = { nodes, stateDir: '/unused', tls: true, totem: { tokn: 1 }, quorum: { provder: 'x' } }

@@ -56,9 +56,9 @@ async function untilMatch(read: () => Promise<string>, pattern: RegExp): Promise
   return until(`${pattern}`, WAIT_MS, matches, () => text)
 }
 
-describe('the health of an embedded node', { concurrency: true }, () => {
+describe('the health endpoint of an embedded node', { concurrency: true }, () => {
   for (const engine of ['native', 'dgram'] as const) {
-    it(`follows the start and the shutdown of a second node (${engine})`, async t => {
+    it(`reflects the start and the shutdown of a second node (${engine})`, async t => {
       const { start } = await site(t, 2, engine)
       const one = await start(1)
       assert.equal(await one.get('/livez'), '200 ok\n')
@@ -89,7 +89,7 @@ describe('the health of an embedded node', { concurrency: true }, () => {
     })
   }
 
-  it('names the cause of a wrong request, and explains as JSON', async t => {
+  it('names the cause of a bad request, and serves its explanation as JSON', async t => {
     const { cluster, get } = await (await site(t, 1, 'dgram')).start(1, { memoryOnly: true })
     assert.match(await get('/other'), /^404 Not found. Available paths: \/livez, /)
     assert.match(await get('//'), /^404/)

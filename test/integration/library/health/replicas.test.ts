@@ -17,7 +17,7 @@ async function start(t: TestContext) {
 }
 
 describe('the readiness of a node', () => {
-  it('is lost only on the minority side of a partition, and returns with the state', async t => {
+  it('is lost only on the minority side of a partition, and returns once the node has the state again', async t => {
     const cluster = await start(t)
     await cluster.node(1).map('m').set('k', 1)
     await cluster.partition([3])
@@ -28,7 +28,7 @@ describe('the readiness of a node', () => {
     assert.equal(await reasonsOf(cluster.node(3)), '')
   })
 
-  it('waits for the replicas of the application until they are closed', async t => {
+  it("depends on the application's own replicas until they are closed", async t => {
     const cluster = await start(t)
     const open = (id: number, name: string) => replicate(cluster.node(id), name, machine(), { quorum: 'majority' })
     const first = await open(1, 'orders')
@@ -49,7 +49,7 @@ describe('the readiness of a node', () => {
     assert.deepEqual(absentServerReadings(`${file}.absent`), [])
   })
 
-  it('ends with the node, and so does liveness', async t => {
+  it('is lost when the node closes, and so is liveness', async t => {
     const cluster = await start(t)
     const { health } = cluster.node(3)
     await cluster.kill(3)

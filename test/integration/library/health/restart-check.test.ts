@@ -60,7 +60,7 @@ async function site(t: TestContext, count: number) {
 const reasonsOf = async (node: Cluster): Promise<string> => (await node.health.checkRestart()).reasons.join('; ')
 const passes = (node: Cluster) => eventually('a passed check', async () => (await node.health.checkRestart()).isOk)
 
-describe('the check before a restart, in an idle cluster', () => {
+describe('the safe-to-restart check in an idle cluster', () => {
   async function checkWithFrozen(t: TestContext, nodes: number, frozen: readonly number[]) {
     const cluster = await createTestCluster({ nodes })
     t.after(() => cluster.close())
@@ -80,7 +80,7 @@ describe('the check before a restart, in an idle cluster', () => {
   })
 })
 
-describe('the check of one service', () => {
+describe('the safe-to-restart check of one service', () => {
   it('fails during a change of the voters', async () => {
     const reason = (settledVoters: number[] | undefined, voters: number[], leaving: number[] = []) => {
       const driver = { algorithm: { control: { status: { settledVoters } } } } as unknown as ReplicaDriver<unknown>
@@ -96,8 +96,8 @@ describe('the check of one service', () => {
   })
 })
 
-describe('the check before a restart, on real nodes', { skip: unless('loopback network') }, () => {
-  it('fails beside a frozen replica, and until a change of the nodes is complete, unlike readiness', async t => {
+describe('the safe-to-restart check on real nodes', { skip: unless('loopback network') }, () => {
+  it('fails while a replica is frozen or a node list change is incomplete, unlike the readiness check', async t => {
     const { start, ready, secrets } = await site(t, 3)
     const [one, , three] = await Promise.all([start(1, { listen: secrets.listen }), start(2), start(3)])
     await ready(one, 60_000)
@@ -171,7 +171,7 @@ describe('the check before a restart, on real nodes', { skip: unless('loopback n
     assert.match((usage as { restartProblems: string[] }).restartProblems.join(), /server\.crt/)
   })
 
-  it('uses the status of a server that is too old for the check', async t => {
+  it('falls back to the status of a coordination server that is too old for the check', async t => {
     const { start, ready, secrets } = await site(t, 1)
     const node = await start(1)
     const { 'node.checkRestart': _, ...table } = LISTENER_CALLS
@@ -180,8 +180,8 @@ describe('the check before a restart, on real nodes', { skip: unless('loopback n
   })
 })
 
-describe('the restart summary of the status page', () => {
-  it('shares one check, and does not report an unfinished one as passed', async t => {
+describe('the safe-to-restart summary on the status page', () => {
+  it('shares one check among requests, and does not report an unfinished check as passed', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     let resolve = (_: typeof PASSED): void => {}
     const promise = new Promise<typeof PASSED>(done => {
@@ -197,7 +197,7 @@ describe('the restart summary of the status page', () => {
     assert.deepEqual([await summary.reasons(), check.mock.callCount()], [[], 2])
   })
 
-  it('writes ever less often while that succeeds, and keeps a failed write in view', async t => {
+  it('backs off its probe writes while they succeed, and keeps showing a failed write', async t => {
     let [nowS, isFrozen] = [0, false]
     t.mock.method(performance, 'now', () => nowS * 1000)
     const writes: number[] = []

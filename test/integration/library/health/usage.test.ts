@@ -27,8 +27,8 @@ async function start(t: TestContext, nodes = 1) {
   return { cluster, node: cluster.node(1) }
 }
 
-describe('the usage of a node', () => {
-  it('has no keys, values or error texts, and names only on request', async t => {
+describe("the usage report of a node's coordination services", () => {
+  it('contains no keys, values or error texts, and contains names only on request', async t => {
     const { node } = await start(t)
     await node.lock('private lock')
     await lockInSession(node, 'private label', 'private credential', 'private lock')
@@ -63,7 +63,7 @@ describe('the usage of a node', () => {
     assert.equal(await jobs(), '0,0,0')
   })
 
-  it('has the age of the oldest waiting job, and neither control characters nor repeated series', async t => {
+  it('includes the age of the oldest waiting job, and neither control characters nor duplicate metric series', async t => {
     const { cluster, node } = await start(t)
     for (const name of ['a\x1b\r', 'a\\x1b\\x0d']) await node.queue(name).put(1)
     await cluster.advance(5500)
@@ -99,7 +99,7 @@ describe('the usage of a node', () => {
     assert.deepEqual(owners, ['1 false', '2 true'])
   })
 
-  it('has the waiters of other nodes while grants are paused', async t => {
+  it('includes the lock waiters of other nodes while grants are paused', async t => {
     const { cluster, node } = await start(t, 2)
     // The pause lasts for the lease of this session.
     await (await node.lock('earlier')).release()
@@ -122,7 +122,7 @@ describe('the usage of a node', () => {
     assert.deepEqual(seen(), [0, '1 holds, 0 wait'])
   })
 
-  it('bounds the waiters of a pause, and keeps the time of their first attempt', () => {
+  it('limits the waiters listed while grants are paused, and keeps the time of their first attempt', () => {
     const paused = new PausedRequests({ now: () => 0 })
     const request = { owner: { nodeId: 1, pid: 1 }, kind: LockKind.LOCK, name: 'l', pid: 1 }
     for (const since of [1, 2])
@@ -131,7 +131,7 @@ describe('the usage of a node', () => {
     assert.deepEqual([list.length, list.at(-1)?.since], [PAUSED_REQUESTS_MAX, 1])
   })
 
-  it('has the metrics of the listener, even while names are hidden', async t => {
+  it('includes the metrics of the client listener, even while names are hidden', async t => {
     const { node } = await start(t)
     listenerSourceOf(node).read = () => ({
       socket: undefined,
@@ -155,7 +155,7 @@ describe('the usage of a node', () => {
     assert.match(await node.health.metrics(), /^corosync_replica_stale\{name="maps"\} 0$/m)
   })
 
-  it('bounds rows, holders, names and labels', async t => {
+  it('limits the number of rows, holders, names and labels', async t => {
     const { node } = await start(t)
     const long = `${'x'.repeat(NAME_LENGTH_MAX - 1)}😀`
     for (let i = 0; i <= OWNERS_MAX; i++) await node.lock(long, { shared: true })
@@ -168,7 +168,7 @@ describe('the usage of a node', () => {
     assert.deepEqual([queueSeries?.rows.length, queueSeries?.unlabelled], [QUEUE_LABELS_MAX, 2])
   })
 
-  it('finds contended locks and elections behind more locks than it examines, and after a restore', () => {
+  it('finds contended locks and elections among more locks than it scans, and after a restore', () => {
     const [table, restored] = [0, 1].map(() => new LockTable({ given() {}, ended() {} })) as [LockTable, LockTable]
     let number = 0
     const acquire = (name: string, pid: number, kind: LockKindCode = LockKind.LOCK) =>
@@ -190,7 +190,7 @@ describe('the usage of a node', () => {
     }
   })
 
-  it('reuses the label of a queue only after an hour', () => {
+  it('reuses the metric label of a queue only after an hour', () => {
     const labels = new QueueLabels()
     const names = Array.from({ length: QUEUE_LABELS_MAX }, (_, i) => `q${i}`)
     const exists = (name: string) => name === 'q7'
@@ -200,7 +200,7 @@ describe('the usage of a node', () => {
   })
 })
 
-it('the option status names the cause of an error', async () => {
+it('an invalid status option of startNode is rejected with the cause', async () => {
   const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }] }
   const cases: [unknown, RegExp][] = [
     [true, /status must be/],
@@ -214,7 +214,7 @@ it('the option status names the cause of an error', async () => {
   await assert.rejects(startNode({ config: 'file', status: { address: '127.0.0.1:9644' } }), /set system.status_listen/)
 })
 
-it('status.keyFile is not mistaken for the key of the ring', async () => {
+it('the option status.keyFile is not mistaken for the encryption key of the ring', async () => {
   const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }] }
   const tls = { certFile: '/status.crt', keyFile: '/status.key' }
   const log = ({ message }: { message: string }) => assert.doesNotMatch(message, /keyFile/)

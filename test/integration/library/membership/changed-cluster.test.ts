@@ -23,7 +23,7 @@ async function changedCluster(t: TestContext) {
 const addressesOf = (node: Cluster) => node.nodeList().map(({ address }) => address)
 
 describe('a cluster whose node list has changed', { skip: unless('loopback network'), timeout: 180_000 }, () => {
-  it('meets again after all addresses have changed, through the addresses in the options', async t => {
+  it('forms again after all addresses have changed, using the addresses in the options', async t => {
     const { site, stopAll } = await changedCluster(t)
     await stopAll()
     // No member runs while a node asks to join, and a node's old address is now that of another node.
@@ -36,7 +36,7 @@ describe('a cluster whose node list has changed', { skip: unless('loopback netwo
     await eventually('the list has the new addresses', () => `${addressesOf(two)}` === `${expected}`)
   })
 
-  it('is restored beside a replaced host that has the id of the restored node', async t => {
+  it('can be restored while a replaced host with the id of the restored node is running', async t => {
     const site = await changingCluster(t, { engine: 'dgram', encryption: { key: KEY }, handOverMs: 0 })
     const old = await site.found(1, 2, 3)
     const backup = join(site.volume('backups'), 'nightly')
@@ -52,7 +52,7 @@ describe('a cluster whose node list has changed', { skip: unless('loopback netwo
     assert.equal(await nodes[2]!.map('orders').get('first'), 1)
   })
 
-  it('is restored on the given nodes, and takes no list from a host that was removed', async t => {
+  it('is restored on the given nodes, and accepts no node list from a host that was removed', async t => {
     const { site, one, stopAll } = await changedCluster(t)
     const backup = join(site.volume('backups'), 'nightly')
     await one.backup(backup)

@@ -32,8 +32,11 @@ async function replaced(t: TestContext, address: string, encryption: { key: stri
   return { site, one, two, three, startNew }
 }
 
-describe('a host whose disk has been replaced', { skip: unless('loopback network'), timeout: 180_000 }, () => {
-  it('is refused whether its replacement runs or not, and returns as a new node', async t => {
+describe('a host that returns with its old disk after being replaced', {
+  skip: unless('loopback network'),
+  timeout: 180_000,
+}, () => {
+  it('is refused whether or not its replacement is running, and can rejoin as a new node', async t => {
     const { site, one, two, three, startNew } = await replaced(t, '127.0.0.33', { key: KEY })
     await assert.rejects(refusalOf(site.start(3, FIRST_LIST)), SUPERSEDED)
     await three.close()

@@ -48,7 +48,7 @@ afterEach(async () => {
 })
 after(() => rmSync(folder, { recursive: true }))
 
-describe('a Coordinator', () => {
+describe('the Coordinator interface', () => {
   async function watchBriefly(coordinator: Coordinator): Promise<AsyncIterable<unknown>[]> {
     const channel = await coordinator.channel<number>('c')
     await using events = await channel.subscribe()
@@ -64,7 +64,7 @@ describe('a Coordinator', () => {
     await coordinator.close()
   }
 
-  it('is a client, an embedded node or a test node, and `await using` stops its watches', async () => {
+  it('is implemented by a client, an embedded node and a test node, and `await using` stops its watches', async () => {
     const node = await start()
     await use(await open())
     await use(node)
@@ -73,8 +73,8 @@ describe('a Coordinator', () => {
   })
 })
 
-describe('connect', () => {
-  it('rejects a wrong token, a wrong CA, a lease above the cap, and TCP without TLS', async () => {
+describe('connect() of the network client', () => {
+  it('rejects a wrong token, a wrong CA, a lease above the maximum, and TCP without TLS', async () => {
     await start()
     await assert.rejects(open({ token: 'wrong' }), { code: 'CS_ERR_ACCESS', message: /unknown or revoked/ })
     const { ca } = makeSecrets(join(folder, 'other'))
@@ -84,7 +84,7 @@ describe('connect', () => {
     await open({ leaseMs: 30_000 })
   })
 
-  it('verifies the addresses of a host name against that name', async () => {
+  it('verifies TLS certificates against the host name, for each of its addresses', async () => {
     const named = makeSecrets(join(folder, 'named'), ['coord'])
     await start({ listen: { ...named.listen, address } })
     const greet = async (name: string) => {
@@ -102,7 +102,7 @@ describe('connect', () => {
     assert.equal(await (await open({ servers: `tcp://${address}` })).map('m').increment('n'), 1)
   })
 
-  it('waits for a server that starts late, beside one that is silent', async t => {
+  it('waits for a server that starts late, while another server does not respond', async t => {
     const other = await freePort()
     const silent = createServer(socket => socket.on('error', () => {}).resume()).listen(other, '127.0.0.1')
     const early = createServer(socket => socket.destroy()).listen(port, '127.0.0.1')
@@ -114,7 +114,7 @@ describe('connect', () => {
     assert.equal((await opening).server, address)
   })
 
-  it('names the failure of each server at its timeout', async () => {
+  it('names the failure of each server when it times out', async () => {
     // A slow machine may need longer to try both.
     let timeoutMs = 25
     await eventually(async () => {
@@ -128,8 +128,8 @@ describe('connect', () => {
   })
 })
 
-describe('a session', () => {
-  it('is notified at once that grants are paused, which a ready node reports', async () => {
+describe('the session of a network client', () => {
+  it('is notified at once that lock grants are paused, which a ready node also reports', async () => {
     const node = await start()
     await eventually(async () => /^corosync_lock_grant_pause_seconds [1-9].*/m.test(await node.health.metrics()))
     await eventually(async () => (await node.health.readiness()).isOk)
@@ -139,7 +139,7 @@ describe('a session', () => {
     await assert.rejects(client.elect('l', { waitMs: 0, value: 1 }), paused)
   })
 
-  it('is a waiter on the status page while grants are paused', async () => {
+  it('is shown as a waiter on the status page while lock grants are paused', async () => {
     const node = await start()
     const client = await open()
     for (const claim of [client.lock('l'), client.elect('e', { value: 1 })]) claim.catch(() => {})
@@ -212,8 +212,8 @@ describe('a session', () => {
   })
 })
 
-describe('a subscription', () => {
-  it('reports a gap after a new connection, on the next event that passes its filter', async t => {
+describe('a channel subscription of a network client', () => {
+  it('reports a gap after a reconnection, on the next event that passes its filter', async t => {
     const stateDir = join(folder, 'channels')
     mkdirSync(stateDir)
     const node = await start({ stateDir })

@@ -284,13 +284,13 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
   },
 }
 
-describe('the contacts of clients', { concurrency: 6 }, () => {
+describe('server discovery and settings reload in network clients', { concurrency: 6 }, () => {
   for (const client of Object.keys(CLIENTS) as (keyof typeof CLIENTS)[]) {
     const skip = client === 'the Python client' && unless('python3')
     for (const [name, run] of Object.entries(TABLE)) it(`${client} ${name}`, { skip }, t => run(new Site(t, client)))
   }
 
-  it('pass from the lease thread to the main thread, whose connection has only older lists', async t => {
+  it('servers learned by the lease renewal thread reach the main thread, which has only older lists', async t => {
     const site = new Site(t, 'the lease thread')
     const [a, b, c] = [await site.server(), await site.server(), await site.server()]
     site.writeFile([a])

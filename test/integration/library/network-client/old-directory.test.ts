@@ -12,7 +12,9 @@ import { newStateFolder } from '../../../support/library/loopback.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
-it('writes that an old directory has lost are reported, and can be restored', { timeout: 100_000 }, async t => {
+it('writes that were lost by putting back an old state directory are reported, and can be restored', {
+  timeout: 100_000,
+}, async t => {
   const folder = newStateFolder('corosync-old-directory-')
   const secrets = makeSecrets(join(folder, 'secrets'))
   const ports = [await freePort(), await freePort(), await freePort()]

@@ -62,8 +62,8 @@ async function levelsOf(cluster: Cluster) {
   return [...new Set((await cluster.upgradeStatus()).map(each => each.featureLevel))]
 }
 
-describe('a directory of a later feature level', { timeout: 280_000 }, () => {
-  it('makes calls fail with the version of this node', async t => {
+describe('a state directory written at a later feature level', { timeout: 280_000 }, () => {
+  it('makes calls fail with an error that names the version of this node', async t => {
     const options = (await site(t, [1])).options(1)
     const { length, image } = restoredImage(new Uint8Array(), 1, FEATURE_LEVEL + 1)
     const history = Buffer.concat([image.history, Buffer.from('later fields')])
@@ -83,8 +83,8 @@ describe('a directory of a later feature level', { timeout: 280_000 }, () => {
   })
 })
 
-describe('a hold on the feature level', { timeout: 280_000, concurrency: true }, () => {
-  it('of 6 refuses calls under several locks until it ends, also for a connected client', async t => {
+describe('a cap on the feature level (max_feature_level)', { timeout: 280_000, concurrency: true }, () => {
+  it('refuses calls under several locks while it is 6, even for a connected client', async t => {
     const { options, backup } = await site(t, [1])
     const socket = `${backup}.sock`
     const node = await startNode({ ...options(1, 6), listen: { socket } })
@@ -110,7 +110,7 @@ describe('a hold on the feature level', { timeout: 280_000, concurrency: true },
     }
   })
 
-  it('is reported, and ends with a finalize when all voters run', async t => {
+  it('is reported, and is lifted by finalizing the upgrade while all voters are running', async t => {
     const { start, lines } = await site(t, [1, 2, 3])
     // Every node has the hold, because a new state does not wait for a node that starts late.
     const [one, , three] = await Promise.all([start(1, 4), start(2, 4), start(3, 4)])
@@ -141,7 +141,7 @@ describe('a hold on the feature level', { timeout: 280_000, concurrency: true },
     )
   })
 
-  it('outlasts a restore, ends when it is removed, and never lowers a level', async t => {
+  it('survives a restore, is lifted when the setting is removed, and never lowers the level', async t => {
     const { start, options, backup } = await site(t, [1])
     const first = await start(1, 4)
     await first.map('orders').set('a', 1)
@@ -162,14 +162,14 @@ describe('a hold on the feature level', { timeout: 280_000, concurrency: true },
     await assert.rejects(restoreBackup(backup, options(1, 4, 'third')), /this node holds level 4/)
   })
 
-  it('is the lower of the key and the variable', () => {
+  it('is the lower of the configuration key and the environment variable', () => {
     assert.equal(allowedLevel(undefined, { [HOLD_VARIABLE]: '' }), FEATURE_LEVEL)
     assert.equal(allowedLevel(99, {}), FEATURE_LEVEL)
     assert.equal(allowedLevel(5, { [HOLD_VARIABLE]: '4' }), 4)
     assert.equal(allowedLevel('4', { [HOLD_VARIABLE]: '5' }), 4)
   })
 
-  it('must be a level that can be held', async t => {
+  it('is refused unless it is a supported level', async t => {
     for (const value of ['3', '0', '-4', '4.0', '0.1.0', 'yes', ' ']) {
       assert.throws(() => allowedLevel(4, { [HOLD_VARIABLE]: value }), /COROSYNC_MAX_FEATURE_LEVEL must be/)
     }
@@ -178,7 +178,7 @@ describe('a hold on the feature level', { timeout: 280_000, concurrency: true },
 })
 
 describe('a node that was just partitioned', () => {
-  it('refuses to finalize, and does not switch after the merge', async t => {
+  it('refuses to finalize an upgrade, and does not raise the feature level after the merge', async t => {
     process.env[HOLD_VARIABLE] = '4'
     t.after(() => delete process.env[HOLD_VARIABLE])
     const cluster = await createTestCluster({ nodes: 3 })

@@ -78,8 +78,8 @@ async function clientOfServer(t: TestContext, node: Cluster, folder: string): Pr
 
 const hasDiverged = async (node: Cluster) => /replica_diverged\{name="maps"\} 1/.test(await node.health.metrics())
 
-describe('a service without a directory that has diverged', { timeout: 120_000 }, () => {
-  it('stays stopped, names the cause, and can be exported until its restart', async t => {
+describe('a memory-only service whose state has diverged', { timeout: 120_000 }, () => {
+  it('stays stopped, names the cause, and can be exported until it is restarted', async t => {
     const { folder, backup, lines, start, restoredValue } = await siteOf(t, [1, 2, 3])
     const socket = join(folder, 'socket')
     const [one, , odd] = await Promise.all([start(1), start(2), start(3, { listen: { socket } })])
@@ -122,7 +122,7 @@ describe('a service without a directory that has diverged', { timeout: 120_000 }
   })
 })
 
-it('a state that a forced recovery has replaced is exported from a running node', { timeout: 120_000 }, async t => {
+it('a state that a forced recovery has replaced can be exported from a running node', { timeout: 120_000 }, async t => {
   const { folder, backup, start, restoredValue } = await siteOf(t, [1, 2, 3])
   const durable = (nodeId: number) => start(nodeId, { stateDir: folder })
   const [one, two, three] = await Promise.all([durable(1), durable(2), durable(3)])
@@ -160,8 +160,8 @@ it('a state that a forced recovery has replaced is exported from a running node'
   )
 })
 
-describe('a replica of replicate()', { timeout: 120_000 }, () => {
-  it('leaves a diverged state in its state machine', async t => {
+describe('a replica created with replicate()', { timeout: 120_000 }, () => {
+  it('leaves a diverged state in its state machine for the application to read', async t => {
     const { start } = await siteOf(t, [1, 2, 3])
     const errors: (Error | undefined)[] = []
     const diaries = [new Diary(), new Diary(), new Diary()]
@@ -183,7 +183,7 @@ describe('a replica of replicate()', { timeout: 120_000 }, () => {
     assert.equal(diaries[2]!.text, 'seen')
   })
 
-  it('has a directory that the example reads, after a halt and after a replacement', async t => {
+  it("has a directory that the manual's repair example can read, after a halt and after a replacement", async t => {
     const { folder, start } = await siteOf(t, [1, 2, 3])
     const nodes = await Promise.all([1, 2, 3].map(nodeId => start(nodeId)))
     const open = async (nodeId: number, name = `${nodeId}`) => {

@@ -97,8 +97,8 @@ function start(t: TestContext) {
   return { cpg, cluster: clusters[0]!, connect, initialize, locker, writer, subscriber }
 }
 
-describe('the SA Forum calls', () => {
-  it('cover every function that does more than manage memory', () => {
+describe('the SA Forum calls of the coordination server', () => {
+  it('cover every API function except those that only manage local memory', () => {
     const functions = Object.keys(sa).filter(name => /^(sa(?!Use)[A-Z]|evs_)/.test(name))
     const remote = functions.filter(name => !/^saMsg.*Free$|PatternFree$|^evs_context/.test(name))
     const calls = Object.keys(SA_CALLS).filter(name => !name.startsWith('saAmfA01'))
@@ -118,7 +118,7 @@ describe('the SA Forum calls', () => {
     await assert.rejects(send('evs_initialize', { callbacks: ['__proto__'] }), /evs_deliver_fn/)
   })
 
-  it('need permission for the availability manager', async t => {
+  it('require permission to use the availability manager', async t => {
     await assert.rejects(start(t).connect(1).send('saAmfInitialize', { version }), /no access to amf/)
   })
 
@@ -133,8 +133,8 @@ describe('the SA Forum calls', () => {
   })
 })
 
-describe('a connection with SA Forum calls', () => {
-  it('cannot use the handles and locks of another', async t => {
+describe('an SA Forum client connection to the coordination server', () => {
+  it('cannot use the handles and locks of another connection', async t => {
     const { locker, cluster } = start(t)
     const [owner, other] = [await locker(11), await locker(12)]
     const { lockId } = await owner.lock('a')
@@ -156,7 +156,7 @@ describe('a connection with SA Forum calls', () => {
     assert.equal((await survivor.lock('orphan')).lockStatus, sa.SA_LCK_LOCK_ORPHANED)
   })
 
-  it('waits for another connection, unless that is a deadlock', async t => {
+  it('waits for a lock that another connection holds, unless that would deadlock', async t => {
     const { locker, cpg } = start(t)
     const [first, second] = [await locker(1), await locker(2)]
     await first.lock('a')
@@ -169,7 +169,7 @@ describe('a connection with SA Forum calls', () => {
     assert.equal((await requests[1 - refused]!).lockStatus, sa.SA_LCK_LOCK_GRANTED)
   })
 
-  it('lets a thread wait for another thread, but not for itself', async t => {
+  it('lets a thread wait for the lock of another thread, but not for its own', async t => {
     const { call, lckHandle } = await start(t).initialize('saLck', 1)
     const lock = async (thread: number) => {
       const { lockResourceHandle } = await call('saLckResourceOpen', {
@@ -224,7 +224,7 @@ describe('a connection with SA Forum calls', () => {
     assert.equal(await (await writer(2, flags)).rcOf('saCkptCheckpointStatusGet'), sa.SA_AIS_ERR_NOT_EXIST)
   })
 
-  it('passes its active replica on, until the last client of the node has exited', async t => {
+  it('passes its active checkpoint replica to another client, until the last client of the node has exited', async t => {
     const { writer, cpg } = start(t)
     const flags = sa.SA_CKPT_WR_ACTIVE_REPLICA | sa.SA_CKPT_CHECKPOINT_COLLOCATED
     const [first, second] = [await writer(1, flags), await writer(2, flags)]
@@ -247,7 +247,7 @@ describe('a connection with SA Forum calls', () => {
     assert.equal(await rcOf('saCkptCheckpointStatusGet'), sa.SA_AIS_OK)
   })
 
-  it('gets only 4 MiB of concurrent reads while it does not read its replies', async t => {
+  it('gets at most 4 MiB of concurrent reads while it does not read its replies', async t => {
     const { writer, cpg } = start(t)
     const { rcOf, send, reader, checkpointHandle } = await writer(1, sa.SA_CKPT_WR_ALL_REPLICAS, 1 << 19)
     const sectionId = sa.SA_CKPT_DEFAULT_SECTION_ID
@@ -267,7 +267,7 @@ describe('a connection with SA Forum calls', () => {
     assert.deepEqual(codes, Array(12).fill(sa.SA_AIS_OK))
   })
 
-  it('gets only 4 batches of sections while it does not read its replies', async t => {
+  it('gets at most 4 batches of checkpoint sections while it does not read its replies', async t => {
     const { writer, cpg } = start(t)
     const { rcOf, call, send, reader, checkpointHandle } = await writer(1, sa.SA_CKPT_WR_ALL_REPLICAS)
     const chosen = { checkpointHandle, sectionsChosen: sa.SA_CKPT_SECTIONS_ANY }
@@ -287,7 +287,7 @@ describe('a connection with SA Forum calls', () => {
     assert.deepEqual(codes, Array(6).fill(sa.SA_AIS_OK))
   })
 
-  it('has limited memory for patterns and filters', async t => {
+  it('has limited memory for event patterns and filters', async t => {
     const { call, session, channelHandle, eventHandle } = await start(t).subscriber(false)
     const { handles } = session.state<SaConnection>('sa', () => assert.fail()).client
     const filter = new Uint8Array(1000)
@@ -384,7 +384,7 @@ describe('a connection with SA Forum calls', () => {
   })
 })
 
-describe('pipelined events', () => {
+describe('pipelined SA Forum event publications', () => {
   /** A publisher with an open window. `publish` takes the position in it, and `seen` returns those of a subscriber. */
   async function pipelined(t: TestContext) {
     const { cpg, cluster, subscriber } = start(t)
@@ -409,7 +409,7 @@ describe('pipelined events', () => {
     return { cpg, alert, reserve, publish, seen, failWith, finalize }
   }
 
-  it('wait for a majority, and get no further window meanwhile', async t => {
+  it('wait for a majority, and get no new send window meanwhile', async t => {
     const { reserve, publish, seen, failWith, finalize } = await pipelined(t)
     const failure = failWith(new NoQuorumError(1, 2))
     for (const at of [1, 2]) assert.equal(await publish(at), sa.SA_AIS_OK)
@@ -419,7 +419,7 @@ describe('pipelined events', () => {
     assert.deepEqual(await seen(), [0, 1, 2])
   })
 
-  it('fail a finalization without a majority', async t => {
+  it('make the finalize call fail if there is no majority', async t => {
     const { alert, publish, failWith, finalize } = await pipelined(t)
     failWith(new NoQuorumError(1, 2))
     await publish(1)
@@ -427,7 +427,7 @@ describe('pipelined events', () => {
     assert.match(`${alert.mock.calls.at(-1)?.arguments}`, /events may be lost/)
   })
 
-  it('leave no gap after an unknown result', async t => {
+  it('stop after one has an unknown result, so that subscribers see no gap', async t => {
     const { cpg, publish, seen, failWith, finalize } = await pipelined(t)
     const failure = failWith(new ResultUnknownError('unknown'))
     await publish(1)
@@ -438,14 +438,14 @@ describe('pipelined events', () => {
     assert.deepEqual(await seen(), [0])
   })
 
-  it('end the session of a client that ignores its window', async t => {
+  it('end the session of a client that ignores its send window', async t => {
     const { publish } = await pipelined(t)
     const codes = await Promise.all(Array.from({ length: PIPELINED_EVENTS_MAX + 2 }, () => publish(1)))
     assert.equal(codes.indexOf(sa.SA_AIS_ERR_LIBRARY), PIPELINED_EVENTS_MAX + 1)
   })
 })
 
-describe('a claimed process name', () => {
+describe('a process name that an SA Forum client claims', () => {
   it("gives no access to another connection's handles", async t => {
     const { connect } = start(t)
     const [owner, other] = [connect(0), connect(0)]
@@ -455,7 +455,7 @@ describe('a claimed process name', () => {
     assert.equal((await owner.call('saLckFinalize', { lckHandle })).rc, sa.SA_AIS_OK)
   })
 
-  it('joins only connections without a pid that claim it too', () => {
+  it('is shared only by connections that claim the same name and have no pid', () => {
     const { cluster } = fakeCluster(new FakeCpg(), 1)
     let connection = 0
     const processFor = (pid: number, processName?: string) =>

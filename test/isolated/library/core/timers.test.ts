@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { afterLongDelay, MAX_TIMER_MS, SYSTEM_TIMERS } from '../../../../src/library/core/timers.js'
 
-it('a delay beyond the longest timer ends on time, unless it is cancelled', t => {
+it('a delay longer than the maximum of setTimeout expires on time, unless it is cancelled', t => {
   t.mock.timers.enable({ apis: ['setTimeout', 'Date'] })
   const act = t.mock.fn()
   const start = () => afterLongDelay({ ...SYSTEM_TIMERS, now: () => Date.now() }, MAX_TIMER_MS + 10, act)

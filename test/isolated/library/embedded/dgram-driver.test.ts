@@ -29,7 +29,7 @@ async function driverOf(node: FakeNode, partial: Partial<DriverOptions> & Pick<D
 const addresses = ['127.0.0.1', '127.0.0.2']
 
 describe('the node:dgram driver', () => {
-  it('starts the node with the stored ring sequence', async () => {
+  it('starts the node with the stored ring sequence number', async () => {
     const ringId = new MemoryRingId()
     ringId.sequence = 12
     const node = new FakeNode()
@@ -120,7 +120,7 @@ describe('the node:dgram driver', () => {
     assert.ok(lines.includes('debug [TOTEM] Packet rejected from 127.0.0.9'))
   })
 
-  it('meets the deadlines of the node', async () => {
+  it('fires the timers of the node on time', async () => {
     const node = new FakeNode()
     const deadline = performance.now() + 30
     node.deadline = deadline
@@ -151,7 +151,7 @@ describe('the node:dgram driver', () => {
     await eventually(() => received === 2)
   })
 
-  it('only counts failed sends while it has no interface', async () => {
+  it('counts failed sends without reporting an interface change', async () => {
     const node = new FakeNode()
     const members = [...addresses, '240.0.0.1']
     const driver = await driverOf(node, { transport: unicastTransport(1, members, await freePort()) })
@@ -197,7 +197,7 @@ describe('the node:dgram driver', () => {
     }
   })
 
-  it('refuses the transport udp', () => {
+  it('refuses the multicast transport udp', () => {
     const transport = { ...unicastTransport(1, addresses, 5405), transport: 'udp' as const, group: '239.192.1.1' }
     assert.throws(() => new DgramDriver(options({ transport })), TransportError)
   })

@@ -23,7 +23,7 @@ function node(ring: Partial<RingStanding> = {}, replicas: ReplicaReading[] = [])
   return { source, stalls, health: new Health(source) }
 }
 
-describe('readiness', () => {
+describe('the readiness check of a node', () => {
   const cases: [string, Partial<RingStanding>, string[]][] = [
     ['two of three nodes', {}, []],
     ['half of the voters', { voters: [1, 2, 3, 4] }, ['the ring has no majority without nodes 3 4']],
@@ -81,8 +81,8 @@ describe('readiness', () => {
   })
 })
 
-describe('a stall of the ring thread', () => {
-  it('fails readiness immediately, and liveness if it persists', async () => {
+describe('a stall of the thread that runs the ring', () => {
+  it('fails the readiness check immediately, and the liveness check if it persists', async () => {
     const { health, stalls } = node()
     stalls.stalledMs = DEAD_STALL_MS - 1
     assert.equal((await health.readiness()).isOk, false)
@@ -92,7 +92,7 @@ describe('a stall of the ring thread', () => {
   })
 })
 
-describe('the counters of departures', () => {
+describe('the counters of node departures', () => {
   it('distinguish a clean stop from a lost node, and start at 0', async t => {
     const { health, source } = node()
     t.after(() => source.monitor.close())
@@ -106,7 +106,7 @@ describe('the counters of departures', () => {
     ])
   })
 
-  it('are bounded', () => {
+  it('are bounded in number', () => {
     const { monitor } = node().source
     monitor.close()
     for (let id = 1; id <= DEPARTED_NODES_MAX + 1; id++) monitor.membershipChanged({ ...RECORD, left: [id] })

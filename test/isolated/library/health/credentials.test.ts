@@ -38,14 +38,14 @@ async function serve(t: TestContext, content: string | undefined) {
   return { server, tokenFile, lines, ask }
 }
 
-describe('the status server with a token', () => {
-  it('accepts it as a bearer token or as a password, under any host name', async t => {
+describe('the status server with an access token', () => {
+  it('accepts the token as a bearer token or as a password, under any host name', async t => {
     const { ask } = await serve(t, `${TOKEN}\n`)
     assert.match(await ask('/metrics', { ...bearer(TOKEN), host: 'node1.example:9644' }), /^200/)
     assert.match(await ask('/', { authorization: `Basic ${btoa(`anyone:${TOKEN}`)}` }), /^200/)
   })
 
-  it('refuses every page without it', async t => {
+  it('refuses every page without the token', async t => {
     const { ask } = await serve(t, TOKEN)
     for (const path of ['/', '/metrics', '/explain', '/explain/quorum', '/status.json', '/events', '/other']) {
       for (const headers of [{}, bearer(''), bearer(TOKEN.slice(1)), { authorization: TOKEN }]) {
@@ -54,14 +54,14 @@ describe('the status server with a token', () => {
     }
   })
 
-  it('answers probes without it, but gives no reasons', async t => {
+  it('answers health probes without the token, but gives no reasons', async t => {
     const { ask } = await serve(t, TOKEN)
     assert.equal(await ask('/livez'), '200 ok\n')
     assert.equal(await ask('/readyz'), '503 failed; the reasons require credentials\n')
     assert.equal(await ask('/readyz', bearer(TOKEN)), '503 a new ring is forming\n')
   })
 
-  it('follows a new token, and keeps the old one while the file is invalid', async t => {
+  it('reloads a changed token, and keeps the old one while the token file is invalid', async t => {
     const { ask, server, tokenFile, lines } = await serve(t, TOKEN)
     writeFileSync(tokenFile, '')
     await server.reloadCredentials()
@@ -79,7 +79,7 @@ describe('the status server with a token', () => {
     assert.match(await ask('/metrics', bearer(longest)), /^200/)
   })
 
-  it('starts listening once an invalid file is corrected', { timeout: 60_000 }, async t => {
+  it('starts listening once an invalid token file is corrected', { timeout: 60_000 }, async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { ask, tokenFile, lines } = await serve(t, 'short')
     assert.match(whyCredentialsInvalid({ address: '::1', port: 1, tokenFile })!, /must contain one token/)
@@ -90,7 +90,7 @@ describe('the status server with a token', () => {
     assert.match(await ask('/metrics', bearer(TOKEN)), /^200/)
   })
 
-  it('does not listen without a valid file, and does not log its content', async t => {
+  it('does not listen without a valid token file, and does not log its content', async t => {
     const lengths = [0, TOKEN_LENGTH_MIN - 1, TOKEN_LENGTH_MAX + 1]
     for (const content of [undefined, ...lengths.map(length => '#'.repeat(length)), '######## ########']) {
       const { ask, lines } = await serve(t, content)

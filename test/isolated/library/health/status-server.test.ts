@@ -84,7 +84,7 @@ describe('the status server', () => {
     }
   })
 
-  it('adjusts the start time after a clock correction, and keeps it constant otherwise', async t => {
+  it('adjusts the reported start time after a clock correction, and keeps it constant otherwise', async t => {
     const startTime = async () => {
       const text = await (await fetch(`${base}/metrics`)).text()
       return Number(/^corosync_start_time_seconds (\S+)$/m.exec(text)?.[1])
@@ -100,7 +100,7 @@ describe('the status server', () => {
     assert.equal(await startTime(), corrected)
   })
 
-  it('serves metrics in the older text format by default', async () => {
+  it('serves metrics in the Prometheus text format by default', async () => {
     const answer = await fetch(`${base}/metrics`)
     const text = await answer.text()
     assert.match(answer.headers.get('content-type') ?? '', /^text\/plain; version=0\.0\.4/)
@@ -121,7 +121,7 @@ describe('the status server', () => {
     assert.doesNotMatch(text, /_votes/)
   })
 
-  it('has a page of applications only if they are managed', async () => {
+  it('serves an applications page only if the node manages applications', async () => {
     assert.equal((await fetch(`${base}/availability`)).status, 404)
     const port = await freePort()
     let isRunning = false
@@ -158,7 +158,7 @@ describe('the status server', () => {
     assert.ok(asked <= 1 + (performance.now() - began) / FRESH_MS, `${asked} times`)
   })
 
-  it('notifies subscribed pages, and explains the change', async () => {
+  it('notifies subscribed browser pages of a change, and explains it', async () => {
     const stop = new AbortController()
     const answer = await fetch(`${base}/events`, { signal: stop.signal })
     const { value } = await answer.body!.getReader().read()
@@ -247,7 +247,7 @@ describe('idle connections to the status page', { timeout: 60_000 }, () => {
   })
 })
 
-describe('a subscribed page that does not read', { timeout: 60_000 }, () => {
+describe('a subscriber to the status event stream that stops reading', { timeout: 60_000 }, () => {
   // Larger than the kernel's buffer for a connection.
   const large: NodeSnapshot = { ...SNAPSHOT, clusterName: 'x'.repeat(16 << 20) }
 

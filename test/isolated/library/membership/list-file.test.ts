@@ -9,7 +9,7 @@ import { settingsOf } from '../../../../src/library/membership/settings.js'
 
 const FORMAT_1 = readFileSync(new URL('../../../../../test/data/membership/nodes-1.json', import.meta.url), 'utf8')
 
-describe('the file of the node list', () => {
+describe('the node list file', () => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-list-'))
   after(() => rmSync(folder, { recursive: true }))
   const read = (text: string) => {
@@ -24,7 +24,7 @@ describe('the file of the node list', () => {
     assert.deepEqual(JSON.parse(readFileSync(join(folder, 'nodes.json'), 'utf8')), JSON.parse(FORMAT_1))
   })
 
-  it('is refused if it is truncated, of a later format, or has a wrong field', async () => {
+  it('is refused if it is truncated, has a later format, or has an invalid field', async () => {
     await assert.rejects(() => read(FORMAT_1.slice(0, 200)), /cannot read the node list .*nodes\.json: .*JSON/)
     await assert.rejects(
       () => read(FORMAT_1.replace('"format": 1', '"format": 2')),
@@ -63,7 +63,7 @@ describe('the file of the node list', () => {
     assert.deepEqual(events, [first, 'failed', second])
   })
 
-  it('never contains the key', () => {
+  it('never contains the encryption key', () => {
     const totem = { key: 'secret', keyfile: '/etc/key', secauth: 'on', crypto_cipher: 'aes128' }
     assert.deepEqual(settingsOf({ port: 7, totem }), { port: 7, totem: { crypto_cipher: 'aes128' } })
   })

@@ -10,7 +10,7 @@ interface Shown {
   blockingReason: ReplicationAlgorithm<unknown>['blockingReason']
 }
 
-describe('the log of a replica that waits', () => {
+describe('the log output of a blocked replica', () => {
   it('reports once after five seconds why commits are blocked, and again when they resume', t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const core: Shown = { state: 'active', awaitsReplies: false, blockingReason: undefined }

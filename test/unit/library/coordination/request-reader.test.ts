@@ -16,8 +16,8 @@ function limitedTo(requestBytes: number) {
   return { replies, reader: new RequestReader(memory, reply => replies.push(reply.subarray(4))) }
 }
 
-describe('a request above the limit', () => {
-  it('is refused, and its neighbours are read, wherever the stream is cut', () => {
+describe('a client request above the size limit', () => {
+  it('is refused, and the adjacent requests are read, wherever the stream is split', () => {
     const frames = [{ id: 1 }, { id: 22, value }, { id: 3, sequence: 1, value }, { id: 4, value }].map(each =>
       encodeCallMessage(each),
     )
@@ -38,7 +38,7 @@ describe('a request above the limit', () => {
     }
   })
 
-  it('is refused before its end, and is not stored', () => {
+  it('is refused before it has fully arrived, and is not buffered', () => {
     const { reader, replies } = limitedTo(100)
     for (const frame of [
       encodeFrame({ kind: 'submit', number: 7, command: value }),

@@ -5,8 +5,8 @@ import { describe, it } from 'node:test'
 import { STATE_BYTES_MAX } from '../../../../src/library/coordination/state/size-limit.js'
 import { CoordinationServers } from '../../../support/coordination/shared-hosts.js'
 
-describe('a write past the size limit', { timeout: 60_000 }, () => {
-  it('rejects with the limit at a client of the coordination server, and works again after a delete', async t => {
+describe('a write that exceeds the size limit of the replicated state', { timeout: 60_000 }, () => {
+  it('fails with an error that names the limit at a client of the coordination server, and succeeds after a delete', async t => {
     const { shared, run } = await CoordinationServers.start(t)
     const clients = [1, 2, 3].map(node => shared.program(node))
     const [map, other] = clients.map(cluster => cluster.map<string>('m'))

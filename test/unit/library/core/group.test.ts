@@ -42,7 +42,7 @@ function pattern(length: number, seed: number): Uint8Array {
   return bytes
 }
 
-describe('a group', () => {
+describe('a CPG group handle', () => {
   it('rejects the join if its connection ends between the response and the first event', async () => {
     const reason = new Error('the daemon closed the connection')
     const member = { join: async () => CsError.OK, next: () => ({ type: 'end', reason }), close: () => {} }
@@ -51,7 +51,7 @@ describe('a group', () => {
     await assert.rejects(Promise.race([group.start(), stuck]), reason)
   })
 
-  it('begins with its members and the ring, once each, also when another group is joined at the same time', async () => {
+  it('first emits one membership and one ring event, even when other groups are joined concurrently', async () => {
     const { cpg, nodes } = clusters(2)
     const joins = ['a', 'b', 'c'].map(name => nodes[0]!.cluster.cpg.join(name))
     const groups = await settled(cpg, Promise.all(joins))
@@ -60,7 +60,7 @@ describe('a group', () => {
     for (const { events } of all) assert.deepEqual(events.map(line), ['members [1] +1:join', 'ring [1,2]'])
   })
 
-  it('shows joining, messages, leaving and ring changes in one order', async () => {
+  it('delivers joins, messages, leaves and ring changes in a single order', async () => {
     const { cpg, nodes } = clusters(3)
     const a = await joined(cpg, nodes[0]!)
     const b = await joined(cpg, nodes[1]!)
@@ -138,7 +138,7 @@ describe('a group', () => {
     assert.deepEqual(ends, [undefined])
   })
 
-  it('is joined once per process and name, and again after leaving', async () => {
+  it('can be joined only once per process and name, and again after leaving', async () => {
     const { cpg, nodes } = clusters(1)
     const { cluster } = nodes[0]!
     const group = await settled(cpg, cluster.cpg.join('g'))
@@ -154,14 +154,14 @@ describe('a group', () => {
     await settled(cpg, again.send('x'))
   })
 
-  it('has names of at most 128 bytes', async () => {
+  it('accepts names of at most 128 bytes', async () => {
     const { cpg, nodes } = clusters(1)
     const { cluster } = nodes[0]!
     await settled(cpg, cluster.cpg.join('n'.repeat(128)))
     await assert.rejects(cluster.cpg.join('n'.repeat(129)), { code: 'CS_ERR_NAME_TOO_LONG' })
   })
 
-  it('refuses to send with a stable code after leave and after close', async () => {
+  it('refuses to send after leave and after close, with a stable error code', async () => {
     const { cpg, nodes } = clusters(2)
     const left = await joined(cpg, nodes[0]!)
     await settled(cpg, left.group.leave())
@@ -182,7 +182,7 @@ describe('a group', () => {
     await nodes[1]!.cluster.close()
   })
 
-  it('lets a loop end and another begin where it stopped', async () => {
+  it('lets a second iteration continue where the first one stopped', async () => {
     const { cpg, nodes } = clusters(1)
     const group = await settled(cpg, nodes[0]!.cluster.cpg.join('g'))
     for (const text of ['a', 'b', 'c']) await settled(cpg, group.send(text))
@@ -198,7 +198,7 @@ describe('a group', () => {
     assert.deepEqual(seen.slice(2), ['message 1 a', 'message 1 b', 'message 1 c'])
   })
 
-  it('hands what arrived before the engine died to the program, then the reason', async () => {
+  it('delivers the events that arrived before the engine died, and then the error', async () => {
     const { cpg, nodes } = clusters(1)
     const group = await settled(cpg, nodes[0]!.cluster.cpg.join('g'))
     await settled(cpg, group.send('last words'))
@@ -215,7 +215,7 @@ describe('a group', () => {
   })
 })
 
-describe('sending', () => {
+describe('sending to a CPG group', () => {
   it('waits while the ring is busy, and keeps the order', async () => {
     const { cpg, nodes } = clusters(2)
     const a = await joined(cpg, nodes[0]!)
@@ -235,7 +235,7 @@ describe('sending', () => {
     )
   })
 
-  it('carries messages of every size whole', async () => {
+  it('delivers messages of every size intact', async () => {
     const { cpg, nodes } = clusters(2)
     const a = await joined(cpg, nodes[0]!)
     const b = await joined(cpg, nodes[1]!)
@@ -249,7 +249,7 @@ describe('sending', () => {
     }
   })
 
-  it('begins a large message again when the membership changes between its pieces', async () => {
+  it('restarts a large message when the membership changes between its fragments', async () => {
     const { cpg, nodes } = clusters(3)
     const a = await joined(cpg, nodes[0]!)
     const b = await joined(cpg, nodes[1]!)
@@ -267,7 +267,7 @@ describe('sending', () => {
     assert.equal(new TextDecoder().decode(messages[1]), 'after')
   })
 
-  it('tells a member that joins between the pieces of a message that it lacks the message', async () => {
+  it('notifies a member that joins between the fragments of a message that it missed the message', async () => {
     const { cpg, nodes } = clusters(2)
     const [first, second] = nodes as [FakeCluster, FakeCluster]
     const a = await joined(cpg, first)
@@ -291,7 +291,7 @@ describe('sending', () => {
     assert.equal(a.events.filter(event => event.type === 'message').length, 2)
   })
 
-  it('refuses when a program sends without waiting far too often', async () => {
+  it('fails when a client has too many sends outstanding', async () => {
     const { cpg, nodes } = clusters(1)
     const a = await joined(cpg, nodes[0]!)
     nodes[0]!.node.queueLimit = 0
@@ -306,7 +306,7 @@ describe('sending', () => {
   })
 })
 
-describe('sending with safe', () => {
+describe('sending to a CPG group with the option safe', () => {
   /** A group whose events are not consumed, with controls that report its messages as safe or as possibly missing. */
   async function careful() {
     const { cpg, nodes } = clusters(1)
@@ -319,7 +319,7 @@ describe('sending with safe', () => {
     return { cpg, cluster, listener, group, answer }
   }
 
-  it('resolves when every node has the message, also if no events are read', async () => {
+  it('resolves when every node has the message, even if no events are read', async () => {
     const { cpg, group, answer } = await careful()
     const done: string[] = []
     const sends = ['a', 'b', 'c'].map(text => group.send(text, { safe: true }).then(() => done.push(text)))
@@ -350,7 +350,7 @@ describe('sending with safe', () => {
     await rejected
   })
 
-  it('has its answer before the group is left', async () => {
+  it('settles before a later leave() completes', async () => {
     const { cpg, group, answer } = await careful()
     const order: string[] = []
     const sending = group.send('a', { safe: true }).then(() => order.push('answered'))
@@ -363,7 +363,7 @@ describe('sending with safe', () => {
     assert.deepEqual(order, ['answered', 'left'])
   })
 
-  it('rejects when the program closes its node, and when the node ends', async () => {
+  it('rejects when the client closes its node, and when the node exits', async () => {
     const closed = await careful()
     const first = assert.rejects(closed.group.send('a', { safe: true }), ClosedError)
     await quiesce(closed.cpg)
@@ -377,14 +377,14 @@ describe('sending with safe', () => {
     await Promise.all([second, leaving])
   })
 
-  it('takes no other options', async () => {
+  it('accepts no other options', async () => {
     const { group } = await careful()
     await assert.rejects(group.send('a', { safe: 1 as unknown as boolean }), /safe must be true or false, not 1/)
   })
 })
 
-describe('a program that does not take its events', () => {
-  it('gets them all later, as long as they fit', async () => {
+describe('a CPG client that does not read its events', () => {
+  it('gets them all later, as long as they fit in the buffer', async () => {
     const { cpg, nodes } = clusters(2)
     const a = await joined(cpg, nodes[0]!)
     const group = await settled(cpg, nodes[1]!.cluster.cpg.join('g'))
@@ -396,7 +396,7 @@ describe('a program that does not take its events', () => {
     assert.equal(events.filter(e => e.type === 'message' && Buffer.compare(e.data, bytes) === 0).length, 100)
   })
 
-  it('loses its membership when they do not, and is told so after the last event', async () => {
+  it('loses its membership when the buffer overflows, and is notified after the last event', async () => {
     const cpg = new FakeCpg()
     const fast = fakeCluster(cpg, 1)
     const slow = fakeCluster(cpg, 2, { maxQueuedBytes: 2_000_000 })

@@ -14,8 +14,8 @@ class Thing implements Closable {
   }
 }
 
-describe('what parts of a program use together', () => {
-  it('opens again when everything before it has closed', async () => {
+describe('a reference-counted shared resource', () => {
+  it('is reopened only after all earlier instances have closed', async () => {
     const things: Thing[] = []
     const shared = new RefCounted(async () => {
       things.push(new Thing())

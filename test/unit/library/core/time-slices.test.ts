@@ -24,20 +24,20 @@ function loop() {
   return { create, start, taken, turn }
 }
 
-describe('time slices', () => {
-  it('run short work at once, until it adds up to a slice', async () => {
+describe('time slices for background work on the event loop', () => {
+  it('run short tasks immediately, until they add up to one slice', async () => {
     const { start, taken, turn } = loop()
     assert.deepEqual([start('a', 1), start('b', 1), start('c', 1), taken()], [false, false, true, 'ab'])
     assert.deepEqual([await turn(), start('d', 1), start('e', 1)], ['c', false, false])
   })
 
-  it('give each turn one slice, in which the waiting work takes turns', async () => {
+  it('run one slice per event loop iteration, shared round-robin among the waiting tasks', async () => {
     const { start, taken, turn } = loop()
     assert.deepEqual([start('a', 7), start('b', 1), start('c', 3), taken()], [true, true, true, 'aa'])
     for (const expected of ['ab', 'ca', 'ca', 'ca', 'a', '']) assert.equal(await turn(), expected)
   })
 
-  it('grow with the turns of a busy application, up to a limit', async () => {
+  it('grow when a busy application makes the loop iterations long, up to a limit', async () => {
     const { start, taken, turn } = loop()
     start('a', 21)
     taken()
@@ -51,21 +51,21 @@ describe('time slices', () => {
     assert.equal((await turn(10)).length, 10)
   })
 
-  it('do not take a single pause for a busy application', async () => {
+  it('do not mistake a single pause for a busy application', async () => {
     const { start, turn } = loop()
     start('a', 2 + 32 * 2 + 4)
     for (let i = 0; i < 32; i++) await turn()
     assert.deepEqual([await turn(16), await turn()], ['aa', 'aa'])
   })
 
-  it('do not grow with each other', async () => {
+  it('do not grow because other schedulers share the event loop', async () => {
     const { create, start, taken, turn } = loop()
     for (const name of 'abc') start(name, 2 + 40 * 2, create())
     taken()
     for (let i = 0; i < 40; i++) assert.equal(await turn(), 'aabbcc')
   })
 
-  it('end on a clock that does not advance', () => {
+  it('end even if the clock does not advance', () => {
     let steps = 0
     assert.equal(
       new TimeSlices({ now: () => 0 }).run(() => ++steps < 1000),

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test'
 import { UnreadEvents } from '../../../../src/library/core/unread-events.js'
 import { fc } from '../../../support/properties.js'
 
-describe('unread events', () => {
-  it('come in order, and count without the largest of them', () => {
+describe('the buffer of unread events', () => {
+  it('keeps their order, and excludes the largest event from its byte count', () => {
     const step = fc.oneof(fc.integer({ min: 1, max: 5 }), fc.constant('take' as const))
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), steps => {

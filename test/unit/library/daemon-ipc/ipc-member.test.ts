@@ -26,14 +26,14 @@ async function join(known: number) {
   return { code, tried, isDirect: member.hasDirectReceipts }
 }
 
-describe('a replica that joins through a daemon', () => {
+describe('a replica that joins its CPG group through a daemon', () => {
   const early = JOIN_SAFELY | JOIN_EARLY_RECEIPTS
 
-  it('has direct receipts if the daemon accepts all flags', async () => {
+  it('uses direct acknowledgements if the daemon accepts all join flags', async () => {
     assert.deepEqual(await join(JOIN_SAFETY_FLAGS), { code: CsError.OK, tried: [JOIN_SAFETY_FLAGS], isDirect: true })
   })
 
-  it('drops the flags that an older daemon refuses, newest first', async () => {
+  it('drops the join flags that an older daemon refuses, newest first', async () => {
     assert.deepEqual(await join(early), { code: CsError.OK, tried: [JOIN_SAFETY_FLAGS, early], isDirect: false })
     const tried = [JOIN_SAFETY_FLAGS, early, JOIN_SAFELY]
     assert.deepEqual(await join(JOIN_SAFELY), { code: CsError.OK, tried, isDirect: false })

@@ -19,8 +19,8 @@ function form() {
   return { cluster, node, ends, run: () => cluster.run(cluster.rings.at(-1)!) }
 }
 
-describe('a node within a program', () => {
-  it('can be killed', () => {
+describe("an embedded node on the application's thread", () => {
+  it('stops on a cfg kill request', () => {
     const { node, ends, run } = form()
     node.map.set('runtime.members.1.status', { type: 'str', value: 'joined' })
     const kill = request(2, 288, bytes => {
@@ -33,14 +33,14 @@ describe('a node within a program', () => {
     assert.deepEqual(ends, ['killed: Killed by node 1 : x'])
   })
 
-  it('can be asked to leave', () => {
+  it('leaves the ring on a cfg shutdown request', () => {
     const { node, ends, run } = form()
     node.connect().send(request(3, 24, bytes => bytes.writeUInt32LE(2, 16)))
     run()
     assert.deepEqual(ends, ['leave: Node 1 was shut down by sysadmin'])
   })
 
-  it('has no file to read and no log to open, and says so', () => {
+  it('returns an error for a request to reload the configuration file or to reopen the log', () => {
     const { node, run } = form()
     const program = node.connect()
     program.send(request(7))

@@ -50,8 +50,8 @@ function node(count: number) {
   return { service, executive, mailboxes, members, allocated, turn }
 }
 
-describe('the mailboxes of a node', () => {
-  it('are not looked at by either side while they are idle', t => {
+describe('the shared-memory mailboxes between client threads and an embedded node', () => {
+  it('are not polled by either side while they are idle', t => {
     const counts = [1, 200].map(count => {
       const { members, turn } = node(count)
       const load = t.mock.method(Atomics, 'load')
@@ -66,7 +66,7 @@ describe('the mailboxes of a node', () => {
     assert.equal(counts[1], counts[0])
   })
 
-  it('are all served when more of them change than a bell holds', () => {
+  it('are all served when more of them change than the wake-up list can hold', () => {
     const { members, turn } = node(BELL_IDS_MAX + 2)
     for (const member of members) member.mcast(BYTE)
     assert.equal(new Set(turn()).size, members.length)
@@ -74,7 +74,7 @@ describe('the mailboxes of a node', () => {
     assert.deepEqual(turn(), [members.length - 1])
   })
 
-  it('take turns while the ring has room for one message at a time', () => {
+  it('are served round-robin while the ring has room for one message at a time', () => {
     const { service, members, turn } = node(3)
     for (const member of members) for (let i = 0; i < 5; i++) member.mcast(BYTE)
     const served = Array.from({ length: 6 }, () => {
@@ -84,7 +84,7 @@ describe('the mailboxes of a node', () => {
     assert.deepEqual(served.flat(), [0, 1, 2, 0, 1, 2])
   })
 
-  it('pass their memory on to later members, once the executive has released it', () => {
+  it('are reused for later group members, once the executive has released their memory', () => {
     const { executive, mailboxes, allocated, turn } = node(0)
     for (let i = 0; i < 20; i++) {
       const member = mailboxes.open(() => {})
@@ -104,7 +104,7 @@ describe('the mailboxes of a node', () => {
     assert.equal(allocated.size, 3)
   })
 
-  it('are not kept for reuse beyond a number and a size', () => {
+  it('are kept for reuse only up to a maximum count and size', () => {
     for (const [ringBytes, kept] of [
       [POOLED_BYTES_MAX / 4, 1],
       [1024, POOLED_MEMORIES_MAX],

@@ -10,8 +10,8 @@ import { freePort } from '../../../support/processes/free-port.js'
 
 const CONFIG = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], removeSlowNodes: true }
 
-describe('removeSlowNodes', () => {
-  it('sets the key, without the warning about resource managers', async t => {
+describe('the option removeSlowNodes', () => {
+  it('sets totem.remove_slow_nodes, without the warning about resource managers', async t => {
     const lines: string[] = []
     const cluster = await startNode({
       config: { ...CONFIG, port: await freePort() },
@@ -24,11 +24,11 @@ describe('removeSlowNodes', () => {
     assert.doesNotMatch(lines.join(), /Pacemaker/)
   })
 
-  it('is passed to a node that joins', () => {
+  it('is included in the settings that a joining node receives', () => {
     assert.equal(parseSettings(JSON.stringify(CONFIG)).removeSlowNodes, true)
   })
 
-  it('is refused as text, and beside the key', async () => {
+  it('is refused as a string, and together with totem.remove_slow_nodes', async () => {
     await assert.rejects(startNode({ config: { ...CONFIG, removeSlowNodes: 'no' as never } }), /config.removeSlowNodes/)
     await assert.rejects(startNode({ config: { ...CONFIG, totem: { remove_slow_nodes: 'no' } } }), /omit that key/)
   })

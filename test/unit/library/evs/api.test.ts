@@ -63,8 +63,8 @@ async function initialize(cluster: Cluster, callbacks?: EvsCallbacksT): Promise<
   return handle!
 }
 
-describe('open groups', () => {
-  it('bring each message once to all who have joined one of its groups, in the order of sending (EVS-1)', async () => {
+describe('EVS (extended virtual synchrony) groups', () => {
+  it('deliver each message once, in sending order, to every member of any of its groups (EVS-1)', async () => {
     const { a, cpg, run } = await programs()
     await run(a.evs.join(['key1', 'key2', 'key3']))
     const expected = ['ring 1,2,3']
@@ -78,7 +78,7 @@ describe('open groups', () => {
     assert.deepEqual(await read(cpg, a.evs), expected)
   })
 
-  it('are open to senders that are no members (EVS-2)', async () => {
+  it('accept messages from non-members (EVS-2)', async () => {
     const { a, b, c, cpg, run } = await programs()
     await run(a.evs.join(['g1', 'g2']))
     await run(b.evs.join(['g2']))
@@ -90,7 +90,7 @@ describe('open groups', () => {
     assert.deepEqual(await read(cpg, c.evs), ['ring 1,2,3'])
   })
 
-  it('are left up to the first one that is unknown (EVS-3)', async () => {
+  it('are left in the given order, stopping at the first unknown group (EVS-3)', async () => {
     const { a, cpg, run } = await programs()
     await run(a.evs.join(['g1', 'g3']))
     await assert.rejects(a.evs.leave(['g1', 'gX', 'g3']), { code: 'CS_ERR_NOT_EXIST' })
@@ -100,7 +100,7 @@ describe('open groups', () => {
     assert.deepEqual(await read(cpg, a.evs), ['ring 1,2,3', '1: three'])
   })
 
-  it('have one order of messages and configurations for all who stay (EVS-4)', async () => {
+  it('deliver messages and configuration changes in one order to all remaining members (EVS-4)', async () => {
     const { a, b, c, cpg, run } = await programs()
     for (const { evs } of [a, b, c]) await run(evs.join(['all']))
     const sends: Promise<void>[] = []
@@ -123,7 +123,7 @@ describe('open groups', () => {
     )
   })
 
-  it('tell who comes back after a partition, and work on both sides of it', async () => {
+  it('work on both sides of a partition, and report the nodes that rejoin', async () => {
     const { a, b, cpg, run } = await programs()
     for (const { evs } of [a, b]) await run(evs.join(['all']))
     cpg.reconfigure([[1], [2, 3]])
@@ -141,7 +141,7 @@ describe('open groups', () => {
     assert.deepEqual((await read(cpg, b.evs)).slice(3), ['2: others', 'together 2,3', 'ring 1,2,3 +1'])
   })
 
-  it('begin anew after they were closed', async () => {
+  it('can be used again after they were closed', async () => {
     const { a, cpg, run } = await programs()
     await run(a.evs.join(['g']))
     await run(a.evs.close())
@@ -152,7 +152,7 @@ describe('open groups', () => {
     assert.deepEqual(await read(cpg, a.evs), ['ring 1,2,3', '1: heard'])
   })
 
-  it('can be closed while they fail to open', async () => {
+  it('can be closed while an attempt to open them is failing', async () => {
     const { a, run } = await threePrograms(async () => {})
     const closing = a.close()
     const joining = assert.rejects(a.evs.join(['g']), { code: 'CS_ERR_BAD_HANDLE' })
@@ -160,7 +160,7 @@ describe('open groups', () => {
     await run(Promise.all([closing, joining]))
   })
 
-  it('say with a safe message when every node has it', async () => {
+  it('confirm a safe message when every node has received it', async () => {
     const { a, cpg, run } = await programs()
     await run(a.evs.join(['g']))
     let isSafe = false
@@ -174,7 +174,7 @@ describe('open groups', () => {
     await run(sending)
   })
 
-  it('end for a program that leaves too much unread, until it closes them', async () => {
+  it('fail for a client with too many unread events, until it closes them', async () => {
     const { a, cpg, run } = await programs()
     const ends: (string | undefined)[] = []
     const connection = await run(
@@ -193,7 +193,7 @@ describe('open groups', () => {
     assert.deepEqual(await read(cpg, a.evs), ['ring 1,2,3'])
   })
 
-  it('refuse what cannot be', async () => {
+  it('reject invalid arguments with the matching error codes', async () => {
     const { a, run } = await programs()
     const { evs } = a
     const code = (promise: Promise<unknown>, expected: string) =>
@@ -206,8 +206,8 @@ describe('open groups', () => {
   })
 })
 
-describe('open groups under their C names', () => {
-  it('have groups of their own for each handle', async () => {
+describe('the C-style EVS API', () => {
+  it('keeps separate groups for each handle', async () => {
     const { a, b, cpg, run } = await programs()
     const seen: string[] = []
     const into = (name: string): EvsCallbacksT => ({
@@ -246,7 +246,7 @@ describe('open groups under their C names', () => {
     assert.equal((await evs_finalize(one)).rc, CsError.BAD_HANDLE)
   })
 
-  it('log why the handle of a client that does not dispatch is disconnected', async () => {
+  it('logs why the handle of a client that does not dispatch is disconnected', async () => {
     const { a, run } = await programs()
     const lines: string[] = []
     a.context.logger = ({ message }) => lines.push(message)
@@ -260,8 +260,8 @@ describe('open groups under their C names', () => {
   })
 })
 
-describe('messages to open groups', () => {
-  it('have names that are compared as if filled up with zeros', () => {
+describe('messages to EVS groups', () => {
+  it('are matched by group names that are compared as if padded with zeros', () => {
     const key = (name: string) => groupKeyOf(new TextEncoder().encode(name))
     assert.equal(key('a\0\0'), key('a'))
     assert.notEqual(key('a\0b'), key('a'))
@@ -271,7 +271,7 @@ describe('messages to open groups', () => {
     assert.equal(decodeEvsMessage(Uint8Array.of(1, 2, 3, 4, 0, 0, 0, 0)), undefined)
   })
 
-  it('come until a group was left as often as it was joined', () => {
+  it('are delivered until a group has been left as often as it was joined', () => {
     const joined = new JoinedGroups()
     joined.join(['g', 'g'])
     assert.deepEqual(joined.keys, ['g'])

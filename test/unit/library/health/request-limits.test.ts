@@ -57,10 +57,10 @@ async function serve(t: TestContext, kind: string) {
 }
 
 for (const kind of ['status server', 'health handler']) {
-  describe(`pipelined requests to the ${kind}`, { timeout: 120_000 }, () => {
+  describe(`pipelined HTTP requests to the ${kind}`, { timeout: 120_000 }, () => {
     const last = get('/livez', 'Connection: close\r\n')
 
-    it('are all answered up to the limit, again and again', async t => {
+    it('are all answered up to the limit, batch after batch', async t => {
       const { send } = await serve(t, kind)
       for (let sent = 0; sent <= PIPELINED_TOTAL_MAX; sent += PIPELINED_MAX) {
         const replies = await text(send(get('/metrics').repeat(PIPELINED_MAX) + last))
@@ -68,7 +68,7 @@ for (const kind of ['status server', 'health handler']) {
       }
     })
 
-    it('close the connection beyond it on every route, and the rest is not parsed', async t => {
+    it('close the connection if they exceed the limit, on every route, and the rest is not parsed', async t => {
       const { send, parsed } = await serve(t, kind)
       const requests = ['/livez', '/readyz', '/metrics', '/explain', '/status.json', '/', '/none'].map(path =>
         get(path),
@@ -81,7 +81,7 @@ for (const kind of ['status server', 'health handler']) {
       }
     })
 
-    it('have a limit for all connections, which spares other clients and ends with the connections', async t => {
+    it('have a total limit across connections, which spares other clients and is freed when connections close', async t => {
       const { send, hasParsed, hangUp } = await serve(t, kind)
       const connections = PIPELINED_TOTAL_MAX / PIPELINED_MAX
       for (let i = 0; i < connections; i++) send(get('/events') + get('/readyz').repeat(PIPELINED_MAX))
@@ -94,7 +94,7 @@ for (const kind of ['status server', 'health handler']) {
   })
 }
 
-it('event streams that were queued on a closed connection leave room for others', async t => {
+it('event stream requests that were queued on a closed HTTP connection do not use up the subscriber limit', async t => {
   const { send, hasParsed, hangUp } = await serve(t, 'status server')
   for (const round of [1, 2]) {
     send(get('/readyz') + get('/events').repeat(PIPELINED_MAX))
@@ -104,7 +104,7 @@ it('event streams that were queued on a closed connection leave room for others'
   for (let i = 0; i < 3; i++) assert.match(String(await once(send(get('/events')), 'data')), /^HTTP\/1.1 200/)
 })
 
-it('concurrent requests share one reading up to a limit, and later ones get a new reading', async () => {
+it('concurrent status requests share one reading of the node up to a limit, and later ones get a new reading', async () => {
   let readings = 0
   const read = singleFlight(async () => ++readings)
   const waiting = Array.from({ length: WAITING_REQUESTS_MAX }, read)

@@ -5,7 +5,7 @@ import { standingOf, whyUnready } from '../../../../src/library/health/standing.
 import { STALL_MARGIN_MS } from '../../../../src/runtime/observe/ring-stall.js'
 import { SNAPSHOT } from '../../../support/tools/snapshot.js'
 
-describe('a token that does not arrive', () => {
+describe('a Totem token that does not arrive', () => {
   const HOLD_MS = 11_000
   const stallAt = (ageMs?: number) =>
     readStallMs({
@@ -13,7 +13,7 @@ describe('a token that does not arrive', () => {
       stats: { get: async () => (ageMs === undefined ? undefined : { type: 'u64', value: BigInt(ageMs) }) },
     })
 
-  it('is a stall only after the hold time of an idle ring', async () => {
+  it('counts as a ring stall only after the token hold time of an idle ring', async () => {
     const limit = HOLD_MS + STALL_MARGIN_MS
     assert.equal(await stallAt(limit), undefined)
     assert.equal(await stallAt(limit + 1), limit + 1)

@@ -30,8 +30,8 @@ function facts(values: Readonly<Record<string, string | number>>, info = INFO) {
   return voteFacts(info, { get })
 }
 
-describe('what explains votes', () => {
-  it('has a device that is configured, though its daemon is not connected', async () => {
+describe('the data that explains a quorum decision', () => {
+  it('includes a configured quorum device, even if its daemon is not connected', async () => {
     assert.equal((await facts({})).device, undefined)
     const { device } = await facts({ 'quorum.device.model': 'net' })
     assert.deepEqual([device?.registered, device?.usable, device?.votes], [false, true, 1])
@@ -39,7 +39,7 @@ describe('what explains votes', () => {
     assert.equal(off.device?.usable, false)
   })
 
-  it('has the nodes that decide between halves', async () => {
+  it('includes the tie-breaker nodes', async () => {
     const ends = { 'runtime.votequorum.lowest_node_id': 2, 'runtime.votequorum.highest_node_id': 7 }
     const deciding = async (type: number, more = {}) =>
       (await facts({ 'runtime.votequorum.atb_type': type, ...more })).deciding

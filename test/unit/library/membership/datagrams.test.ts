@@ -19,9 +19,9 @@ const welcome = (count: number) => {
 const decodeAll = (receiver: MembershipDatagrams, datagrams: readonly Uint8Array[]) =>
   datagrams.flatMap(datagram => receiver.decode(datagram, 'peer') ?? [])
 
-describe('membership datagrams', () => {
+describe('the datagrams that distribute the node list', () => {
   for (const key of [KEY, undefined]) {
-    it(`carry the largest list in any order, ${key ? 'with' : 'without'} a key`, () => {
+    it(`carry the largest list when reordered, ${key ? 'with' : 'without'} an encryption key`, () => {
       const message = welcome(PROCESSOR_COUNT_MAX)
       const datagrams = new MembershipDatagrams(key).encode(message)
       assert.ok(datagrams.every(({ length }) => length <= SIDE_DATAGRAM_MAX))
@@ -30,7 +30,7 @@ describe('membership datagrams', () => {
     })
   }
 
-  it('are dropped with another key, without one, and after a change of any byte', () => {
+  it('are dropped if the key is wrong or missing, or if any byte is changed', () => {
     const receiver = new MembershipDatagrams(KEY)
     for (const key of [randomBytes(128), undefined]) {
       assert.deepEqual(decodeAll(receiver, new MembershipDatagrams(key).encode(welcome(1))), [])
@@ -40,7 +40,7 @@ describe('membership datagrams', () => {
     assert.deepEqual(decodeAll(receiver, changed), [])
   })
 
-  it('pass once between a node with a next key and a node with either key or both', () => {
+  it('are delivered exactly once during a key rotation, whether the peer has the old key, the new one or both', () => {
     const next = randomBytes(128)
     const both = new MembershipDatagrams(KEY, next)
     for (const peer of [
@@ -56,7 +56,7 @@ describe('membership datagrams', () => {
     assert.deepEqual(decodeAll(both, new MembershipDatagrams(undefined).encode(welcome(1))), [])
   })
 
-  it('never throw for malformed content', () => {
+  it('are decoded without throwing if their content is malformed', () => {
     const receiver = new MembershipDatagrams(undefined)
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 7 }), fc.uint8Array({ maxLength: 80 }), (tag, rest) => {
@@ -66,7 +66,7 @@ describe('membership datagrams', () => {
     )
   })
 
-  it('forget the oldest incomplete message at the limit', () => {
+  it('are reassembled up to a limit, beyond which the oldest incomplete message is dropped', () => {
     const codec = new MembershipDatagrams(KEY)
     const messages = Array.from({ length: INCOMPLETE_MAX + 1 }, () => codec.encode(welcome(3)))
     for (const [first] of messages) codec.decode(first!, 'peer')

@@ -13,11 +13,11 @@ function report(disk: number, recorded: number | undefined, index: number, era =
   return { origin: '0.1.2', term, index, disk, recorded: recorded === undefined ? [] : [{ nodeId: 3, disk: recorded }] }
 }
 
-describe('a disk', () => {
+describe('the disk identity of a node', () => {
   const old = report(OLD, OLD, 5)
   const member = report(PEER, NEW, 9)
 
-  it('is superseded once a later log records another one', () => {
+  it('is superseded once a newer log records another disk for that node', () => {
     assert.equal(isSuperseded(3, old, member), true)
     assert.equal(isSuperseded(3, old, report(PEER, OLD, 9)), false)
     // The old directory has lost its vote, but the new one has none yet.
@@ -37,11 +37,11 @@ describe('a disk', () => {
     assert.equal(isSuperseded(3, old, { ...member, origin: '1700.1.2' }), false)
   })
 
-  it('is current again after a forced recovery on it', () => {
+  it('is current again after a forced recovery on that disk', () => {
     assert.equal(isSuperseded(3, report(OLD, OLD, 6, 1), member), false)
   })
 
-  it('is reported among the addresses of a greeting, and a malformed report is ignored', () => {
+  it('is sent in the address list of a hello message, and is ignored if malformed', () => {
     const hello = { kind: 'hello', clusterName: '', nodeId: 3, id: givenList([], 0).id, isReply: false } as const
     const read = (...addresses: { nodeId: number; address: string }[]) =>
       reportIn({ ...hello, addresses, list: undefined })
@@ -52,7 +52,7 @@ describe('a disk', () => {
   })
 })
 
-describe('the isolation of a starting node', () => {
+describe('the isolation of a starting node from ring traffic', () => {
   const PEERS = [1, 2]
   const asking = (hasDisk: boolean) => {
     const contact = new FirstContact()
@@ -80,7 +80,7 @@ describe('the isolation of a starting node', () => {
     assert.equal(contact.completes(1e9 + MUTE_PEER_MS, PEERS), true)
   })
 
-  it('has a limit in the engine, which needs no event loop', () => {
+  it("has a timeout in the engine, which does not depend on the application's event loop", () => {
     const calls: string[] = []
     const isolation = new Isolation(true, {
       ringTraffic: () => calls.push('traffic'),

@@ -92,7 +92,7 @@ class Site {
 
 const notFound = () => Promise.reject(Object.assign(new Error(), { code: 'ENOTFOUND' }))
 
-describe('a host name with several addresses', () => {
+describe('a server host name with several addresses', () => {
   for (const [what, lookUp] of [
     ['fails', notFound],
     ['hangs', () => new Promise<never>(() => {})],
@@ -106,7 +106,7 @@ describe('a host name with several addresses', () => {
     })
   }
 
-  it('may appear late, and change its addresses', async () => {
+  it('may become resolvable late, and change its addresses', async () => {
     const site = new Site()
     site.lookUp = notFound
     assert.equal((await site.start(1)).reasons, 'coord: ENOTFOUND')
@@ -118,7 +118,7 @@ describe('a host name with several addresses', () => {
     assert.deepEqual(site.counts(), [0, 1, 0])
   })
 
-  it('refuses the client if most addresses of one IP version do', async () => {
+  it('counts as refusing the client if most of its addresses of one IP version refuse', async () => {
     const site = new Site()
     await site.set(IPS[0], 'refusing')
     await site.start(9)
@@ -130,14 +130,14 @@ describe('a host name with several addresses', () => {
   })
 })
 
-describe('clients after a rolling restart', () => {
+describe('network clients after a rolling restart of the servers', () => {
   async function restartAll(site: Site) {
     for (const ip of IPS) for (const state of ['down', 'up'] as const) await site.set(ip, state)
     await site.advance(60_000)
   }
 
   for (const servers of [['coord'], IPS]) {
-    it(`spread over ${servers} as before, and then stay`, async () => {
+    it(`spread over ${servers} as before, and then stop moving`, async () => {
       const site = new Site()
       await site.start(45, servers)
       const before = site.counts()
@@ -150,7 +150,7 @@ describe('clients after a rolling restart', () => {
     })
   }
 
-  it('are shared by the remaining servers meanwhile', async () => {
+  it('are spread over the remaining servers while one is down', async () => {
     const site = new Site()
     await site.start(90)
     const before = site.counts()
@@ -185,7 +185,7 @@ describe('clients after a rolling restart', () => {
   })
 })
 
-describe('learned servers', () => {
+describe('servers that a network client has learned from the cluster', () => {
   const PROXY = '127.0.0.9'
 
   async function siteWith(listed: readonly string[], configured: readonly string[] = [PROXY]) {
@@ -208,7 +208,7 @@ describe('learned servers', () => {
     assert.deepEqual(site.counts(), [0, 1, 0])
   })
 
-  it('are left when a configured server works again', async () => {
+  it('are abandoned when a configured server works again', async () => {
     const { site } = await siteWith(IPS)
     await site.set(PROXY, 'down')
     assert.ok(site.counts().includes(1))
@@ -216,13 +216,13 @@ describe('learned servers', () => {
     assert.deepEqual(site.counts([PROXY, ...IPS]), [1, 0, 0, 0])
   })
 
-  it('get their turn if the configured servers accept the client, but do not keep it', async () => {
+  it('are tried if the configured servers keep accepting and then dropping the client', async () => {
     const { site } = await siteWith([IPS[2]], IPS.slice(0, 2))
     for (let i = 0; i < 6; i++) for (const ip of IPS.slice(0, 2)) await site.set(ip, 'up', 1000)
     assert.deepEqual(site.counts(), [0, 0, 1])
   })
 
-  it('are reached within 2 s behind many silent hosts', async () => {
+  it('are reached within 2 s, even after many unresponsive hosts in the list', async () => {
     const retired = Array.from({ length: 20 }, (_, i) => `127.0.1.${i + 1}`)
     const { site } = await siteWith([IPS[0]], retired)
     for (const ip of retired) await site.set(ip, 'frozen', 0)
@@ -230,7 +230,7 @@ describe('learned servers', () => {
     assert.deepEqual(site.counts(), [1, 0, 0])
   })
 
-  it('do not hide a revocation, whether or not they can be reached', async () => {
+  it('do not hide the revocation of a credential, whether or not they can be reached', async () => {
     for (const state of ['frozen', 'refusing'] as const) {
       const { site } = await siteWith(IPS)
       for (const ip of IPS) await site.set(ip, state, 0)
@@ -239,7 +239,7 @@ describe('learned servers', () => {
     }
   })
 
-  it('report a revocation after all configured servers are gone', async () => {
+  it('report the revocation of a credential after all configured servers are gone', async () => {
     const { site } = await siteWith(IPS)
     await site.set(PROXY, 'down')
     for (const ip of IPS) await site.set(ip, 'refusing')

@@ -11,8 +11,8 @@ async function occupy(address: string) {
   return replies
 }
 
-describe('connection attempts', () => {
-  it('wait for the pending ones, start by their deadlines, and can be cancelled', async () => {
+describe('the connection attempts of network clients', () => {
+  it('wait while too many are pending, start in order of their deadlines, and can be cancelled', async () => {
     const replies = await occupy('a')
     const started: number[] = []
     const attempts = [Infinity, 5, 3, Infinity, 4].map((at, i) => dialInTurn('a', at, async () => started.push(i)))
@@ -24,7 +24,7 @@ describe('connection attempts', () => {
     assert.deepEqual(started, [2, 1, 0, 3])
   })
 
-  it('wait neither for another address, nor for attempts that were overtaken', async () => {
+  it('do not wait for attempts to another address, or for older attempts once a later one has completed', async () => {
     await occupy('frozen')
     const replies = await occupy('balancer')
     replies.at(-1)!()

@@ -53,8 +53,8 @@ async function flooded(requestBytes = 100) {
   return { session, server, timers, inFlight, errors, roundTrip }
 }
 
-describe('the window of a client', () => {
-  it('sends neither the request for a lock that times out behind it, nor a release', async () => {
+describe('the send window of a network client', () => {
+  it('drops a lock request that times out while it is queued, and sends no release for it', async () => {
     const { session, server, timers, roundTrip } = await flooded()
     const write = session.write.bind(session)
     const locks = new LockService({ timers, write, writeIfOpen: write, grantPauseOf() {} } as never, {} as never)
@@ -68,7 +68,7 @@ describe('the window of a client', () => {
     )
   })
 
-  it('doubles with each round trip, except for a second after an overload notice', async () => {
+  it('doubles with each round trip, except for one second after an overload notice', async () => {
     const { session, inFlight, roundTrip } = await flooded()
     const sizes = [inFlight.length, await roundTrip()]
     session.overloaded(4)
@@ -76,12 +76,12 @@ describe('the window of a client', () => {
     assert.deepEqual(sizes, [START_CALLS, 2 * START_CALLS, 4, 4, 4, 2 * START_CALLS])
   })
 
-  it('limits the number of large requests', async () => {
+  it('limits the number of large requests in flight', async () => {
     const { inFlight, roundTrip } = await flooded(WINDOW_BYTES / 2)
     assert.deepEqual([inFlight.length, await roundTrip(), await roundTrip()], [1, 2, 2])
   })
 
-  it('counts a publication, which is sent only after its channel has opened', async () => {
+  it('counts the size of a published event that is still waiting for its channel to open', async () => {
     const { session, roundTrip } = await flooded()
     while ((await roundTrip()) > 0);
     let started = 0

@@ -16,8 +16,8 @@ function refuses(options: unknown, message: RegExp): Promise<void> {
   })
 }
 
-describe('the settings of a client', () => {
-  it('accept each form of an address', () => {
+describe('the options of a network client', () => {
+  it('accept every supported address format', () => {
     const forms = {
       n1: { kind: 'tls', host: 'n1', port: 5410 },
       '[::1]:7': { kind: 'tls', host: '::1', port: 7 },
@@ -31,7 +31,7 @@ describe('the settings of a client', () => {
       assert.deepEqual(parseServerAddress(text), { text, ...address })
   })
 
-  it('refuse a bad address', async () => {
+  it('are refused if an address is invalid', async () => {
     for (const servers of ['', '5410', 'n1:0', 'n1:65536', 'n1:x', '::1', '[n1]:7', 'n1,,n2', 'redis://u:SECRET@n1'])
       await refuses({ servers, token: 'SECRET' }, /a server must be HOST:PORT/)
     for (const servers of ['n1:7/0', 'n1:7/ n2:7/', 'https://n1:7/', 'unix:/run/node.sock'])
@@ -40,7 +40,7 @@ describe('the settings of a client', () => {
       await refuses({ servers, token: 'SECRET' }, /would send the credential unencrypted/)
   })
 
-  it('refuse a bad option', async () => {
+  it('are refused if an option is invalid', async () => {
     await refuses('n1', /must be an object/)
     await refuses({ server: 'n1' }, /Unknown option 'server'/)
     await refuses({ hosts: ['n1'] }, /Did you mean 'servers'/)
@@ -55,7 +55,7 @@ describe('the settings of a client', () => {
     await refuses({ label: 'x'.repeat(129) }, /length of label/)
   })
 
-  it('accept a credential file as Windows saves it', async t => {
+  it('accept a credential file saved by a Windows editor', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-settings-'))
     t.after(() => rmSync(folder, { recursive: true }))
     const credentialFile = join(folder, 'app.json')
@@ -66,7 +66,7 @@ describe('the settings of a client', () => {
     }
   })
 
-  it('name the fault of a credential file, but not its token', async t => {
+  it('report what is wrong with a credential file, without showing its token', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-settings-'))
     t.after(() => rmSync(folder, { recursive: true }))
     const credentialFile = join(folder, 'app.json')

@@ -14,7 +14,7 @@ async function start(t: TestContext) {
 }
 
 describe('the driver of a replica', () => {
-  it('hands over after its own backlog of events, and ignores that of other services', async t => {
+  it('waits for its own event backlog before a shutdown handover, but not for that of other services', async t => {
     const { maps, queues } = await start(t)
     const { mock } = t.mock.getter(Group.prototype, 'hasBacklog', function (this: Group) {
       return this.name === maps.name
@@ -28,7 +28,7 @@ describe('the driver of a replica', () => {
     assert.deepEqual(haveDeparted(), [true, true])
   })
 
-  it('sends in time slices during a transfer', async t => {
+  it('sends a state transfer in time slices', async t => {
     const { node, maps } = await start(t)
     const map = node.map('m', { bytes: true })
     await map.has('k')

@@ -41,8 +41,8 @@ async function replica(
   return { machine, replica: await settled(cpg, replicate(node.cluster, 'counter', machine, options)) }
 }
 
-describe('a replica', () => {
-  it('answers a command with what apply returned, after every earlier one', async () => {
+describe('a replica created with replicate()', () => {
+  it('resolves a command with the result of apply(), after all earlier commands', async () => {
     const { cpg, nodes } = clusters(2)
     const a = await replica(cpg, nodes[0]!)
     const b = await replica(cpg, nodes[1]!)
@@ -59,7 +59,7 @@ describe('a replica', () => {
     )
   })
 
-  it('gets a state of many megabytes while commands go on', async () => {
+  it('receives a state of many megabytes while commands continue', async () => {
     const { cpg, nodes } = clusters(2)
     const a = await replica(cpg, nodes[0]!)
     a.machine.padding = 5_000_000
@@ -74,7 +74,7 @@ describe('a replica', () => {
     assert.equal(b.machine.padding, 5_000_000)
   })
 
-  it('takes any number of commands at once, up to a bound', async () => {
+  it('accepts many concurrent commands, up to a limit', async () => {
     const { cpg, nodes } = clusters(1)
     const a = await replica(cpg, nodes[0]!)
     await settled(cpg, a.replica.active())
@@ -86,7 +86,7 @@ describe('a replica', () => {
     assert.equal(a.machine.total, 16_385)
   })
 
-  it('tells its state and members as they change', async () => {
+  it('reports changes of its state and members', async () => {
     const { cpg, nodes } = clusters(2)
     const told: string[] = []
     await replica(cpg, nodes[0]!, {
@@ -101,7 +101,7 @@ describe('a replica', () => {
     assert.deepEqual(told, ['electing 1', 'active 1', 'electing 1,2', 'active 1,2', 'active 1'])
   })
 
-  it('has a number of nodes as quorum where the configuration names no nodes', async () => {
+  it('accepts a node count as its quorum if the configuration lists no nodes', async () => {
     const cpg = new FakeCpg()
     const nodes = [1, 2].map(id => fakeCluster(cpg, id, { configured: [] }))
     cpg.reconfigure([[1, 2]])
@@ -109,7 +109,7 @@ describe('a replica', () => {
     assert.equal(await settled(cpg, a.replica.submit('1')), 1)
   })
 
-  it('rejects with stable codes', async () => {
+  it('rejects with stable error codes', async () => {
     const { cpg, nodes } = clusters(2)
     const a = await replica(cpg, nodes[0]!, { quorum: 2, quorumTimeoutMs: 0 })
     await assert.rejects(settled(cpg, a.replica.submit('1')), (error: unknown) => {
@@ -124,7 +124,7 @@ describe('a replica', () => {
     assert.equal(a.replica.state, 'closed')
   })
 
-  it('leaves when its machine cannot give or take a state, and says why', async () => {
+  it('leaves with the cause when its state machine fails to take or restore a snapshot', async () => {
     const { cpg, nodes } = clusters(2)
     const ends: (Error | undefined)[] = []
     const a = await replica(cpg, nodes[0]!)
@@ -146,7 +146,7 @@ describe('a replica', () => {
     )
   })
 
-  it('tells its own changes before replicate resolves, with itself as an argument', async () => {
+  it('calls onChange before replicate() resolves, with itself as an argument', async () => {
     const { cpg, nodes } = clusters(1)
     const states: string[] = []
     const a = await replica(cpg, nodes[0]!, { onChange: (state, _, self) => states.push(`${state} ${self.state}`) })
@@ -154,7 +154,7 @@ describe('a replica', () => {
     assert.deepEqual(states, ['electing electing', 'active active'])
   })
 
-  it('ignores a member of its group that is no replica, and says so in the log', async () => {
+  it('ignores a group member that is not a replica, and logs that', async () => {
     const { cpg, nodes } = clusters(2)
     const lines: string[] = []
     nodes[0]!.cluster.context.logger = ({ level, message }) => lines.push(`${level} ${message}`)
@@ -173,7 +173,7 @@ describe('a replica', () => {
     [1, 'before'],
     [3, 'behind'],
   ] as const)
-    it(`ignores such a member that was there before the first replica, on a node ${where} it`, async () => {
+    it(`ignores a non-replica that joined the group before the first replica, on a node ${where} it`, async () => {
       const { cpg, nodes } = clusters(3)
       const lines: string[] = []
       nodes[1]!.cluster.context.logger = ({ level, message }) => lines.push(`${level} ${message}`)
@@ -186,7 +186,7 @@ describe('a replica', () => {
       ])
     })
 
-  it('can be made again as soon as the earlier one has ended, whatever the length of its name', async () => {
+  it('can be created again as soon as the previous one has closed, even with the longest name', async () => {
     const { cpg, nodes } = clusters(1)
     const { cluster } = nodes[0]!
     const name = 'n'.repeat(128)
@@ -202,7 +202,7 @@ describe('a replica', () => {
     })
   })
 
-  it('has left when close resolves, so that the next one can begin', async () => {
+  it('has left its group when close() resolves, so that a new replica can start', async () => {
     const { cpg, nodes } = clusters(2)
     const { cluster, node } = nodes[0]!
     const first = await settled(cpg, replicate(cluster, 'counter', new Counter()))
@@ -210,7 +210,7 @@ describe('a replica', () => {
     assert.equal(await settled(cpg, left), 0)
   })
 
-  it('reports what a merge discards', async () => {
+  it('reports the commands that a merge discards', async () => {
     const { cpg, nodes } = clusters(3)
     const lost: number[] = []
     const all = [
@@ -253,13 +253,13 @@ class SlowCounter {
   }
 }
 
-describe('a machine that returns promises', () => {
+describe('an asynchronous state machine', () => {
   const slow = async (cpg: FakeCpg, node: FakeCluster, machine = new SlowCounter()) => ({
     machine,
     replica: await settled(cpg, replicate(node.cluster, 'counter', machine)),
   })
 
-  it('gets one command after the other', async () => {
+  it('is given one command at a time', async () => {
     const { cpg, nodes } = clusters(2)
     const [a, b] = [await slow(cpg, nodes[0]!), await slow(cpg, nodes[1]!)]
     const results = Array.from({ length: 20 }, (_, i) => (i % 2 === 0 ? a : b).replica.submit('1'))
@@ -273,7 +273,7 @@ describe('a machine that returns promises', () => {
     assert.deepEqual([a.machine.total, b.machine.total], [21, 21])
   })
 
-  it('gives and takes its state while commands come', async () => {
+  it('takes and restores snapshots while commands arrive', async () => {
     const { cpg, nodes } = clusters(3)
     const a = await slow(cpg, nodes[0]!)
     const submits = Array.from({ length: 50 }, () => a.replica.submit('1'))
@@ -283,7 +283,7 @@ describe('a machine that returns promises', () => {
     assert.deepEqual([a.machine.total, b.machine.total, c.machine.total], [52, 52, 52])
   })
 
-  it('does not hold up the end of its replica', async () => {
+  it('does not delay the closing of its replica', async () => {
     const { cpg, nodes } = clusters(1)
     const machine = new SlowCounter()
     const a = await slow(cpg, nodes[0]!, machine)

@@ -44,7 +44,7 @@ class Waits {
   }
 }
 
-describe('the timer for direct reports', () => {
+describe('the timeout for direct acknowledgements between replicas', () => {
   it('expires once for each loss, and no later after many', async () => {
     const waits = new Waits()
     for (let i = 0; i < 5; i++) assert.deepEqual(await waits.wait(200, false), [REPORT_TIMEOUT_MS])
@@ -60,7 +60,7 @@ describe('the timer for direct reports', () => {
     assert.ok(timeoutMs! < REPORT_TIMEOUT_MS + 5, `${timeoutMs}`)
   })
 
-  it('expires at most at the start if the network and the disks are slow', async () => {
+  it('expires only during the first few writes if the network and the disks are slow', async () => {
     for (const delayMs of [5, 10, 20, 30]) {
       for (const diskMs of [1, 20, 100]) {
         const waits = new Waits()
@@ -83,7 +83,7 @@ describe('the timer for direct reports', () => {
     assert.deepEqual(await waits.wait(60_000, false), [REPORT_TIMEOUT_MAX_MS])
   })
 
-  it('shares a timer among consecutive writes, and leaves none behind', async () => {
+  it('uses one timer for consecutive writes, and leaves none running', async () => {
     const waits = new Waits()
     for (let i = 0; i < 100; i++) assert.deepEqual(await waits.wait(1, true), [])
     assert.ok(waits.created <= 5, `${waits.created}`)

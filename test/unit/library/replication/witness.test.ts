@@ -10,15 +10,15 @@ import { ReplicaSite } from '../../../support/replication/replica-site.js'
 
 const ALL = [1, 2, 3]
 
-describe('a witness', () => {
-  it('is needed: with two voters, the loss of one stops all writes', async () => {
+describe('a witness (a voter without data)', () => {
+  it('is needed with two voters, because the loss of one stops all writes', async () => {
     const site = new ReplicaSite()
     const [one] = await site.startAll([1, 2])
     await site.stop(2)
     await assert.rejects(site.does(one!.submit('a')), NoQuorumError)
   })
 
-  it('lets either of two machines fail', async () => {
+  it('lets either of two data nodes fail', async () => {
     const site = new ReplicaSite()
     const one = await site.start(1, ALL)
     const two = await site.start(2, ALL)
@@ -39,7 +39,7 @@ describe('a witness', () => {
     assert.equal(await site.does(back.submit('c')), 3)
   })
 
-  it('makes a machine that missed commands wait for the one that has them', async () => {
+  it('makes a node that missed commands wait for the node that has them', async () => {
     const site = new ReplicaSite()
     const one = await site.start(1, ALL)
     const two = await site.start(2, ALL)
@@ -54,7 +54,7 @@ describe('a witness', () => {
     assert.equal(await site.does(two.submit('b')), 2)
   })
 
-  it('waits for a forced recovery when both machines restart without their state', async () => {
+  it('waits for a forced recovery when both data nodes restart without their state', async () => {
     const site = new ReplicaSite()
     const started = [await site.start(1, ALL), await site.start(2, ALL)]
     const third = await site.witness(3, ALL)
@@ -80,7 +80,7 @@ describe('a witness', () => {
     assert.equal(await site.does(one!.submit('a')), 1)
   })
 
-  it('tells what happens to it, and ends', async () => {
+  it('reports its state changes through callbacks, and can be closed', async () => {
     const site = new ReplicaSite()
     const { cluster } = fakeCluster(site.cpg, 1, { configured: [1] })
     site.cpg.reconfigure([[1]])
@@ -99,7 +99,7 @@ describe('a witness', () => {
     assert.equal(told.at(-1), 'ended undefined')
   })
 
-  it('ends with an error where commands wait for disks', async () => {
+  it('fails with an error if the replicas use fsync', async () => {
     const site = new ReplicaSite()
     const directory = mkdtempSync(join(tmpdir(), 'witness-'))
     try {
@@ -119,7 +119,7 @@ describe('a witness', () => {
     }
   })
 
-  it('is refused with wrong arguments, and where the nodes are not known', async () => {
+  it('is refused with invalid arguments, and if the configured nodes are unknown', async () => {
     const site = new ReplicaSite()
     const { cluster } = fakeCluster(site.cpg, 1, { configured: [] })
     await assert.rejects(witness(cluster, 'diary'), /needs a configuration with a nodelist/)

@@ -14,7 +14,7 @@ import { ListedNodesMap } from '../../../../support/library/listed-nodes.js'
 import { newStateFolder } from '../../../../support/library/loopback.js'
 import { freePort } from '../../../../support/processes/free-port.js'
 
-describe('a member list of one', () => {
+describe('a member list with a single node', () => {
   it('is enough for maps on an embedded node', async t => {
     const stateDir = newStateFolder('member-list-')
     const config = join(stateDir, 'corosync.conf')
@@ -30,8 +30,8 @@ describe('a member list of one', () => {
   })
 })
 
-describe('a misspelt value in the file of a C daemon', () => {
-  it('stops the service, is logged once, and reaches SA Forum clients as a warning', async () => {
+describe('a misspelt value in the configuration file of a C daemon', () => {
+  it('stops the coordination service, is logged once, and reaches SA Forum clients as a warning', async () => {
     const { cluster } = fakeCluster(new FakeCpg(), 1)
     const map = new ListedNodesMap({})
     map.set([

@@ -37,7 +37,7 @@ class Removals extends Fixture {
 }
 
 for (const kind of ['embedded', 'daemon', 'server'] as const) {
-  describe(`a removed node (${kind})`, () => {
+  describe(`a slow node that is removed from the ring (${kind})`, () => {
     it('keeps a lock until its lease ends', () => {
       const fixture = new Removals('locks', kind)
       return fixture.play(async () => {
@@ -69,7 +69,7 @@ for (const kind of ['embedded', 'daemon', 'server'] as const) {
       })
     })
 
-    it('keeps an ephemeral entry for a lease, while its calls and watches wait', () => {
+    it('keeps an ephemeral entry for one lease period, while its calls and watches wait', () => {
       const fixture = new Removals('maps', kind)
       const [a, b] = fixture.hosts
       return fixture.play(async () => {
@@ -91,8 +91,8 @@ for (const kind of ['embedded', 'daemon', 'server'] as const) {
   })
 }
 
-describe('an unused service after a removal', () => {
-  it('holds its election after the others, or at its first call', t => {
+describe('an unused coordination service after the removal of a slow node', () => {
+  it('holds its election after the services that are in use, or at its first call', t => {
     const fixture = new Removals('maps', 'embedded')
     const [, b] = fixture.hosts
     return fixture.play(async () => {
@@ -114,7 +114,7 @@ describe('an unused service after a removal', () => {
   })
 })
 
-describe('an unused service without totem.remove_slow_nodes', () => {
+describe('an unused coordination service without totem.remove_slow_nodes', () => {
   it('delays its election only in a ring that has lost no node', () => {
     const fixture = new Fixture('maps', { removesSlowNodes: false, kind: 'embedded', isDurable: true })
     return fixture.play(async () => {
@@ -130,8 +130,8 @@ describe('an unused service without totem.remove_slow_nodes', () => {
   })
 })
 
-describe('a removed node', () => {
-  it('keeps its place among the waiters', () => {
+describe('a slow node that is removed from the ring', () => {
+  it('keeps its place among the waiters for a lock', () => {
     const fixture = new Removals('locks')
     const [a, b, c] = fixture.hosts
     return fixture.play(async () => {
@@ -146,7 +146,7 @@ describe('a removed node', () => {
     })
   })
 
-  it('keeps a job and a lock of the SA Forum', () => {
+  it('keeps its queue job and its SA Forum lock', () => {
     const fixture = new Removals('queues')
     const [a] = fixture.hosts
     return fixture.play(async () => {
@@ -201,7 +201,7 @@ describe('a removed node', () => {
   })
 
   for (const quorum of ['majority', 'follow'] as const) {
-    it(`is fenced only when the lease of its agent has ended (${quorum})`, () => {
+    it(`is fenced only when the lease of its failover agent has expired (${quorum})`, () => {
       const fixture = new Removals('maps')
       const [a, b] = fixture.hosts
       const model = readModel('service = s {\nnodes = n1\ncomponent = a {\nrun = /a\n}\n}\nnode = n1 {\nfence = /f\n}')
@@ -224,7 +224,7 @@ describe('a removed node', () => {
   }
 })
 
-describe('a majority of the voters that follows the quorum', () => {
+describe('a majority of the voters that loses quorum under "shared_state: follow"', () => {
   it('loses its locks before a minority with the quorum grants them', t => {
     t.mock.method(QuorumDecisions, 'of', (cluster: ClusterHandle) => ({
       async listen(decide: (ringSeq: number, isQuorate: boolean) => void) {

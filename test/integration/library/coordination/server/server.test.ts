@@ -39,7 +39,7 @@ async function threeHosts(t: TestContext) {
 
 // A failed test leaves connections open, and they keep the process.
 describe('the coordination server', { timeout: 280_000 }, () => {
-  it('counts no attempt for a job that is in flight to a client that closes', async t => {
+  it('does not count a delivery attempt for a job in flight to a client that closes', async t => {
     const { program, run } = await threeHosts(t)
     const [worker, queue] = [program(1), program(2).queue('q')]
     await run(Promise.all([worker.queue('q'), queue, program(3).queue('q')].map(each => each.info())))
@@ -97,7 +97,7 @@ describe('the coordination server', { timeout: 280_000 }, () => {
     await run(Promise.all([a.close(), b.close()]))
   })
 
-  it('forwards errors unchanged', async t => {
+  it('forwards errors to its clients unchanged', async t => {
     skipIdleTime(t)
     const { cpg, program, run } = await threeHosts(t)
     const a = program(1)
@@ -288,7 +288,7 @@ describe('the coordination server', { timeout: 280_000 }, () => {
     }
   })
 
-  it('gets no more requests from a client that closes its cluster while connecting', async t => {
+  it('gets no more requests from a client that closes its cluster handle while connecting', async t => {
     const { program, run } = await threeHosts(t)
     const [a, b] = [program(1), program(1)]
     const early = assert.rejects(a.lock('printer'), /closed/)

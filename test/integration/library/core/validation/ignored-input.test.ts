@@ -15,8 +15,8 @@ function warningsOf(t: TestContext) {
   return () => mock.calls.map(call => String(call.arguments[0]))
 }
 
-describe('the nearest option', () => {
-  it('is found for typing errors, missing units and the names of other libraries', () => {
+describe('the suggestion for an unknown option', () => {
+  it('is found for typos, missing units and the option names of other libraries', () => {
     const valid = ['waitMs', 'signal', 'shared', 'ttlMs', 'stateDir']
     const meant = {
       ttl: 'ttlMs',
@@ -36,10 +36,10 @@ describe('the nearest option', () => {
   })
 })
 
-describe('an unknown option', () => {
+describe('an unknown option to a library call', () => {
   const checks = { waitMs: () => {}, ttlMs: () => {} }
 
-  it('causes one warning for each call and name, without its value', t => {
+  it('causes one warning per call and option name, which omits the value', t => {
     const warnings = warningsOf(t)
     for (const call of ['first', 'first', 'second'])
       checkOptions<object>({ ttl: 'secret', waitMs: 1 }, checks, call, LENIENT)
@@ -52,13 +52,13 @@ describe('an unknown option', () => {
     assert.match(warnings().slice(2).join(), /^Unknown option 'color\\x0a' .* nearest valid option is '\w+'; [^\n]*$/)
   })
 
-  it('is detected in a Map or a promise, which have no fields', () => {
+  it('is detected when the options are a Map or a promise, which have no fields', () => {
     for (const options of [new Map([['ttlMs', 1]]), Promise.resolve({ ttlMs: 1 })]) {
       assert.throws(() => checkOptions<object>(options, checks, 'lock', STRICT), /must be a plain object/)
     }
   })
 
-  it('is a TypeError in every call of a strict cluster', async t => {
+  it('is a TypeError in every call in strict mode', async t => {
     const test = await createTestCluster({ nodes: 1 })
     t.after(() => test.close())
     const cluster = test.node(1)
@@ -107,7 +107,7 @@ describe('an unknown option', () => {
     assert.equal(await map.has('k'), false)
   })
 
-  it('causes a warning in the nested options of supervise', async t => {
+  it('causes a warning in the nested options of supervise()', async t => {
     const warnings = warningsOf(t)
     const restartLimit = { restarts: 1, withinMs: 1, within: 1 }
     await assert.rejects(supervise('/no/such/script.js', [], { restartLimit, interval: 1, cwd: '/' } as never))
@@ -118,8 +118,8 @@ describe('an unknown option', () => {
   })
 })
 
-describe('a value that JSON would change', () => {
-  it('is named with its path', () => {
+describe('the check for values that JSON encoding would change', () => {
+  it('reports such a value with its path', () => {
     const { encode } = valueFormatOf('m', {}, 'map', STRICT)
     const values = {
       'value is NaN': Number.NaN,
@@ -143,14 +143,14 @@ describe('a value that JSON would change', () => {
     }
   })
 
-  it('does not include a Date, a missing field, or an object that converts itself', () => {
+  it('accepts a Date, an undefined field, and an object with toJSON()', () => {
     const { encode, decode } = valueFormatOf('m', {}, 'map', STRICT)
     const set = Object.assign(new Set([1]), { toJSON: () => [1] })
     const value = { at: new Date(0), none: undefined, empty: null, set }
     assert.deepEqual(decode(encode(value)), { at: '1970-01-01T00:00:00.000Z', empty: null, set: [1] })
   })
 
-  it('is stored as before, with one warning, and a bounded number of warnings in all', t => {
+  it('still stores such a value, warns once about it, and limits the total number of warnings', t => {
     const warnings = warningsOf(t)
     const { encode, decode } = valueFormatOf('m', {}, 'map', LENIENT)
     assert.deepEqual([decode(encode([Number.NaN])), decode(encode([1, Number.NaN]))], [[null], [1, null]])

@@ -112,7 +112,7 @@ async function* crashes(
   }
 }
 
-describe('a directory that 0.3.0 has set aside because its promise exceeds the safe integers', () => {
+describe('a state directory that release 0.3.0 quarantined because its promised term exceeds 2^53', () => {
   const WIDE = { ...TERM, seq: 8_835_955_221 * 2 ** 20 + 1 }
   const options = { replacesDamaged: true, self: { ...SELF, incarnation: 4 } }
 
@@ -138,7 +138,7 @@ describe('a directory that 0.3.0 has set aside because its promise exceeds the s
     }
   })
 
-  it('stays replaced if the files are damaged too, or had another promise', async () => {
+  it('stays quarantined if the files are also damaged, or held a different promised term', async () => {
     const lost = ['replica', 'promise', 'manifest', 'state-2', 'log-3'].map(name => setAside(WIDE, `damaged-${name}`))
     for (const { contents } of await Promise.all([...lost, setAside(LATER)])) {
       const { found, writer } = await open(new SimulatedFiles(contents), options)
@@ -146,7 +146,7 @@ describe('a directory that 0.3.0 has set aside because its promise exceeds the s
     }
   })
 
-  it('keeps a state that it has stored since', async () => {
+  it('keeps any state that it has stored since then', async () => {
     const { contents } = await setAside()
     const files = new SimulatedFiles(without(contents, 'damaged-promise'))
     ;(await open(files, options)).writer.begin().append('new')
@@ -156,7 +156,7 @@ describe('a directory that 0.3.0 has set aside because its promise exceeds the s
   })
 })
 
-describe('a damaged directory', () => {
+describe('a damaged state directory', () => {
   for (const [how, last] of [
     ['closed', ['c', LONG]],
     ['killed after a short batch', ['c', 'd']],
@@ -210,7 +210,7 @@ describe('a damaged directory', () => {
     await assert.rejects(open(new SimulatedFiles(without(files.contents, 'log-4'))), /log-4 is missing/)
   })
 
-  it('knows the bound of its last batch after any one sector or page of it is zeroed', async () => {
+  it('still knows where its last batch ends after any one sector or page of the batch is zeroed', async () => {
     const { files, writer } = await written([LONG])
     writer.append(LONG, LONG)
     await settle()
@@ -231,7 +231,7 @@ describe('a damaged directory', () => {
     }
   })
 
-  it('repairs one bad copy of the promise, and logs that', async () => {
+  it('repairs one bad copy of the promised term, and logs the repair', async () => {
     let { contents }: { contents: Contents } = (await written(['c'])).files
     for (const at of [20, 4096 + 20, 20]) {
       const files = new SimulatedFiles(changed(contents, 'promise', copy => copy[at]!++))
@@ -279,14 +279,14 @@ describe('a damaged directory', () => {
   })
 })
 
-describe('an unreadable last batch', () => {
+describe('an unreadable last batch in the log on disk', () => {
   async function unreadable(): Promise<SimulatedFiles> {
     const { contents } = (await written(['c', 'd', LONG])).files
     return new SimulatedFiles(changed(contents, 'log-3', copy => copy[5000]!++))
   }
   const bound = { term: LATER, length: 5 }
 
-  it('is reported after every restart, until the log has reached its bound', async () => {
+  it('is reported after every restart, until the log has grown back to the end of that batch', async () => {
     const act = async (files: SimulatedFiles): Promise<void> => {
       const { writer } = await resume(files)
       writer.term = LATER
@@ -308,7 +308,7 @@ describe('an unreadable last batch', () => {
     assert.equal((await savedOf(files.contents))!.unreadable, undefined)
   })
 
-  it('is reported until the image of another log is on disk', async () => {
+  it('is reported until a snapshot of a replacement log is on disk', async () => {
     const files = await unreadable()
     const { writer } = await resume(files)
     const finish = writer.directory.startImage(1, 0)
@@ -332,7 +332,7 @@ describe('an unreadable last batch', () => {
   })
 })
 
-describe('a log that continues on a full volume', () => {
+describe('a log on disk that continues on a full volume', () => {
   async function append(files: SimulatedFiles, command: string): Promise<Reopened['writer']> {
     files.isFull = true
     const { writer } = await resume(files)
@@ -342,7 +342,7 @@ describe('a log that continues on a full volume', () => {
     return writer
   }
 
-  it('needs no space, and keeps what it has stored through two crashes in a row', async () => {
+  it('needs no free space, and keeps what it has stored through two crashes in a row', async () => {
     const { files, writer } = await written(['c'])
     const before = files.contents.get('log-3')!
     writer.append(LONG)
@@ -374,7 +374,7 @@ describe('a log that continues on a full volume', () => {
   })
 })
 
-describe('a failed sync', () => {
+describe('a failed fsync in a state directory', () => {
   it('is not trusted by the next process, which reads the page cache', async () => {
     const { files: start } = await written(['c'])
     for (let call = 1, isDone = false; !isDone; call++) {
@@ -416,7 +416,7 @@ describe('a failed sync', () => {
   })
 })
 
-describe('a directory of version 1', () => {
+describe('a state directory in format version 1', () => {
   function sample(name: string): Contents {
     const directory = new URL(`${name}/`, VERSION_1)
     return new Map(readdirSync(directory).map(file => [file, new Uint8Array(readFileSync(new URL(file, directory)))]))

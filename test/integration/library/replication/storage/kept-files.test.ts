@@ -31,9 +31,9 @@ async function keptCommands(files: SimulatedFiles, number: number): Promise<stri
 
 const setsOf = (files: SimulatedFiles) => [...new Set([...files.contents.keys()].join().match(/kept-\d+/g))]
 
-describe('the files of a replaced log', () => {
+describe('the retained files of a log that was replaced', () => {
   for (const isForEver of [true, false]) {
-    it(`survive a ${isForEver ? 'crash' : 'disk error'} at any call`, async t => {
+    it(`survive a ${isForEver ? 'crash' : 'disk error'} at any file system call`, async t => {
       t.mock.timers.enable({ apis: ['setTimeout'] })
       for (let call = 1, isDone = false; !isDone; call++) {
         const { files, writer } = await withOldLog()
@@ -54,7 +54,7 @@ describe('the files of a replaced log', () => {
     })
   }
 
-  it('are limited to the newest three, and outlast compactions', async () => {
+  it('are limited to the newest three sets, and survive compactions', async () => {
     const { files, writer, lines } = await withOldLog()
     for (const command of 'abcd') await replace(writer, command)
     writer.renewImage()
@@ -65,7 +65,7 @@ describe('the files of a replaced log', () => {
     assert.match(lines.at(-1)!, /kept-1-\* is deleted, because only the newest 3/)
   })
 
-  it('are given up on a full volume, and the new log is stored', async t => {
+  it('are deleted on a full volume, so that the new log is stored', async t => {
     const { files, writer, lines } = await withOldLog()
     await replace(writer, 'a')
     t.mock.method(files, 'space', async () => ({ freeBytes: 1 << 20, totalBytes: 1 << 30 }))
@@ -76,7 +76,7 @@ describe('the files of a replaced log', () => {
   })
 })
 
-it('a divergence that cannot be recorded is logged, and known to the next replica of the process', async () => {
+it('a log divergence that cannot be written to disk is logged, and remembered for the next replica in the process', async () => {
   const { files, writer, lines } = await withOldLog()
   files.failsAt = { call: files.calls + 1, isForEver: true }
   writer.directory.markDiverged(true)
@@ -88,7 +88,7 @@ it('a divergence that cannot be recorded is logged, and known to the next replic
   assert.deepEqual([next.found.saved.hasDiverged, (await readFiles(files)).saved.hasDiverged], [true, true])
 })
 
-describe('a service', () => {
+describe('a coordination service that retains the files of replaced logs', () => {
   const write = ({ cluster }: SmallSite, key: unknown, bytes: number) =>
     cluster.advanceUntil(cluster.node(1).map('m', { bytes: true }).set(`${key}`, new Uint8Array(bytes)))
 
@@ -103,7 +103,7 @@ describe('a service', () => {
     assert.doesNotMatch(lines.join('\n'), /is deleted|locks\/kept/)
   }
 
-  it('keeps nothing after a long outage', () =>
+  it('retains nothing when a node merely catches up after a long outage', () =>
     onSmallVolumes({ sizes: [1000, 1000, 1000] }, async site => {
       const { cluster, volumes, lines } = site
       const images = () => volumes[2]!.paths.filter(path => path.startsWith('maps/state-')).length
@@ -118,7 +118,7 @@ describe('a service', () => {
       assert.doesNotMatch([...lines, ...volumes[2]!.paths].join('\n'), /kept|replaced|diverged/)
     }))
 
-  it('deletes kept files before they lower the amount of data that fits', () =>
+  it('deletes retained files before they reduce the amount of data that fits', () =>
     onSmallVolumes({ sizes: [16, 16, 16] }, async site => {
       await loseWrites(site)
       for (let key = 0; key < 46; key++) assert.ok(await isStored(write(site, key, 100_000)), `write ${key}`)
@@ -126,7 +126,7 @@ describe('a service', () => {
       assert.doesNotMatch(site.lines.join('\n'), /cannot write/)
     }))
 
-  it('deletes kept files when another program fills the volume', () =>
+  it('deletes retained files when another process fills the volume', () =>
     onSmallVolumes({ sizes: [16, 16, 16] }, async site => {
       await loseWrites(site)
       for (const volume of site.volumes.slice(1)) volume.fill()

@@ -45,9 +45,9 @@ async function isFree(path: string): Promise<boolean> {
   return files.lock().finally(() => files.unlock())
 }
 
-describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
+describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
   for (const [kind, program] of Object.entries({ with: NATIVE, without: BUNDLED })) {
-    it(`stays with a frozen holder ${kind} the binding, and ends with its crash`, async t => {
+    it(`stays with a frozen holder ${kind} the native binding, and is released when the holder crashes`, async t => {
       const path = longPath()
       const holder = start(t, [program, 'now', path])
       assert.equal(await resultOf(holder), 'true')
@@ -68,7 +68,7 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
     })
   }
 
-  it('is refused while release 0.1.0 holds it', async t => {
+  it('is refused while a process of release 0.1.0 holds it', async t => {
     const path = newPath()
     const fd = fs.openSync(join(path, 'lock'), 'a')
     t.after(() => fs.closeSync(fd))
@@ -92,7 +92,9 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
 
   const container = ['-Urnpf', '--kill-child', '--mount-proc']
   const skip = unless('user namespaces')
-  it('excludes a container that has the same process id, and the volume at another path', { skip }, async t => {
+  it('excludes a container with the same process id, and the same volume mounted at another path', {
+    skip,
+  }, async t => {
     const volume = newPath()
     const script = 'mount --bind "$1" "$2" && exec "$3" "$4" now "$2"'
     const run = () =>
@@ -103,7 +105,7 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
     while (!(await isFree(volume))) t.signal.throwIfAborted()
   })
 
-  it('belongs to a worker of node:cluster, not to its primary', async t => {
+  it('belongs to a node:cluster worker, not to its primary process', async t => {
     const path = newPath()
     const primary = start(t, [BUNDLED, 'worker', path])
     assert.deepEqual([await resultOf(primary), await isFree(path)], ['true', false])
@@ -120,7 +122,7 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
     assert.equal(await isFree(path), true)
   })
 
-  it('stops changes once its socket is removed, until it is taken again', async t => {
+  it('blocks writes once its socket file is removed, until it is acquired again', async t => {
     const files = new DirectoryFiles(newPath())
     t.after(() => files.unlock())
     await files.lock()
@@ -137,7 +139,7 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
     await assert.rejects(isFree(path), /EACCES/)
   })
 
-  it('needs the binding where no socket can be created', async t => {
+  it('needs the native binding where no socket can be created', async t => {
     const [files, held] = [new DirectoryFiles(newPath()), newPath()]
     t.mock.method(net.Server.prototype, 'listen', () => {
       throw systemError('ENOTSUP')
@@ -160,7 +162,7 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
     await assert.rejects(isFree(paths[1]), /could not create a socket/)
   })
 
-  it('needs the binding on a file system that hosts share', async t => {
+  it('needs the native binding on a file system that is shared between hosts', async t => {
     t.mock.method(fs.promises, 'statfs', async () => ({ type: 0x6969 }))
     mockImports(t)
     assert.equal(await isFree(newPath()), true)

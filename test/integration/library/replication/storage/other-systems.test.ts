@@ -18,7 +18,7 @@ function newFolder(): string {
 }
 
 for (const platform of ['darwin', 'win32'] as const) {
-  describe(`state on ${platform}`, () => {
+  describe(`a state directory on ${platform}`, () => {
     it('is locked by an exclusive open', async t => {
       const { locked } = pretendSystem(t, platform)
       const files = new DirectoryFiles(newFolder())

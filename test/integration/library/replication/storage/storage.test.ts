@@ -60,7 +60,7 @@ async function checkLeft(files: StorageFiles, { storedLength, promised }: Writer
 }
 
 describe('the files of a replica', () => {
-  it('are freed in steps, unless a reader or a hard link needs them', async t => {
+  it('are deleted gradually, unless a reader or a hard link still needs them', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     const files = new DirectoryFiles(path)
@@ -178,7 +178,7 @@ describe('the files of a replica', () => {
     assert.ok(failures > 20, `${failures} failures`)
   })
 
-  it('record a divergence and its end, even if that write fails at first', async t => {
+  it('record a log divergence and its resolution, even if that write fails at first', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     for (const fails of [false, true]) {
       const files = new SimulatedFiles()
@@ -216,7 +216,7 @@ describe('the files of a replica', () => {
     await next.directory.close()
   })
 
-  it('are compacted at different log sizes on different nodes, and by 16 MiB', async t => {
+  it('are compacted at different log sizes on different nodes, at 16 MiB at the latest', async t => {
     const top = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(top, { recursive: true }))
     const lengths = new Set<number>()
@@ -236,7 +236,7 @@ describe('the files of a replica', () => {
     assert.equal(lengths.size, 3)
   })
 
-  it('take one sync for a batch, and none for a start after a clean close', async () => {
+  it('need one fsync per batch, and none for a start after a clean close', async () => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)
     writer.begin()
@@ -251,7 +251,7 @@ describe('the files of a replica', () => {
     assert.equal(next.syncs, 0)
   })
 
-  it('pause the encoding of an image while commits wait for a log rotation', async t => {
+  it('pause the encoding of a snapshot while commits wait for a log rotation', async t => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)
     writer.begin()
@@ -302,7 +302,7 @@ describe('the files of a replica', () => {
     assert.ok(files.contents.size < 20, `${files.contents.size} files`)
   })
 
-  it('collect commands for batchMs, but not at a close', async t => {
+  it('batch commands for batchMs, but are flushed at once on close', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const files = new SimulatedFiles()
     const { writer } = await open(files, { batchMs: 50 })
@@ -320,7 +320,7 @@ describe('the files of a replica', () => {
     assert.deepEqual((await open(files)).commands, ['a', 'b', 'c'])
   })
 
-  it('open and store promises on a full disk, and do not fill it with failed attempts', async t => {
+  it('can be opened and store the promised term on a full disk, and do not fill it with failed attempts', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const before = new SimulatedFiles()
     ;(await open(before)).writer.begin().append('a')
@@ -434,7 +434,7 @@ describe('the files of a replica', () => {
     await assert.rejects(open(later), /replica was written by a later release/)
   })
 
-  it('of the first format can be read', async () => {
+  it('can be read in the first format version', async () => {
     const names = readdirSync(SAMPLE)
     const files = new SimulatedFiles(new Map(names.map(name => [name, readFileSync(join(SAMPLE, name))])))
     const { writer, commands, found } = await open(files)
@@ -464,7 +464,7 @@ async function closeAll(cpg: FakeCpg, all: readonly { readonly replica: Replica<
   await settled(cpg, Promise.all(all.map(({ replica }) => replica.close())))
 }
 
-describe('replicas with a directory', () => {
+describe('replicas with a state directory', () => {
   for (const fsync of [true, false]) {
     it(`continue after all have stopped, ${fsync ? 'even if one does not restart' : 'if all restart'}`, async t => {
       const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
@@ -496,7 +496,7 @@ describe('replicas with a directory', () => {
     })
   }
 
-  it('refuse a replica that does not use fsync as they do', async t => {
+  it('refuse a replica whose fsync setting differs from theirs', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     const { cpg, all, clusters } = await replicas(path, [1, 2, 3], true)

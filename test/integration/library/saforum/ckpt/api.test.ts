@@ -147,7 +147,7 @@ class Service {
 }
 
 // Run concurrently, so that the tests do not wait for each other's deadlines.
-describe('checkpoints of the SA Forum', { concurrency: true }, () => {
+describe('SA Forum checkpoints', { concurrency: true }, () => {
   it('open asynchronously, and have a default section if maxSections is 1 (CKPT-1)', async () => {
     const opened: unknown[] = []
     const service = await Service.start({
@@ -405,7 +405,7 @@ async function sectionsOf(
   return ids
 }
 
-describe('sections', () => {
+describe('checkpoint sections', () => {
   it('are filtered by expiration time, and skipped if they are deleted during the iteration', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
@@ -505,7 +505,7 @@ describe('sections', () => {
   })
 })
 
-describe('an active replica', () => {
+describe('the active replica of a checkpoint', () => {
   it('stays on its node while a client there has the checkpoint open', async () => {
     const table = new CheckpointTable({ began: () => {}, ended: () => {} })
     const creationFlags = SA_CKPT_WR_ACTIVE_REPLICA | SA_CKPT_CHECKPOINT_COLLOCATED
@@ -522,7 +522,7 @@ describe('an active replica', () => {
   })
 })
 
-describe('a client', () => {
+describe('a client of the checkpoint service', () => {
   it('reads its own writes without awaiting them, and can reuse its buffers at once', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()

@@ -43,8 +43,8 @@ async function guardedServer(t: TestContext, options: Partial<AdministratorCheck
   return { shared, run, path, keys, lines, open }
 }
 
-describe('the availability manager on the coordination server', { timeout: 60_000 }, () => {
-  it('is refused on every route to a user that uidgid does not name', async t => {
+describe('access to the availability manager (AMF) through the coordination server', { timeout: 60_000 }, () => {
+  it('is denied on every route to a user who is not listed in uidgid', async t => {
     const { shared, run, path, open } = await guardedServer(t)
     await assert.rejects(open('amf'), DENIED)
     await assert.rejects(forceQuorumOnServer(path, 'amf'), DENIED)
@@ -56,7 +56,7 @@ describe('the availability manager on the coordination server', { timeout: 60_00
     await assert.rejects(open('locks'), /reached locks/)
   })
 
-  it('follows uidgid, from the file and from the running map', async t => {
+  it('follows the uidgid entries of the configuration file and of the running cmap', async t => {
     const { keys, open } = await guardedServer(t)
     const { uid, gid } = OUTSIDER
     for (const name of [`uid.${uid}`, `gid.${gid}`, `config.uid.${uid}`, `config.gid.${gid}`]) {
@@ -67,19 +67,19 @@ describe('the availability manager on the coordination server', { timeout: 60_00
     }
   })
 
-  it("admits user 0, group 0 and the server's own user", async t => {
+  it("is granted to uid 0, gid 0 and the server's own user", async t => {
     for (const ids of [{ uid: 0 }, { gid: 0 }, { uid: process.geteuid!() }]) {
       const { open } = await guardedServer(t, { credentialsOf: () => ({ ...OUTSIDER, ...ids }) })
       await assert.rejects(open('amf'), /reached amf/)
     }
   })
 
-  it('is refused while uidgid cannot be read', async t => {
+  it('is denied while the uidgid entries cannot be read', async t => {
     const { open } = await guardedServer(t, { cmap: { get: () => Promise.reject(new Error('no daemon')) } })
     await assert.rejects(open('amf'), { code: 'CS_ERR_ACCESS', message: /cannot be checked: no daemon/ })
   })
 
-  it('logs repeated refusals once', async t => {
+  it('is logged only once when it is denied repeatedly', async t => {
     const { lines, open } = await guardedServer(t)
     t.mock.method(performance, 'now', () => 0)
     for (let i = 0; i < 3; i++) await assert.rejects(open('amf'), DENIED)

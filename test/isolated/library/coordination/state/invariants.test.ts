@@ -31,7 +31,7 @@ function locks(level = FEATURE_LEVEL) {
   return { table, violations, ask, holders }
 }
 
-describe('the invariants of locks', () => {
+describe('the invariant checks of the lock table', () => {
   it('refuse a second holder until the first one leaves, and affect no other lock', () => {
     const { table, violations, ask, holders } = locks()
     ask(1)
@@ -44,7 +44,7 @@ describe('the invariants of locks', () => {
     assert.deepEqual(holders(), [2, 3])
   })
 
-  it('only report at level 5, and open the snapshot that results', () => {
+  it('only report a violation at feature level 5, and accept the resulting snapshot', () => {
     const { table, violations, ask } = locks(V0_2_LEVEL)
     ask(1)
     markAllShared(table)
@@ -57,7 +57,7 @@ describe('the invariants of locks', () => {
     assert.throws(() => new LockTable(IGNORED).restore(table.snapshot()), /an invariant is violated/)
   })
 
-  it('refuse a token that cannot increase, and keep the request', () => {
+  it('refuse a fencing token that cannot increase, and keep the request', () => {
     const { table, violations, ask, holders } = locks()
     ask(1, { clock: Number.MAX_SAFE_INTEGER })
     ask(2)
@@ -68,7 +68,7 @@ describe('the invariants of locks', () => {
     assert.equal(table.size, 0)
   })
 
-  it('report a waiter with a token, and a stored token that was never issued', () => {
+  it('report a waiter that has a fencing token, and a stored token that was never issued', () => {
     const { table, violations, ask } = locks()
     ask(1)
     ask(2)
@@ -111,7 +111,7 @@ describe('the invariants of locks', () => {
   })
 })
 
-describe('the invariants of sessions', () => {
+describe('the invariant checks of the session table', () => {
   function sessions(owning = new Set<number>()) {
     const violations: string[] = []
     const applied: Uint8Array[] = []
@@ -135,7 +135,7 @@ describe('the invariants of sessions', () => {
     assert.deepEqual([write(2), violations], [{ count: 2 }, ['session 1 applies write 1 after 1']])
   })
 
-  it('refuse a session that would inherit resources, or outlast the pause of grants', () => {
+  it('refuse a new session that would inherit resources, or whose lease exceeds the pause of lock grants', () => {
     const { table, open } = sessions(new Set([1]))
     assert.throws(() => open(1), { applied: 'no', message: /still owns resources/ })
     assert.throws(() => open(1, 9001), { applied: 'no', message: /pause for only 9000 ms/ })
@@ -143,7 +143,7 @@ describe('the invariants of sessions', () => {
     assert.equal(table.size, 1)
   })
 
-  it('report a duplicate in a snapshot, and resources that outlive their session', () => {
+  it('report a duplicate session in a snapshot, and resources that outlive their session', () => {
     const owning = new Set<number>()
     const { table, violations, open } = sessions(owning)
     open(1)
@@ -154,7 +154,7 @@ describe('the invariants of sessions', () => {
   })
 })
 
-describe('a client with a copy of the state', () => {
+describe('a client with a copy of the replicated state', () => {
   it('gets a snapshot instead of a command that has violated an invariant', () => {
     const frames: Uint8Array[] = []
     const socket = { on() {}, writable: true, writableLength: 0, write: (frame: Uint8Array) => frames.push(frame) }
@@ -175,7 +175,7 @@ describe('a client with a copy of the state', () => {
 })
 
 describe('a node with a violated invariant', () => {
-  it('logs and counts it, keeps the holder, and fails only in strict mode', async t => {
+  it('logs and counts the violation, keeps the lock holder, and fails only in strict mode', async t => {
     const before = process.env[STRICT_VARIABLE] ?? ''
     t.after(() => Object.assign(process.env, { [STRICT_VARIABLE]: before }))
     process.env[STRICT_VARIABLE] = '0'

@@ -38,7 +38,7 @@ function setUp(t: TestContext) {
   return { files, options, events, pass, start }
 }
 
-describe('a directory on a failing disk', () => {
+describe('a state directory on a failing disk', () => {
   for (const syncMs of [HUNG, 1500]) {
     it(`warns, reports an error, and recovers while idle, if a sync takes ${syncMs} ms`, async t => {
       const { events, pass, start } = setUp(t)
@@ -60,7 +60,7 @@ describe('a directory on a failing disk', () => {
     assert.deepEqual(events, ['warning'])
   })
 
-  it('shares its error with an idle directory, which clears it after the first has closed', async t => {
+  it('shares its error with an idle directory on that disk, which recovers after the first has closed', async t => {
     const { files, options, pass, start } = setUp(t)
     const { directory } = (await start()).append('a')
     const idle = new DiskWatch(files.mount(), options)
@@ -84,7 +84,7 @@ describe('a directory on a failing disk', () => {
     assert.equal(mock.callCount(), 1)
   })
 
-  it('reports a hang while it opens, and opens when the disk works', async t => {
+  it('reports a hang while it is opening, and opens once the disk works', async t => {
     const { files, options, events, pass } = setUp(t)
     const opening = open(files.mount(), { ...options, onOpeningStalled: () => events.push('stalled') })
     await pass(15_000, HUNG)

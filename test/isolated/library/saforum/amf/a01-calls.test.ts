@@ -106,7 +106,7 @@ describe('a component of AMF A.01.01', { timeout: 240_000 }, () => {
     for (const session of sessions.splice(0)) session.close()
   })
 
-  it('keeps its work in a shutdown until it has completed the stop and confirmed the quiesced state', async () => {
+  it('keeps its assignment in a shutdown until it has completed the stop and confirmed the quiesced state', async () => {
     const { x, y } = await startPair()
     await administer('shutdown', unitDn('x'))
     const stopping = await x.receive('readinessStateSet', 'c', STOPPING)
@@ -129,7 +129,7 @@ describe('a component of AMF A.01.01', { timeout: 240_000 }, () => {
     await x.confirm('readinessStateSet', 'c', IN_SERVICE)
   })
 
-  it('stays in service during a switchover, and the shutdown of an instance', async () => {
+  it('stays in service during a switchover, and during the shutdown of a service instance', async () => {
     const { x, y } = await startPair()
     await administer('swap', INSTANCE)
     const quiesced = await x.receive('csiSet', 'c', 'p', 0, QUIESCED)

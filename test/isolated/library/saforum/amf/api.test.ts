@@ -25,7 +25,7 @@ async function bothAnswered(stage: AmfStage) {
   await stage.until(/u2 response/)
 }
 
-describe('a component with the C names of the SA Forum', { timeout: 240_000 }, () => {
+describe('an AMF component that uses the C-style SA Forum API', { timeout: 240_000 }, () => {
   let stage: AmfStage | undefined
   const handles: bigint[] = []
 
@@ -65,7 +65,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
     ])
   })
 
-  it('receives its assignment with the attributes, and has the state that it confirmed (AMF-6)', async () => {
+  it('receives its assignment with the attributes, and has the HA state that it confirmed (AMF-6)', async () => {
     const stage = start(2)
     await bothAnswered(stage)
     const told = (unit: string) => stage.lines.filter(line => line.startsWith(unit) && /set|response/.test(line))
@@ -80,7 +80,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
     )
   })
 
-  it('fails over as it recommended if it misses a health check (AMF-9)', async () => {
+  it('fails over with its recommended recovery if it misses a health check (AMF-9)', async () => {
     const stage = start(2, 'deaf', {}, 100)
     await stage.until(/u1 healthcheck amfInvoked/)
     await stage.until(new RegExp(`u2 set ${sa.SA_AMF_HA_ACTIVE}`))

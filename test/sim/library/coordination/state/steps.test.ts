@@ -62,7 +62,7 @@ for (const [name, service] of Object.entries(SERVICE_HISTORIES)) {
     return machine
   }
 
-  describe(`the state of ${name}`, () => {
+  describe(`the state machine of ${name}`, () => {
     it('stays as it was in open views, and does not depend on background work', () => {
       const random = new Prng(1, name)
       const background = new LateBackground()

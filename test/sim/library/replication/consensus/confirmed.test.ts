@@ -9,7 +9,7 @@ import { TEST_SEED } from '../../../../support/seed.js'
 
 const REPLICAS = 16
 
-describe('replicas that confirm by message', () => {
+describe('replicas that confirm delivery with explicit messages', () => {
   beforeEach(() => {
     ReplicaStage.delivery = 'agreed'
   })
@@ -37,14 +37,14 @@ describe('replicas that confirm by message', () => {
     assert.ok(inbox.length < 100, `${inbox.length} events are still to be read`)
   })
 
-  it('do not wait for a member that never sends', () => {
+  it('do not wait for a group member that never sends anything', () => {
     const stage = new ReplicaStage(3).submit(1, 'a').listen(2, 7).submit(1, 'b')
     assert.equal(stage.program(1).content.index, stage.program(3).content.index)
     stage.rings([1, 2, 3]).submit(1, 'c').settle()
     assert.deepEqual(stage.shown, ['1 2 3: a b c', '2/7: nothing, waits'])
   })
 
-  it('confirm many messages at once, and nothing while nothing is sent', () => {
+  it('batch their confirmations, and send none while idle', () => {
     const stage = new ReplicaStage(REPLICAS)
     const count = () => stage.sent.get(ViewMessage.CONFIRM) ?? 0
     const before = count()
@@ -63,7 +63,7 @@ describe('replicas that confirm by message', () => {
     assert.equal(stage.sent.get(ViewMessage.CONFIRM), undefined)
   })
 
-  it('continue while another replica joins', () => {
+  it('keep committing while another replica joins', () => {
     const stage = new ReplicaStage(3).kill(3).submit(1, 'a')
     const before = stage.sent.get(GroupMessage.OPEN)
     stage.start(3)

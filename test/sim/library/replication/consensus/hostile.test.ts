@@ -36,7 +36,7 @@ const KINDS = [
 ] as const
 
 for (const { words, receiver, deliveries } of KINDS) {
-  describe(`a replica ${words} that gets forged messages`, () => {
+  describe(`a replica ${words} that receives forged messages`, () => {
     it('does not throw', t => {
       const prng = new Prng(1, 'forged')
       const { deliver } = receiver

@@ -206,8 +206,8 @@ async function staleReplica(): Promise<[Ring, Process, Process, Process]> {
   return [ring, donor, two, stale]
 }
 
-describe('a durable follower', () => {
-  it('applies a single entry after its next write has started, but several entries at once', async () => {
+describe('a follower replica with durable storage', () => {
+  it('defers applying a single entry until its next write has started, but applies a batch immediately', async () => {
     const deferred: (() => void)[] = []
     const [ring, one, two] = await cluster(true, Object.assign(new Ring(), { deferred }))
     await ring.until(() => two.machine.count === 20)
@@ -232,8 +232,8 @@ describe('a durable follower', () => {
   })
 })
 
-describe('a durable voter that stores nothing', () => {
-  it('counts as stalled after some seconds behind the others, until it continues', async () => {
+describe('a voter whose disk writes make no progress', () => {
+  it('counts as stalled after lagging for a few seconds, until it makes progress again', async () => {
     const [ring, one, two] = await cluster(true)
     const stalledAfter = (ticks: number) => {
       for (let i = 0; i < ticks; i++) one.replica.confirmationsTimedOut()
@@ -261,7 +261,7 @@ describe('a state transfer', () => {
     assert.deepEqual([stale.machine.count, stale.machine.installs], [40, 1])
   })
 
-  it('keeps one chunk in flight, and more once it is slow', async () => {
+  it('keeps one chunk in flight, and more once the transfer is slow', async () => {
     const [, { replica }] = await staleReplica()
     const chunksInFlight = (): number => {
       let count = 0
@@ -309,7 +309,7 @@ describe('a state transfer', () => {
     await ring.until(() => three.replica.blockingReason?.kind === 'memory')
   })
 
-  it('catches up in steps beside a witness, and keeps the whole backlog if the ring ends', async () => {
+  it('catches up in steps when the third voter is a witness, and keeps the whole backlog if the ring ends', async () => {
     const [ring, one, , witness] = await cluster(false, Object.assign(new Ring(), { witnessNode: 3 }))
     const empty = await ring.create(2)
     ring.form(one, empty, witness)
@@ -343,7 +343,7 @@ describe('a state transfer', () => {
   })
 })
 
-describe('a receiver that decodes slowly', () => {
+describe('the receiver of a state transfer that decodes slowly', () => {
   const stepBytes = UNDECODED_BYTES_MAX / 16
 
   /** The state has 24 chunks, and node 3 has decoded none. */
@@ -375,7 +375,7 @@ describe('a receiver that decodes slowly', () => {
     }
   })
 
-  it('keeps no view open once it is silent', async () => {
+  it("does not keep the donor's snapshot view open once it stops responding", async () => {
     const [ring, donor] = await slowTransfer()
     for (let tick = 0; tick < RECEIVER_TIMEOUT_TICKS; tick++) {
       assert.equal(donor.machine.openViews, 1)
@@ -392,20 +392,20 @@ describe('a receiver that decodes slowly', () => {
     assert.deepEqual([slow.replica.activity === 'receiving', next.replica.activity], [false, 'receiving'])
   })
 
-  it('gets all chunks if commits need it', async () => {
+  it('is sent all chunks at once if it is needed for commits', async () => {
     const [ring, donor, , slow] = await slowTransfer()
     ring.change(donor, slow)
     assert.equal(donor.machine.openViews, 0)
   })
 
-  it('gets all chunks if its release sends no reports', async () => {
+  it('is sent all chunks at once if it runs an old release that reports no progress', async () => {
     const [, donor] = await slowTransfer(V0_1_LEVEL)
     assert.equal(donor.machine.openViews, 0)
   })
 })
 
-describe('a restart', () => {
-  it('applies its log one step at a time, and is not active before the end', async () => {
+describe('a restarted replica', () => {
+  it('replays its log one step at a time, and becomes active only at the end', async () => {
     const [ring, one, two, three] = await cluster(true)
     const restarted = await ring.restart(three)
     ring.form(one, two, restarted)
@@ -415,7 +415,7 @@ describe('a restart', () => {
   })
 })
 
-describe('an image on a hung disk', () => {
+describe('a snapshot that is being written to a hung disk', () => {
   it('releases its view when too many entries wait', async () => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)
@@ -435,7 +435,7 @@ function entryOf(number: number, data: Uint8Array): ReturnType<typeof readEntry>
   return { kind: EntryKind.COMMAND, term: TERM, from: SELF, number, data, voters: [], members: [] }
 }
 
-describe('recent entries', () => {
+describe('the buffer of recent log entries', () => {
   it('stay intact for a transfer while newer ones replace them', () => {
     const recent = new RecentEntries()
     const data = new Uint8Array(100_000)

@@ -27,18 +27,18 @@ async function listening(provider: string | undefined) {
   return { events, listen, report, heard: await listen() }
 }
 
-describe('quorum decisions', () => {
-  it('hold for every ring without a provider', async () => {
+describe('the quorum decisions reported to a replica', () => {
+  it('declare all rings quorate if there is no quorum provider', async () => {
     assert.deepEqual((await listening(undefined)).heard, ['0 true'])
   })
 
-  it('never hold for every ring with a provider', async () => {
+  it('never declare all rings quorate if there is a quorum provider', async () => {
     const { report, heard } = await listening('corosync_votequorum')
     await report(0, true)
     assert.deepEqual(heard, [])
   })
 
-  it('do not carry over to a ring for which the device has not voted', async () => {
+  it('do not carry over to a new ring for which the quorum device has not voted', async () => {
     const { events, listen, report, heard } = await listening('corosync_votequorum')
     await report(8, true)
     events.push({ type: 'nodes', ring: { nodeId: 1, seq: 9 }, members: [1], joined: [], left: [2] })
@@ -48,7 +48,7 @@ describe('quorum decisions', () => {
     assert.deepEqual(heard, ['8 true', '9 false'])
   })
 
-  it('of YKD are a loss of quorum only if the vote on that ring fails', async () => {
+  it('report a loss of quorum under the YKD provider only if the vote on that ring fails', async () => {
     const { report, heard } = await listening('corosync_ykd')
     for (const [seq, quorate] of [
       [8, false],

@@ -35,7 +35,7 @@ async function watched(record: 'readable' | 'unreadable' | 'none', delays: numbe
   return { host, clock, pauses, count, unwatch }
 }
 
-describe('the pauses of a ring', () => {
+describe('the detection of ring pauses', () => {
   it('include a long delay of the engine once, even behind a short one', async () => {
     const { host, count } = await watched('readable')
     host.delays.push(TOKEN_MS + 1, TOKEN_MS - 1)
@@ -45,14 +45,14 @@ describe('the pauses of a ring', () => {
     assert.match(host.log.join(), /paused for 3001 ms/)
   })
 
-  it('include a long wait of the ring for its disk', async () => {
+  it('counts a disk wait that blocks the ring for longer than the token timeout', async () => {
     const { pauses, count } = await watched('none')
     pauses.held(TOKEN_MS)
     pauses.held(TOKEN_MS + 1)
     assert.equal(await count(), 1)
   })
 
-  it('exclude a busy process, and delays from before the start', async () => {
+  it('ignores a busy application process, and delays from before it started', async () => {
     const { host, count } = await watched('readable', [60_000])
     host.stalledMs = 60_000
     assert.equal(await count(), 0)
@@ -74,14 +74,14 @@ describe('the pauses of a ring', () => {
     assert.equal(await count(), 1)
   })
 
-  it('are read again for a caller that arrives during a check', async () => {
+  it('checks again for a caller that arrives during a check', async () => {
     const { host, count } = await watched('readable')
     const earlier = count()
     host.delays.push(60_000)
     assert.deepEqual(await Promise.all([earlier, count()]), [0, 1])
   })
 
-  it('are checked regularly while a replica watches them', async () => {
+  it('runs periodically while a replica is subscribed', async () => {
     const { host, clock, pauses, unwatch } = await watched('readable')
     for (const _ of ['watched', 'not watched']) {
       host.delays.push(60_000)

@@ -26,19 +26,19 @@ function reasons(
   return `${whyNotReady(driver, expected) ?? 'ok'}; ${replicaStatus('maps', driver, expected).notReadyReason ?? 'ok'}`
 }
 
-describe('readiness', () => {
-  it('waits until the vote of a new voter is committed', () => {
+describe('the readiness of a coordination service', () => {
+  it('is not reported on a new voter until its addition is committed', () => {
     assert.match(reasons(3, [1, 2, 3], [1, 2]), /^(.*not a voter yet); \1$/)
     assert.match(reasons(3, [1, 2, 3], [1, 2, 3], false), /^(.*not committed yet); \1$/)
     assert.equal(reasons(3, [1, 2, 3], [1, 2, 3]), 'ok; ok')
   })
 
-  it('needs no vote of a non-voter, or of a node that has never run', () => {
+  it('does not wait for a non-voter, or a node that has never run, to become a voter', () => {
     assert.equal(reasons(4, [1, 2, 3, 4], [1, 2, 3]), 'ok; ok')
     assert.equal(reasons(1, [1, 2], [1, 2]), 'ok; ok')
   })
 
-  it('depends on other nodes only for the decision to stop one', () => {
+  it('depends on the state of other nodes only when deciding whether a node may be stopped', () => {
     assert.match(reasons(1, [1, 2, 3], [1, 2]), /^ok; node 3 must vote/)
     assert.match(reasons(1, [1, 2], [1, 2, 3]), /^ok; node 3 must store/)
     assert.match(reasons(1, [1, 2, 3], [1, 2, 3], true, [3]), /^ok; node 3 must store/)

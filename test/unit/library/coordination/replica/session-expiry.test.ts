@@ -38,8 +38,8 @@ function setUp() {
   return { table, replica, open, pass, expectExpiry }
 }
 
-describe('the expiry of sessions', () => {
-  it('reads all sessions about once in a lease, and counts from the last renewal', async t => {
+describe('the expiry of client sessions', () => {
+  it('scans all sessions about once per lease period, and counts from the last renewal', async t => {
     const { table, open, pass, expectExpiry } = setUp()
     const scans = t.mock.method(table, 'values').mock
     open(1, 20_000)
@@ -52,7 +52,7 @@ describe('the expiry of sessions', () => {
   })
 
   for (const state of ['active', 'readonly'] as const) {
-    it(`ends a short lease that began behind a long one while the replica was ${state}`, async () => {
+    it(`ends a short lease on time if it began after a long one, while the replica was ${state}`, async () => {
       const { replica, open, pass, expectExpiry } = setUp()
       open(1, 60_000)
       await pass(3000)
@@ -64,7 +64,7 @@ describe('the expiry of sessions', () => {
     })
   }
 
-  it('does not count the time in which the log is stalled', async () => {
+  it('does not count the time during which the replicated log is stalled', async () => {
     const { replica, open, pass, expectExpiry } = setUp()
     open(1, 2000)
     replica.logProgress.length = 5
@@ -73,7 +73,7 @@ describe('the expiry of sessions', () => {
     await expectExpiry(1500)
   })
 
-  it('continues while the log always has a backlog', async () => {
+  it('continues even if the replicated log always has a backlog', async () => {
     const { table, replica, open, pass } = setUp()
     open(1, 2000)
     for (let committed = 0; committed < 16; committed++) {
@@ -83,7 +83,7 @@ describe('the expiry of sessions', () => {
     assert.equal(table.size, 0)
   })
 
-  it('repeats a failed command at the next tick', async t => {
+  it('retries a failed expiry command at the next tick', async t => {
     const { table, replica, open, pass } = setUp()
     const submit = t.mock.method(replica, 'submitForSessions', () => Promise.reject(new Error('no quorum'))).mock
     open(1, 2000)

@@ -41,12 +41,12 @@ async function timeAfterLateStart(usedMs?: number, storedMicros = START_MICROS):
   return (keeper.clock.now()! - START_MICROS) / 1000
 }
 
-describe('a late start of the service time', () => {
+describe('the replicated service clock, when it is started late after a full cluster stop', () => {
   it('counts the delay as downtime', async () => {
     assert.equal(await timeAfterLateStart(), 8000)
   })
 
-  it('does not shorten the first deadlines, which older releases set without a reading', async () => {
+  it('does not shorten the first deadlines, which older releases set without a clock reading', async () => {
     assert.equal(await timeAfterLateStart(undefined, 0), 0)
   })
 
@@ -55,7 +55,7 @@ describe('a late start of the service time', () => {
   })
 })
 
-describe('a stamp from before a replica has joined', () => {
+describe('a timestamp from before a replica joined', () => {
   it('does not set its clock', () => {
     const machine = { level: V0_1_LEVEL, time: { micros: START_MICROS }, observers: new Set() }
     const driver = { algorithm: { state: 'electing' }, status: {}, timers: { now: () => 0 } }

@@ -9,7 +9,7 @@ import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import { SERVER_CALLS } from '../../../../../src/library/operations/server-calls.js'
 import { StoreCluster } from '../../../../support/coordination/store-cluster.js'
 
-describe('a thin client', { timeout: 120_000 }, () => {
+describe('a client of the coordination server without a copy of the state', { timeout: 120_000 }, () => {
   const stores = new StoreCluster('remote')
   before(() => stores.start(SERVER_CALLS))
   after(() => stores.close())
@@ -24,7 +24,7 @@ describe('a thin client', { timeout: 120_000 }, () => {
     }
   })
 
-  it('writes a key that is too long for a call, in order, and keeps its connection after reading it', async () => {
+  it('can write an oversized map key in order, and stays connected when reading it fails', async () => {
     const map = stores.on(1).map('long')
     const long = 'k'.repeat(1 << 20)
     await Promise.all([map.set('a', 1, { ephemeral: true }), map.set(long, 2), map.set('b', 3)])
@@ -63,7 +63,7 @@ describe('a thin client', { timeout: 120_000 }, () => {
     assert.deepEqual(await client.call('queue.request', request), { state: 'empty' })
   })
 
-  it('learns on its next connection that writes it has seen are lost', async t => {
+  it('is notified after reconnecting that writes it has seen were lost', async t => {
     const client = stores.on(2)
     const sends = t.mock.method(CallClient.prototype, 'send').mock
     await client.map('seen').set('k', 1)

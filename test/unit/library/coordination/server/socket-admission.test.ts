@@ -42,7 +42,9 @@ async function serve(t: TestContext, kernel: ConstructorParameters<typeof Socket
   return { path, lines, list, mode: () => statSync(path).mode & 0o777 }
 }
 
-it('admits the same keys as the daemon, even without ACLs', { skip: unless('binding') }, async t => {
+it('the coordination server admits users by the same uidgid keys as the daemon, even without ACLs', {
+  skip: unless('binding'),
+}, async t => {
   const { path, list, mode } = await serve(t, { setAccessList: unsupported })
   for (const key of ['uid.61001', 'config.uid.61001', 'gid.61002', 'config.gid.61002']) {
     list(key)
@@ -57,14 +59,16 @@ it('admits the same keys as the daemon, even without ACLs', { skip: unless('bind
   }
 })
 
-it('applies the mode as the kernel does', { skip: unless('binding') }, async t => {
+it('the coordination server checks its socket mode against a client as the kernel does', {
+  skip: unless('binding'),
+}, async t => {
   const member = { peerGroups: () => Uint32Array.of(process.getegid!()) }
   assert.ok(await askServerStatus((await serve(t, member, 0o660)).path))
   assert.ok(await askServerStatus((await serve(t, { peerGroups: () => Uint32Array.of() }, 0o606)).path))
   await assert.rejects(askServerStatus((await serve(t, member, 0o646)).path), DENIED)
 })
 
-it('keeps the mode on a host that cannot read groups, and refuses a client without credentials', {
+it('the coordination server keeps its socket mode if peer groups are unreadable, and refuses unidentified clients', {
   skip: unless('binding'),
 }, async t => {
   const { list, mode, lines } = await serve(t, { peerGroups: unsupported })
@@ -74,7 +78,7 @@ it('keeps the mode on a host that cannot read groups, and refuses a client witho
   await assert.rejects(askServerStatus((await serve(t, { credentialsOfSocket: unsupported }, 0o666)).path), DENIED)
 })
 
-it('reads nothing from refused clients, and limits their connections and log lines', {
+it('the coordination server reads nothing from refused clients, and limits their connections and log lines', {
   skip: unless('binding'),
 }, async t => {
   const sockets: Socket[] = []

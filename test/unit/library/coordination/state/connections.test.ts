@@ -48,7 +48,7 @@ function set(key: string, length: number | undefined, options: Partial<MapChange
   return changeCommand({ map: 'm', key, value, expected: 'any', isEphemeral: false, ttlMs: 0, clock: NOW, ...options })
 }
 
-describe('maps', () => {
+describe('replicated maps', () => {
   const create = (): MapTable => new MapTable(() => {})
 
   it('fill up to the size limit exactly, and then only shrink', () => {
@@ -75,7 +75,7 @@ describe('maps', () => {
     assert.equal(maps.apply(set('a', 19_000)).isDone, true)
   })
 
-  it('lose only ephemeral entries in a restart or a restore, and versions continue', () => {
+  it('lose only ephemeral entries in a restart or a restore, and their version numbers continue', () => {
     const maps = new ServedMachine(create)
     maps.apply(set('kept', 5000, { ttlMs: 9 }))
     maps.apply(set('ephemeral', 1, { isEphemeral: true }), 2)
@@ -104,7 +104,7 @@ describe('maps', () => {
   })
 })
 
-describe('queues', () => {
+describe('replicated job queues', () => {
   const create = (): QueueTable => new QueueTable(IGNORED)
   const take = takeCommand({ number: 1, queue: 'q', mayWait: true, pid: 1, ttlMs: 0, clock: NOW })
 
@@ -120,7 +120,7 @@ describe('queues', () => {
     assert.equal(queues.table.stored.bytes, 0)
   })
 
-  it('requeue jobs in progress in a restart or a restore, and ids continue', () => {
+  it('requeue jobs in progress after a restart or a restore, and job ids continue', () => {
     const queues = new ServedMachine(create)
     for (let i = 0; i < 2; i++) queues.apply(putCommand('q', bytes(1), NOW))
     for (const nodeId of [3, 2, 1]) queues.apply(take, nodeId)
@@ -145,7 +145,7 @@ describe('queues', () => {
   })
 })
 
-describe('checkpoints', () => {
+describe('SA Forum checkpoints', () => {
   const attributes = {
     creationFlags: 1,
     checkpointSize: 2 ** 20,
@@ -166,7 +166,7 @@ describe('checkpoints', () => {
     return { served, run, open, deadlines }
   }
 
-  it('refuse every command that would pass the size limit', () => {
+  it('refuse every command that would exceed the size limit', () => {
     const { served, run, open } = setUp()
     const target = { checkpoint: open('c', 1), section, clock: NOW }
     const create = { ...target, kind: 'create', expirationTime: NEVER_EXPIRES } as const
@@ -182,7 +182,7 @@ describe('checkpoints', () => {
     assert.equal(served.table.stored.bytes, 0)
   })
 
-  it('know when a retention or a section began after a restart, unless a departure closed them', () => {
+  it('keep the start times of retentions and sections across a restart, unless a departure closed them', () => {
     const { served, run, open, deadlines } = setUp()
     const checkpoint = open('open', 1)
     const expirationTime = BigInt(NOW + 7_000_000) * 1000n
@@ -210,7 +210,7 @@ describe('checkpoints', () => {
 })
 
 describe('SA Forum events', () => {
-  it('count against the size limit while retained, and outlast a restart and a restore', () => {
+  it('count against the size limit while retained, and survive a restart and a restore', () => {
     const events = new ServedMachine(() => new ChannelTable(IGNORED), LIMIT)
     const { channel } = events.apply(openChannelCommand(1, 'news', true, NOW))
     const content = { priority: 0, publishTime: NOW, publisherName: 'a', patterns: [bytes(9)], data: bytes(5000) }
@@ -256,7 +256,7 @@ describe('SA Forum message queues', () => {
     assert.equal(served.table.stored.bytes, 0)
   })
 
-  it('are closed by a restart or a restore, and get back unacknowledged messages', () => {
+  it('are closed by a restart or a restore, which requeues unacknowledged messages', () => {
     const { served, run, send, a, b } = setUp()
     send('a')
     run({ kind: 'get', queue: a, open: 1, room: ANY_ROOM, mayWait: false })
@@ -278,7 +278,7 @@ describe('SA Forum message queues', () => {
 })
 
 describe('the availability manager after a stop of all nodes', () => {
-  it('starts components again, waits for the startup timeout, and keeps what is locked', () => {
+  it('restarts components, waits for the startup timeout, and keeps administrative locks', () => {
     const amf = new ServedMachine(() => new AmfManager())
     const run = (command: AmfCommand, nodeId = 1): void => assert.ok(amf.apply(amfCommand(command), nodeId).isDone)
     /** Carries out all orders, and returns them. */
@@ -307,7 +307,7 @@ describe('the availability manager after a stop of all nodes', () => {
     assert.deepEqual([...amf.table.state!.admin], [['safAmfNode=n1', 'locked']])
   })
 
-  it('takes the first model that is loaded, so that an edited file counts', () => {
+  it('accepts the first model that is loaded, so that an edited model file takes effect', () => {
     const amf = new ServedMachine(() => new AmfManager())
     const modelOf = (work: string) => amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n1'], work: [work] })
     const load = (work: string) => amf.apply(amfCommand({ do: 'load', model: modelOf(work) }), 1).isDone

@@ -18,8 +18,8 @@ const stamp = { reading: 7, timeOfDay: 9 }
 const quota = { bytes: 100, otherBytes: 10, nodeId: 2 }
 const decode = (bytes: Uint8Array, level = FEATURE_LEVEL) => decodeEnvelope(Uint8Array.from(bytes), level)
 
-describe('the envelope of a command', () => {
-  it('carries each body with and without a stamp and a quota', () => {
+describe('the envelope of a replicated command', () => {
+  it('encodes each kind of body with and without a timestamp and a quota', () => {
     for (const [bytes, body] of [
       [directCommand(command), { kind: 'direct', command }],
       [batchCommand([command, command]), { kind: 'batch', commands: [command, command] }],
@@ -35,7 +35,7 @@ describe('the envelope of a command', () => {
     }
   })
 
-  it('reads the tags of later levels as connection numbers, like older replicas', () => {
+  it('decodes the tags of later feature levels as connection numbers, as older replicas do', () => {
     const isTag = (tag: number, level: number) => {
       const { body } = decode(connectionCommand(tag, 1, command), level)
       return !(body.kind === 'client' && body.connection === tag)
@@ -44,7 +44,7 @@ describe('the envelope of a command', () => {
     assert.deepEqual([1, 4, 5].map(tagsAt), ['01', '01234', '01234567'])
   })
 
-  it('keeps the stamp of a control command and of a malformed body', () => {
+  it('keeps the timestamp of a control command and of a malformed body', () => {
     const bodies = [
       controlCommand({ kind: 'evict', number: 1 }),
       batchCommand([command]).subarray(0, -1),

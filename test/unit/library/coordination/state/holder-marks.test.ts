@@ -43,8 +43,8 @@ function service(level = FEATURE_LEVEL, state: OwnedMachine<unknown> = new MapTa
   }
 }
 
-describe('a holder mark', () => {
-  it('is replaced by the next of its name, unless both are shared', () => {
+describe('the mark that guards the writes of a lock holder', () => {
+  it('is replaced by the next mark for the same lock, unless both are shared', () => {
     const { place, write } = service()
     place('other', 'kept')
     const marks = [false, true, true, false, true].map((isShared, i) => place('a', `${i}`, isShared).mark)
@@ -53,7 +53,7 @@ describe('a holder mark', () => {
     for (const id of ['4', 'kept']) write(id)
   })
 
-  it('readmits no former holder when it is dropped, on any replica', () => {
+  it('does not let a former holder write again after it is evicted, on any replica', () => {
     const [first, second] = [service(), service()]
     first.place('0', 'former')
     for (let i = 0; i < HOLDER_MARKS_MAX; i++) first.place(`${i}`, `${i}`)
@@ -67,7 +67,7 @@ describe('a holder mark', () => {
     assert.deepEqual(second.machine.snapshot(), first.machine.snapshot())
   })
 
-  it('of a set refuses the write if any is replaced', () => {
+  it('rejects a write under several locks if any of their marks was replaced', () => {
     for (const key of 'abc') {
       const { place, write } = service()
       for (const each of 'abc') place(each, each)
@@ -78,7 +78,7 @@ describe('a holder mark', () => {
     assert.throws(() => service().write(), REFUSED)
   })
 
-  it('of a set is an unknown command below level 7, and hides no change of credentials', () => {
+  it('is an unknown command for several locks below feature level 7, and cannot hide a credential change', () => {
     const { place, write } = service(V0_3_LEVEL)
     for (const each of 'ab') place(each, each)
     write('a')
@@ -86,7 +86,7 @@ describe('a holder mark', () => {
     assert.ok(changesCredentials(markedCommand(['a', 'b'], clearCommand(CREDENTIALS_MAP))))
   })
 
-  it('ends with a restore and with a forced recovery', () => {
+  it('is invalidated by a restore and by a forced recovery', () => {
     for (const method of ['prepareRestore', 'recovered'] as const) {
       const { machine, place, write } = service()
       place('a', 'x')
@@ -95,7 +95,7 @@ describe('a holder mark', () => {
     }
   })
 
-  it('is an unknown command below level 6, and hides no change of credentials', () => {
+  it('is an unknown command below feature level 6, and cannot hide a credential change', () => {
     assert.throws(() => service(V0_2_LEVEL).place('a', 'x'), RangeError)
     assert.ok(changesCredentials(markedCommand(['x'], clearCommand(CREDENTIALS_MAP))))
   })
@@ -117,7 +117,7 @@ describe('a holder mark', () => {
   })
 })
 
-it('a forced recovery ends the deliveries of jobs from level 6 on', () => {
+it('a forced recovery cancels the job deliveries in progress, from feature level 6 on', () => {
   const areHeld = [V0_2_LEVEL, FEATURE_LEVEL].map(level => {
     const queues = new QueueTable({ given: ignore, ended: ignore })
     const { machine, apply } = service(level, queues)

@@ -10,7 +10,7 @@ function timed(micros: number): RetentionStarts {
   return starts
 }
 
-describe('the start of a retention', () => {
+describe('the start time of a retention period', () => {
   it('is the time of day if it began before the switch', () => {
     const starts = new RetentionStarts()
     starts.begin(1, 10)
@@ -45,7 +45,7 @@ describe('the start of a retention', () => {
     assert.deepEqual([...starts.since.entries()], [[2, 50]])
   })
 
-  it('is in the new cluster if a restore from a backup closed the handle', () => {
+  it("is taken from the new cluster's clock if a restore from a backup closed the handle", () => {
     const starts = timed(100)
     starts.prepareRestore()
     starts.beginStored(1, 0)

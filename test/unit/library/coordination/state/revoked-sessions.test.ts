@@ -13,8 +13,8 @@ function replicaAt(level: number) {
   return connected
 }
 
-describe('the revocation of a session', () => {
-  it('survives a snapshot, and ends with the session', () => {
+describe('the revocation of a client session', () => {
+  it('survives a snapshot, and is removed with the session', () => {
     const [first, second] = [replicaAt(FEATURE_LEVEL), replicaAt(FEATURE_LEVEL)]
     first.sessions.apply({ kind: 'revoke', id: 2 }, 1)
     second.restore(first.snapshot())
@@ -24,7 +24,7 @@ describe('the revocation of a session', () => {
     assert.deepEqual([second.sessions.size, second.sessions.revoked], [1, []])
   })
 
-  it('changes nothing below level 6', () => {
+  it('changes nothing below feature level 6', () => {
     const replica = replicaAt(V0_2_LEVEL)
     assert.throws(() => replica.sessions.apply({ kind: 'revoke', id: 2 }, 1), RangeError)
     assert.deepEqual(replica.snapshot(), replicaAt(V0_2_LEVEL).snapshot())

@@ -40,7 +40,7 @@ class Service {
   }
 }
 
-describe('a session table', () => {
+describe('the table of client sessions', () => {
   it('refuses a session beyond its limit, and evicts none', () => {
     const service = new Service()
     for (let id = 1; id <= OPEN_SESSIONS_MAX; id++) service.open(id)
@@ -50,14 +50,14 @@ describe('a session table', () => {
     assert.equal(service.table.size, OPEN_SESSIONS_MAX)
   })
 
-  it('skips the numbers in use when they wrap around', () => {
+  it('skips the numbers that are in use when its counter wraps around', () => {
     const service = new Service()
     service.open(1)
     service.table.state = { ...service.table.state, lastNumber: 2 ** 31 - 1 }
     assert.deepEqual(service.open(2), { nodeId: 0, pid: 2 })
   })
 
-  it('drops the oldest result of a full session, and never applies its write again', () => {
+  it('drops the oldest cached result of a full session, and never applies that write again', () => {
     const service = new Service()
     service.open(1)
     for (const sequence of [1, 2]) service.write(1, sequence, LARGE)
@@ -65,7 +65,7 @@ describe('a session table', () => {
     assert.deepEqual(service.write(1, 2), LARGE)
   })
 
-  it('keeps only small results while it is full, also after a snapshot, until sessions acknowledge or end', () => {
+  it('caches only small results while full, even after a snapshot, until sessions acknowledge or close', () => {
     const service = new Service()
     for (let id = 1; id <= RESULT_BYTES_MAX / SESSION_RESULT_BYTES_MAX; id++) {
       service.open(id)
@@ -85,7 +85,7 @@ describe('a session table', () => {
     assert.deepEqual(service.write(100, 3), LARGE)
   })
 
-  it('narrows the windows before it is full, and keeps the result of a write that was sent alone', () => {
+  it("shrinks the clients' send windows before it is full, and keeps the result of a write that was sent alone", () => {
     const service = new Service()
     service.table.level = FEATURE_LEVEL
     const windows = new Set<number | undefined>()
@@ -101,7 +101,7 @@ describe('a session table', () => {
     assert.throws(() => service.write(0, 1), FORGOTTEN)
   })
 
-  it('decides the same after a snapshot', () => {
+  it('makes the same decisions after it is restored from a snapshot', () => {
     const [original, copy] = [new Service(), new Service()]
     const result = { versions: new Map([['kéy', 7]]) }
     original.open(1)

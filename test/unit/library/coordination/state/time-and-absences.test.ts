@@ -23,7 +23,7 @@ function stamp({ machine }: OwnersState, reading: number, timeOfDay: number, con
   machine.apply(stampedCommand({ reading, timeOfDay }, command), OBSERVER)
 }
 
-describe('the service time', () => {
+describe('the replicated service clock', () => {
   it('does not go back for a command that was long in flight', () => {
     const state = new OwnersState()
     stamp(state, 9000, 9000)
@@ -31,7 +31,7 @@ describe('the service time', () => {
     assert.equal(state.time, 9000)
   })
 
-  it('ignores the wall clock of a new replica while it runs', () => {
+  it('ignores the wall clock of a new replica once it is running', () => {
     const state = new OwnersState()
     stamp(state, 1000, 1000)
     stamp(state, 0, 90_000, { kind: 'ask', id: 1 })
@@ -59,7 +59,7 @@ describe('the service time', () => {
 describe('an absent replica', () => {
   const evict = controlCommand({ kind: 'evict', number: 1 })
 
-  it('keeps what it owns until it is evicted', () => {
+  it('keeps the resources that it owns until it is evicted', () => {
     const state = new OwnersState()
     state.change({ left: [HOLDER] })
     assert.equal(state.released.length, 0)
@@ -76,7 +76,7 @@ describe('an absent replica', () => {
   })
 })
 
-describe('a grant after an eviction', () => {
+describe('a grant after the eviction of the previous holder', () => {
   const request = { number: 1, mayWait: true, pid: 7, ttlMs: 0, clock: 1000 }
 
   /** The holder applies all commands, and the observer the last one. The holder is evicted at 9000. */
@@ -95,14 +95,14 @@ describe('a grant after an eviction', () => {
     [FEATURE_LEVEL, 9000, 'the eviction'],
     [V0_2_LEVEL, 1000, 'the last request'],
   ] as const) {
-    it(`gives a lock the time of ${time} at level ${level}, and the next fencing token`, () => {
+    it(`stamps a lock with the time of ${time} at feature level ${level}, and the next fencing token`, () => {
       const table = new LockTable(IGNORED)
       failOver(table, level, [acquireCommand({ ...request, kind: LockKind.LOCK, name: 'a', isShared: false })])
       const holder = table.find(OBSERVER, 1)!
       assert.deepEqual([holder.since, holder.fence], [since, 1001])
     })
 
-    it(`gives a job the time of ${time} at level ${level}`, () => {
+    it(`stamps a job with the time of ${time} at feature level ${level}`, () => {
       const table = new QueueTable(IGNORED)
       failOver(table, level, [putCommand('q', Uint8Array.of(1), 1000), takeCommand({ ...request, queue: 'q' })])
       assert.deepEqual(

@@ -15,7 +15,7 @@ function clusterWith(map?: ListedNodesMap): Cluster {
 
 const turn = () => new Promise(resolve => setImmediate(resolve))
 
-describe('the nodes of the configuration', () => {
+describe('the configured nodes', () => {
   it('hold a replica of the coordination services unless the file disables it', async () => {
     const nodes = await ConfiguredNodes.of(
       clusterWith(new ListedNodesMap({ 1: undefined, 2: 'yes', 3: 'no', 10: 'no' })),
@@ -37,7 +37,7 @@ describe('the nodes of the configuration', () => {
     assert.deepEqual(nodes.lists, { nodes: [1, 2, 3], voters: [1, 3] })
   })
 
-  it('never mix two versions of the file', async () => {
+  it('never mix two versions of the configuration file', async () => {
     const map = new ListedNodesMap({ 1: undefined, 2: undefined, 3: undefined, 4: undefined })
     let keys = 0
     map.beforeKey = () => {
@@ -68,7 +68,7 @@ describe('the nodes of the configuration', () => {
     assert.deepEqual([first.includes('shared_state'), second.includes('shared_state: no\n')], [false, true])
   })
 
-  it('are not known while a node has no id, or when the map cannot be read', async () => {
+  it('are unknown while a node has no id, or when cmap cannot be read', async () => {
     const map = new ListedNodesMap({ 1: undefined })
     const nodes = await ConfiguredNodes.of(clusterWith(map))
     const before = nodes.lists

@@ -25,18 +25,18 @@ function idsWith(...more: readonly Keys[]) {
   return readMemberIds({ nodeId: 7, cmap: { entries } } as unknown as ClusterHandle)
 }
 
-describe('the node ids of a member list', () => {
+describe('the node ids derived from a list of member addresses', () => {
   it('are estimates until the nodes have formed a ring', async () => {
     assert.deepEqual(await idsWith(), { ids: [7, 0x0200000a, 0xfffffffd], isPartial: true })
     assert.deepEqual(await idsWith(seen(9, '10.0.0.22')), { ids: [7, 9, 0x0200000a], isPartial: true })
   })
 
-  it('are those that the nodes use, even after they have left', async () => {
+  it('are the ids that the nodes actually use, even after the nodes have left', async () => {
     const ids = await idsWith(seen(8, '10.0.0.2', 'left'), seen(9, '10.0.0.22'))
     assert.deepEqual(ids, { ids: [7, 8, 9], isPartial: false })
   })
 
-  it('follow a node that returns with another id', async () => {
+  it('are updated when a node returns with another id', async () => {
     const before = [seen(8, '10.0.0.2'), seen(9, '10.0.0.22', 'left')]
     assert.deepEqual(await idsWith(...before, seen(3, '10.0.0.22')), { ids: [3, 7, 8], isPartial: false })
     assert.equal((await idsWith(...before, seen(3, '10.0.0.22', 'left'))).isPartial, true)

@@ -54,8 +54,8 @@ function setUp(timeoutMs = 1000) {
   return { clock, reconnector, daemon, seen, subscribe, advance }
 }
 
-describe('an outage', () => {
-  it('is retried with a bounded backoff, and logs each reason once', async () => {
+describe('reconnection after the loss of the daemon', () => {
+  it('retries with a bounded backoff, and logs each failure reason once', async () => {
     const { reconnector, daemon, seen, advance } = setUp()
     reconnector.lost(LOST)
     reconnector.lost(LOST)
@@ -66,7 +66,7 @@ describe('an outage', () => {
     assert.deepEqual(seen, ['disconnect', 'no daemon', 'reconnect '])
   })
 
-  it('gives each call its own timeout, and keeps their order', async () => {
+  it('gives each waiting call its own timeout, and keeps their order', async () => {
     const { reconnector, daemon, advance } = setUp()
     const passed: number[] = []
     reconnector.lost(LOST)
@@ -83,7 +83,7 @@ describe('an outage', () => {
     ['calls', WAITING_CALLS_MAX, 0],
     ['bytes', 2, WAITING_BYTES_MAX / 2],
   ] as const) {
-    it(`limits the waiting ${limit}`, async () => {
+    it(`limits the number of waiting ${limit}`, async () => {
       const { reconnector } = setUp(Number.POSITIVE_INFINITY)
       reconnector.lost(LOST)
       const waiting = Array.from({ length: calls }, () => reconnector.wait(bytes).catch(error => error.name))

@@ -37,7 +37,7 @@ const BYTES: Readonly<Record<string, readonly [unknown, readonly number[]]>> = {
 }
 const NO_BYTES = [undefined, null, 5, true, 7n, {}, [1, 2], new Map(), () => 'x', Promise.resolve('x')]
 
-describe('a message', () => {
+describe('a message passed to send()', () => {
   it('is accepted in any binary representation', async () => {
     const { cpg, cluster } = alone()
     const got: number[][] = []
@@ -53,7 +53,7 @@ describe('a message', () => {
     )
   })
 
-  it('of another type is rejected, and blocks no other message', async () => {
+  it('is rejected if it has another type, and blocks no other message', async () => {
     const { cpg, cluster } = alone()
     const got: string[] = []
     const group = await settled(
@@ -68,7 +68,7 @@ describe('a message', () => {
   })
 })
 
-describe('a command of a replica', () => {
+describe('a command submitted to a replica', () => {
   it('is accepted as bytes, and rejected as any other type', async () => {
     const { cpg, cluster } = alone()
     const machine = { apply: (command: Uint8Array) => [...command], snapshot: () => '', restore: () => {} }
@@ -79,7 +79,7 @@ describe('a command of a replica', () => {
   })
 })
 
-describe('an invalid argument', () => {
+describe('an invalid argument to a library call', () => {
   const machine = { apply: () => 1, snapshot: () => '', restore: () => {} }
   const { cluster } = alone()
   const { cpg, cmap, stats, cfg, quorum, votequorum } = cluster
@@ -178,7 +178,7 @@ describe('an invalid argument', () => {
   ]
 
   for (const [name, ...calls] of mistakes) {
-    it(`in '${name}' is rejected with the actual and the expected value`, async () => {
+    it(`is rejected with the actual and the expected value: ${name}`, async () => {
       for (const call of calls) await refused(name, call)
     })
   }

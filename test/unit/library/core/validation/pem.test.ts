@@ -13,15 +13,15 @@ const read = (name: string): string => readFileSync(join(folder, name), 'utf8')
 const [cert, key, caKey] = [read('node/server.crt'), read('node/server.key'), read('ca.key')]
 rmSync(folder, { recursive: true })
 
-describe('a certificate chain and its key', () => {
-  it('may be reversed, joined, indented, or have CRLF', () => {
+describe('a PEM certificate chain and its key', () => {
+  it('may be in reverse order, concatenated, indented, or have CRLF line endings', () => {
     const all = cert + ca + key
     const joined = [key + ca + cert, `${cert.trim()}\ufeff${ca.trim()}${key}`, `Bag Attributes\n${all}`]
     for (const text of [...joined, all.replaceAll('\n', '\r\n'), all.replace(/^/gm, '  ')])
       assert.equal(parseServerIdentity(text, text).cert, cert + ca)
   })
 
-  it('are refused with the cause', () => {
+  it('are refused with the cause if they are invalid', () => {
     for (const type of ['pkcs8', 'sec1'] as const) {
       const encrypted = createPrivateKey(key).export({ type, format: 'pem', cipher: 'aes256', passphrase: 'secret' })
       assert.throws(() => parseServerIdentity(cert, `${encrypted}`), /the key is encrypted.*openssl pkey/)

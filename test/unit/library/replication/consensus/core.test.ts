@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ReplicaStage } from '../../../../support/replication/replica-stage.js'
 
-describe('a replica that answers when committed', () => {
-  it('takes a node as a new voter only if it holds the log', () => {
+describe('a consensus replica', () => {
+  it('accepts a node as a new voter only if that node holds the log', () => {
     const stage = new ReplicaStage(3, 2)
     stage.kill(3).settle()
     const { core } = stage.program(1)
@@ -14,7 +14,7 @@ describe('a replica that answers when committed', () => {
     assert.equal(core.changeVoters([1, 2, 3]), 'proposed')
   })
 
-  it('says whether other voters are possible later, or never', () => {
+  it('distinguishes a voter change that is possible later from one that is never possible', () => {
     const stage = new ReplicaStage(3, 2)
     const { core } = stage.program(1)
     assert.equal(core.changeVoters([3]), 'not one step')
@@ -22,7 +22,7 @@ describe('a replica that answers when committed', () => {
     assert.equal(core.changeVoters([1, 2, 3]), 'not now')
   })
 
-  it('says which voters are missing while a term is open', () => {
+  it('reports which voters are missing during a term', () => {
     const stage = new ReplicaStage(3)
     assert.equal(stage.program(1).core.blockingReason, undefined)
     stage.kill(2).kill(3).settle()
@@ -30,7 +30,7 @@ describe('a replica that answers when committed', () => {
     assert.deepEqual([follows, blockingReason], [true, { kind: 'voters', nodes: [2, 3] }])
   })
 
-  it('does not give a state that is too large, and commits without the replica that waits for it', () => {
+  it('refuses to transfer a state that is too large, and commits without the replica that needs it', () => {
     const stage = new ReplicaStage(3).kill(1).settle().start(1, { stateBytes: 100 })
     // 1 speaks for the holders.
     const { core } = stage.program(1)
@@ -40,7 +40,7 @@ describe('a replica that answers when committed', () => {
     assert.equal(core.isReceiving, false)
   })
 
-  it('needs no state if it has the log, and only answers late', () => {
+  it('needs no state transfer if it has the log and merely responds late', () => {
     const stage = new ReplicaStage(3).submit(1, 'a').stop(3).rings([1, 2, 3]).submit(1, 'b')
     const { core } = stage.program(3)
     stage.stop(3, false).until(() => {
@@ -50,7 +50,7 @@ describe('a replica that answers when committed', () => {
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   })
 
-  it('does not take what is stored of its old log for the new one', () => {
+  it('does not mistake a write completion of its old log for one of its new log', () => {
     const { core } = new ReplicaStage(3, 3, true, true).program(1)
     const { journal, memory } = core
     const { storedLength } = journal
@@ -62,7 +62,7 @@ describe('a replica that answers when committed', () => {
     assert.equal(journal.storedLength, storedLength)
   })
 
-  it('keeps a sync that one of two callers has given up', () => {
+  it('keeps a shared sync request that one of its two callers has cancelled', () => {
     const stage = new ReplicaStage(3)
     const { core } = stage.program(1)
     const number = core.sync()

@@ -7,11 +7,11 @@ import { Script } from '../../../../support/replication/search/script.js'
 
 const code = await loadCode()
 
-describe('with direct reports', () => {
+describe('replicas that report their stored entries directly, bypassing the ring', () => {
   for (const [name, play] of Object.entries(DIRECT_REPORT_HISTORIES)) it(name, () => void play(code))
 })
 
-describe('without a lost direct report, a write needs no timer', () => {
+describe('a write whose direct acknowledgements all arrive', () => {
   const maps = MODES['direct-maps']
   const four = { ...maps, nodes: [1, 2, 3, 4], nonVoter: 4 }
   const cases: readonly (readonly [string, Mode, readonly string[]])[] = [
@@ -22,7 +22,7 @@ describe('without a lost direct report, a write needs no timer', () => {
     ['after a C daemon has left', { ...four, agreed: [4] }, ['kill 4']],
   ]
   for (const [name, mode, moves] of cases) {
-    it(`${name}, whichever replicas have restarted`, () => {
+    it(`commits without a timer, whichever replicas have restarted: ${name}`, () => {
       for (const restarted of [[1], [3], [2, 3]]) {
         const script = new Script([code], mode, 'running').run(...moves).wait(2)
         for (const node of restarted) script.run(`kill ${node}`).wait(2).run(`start ${node}`).wait(10)

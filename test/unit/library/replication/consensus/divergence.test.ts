@@ -10,11 +10,11 @@ import { MODES } from '../../../../support/replication/search/modes.js'
 
 const code = await loadCode()
 
-describe('with logs that have diverged', () => {
+describe('replicas whose logs have diverged', () => {
   for (const [name, play] of Object.entries(DIVERGENCE_HISTORIES)) it(name, () => play(code))
 
   for (const name of ['durable', 'maps', 'locks', 'c-daemon', 'quorum']) {
-    it(`the odd replica halts and keeps its files, in the mode '${name}'`, () => {
+    it(`halt the replica that differs, which keeps its files, in the mode '${name}'`, () => {
       for (const commands of ['XY', 'XYZ', 'VWXYZ']) {
         for (const [odd, how] of [
           [1, undefined],
@@ -33,7 +33,7 @@ describe('with logs that have diverged', () => {
   }
 })
 
-describe('the recent checksums of a log', () => {
+describe('the recent checksums of a replicated log', () => {
   it('cover all uncommitted entries, and a bounded number of committed ones', () => {
     const checksums = new RecentChecksums(5, [5, 0])
     const last = 10 * COMPARABLE_ENTRIES

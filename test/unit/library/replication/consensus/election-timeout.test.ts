@@ -4,6 +4,6 @@ import { LEADER_HISTORIES } from '../../../../support/replication/search/leader-
 
 const code = await loadCode()
 
-describe('beside a frozen replica', () => {
+describe('an election with a frozen replica', () => {
   for (const [name, play] of Object.entries(LEADER_HISTORIES)) it(name, () => void play(code))
 })

@@ -40,7 +40,7 @@ function replayedLevels(inImage: number, firstLevel = 1) {
 }
 
 describe('a stored log that spans three feature levels', () => {
-  it('replays each entry at its own level, wherever the image was taken', () => {
+  it('replays each entry at its own level, wherever the snapshot was taken', () => {
     for (let inImage = 0; inImage <= ENTRIES.length; inImage++)
       assert.deepEqual(replayedLevels(inImage), [1, 4, 4, 5, 5])
   })

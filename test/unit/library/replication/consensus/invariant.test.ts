@@ -39,7 +39,7 @@ const VIOLATIONS: Record<string, (journal: Journal) => unknown> = {
   'the uncommitted entries do not end': journal => journal.replace(logOfOneEntry(2)),
 }
 
-describe('a journal stores nothing more after', () => {
+describe('the journal of a replica stores nothing more after', () => {
   for (const [text, violate] of Object.entries(VIOLATIONS)) {
     it(text, () => {
       const errors: Error[] = []
@@ -55,7 +55,7 @@ describe('a journal stores nothing more after', () => {
   }
 })
 
-describe('a replica', () => {
+describe('a replica with a violated log invariant', () => {
   for (const { name, prototype } of [Journal, ReplicaDirectory]) {
     it(`fails its calls when an entry is missing in its ${name}`, async t => {
       const cluster = await createTestCluster({ nodes: 1 })
@@ -71,7 +71,7 @@ describe('a replica', () => {
     })
   }
 
-  it('refuses files whose commit index is beyond their log', () => {
+  it('refuses files whose commit index is beyond the end of their log', () => {
     const fields = new FieldWriter()
     logOfOneEntry().write(fields)
     const output: Partial<ConsensusOutput> = { restore: () => {} }

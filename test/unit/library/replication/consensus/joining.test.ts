@@ -7,12 +7,12 @@ import { Script } from '../../../../support/replication/search/script.js'
 
 const code = await loadCode()
 
-describe('with replicas that join a view', () => {
+describe('replicas that join a running group', () => {
   for (const [name, play] of Object.entries(JOINING_HISTORIES)) it(name, () => play(code))
 })
 
 describe('the state machine of the locks', () => {
-  it('is notified again, with another term, when a power cut undoes a recovery', () => {
+  it('is notified of the recovery again, with a new term, when a power cut undid the first one', () => {
     const script = new Script([code], MODES.locks, 'restarted').move('start all').until(/: OPEN/)
     const first = script.run('pause disk 1', 'pause disk 2', 'pause disk 3').appliedOn(0)
     const second = script.run('cut power 1', 'cut power 2', 'cut power 3', 'merge', 'start all').appliedOn(0)

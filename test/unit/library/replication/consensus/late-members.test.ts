@@ -56,8 +56,8 @@ class Group {
   }
 }
 
-describe('replicas that join one after the other', () => {
-  it('find each other at once when one of them is slow', () => {
+describe('replicas that join their group one after the other', () => {
+  it('discover each other without a timeout when one of them is slow', () => {
     const group = new Group()
     group.silent = 2
     group.join(2).join(3).join(1)
@@ -71,7 +71,7 @@ describe('replicas that join one after the other', () => {
     [3, 2, 1],
     [2, 3, 1],
   ]) {
-    it(`find each other at once: ${order.join(' ')}`, () => {
+    it(`discover each other without a timeout, in the join order ${order.join(' ')}`, () => {
       const group = new Group()
       for (const nodeId of order) group.join(nodeId)
       for (const { nodeId, core } of group.members) core.submit(new TextEncoder().encode(`${nodeId}`))

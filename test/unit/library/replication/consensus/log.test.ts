@@ -24,8 +24,8 @@ function newLog(): ReplicaLog {
   return log
 }
 
-describe('a log', () => {
-  it('takes a command once', () => {
+describe('the replicated log', () => {
+  it('appends a command only once, and ignores duplicates', () => {
     const log = newLog()
     assert.deepEqual(
       [1, 2, 2, 1, 3].map(number => log.append(entry(EntryKind.COMMAND, number))),
@@ -37,7 +37,7 @@ describe('a log', () => {
     assert.equal(log.commit().length, 0)
   })
 
-  it('forgets the submitters that were silent for longest', () => {
+  it('forgets the submitters that have been idle for longest when it tracks too many', () => {
     const log = newLog()
     for (let incarnation = 1; incarnation <= SESSIONS_MAX + 1; incarnation++) {
       log.append(entry(EntryKind.COMMAND, 1, [], { ...FROM, incarnation }))
@@ -61,7 +61,7 @@ describe('a log', () => {
     assert.equal(log.votersMayChange, false)
   })
 
-  it('is the same after its way to another replica', () => {
+  it('is identical after it is serialized for another replica', () => {
     const log = newLog()
     log.append(entry(EntryKind.COMMAND, 1))
     log.commit()
@@ -83,7 +83,7 @@ describe('a log', () => {
     )
   })
 
-  it('says who has come and gone, at the place where it stands', () => {
+  it('records the joins and departures of replicas as of its current position', () => {
     const log = newLog()
     const [one, two] = [FROM, { nodeId: 2, pid: 1, incarnation: 20 }]
     const again = { ...two, incarnation: 21 }

@@ -78,10 +78,10 @@ const SAMPLES: readonly AnyGroupMessage[] = [
   { type: GroupMessage.CATCH_UP, ...header, counter: 7, target: { nodeId: 1, pid: 2, incarnation: 3 }, base: point },
 ]
 
-describe('messages of replicas', () => {
+describe('the messages between consensus replicas', () => {
   for (const sample of SAMPLES) {
     const [name] = Object.entries(GroupMessage).find(([, type]) => type === sample.type)!
-    it(`${name}: come back as they were, and not when they are cut short`, () => {
+    it(`survive an encoding round trip, and are rejected if truncated: ${name}`, () => {
       const bytes = encodeGroupMessage(sample)
       assert.deepEqual(decodeGroupMessage(bytes), sample)
       // A truncated payload cannot be detected.
@@ -92,7 +92,7 @@ describe('messages of replicas', () => {
     })
   }
 
-  it('are read without harm, whatever the bytes', () => {
+  it('are decoded without a crash from arbitrary bytes', () => {
     const samples = SAMPLES.map(encodeGroupMessage)
     fc.assert(
       fc.property(
@@ -108,7 +108,7 @@ describe('messages of replicas', () => {
     )
   })
 
-  it('have the place of the incarnation and another version than those of replicas that answer at once', () => {
+  it('share the header layout of optimistic replicas, but have a different version number', () => {
     const bytes = encodeGroupMessage(SAMPLES[6]!)
     assert.deepEqual([...bytes.subarray(0, 8)], [0x52, 0x4d, 2, 39, 0x98, 0xba, 0xdc, 0xfe])
   })

@@ -5,15 +5,15 @@ import { Roster } from '../../../../../src/library/replication/consensus/confirm
 
 const replica = (nodeId: number, incarnation = nodeId) => ({ nodeId, pid: 7, incarnation, isSafe: true })
 
-describe('a view', () => {
-  it('has those that spoke before this replica came, also if the ring is told before the members', () => {
+describe('the membership view of a replica', () => {
+  it('admits replicas that joined earlier, even if the ring change is reported before the members', () => {
     const roster = new Roster()
     roster.ringChanged()
     roster.update([1, 2, 3].map(node => replica(node)))
     assert.deepEqual(roster.admit([replica(1), replica(2)]), [replica(1), replica(2)])
   })
 
-  it('does not have one whose address has been taken by another', () => {
+  it('excludes a replica whose address has been taken over by a new incarnation', () => {
     const roster = new Roster()
     roster.update([replica(1), replica(2)])
     roster.ringChanged()

@@ -6,15 +6,15 @@ import { toBlockingReason } from '../../../../../src/library/replication/machine
 const ALL = { ring: [1, 2, 3], replicas: [1, 2, 3], excluded: [] }
 const KINDS = ['voters', 'memory', 'nodes', 'witness', 'damaged', 'disk'] as const
 
-describe('the reason for blocking', () => {
-  it('is a busy process, not what its missing answer might have said', () => {
+describe('the reported reason why commits are blocked', () => {
+  it('names an unresponsive process, and not a condition that its response might have resolved', () => {
     const text = 'the process on node 1 does not answer: check whether it is busy, blocked or stopped'
     const busy = { kind: 'answers', nodes: [1], text }
     assert.deepEqual(toBlockingReason({ kind: 'memory', nodes: [1, 3], silent: [1] }, ALL), busy)
     for (const kind of KINDS) assert.deepEqual(toBlockingReason({ kind, nodes: [1] }, { ...ALL, excluded: [1] }), busy)
   })
 
-  it('tells a stopped node, a stopped process and a restarted replica apart', () => {
+  it('distinguishes a stopped node, a stopped process and a restarted replica', () => {
     const { text } = toBlockingReason(
       { kind: 'memory', nodes: [1, 2, 3] },
       { ring: [2, 3, 4], replicas: [3, 4], excluded: [] },
@@ -26,7 +26,7 @@ describe('the reason for blocking', () => {
     )
   })
 
-  it('offers a forced recovery only if all replicas are present', () => {
+  it('suggests a forced recovery only if all replicas are present', () => {
     for (const kind of KINDS) {
       for (const isOutOfSync of [false, true]) {
         const { text } = toBlockingReason({ kind, nodes: [1] }, { ring: [2], replicas: [2], excluded: [], isOutOfSync })

@@ -48,7 +48,7 @@ class ConfiguredSite extends ReplicaSite {
 }
 
 describe('voters that follow the configuration', () => {
-  it('are three of seven nodes, and need no others', async () => {
+  it('can be three of seven nodes, and commit without the other four', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined, 4: 'no', 5: 'no', 6: 'no', 7: 'no' })
     for (const idle of [4, 5, 6, 7]) site.join(idle)
     await site.run(1, 2, 3)
@@ -58,7 +58,7 @@ describe('voters that follow the configuration', () => {
     assert.equal(await site.does(site.replicas.get(1)!.submit('a')), 1)
   })
 
-  it('exclude a lowest node that is a non-voter, whose client can still use the state', async () => {
+  it('exclude the lowest node if it is a non-voter, whose client can still use the state', async () => {
     const site = new ConfiguredSite({ 1: 'no', 2: undefined, 3: undefined, 4: undefined })
     await site.run(1, 2, 3, 4)
     await site.votes(1, 2, 3, 4)
@@ -67,7 +67,7 @@ describe('voters that follow the configuration', () => {
     assert.equal(await site.does(site.replicas.get(2)!.submit('b')), 2)
   })
 
-  it('report why no state is created, and which setting helps', async () => {
+  it('report why the state cannot be created, and which setting would help', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined, 4: undefined, 5: undefined })
     const begins = async (message: RegExp) => {
       const replica = site.replicas.get(1)!
@@ -84,7 +84,7 @@ describe('voters that follow the configuration', () => {
     await site.votes(1, 1, 2)
   })
 
-  it('change with the file, once the new voters have the state', async () => {
+  it('change with the configuration file, once the new voters have the state', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined })
     await site.run(1, 2, 3)
     // A voter that does not hold the state yet would be removed at once.
@@ -113,7 +113,7 @@ describe('voters that follow the configuration', () => {
     await site.votes(1, 1, 2)
   })
 
-  it('follow the file of the lowest replica while the files differ', async () => {
+  it('follow the file of the replica with the lowest node id while the files differ', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined, 4: undefined })
     await site.run(1, 2, 3, 4)
     const files = { 1: undefined, 2: undefined, 3: undefined, 4: 'no' } as const
@@ -132,12 +132,12 @@ describe('voters that follow the configuration', () => {
     await assert.rejects(none.run(1), { code: 'CS_ERR_INVALID_PARAM', message: /all nodes .* have shared_state: no/ })
   })
 
-  it('require a majority quorum', async () => {
+  it("are refused unless the quorum option is 'majority'", async () => {
     const site = new ConfiguredSite({ 1: undefined })
     await assert.rejects(site.start(1, [1], { ...FOLLOW, quorum: 0 }), /followConfiguration needs quorum 'majority'/)
   })
 
-  it('change although the ring breaks meanwhile', async () => {
+  it('change even if the ring breaks during the change', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined })
     await site.run(1, 2, 3)
     site.reload({ 1: undefined, 2: undefined, 3: 'no' })
@@ -150,7 +150,7 @@ describe('voters that follow the configuration', () => {
   })
 })
 
-describe('the next list of voters', () => {
+describe('the next step of a voter change', () => {
   const next = (wanted: readonly number[], voters: readonly number[], ...missing: readonly number[]) =>
     stepsTowards(wanted, voters, missing).map(list => list.join(' '))
 
@@ -160,7 +160,7 @@ describe('the next list of voters', () => {
     assert.deepEqual(next([1, 2, 3], [1, 2, 3], 3), [])
   })
 
-  it('removes absent nodes first, then replaced ones', () => {
+  it('removes absent nodes first, then nodes that are being replaced', () => {
     assert.deepEqual(next([1, 2, 3], [1, 2, 3, 4, 5], 5), ['1 2 3 4', '1 2 3 5'])
     assert.deepEqual(next([1, 2, 4], [1, 2, 3], 4), [])
     assert.deepEqual(next([1, 2, 4], [1, 2, 3], 3, 4), ['1 2'])

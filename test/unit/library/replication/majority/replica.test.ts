@@ -89,7 +89,7 @@ describe('a linearizable read', () => {
     return { ring, write, reader, writer, seen, read }
   }
 
-  it('needs no disk and no other replica, and shares only a barrier that is not sent yet', () => {
+  it('needs no disk and no other replica, and shares a barrier message only if that is still unsent', () => {
     const { ring, reader, seen, read } = durableRing()
     read()
     read()
@@ -103,7 +103,7 @@ describe('a linearizable read', () => {
     assert.deepEqual(seen, [0, 0, 0])
   })
 
-  it('is delivered only on its own node, once it is safe', () => {
+  it('has its barrier message delivered only on its own node, once all nodes have received it', () => {
     const { reader, read } = durableRing()
     read()
     const barrier = reader.take()!
@@ -128,7 +128,7 @@ describe('a linearizable read', () => {
     })
   }
 
-  it('waits for the next term if the ring fails before its barrier is safe', () => {
+  it('waits for the next term if the ring fails before all nodes have received its barrier message', () => {
     const { ring, write, reader, seen, read } = durableRing()
     read()
     const barrier = reader.take()!
@@ -158,8 +158,8 @@ describe('a linearizable read', () => {
   })
 })
 
-describe('the members of a replica', () => {
-  it('are the same list while nobody comes or goes', () => {
+describe('the member list of a replica', () => {
+  it('is the same array as long as no replica joins or leaves', () => {
     const ring = new Ring()
     ring.reform()
     const [core] = ring.cores as [MajorityReplica<number>]
@@ -171,7 +171,7 @@ describe('the members of a replica', () => {
 })
 
 describe('a replica whose disks are slow after a membership change', () => {
-  it('stays active for some seconds, so that locks are kept, and then reports the disks', () => {
+  it('stays active for a few seconds, so that locks are kept, and then reports the slow disks', () => {
     const disks = MEMBERS.map(member => new ManualDisk({ ...member, incarnation: 1 }))
     const ring = new Ring(disks)
     const [core] = ring.cores as [MajorityReplica<number>]
@@ -194,8 +194,8 @@ describe('a replica whose disks are slow after a membership change', () => {
   })
 })
 
-describe('a replica whose others stand still', () => {
-  it('stays active for a moment, and then says that nothing is committed', () => {
+describe('a replica whose peers are stalled', () => {
+  it('stays active briefly, and then becomes read-only and reports that nothing commits', () => {
     const ring = new Ring()
     ring.reform()
     const [core] = ring.cores as [MajorityReplica<number>]
@@ -226,7 +226,7 @@ describe('a replica whose others stand still', () => {
     assert.equal(errors.length, 2)
   })
 
-  it('takes commands again as soon as the ring has changed', () => {
+  it('accepts commands again as soon as the ring has changed', () => {
     const ring = new Ring()
     ring.reform()
     const [core] = ring.cores as [MajorityReplica<number>]

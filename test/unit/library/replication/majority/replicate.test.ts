@@ -48,7 +48,7 @@ async function writers(
 
 const texts = (all: readonly Writer[]) => all.map(({ diary }) => diary.text)
 
-describe('a replica with a majority as quorum', () => {
+describe("a replica with quorum 'majority'", () => {
   for (const agreed of [[], [2], [1, 2, 3]]) {
     it(`keeps acknowledged commands across a partition, with C daemons on ${agreed.length} nodes`, () =>
       keepsWhatWasAnswered(agreed))
@@ -90,7 +90,7 @@ describe('a replica with a majority as quorum', () => {
     assert.deepEqual([...new Set(told)].sort(), ['active 2', 'closed 2'])
   })
 
-  it('holds commands without a quorum, and rejects them after quorumTimeoutMs', async () => {
+  it('queues commands while there is no quorum, and rejects them after quorumTimeoutMs', async () => {
     const [cpg, all] = await writers({ quorumTimeoutMs: 20 })
     const [a] = all as [Writer]
     cpg.reconfigure([[1], [2], [3]])
@@ -113,7 +113,7 @@ describe('a replica with a majority as quorum', () => {
     assert.equal(await settled(cpg, a.replica.submit('z')), 1)
   })
 
-  it('lets commands wait for a state that takes long to come', async () => {
+  it('lets commands wait for a slow state transfer', async () => {
     const [cpg, all] = await writers()
     const [a, , c] = all as [Writer, Writer, Writer]
     await settled(cpg, a.replica.submit('a'))
@@ -158,7 +158,7 @@ describe('a replica with a majority as quorum', () => {
     assert.ok(['b', 'xb'].includes(b.diary.text))
   })
 
-  it('gives up a command that is out of date', async () => {
+  it('rejects a command as outdated if its node was partitioned while the command was in flight', async () => {
     const [cpg, all] = await writers()
     const [a, b] = all as [Writer, Writer]
     const late = a.replica.submit('lock').then(String, (error: unknown) => error)
@@ -175,7 +175,7 @@ describe('a replica with a majority as quorum', () => {
     assert.deepEqual(texts(all), ['b', 'b', 'b'])
   })
 
-  it('reads what others have written once it is synchronised', async () => {
+  it('reads the writes of other replicas once it is synchronised', async () => {
     const [cpg, all] = await writers()
     const [a, b] = all as [Writer, Writer]
     await settled(cpg, a.replica.submit('a'))
@@ -183,7 +183,7 @@ describe('a replica with a majority as quorum', () => {
     assert.equal(b.diary.text, 'a')
   })
 
-  it('takes long commands among short ones', async () => {
+  it('handles large commands mixed with small ones', async () => {
     const [cpg, all] = await writers()
     const [a, b] = all as [Writer, Writer]
     const long = 'l'.repeat(1_000_000)
@@ -212,7 +212,7 @@ describe('a replica with a majority as quorum', () => {
     assert.equal(b.diary.text, a.diary.text)
   })
 
-  it('is one of its members from the beginning, and tells each change once', async () => {
+  it('lists itself as a member from the start, and reports each change once', async () => {
     const cpg = new FakeCpg()
     const { cluster } = fakeCluster(cpg, 1, { configured: [1] })
     cpg.reconfigure([[1]])
@@ -223,7 +223,7 @@ describe('a replica with a majority as quorum', () => {
     assert.deepEqual(told, ['electing 1', 'active 1'])
   })
 
-  it('first starts with all configured nodes in the ring and replicas on a majority of them', async () => {
+  it('starts for the first time once all configured nodes are in the ring and a majority run replicas', async () => {
     const cpg = new FakeCpg()
     const nodes = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster)
     cpg.reconfigure([[1, 2, 3]])

@@ -4,7 +4,7 @@ import { ClosedError, NoQuorumError } from '../../../../../src/library/core/erro
 import type { Replica } from '../../../../../src/library/replication/replicate.js'
 import { ReplicaSite } from '../../../../support/replication/replica-site.js'
 
-describe('voters', () => {
+describe('the voters of a replica group', () => {
   it('can be replaced by a node with another id', async () => {
     const site = new ReplicaSite()
     const [one, two] = (await site.startAll([1, 2, 3])) as [Replica<number>, Replica<number>]
@@ -69,7 +69,7 @@ describe('voters', () => {
     await assert.rejects(site.does(two.submit('a')), /nodes 1 3 do not/)
   })
 
-  it('may be named twice, and by several replicas at once', async () => {
+  it('can be added or removed repeatedly, and by several replicas at once', async () => {
     const site = new ReplicaSite()
     const [one, two, three] = (await site.startAll([1, 2, 3])) as [Replica<number>, Replica<number>, Replica<number>]
     await site.does(Promise.all([one.addVoter(2), one.removeVoter(7)]))
@@ -78,7 +78,7 @@ describe('voters', () => {
     for (const replica of [one, two, three]) assert.deepEqual(replica.voters, [1, 3])
   })
 
-  it('change although the ring breaks meanwhile', async () => {
+  it('change even if the ring breaks during the change', async () => {
     const site = new ReplicaSite()
     const [one] = (await site.startAll([1, 2, 3])) as [Replica<number>]
     const removed = one.removeVoter(3)
@@ -90,7 +90,7 @@ describe('voters', () => {
     assert.deepEqual(one.voters, [1, 2])
   })
 
-  it('cannot be nodes that have no replica', async () => {
+  it('cannot include a node that has no replica', async () => {
     const site = new ReplicaSite()
     const [one] = (await site.startAll([1, 2, 3])) as [Replica<number>]
     const message = 'node 4 cannot vote: it has no replica or witness; the voters are unchanged'
@@ -100,7 +100,7 @@ describe('voters', () => {
     }
   })
 
-  it('stay as long as the others could not continue without them', async () => {
+  it('cannot be removed if the remaining voters could not continue', async () => {
     const site = new ReplicaSite()
     const [one] = (await site.startAll([1, 2, 3])) as [Replica<number>]
     await site.stop(3)
@@ -112,7 +112,7 @@ describe('voters', () => {
     assert.equal(await site.does(one.submit('a')), 1)
   })
 
-  it('do not change without a quorum, nor when the replica has ended', async () => {
+  it('do not change without a quorum, or after the replica has closed', async () => {
     const site = new ReplicaSite()
     const [one] = (await site.startAll([1, 2, 3])) as [Replica<number>]
     await site.stop(2, 3)
@@ -125,7 +125,7 @@ describe('voters', () => {
     await assert.rejects(one.removeVoter(3), ClosedError)
   })
 
-  it('need a majority as quorum', async () => {
+  it("can be changed only with quorum 'majority'", async () => {
     const site = new ReplicaSite()
     const one = await site.start(1, [1, 2, 3], { quorum: 1 })
     assert.deepEqual(one.voters, [])

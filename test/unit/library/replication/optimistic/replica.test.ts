@@ -74,8 +74,8 @@ function assertEqual(replicas: readonly SimReplica[], list: readonly string[]): 
   }
 }
 
-describe('replicas that are together', () => {
-  it('apply every command once, in one order', () => {
+describe('optimistic replicas in one partition', () => {
+  it('apply every command once, in the same order', () => {
     const world = new World().start([1, 2, 3])
     const replicas = [1, 2, 3].map(id => world.join(id))
     for (let i = 0; i < 30; i++) replicas[i % 3]!.submit(`${i % 3}.${i}`)
@@ -85,7 +85,7 @@ describe('replicas that are together', () => {
     for (const replica of replicas) assert.ok(replica.outcomes.every(outcome => outcome.state === 'applied'))
   })
 
-  it('give a joiner the state as of one point of the order, and every command after it', () => {
+  it('send a joining replica a snapshot, and every command after it', () => {
     const world = new World(0, 50).start([1, 2])
     const a = world.join(1)
     world.settle()
@@ -103,7 +103,7 @@ describe('replicas that are together', () => {
     assert.equal(b.discarded.length, 0)
   })
 
-  it('let the next holder give the state when the one who was giving it dies', () => {
+  it('continue a state transfer from another replica when the donor dies', () => {
     const world = new World(0, 20).start([1, 2, 3])
     const [a, b] = [world.join(1), world.join(2)]
     for (let i = 0; i < 50; i++) a.submit(`c${i}`)
@@ -119,7 +119,7 @@ describe('replicas that are together', () => {
     assertEqual([b, c], [...Array.from({ length: 50 }, (_, i) => `c${i}`), 'after'])
   })
 
-  it('begin again with what is left when every holder dies before the state was given', () => {
+  it('start from an empty state when all replicas with the state die before it is transferred', () => {
     const world = new World(0, 20).start([1, 2, 3])
     const a = world.join(1)
     for (let i = 0; i < 50; i++) a.submit(`c${i}`)
@@ -133,7 +133,7 @@ describe('replicas that are together', () => {
     assertEqual([b, c], ['x'])
   })
 
-  it('hold a command back until this replica has the state', () => {
+  it('delay a command until the submitting replica has the state', () => {
     const world = new World().start([1, 2])
     const a = world.join(1)
     a.submit('first')
@@ -145,7 +145,7 @@ describe('replicas that are together', () => {
     assertEqual([a, b], ['first', 'second'])
   })
 
-  it('make what apply throws the result of the command', () => {
+  it('reject a command with the error that apply() throws', () => {
     const world = new World().start([1, 2])
     const [a, b] = [world.join(1), world.join(2)]
     for (const replica of [a, b]) {
@@ -162,7 +162,7 @@ describe('replicas that are together', () => {
     assertEqual([a, b], ['good'])
   })
 
-  it('reject what waits when the replica leaves', () => {
+  it('reject pending commands when the submitting replica leaves', () => {
     const world = new World().start([1, 2])
     const [a, b] = [world.join(1), world.join(2)]
     world.settle()
@@ -174,7 +174,7 @@ describe('replicas that are together', () => {
     assertEqual([b], [])
   })
 
-  it('are not disturbed by strangers who send to their group', () => {
+  it('ignore messages that non-members send to their group', () => {
     const world = new World().start([1])
     const a = world.join(1)
     world.settle()
@@ -191,7 +191,7 @@ describe('replicas that are together', () => {
   })
 })
 
-describe('a member of the group that is no replica', () => {
+describe('a group member that is not an optimistic replica', () => {
   const joinSilently = (world: World, nodeId: number, pid: number) => {
     const connection = world.cpg.nodes.get(nodeId)!.connect(SILENT)
     connection.join(GROUP_NAME, pid, 0)
@@ -203,7 +203,7 @@ describe('a member of the group that is no replica', () => {
     world.settle()
   }
 
-  it('is left out when it does not answer, also by replicas that come later', () => {
+  it('is excluded when it does not respond, even by replicas that join later', () => {
     const world = new World().start([1, 2, 3])
     const [b, c] = [world.join(2), world.join(3)]
     world.settle()
@@ -226,7 +226,7 @@ describe('a member of the group that is no replica', () => {
   })
 
   for (const nodeId of [1, 3])
-    it(`is left out by the first replicas, too, when it was there before them on node ${nodeId}`, () => {
+    it(`is excluded by the first replicas even if it joined before them, on node ${nodeId}`, () => {
       const world = new World().start([1, 2, 3])
       const nonMember = joinSilently(world, nodeId, 5)
       const b = world.join(2)
@@ -245,7 +245,7 @@ describe('a member of the group that is no replica', () => {
       assertEqual([b, c], ['first', 'second'])
     })
 
-  it('is not a replica that was there before and does not answer: it may hold the state', () => {
+  it('is distinguished from an unresponsive earlier replica, which may hold the state', () => {
     const world = new World().start([1, 2])
     const a = world.join(1)
     a.submit('before')
@@ -261,7 +261,7 @@ describe('a member of the group that is no replica', () => {
     assertEqual([a, b], ['before'])
   })
 
-  it('does not stop the replicas when partitions are merged', () => {
+  it('does not block the replicas when partitions merge', () => {
     const world = new World().start([1, 2, 3])
     const [a, b] = [world.join(1), world.join(3)]
     world.settle()
@@ -279,7 +279,7 @@ describe('a member of the group that is no replica', () => {
     assertEqual([a, b], ['one', 'two'])
   })
 
-  it('may turn out to be one that was only slow', () => {
+  it('can rejoin if it turns out to be a replica that was only slow', () => {
     const world = new World().start([1, 2])
     const a = world.join(1)
     world.settle()
@@ -303,7 +303,7 @@ describe('a member of the group that is no replica', () => {
   })
 })
 
-describe('a command whose own side, cut off, does not know that it was applied', () => {
+describe('an optimistic command that was applied without the knowledge of its partitioned submitter', () => {
   /**
    * Quorum 3. Replicas 1, 2 and 4 hold the state; 3, 5 and 6 have just restored it. The order is: 4 leaves, 3 is ready,
    * 2's command. A node that sees all this finds a quorum for the command; node 2 is partitioned, and misses that 3 is
@@ -352,7 +352,7 @@ describe('a command whose own side, cut off, does not know that it was applied',
     )
   })
 
-  it('is not said to be refused when the quorum is lost', () => {
+  it('fails with an unknown result, and not as refused, when the quorum is lost', () => {
     const { world, outcome } = cutOff()
     world.cpg.reconfigure([[1, 3, 4], [2], [5, 6]], () => 0)
     assert.ok(outcome.error instanceof ResultUnknownError)
@@ -360,7 +360,7 @@ describe('a command whose own side, cut off, does not know that it was applied',
   })
 })
 
-describe('when a partition is merged', () => {
+describe('when partitions of optimistic replicas merge', () => {
   function parted(): { world: World; replicas: SimReplica[] } {
     const world = new World().start([1, 2, 3])
     const replicas = [1, 2, 3].map(id => world.join(id))
@@ -369,7 +369,7 @@ describe('when a partition is merged', () => {
     return { world, replicas }
   }
 
-  it('the state with more holders prevails, and the others report what they lost', () => {
+  it('the state held by more replicas wins, and the others report what they lost', () => {
     const { world, replicas } = parted()
     world.cpg.reconfigure([[1], [2, 3]])
     for (const text of ['a1', 'a2', 'a3']) replicas[0]!.submit(text)
@@ -388,7 +388,7 @@ describe('when a partition is merged', () => {
     assert.equal(replicas[1]!.discarded.length + replicas[2]!.discarded.length, 0)
   })
 
-  it('the longer history prevails between sides of equal size', () => {
+  it('the longer history wins between sides of equal size', () => {
     const world = new World().start([1, 2])
     const [a, b] = [world.join(1), world.join(2)]
     world.settle()
@@ -403,7 +403,7 @@ describe('when a partition is merged', () => {
     assert.equal(a.discarded[0]?.count, 1)
   })
 
-  it('the side of the lowest member prevails when nothing else decides', () => {
+  it('the side with the lowest member wins if everything else is equal', () => {
     const world = new World().start([1, 2])
     const [a, b] = [world.join(1), world.join(2)]
     world.settle()
@@ -416,7 +416,7 @@ describe('when a partition is merged', () => {
     assertEqual([a, b], ['a'])
   })
 
-  it('nothing is transferred or reported when neither side did anything', () => {
+  it('nothing is transferred or reported if neither side applied a command', () => {
     const { world, replicas } = parted()
     world.cpg.reconfigure([[1, 2], [3]])
     world.settle()
@@ -432,7 +432,7 @@ describe('when a partition is merged', () => {
     assert.equal(restored, 0)
   })
 
-  it('nothing is reported lost by a side that did nothing', () => {
+  it('a side that applied no command reports no loss', () => {
     const { world, replicas } = parted()
     world.cpg.reconfigure([[1, 2], [3]])
     replicas[0]!.submit('more')
@@ -443,7 +443,7 @@ describe('when a partition is merged', () => {
     assert.equal(replicas[2]!.discarded.length, 0)
   })
 
-  it('a long absence is reported by number', () => {
+  it('the number of discarded commands is reported even after a long partition', () => {
     const { world, replicas } = parted()
     world.cpg.reconfigure([[1, 2], [3]])
     for (let i = 0; i < 3000; i++) replicas[0]!.submit(`m${i}`)
@@ -457,8 +457,8 @@ describe('when a partition is merged', () => {
   })
 })
 
-describe('replicas with a quorum', () => {
-  it('do not begin before enough nodes are there', () => {
+describe('optimistic replicas with a quorum', () => {
+  it('do not start before enough nodes are present', () => {
     const world = new World(2).start([1, 2, 3])
     const a = world.join(1)
     const refused = a.submit('alone')
@@ -473,7 +473,7 @@ describe('replicas with a quorum', () => {
     assertEqual([a, b], ['together'])
   })
 
-  it('are read-only on the side that has none', () => {
+  it('are read-only on the side of a partition that has no quorum', () => {
     const world = new World(2).start([1, 2, 3])
     const replicas = [1, 2, 3].map(id => world.join(id))
     world.settle()
@@ -490,7 +490,7 @@ describe('replicas with a quorum', () => {
     for (const replica of replicas) assert.equal(replica.discarded.length, 0)
   })
 
-  it('keep the newest quorate state although more members hold an old one', () => {
+  it('keep the newest quorate state even if more members hold an older one', () => {
     const world = new World(3).start([1, 2, 3, 4, 5])
     const replicas = [1, 2, 3, 4, 5].map(id => world.join(id))
     replicas[0]!.submit('old')
@@ -509,7 +509,7 @@ describe('replicas with a quorum', () => {
     assertEqual([replicas[0]!, replicas[1]!, replicas[4]!], ['old', 'new'])
   })
 
-  it('know that the newest state is theirs although they got it only later', () => {
+  it('recognise their state as the newest even if they received it only by a later transfer', () => {
     const world = new World(3).start([1, 2, 3, 4, 5])
     const replicas = [1, 2, 3, 4, 5].map(id => world.join(id))
     world.settle()
@@ -541,7 +541,7 @@ describe('replicas with a quorum', () => {
     assertEqual([a, d, e], ['old 0', 'old 1', 'old 2', 'new'])
   })
 
-  it('keep the newest quorate state although its lowest holder was not of the quorum', () => {
+  it('keep the newest quorate state even if its lowest holder was not part of the quorum', () => {
     const nodes = [1, 2, 3, 4, 5, 6, 7]
     const world = new World(4).start(nodes)
     const replicas = nodes.map(id => world.join(id))
@@ -564,7 +564,7 @@ describe('replicas with a quorum', () => {
     assert.equal(six.discarded[0]?.count, 1)
   })
 
-  it('do not count members that have yet to get the state', () => {
+  it('do not count members that are still waiting for the state', () => {
     const world = new World(3, 20).start([1, 2, 3, 4, 5])
     const replicas = [1, 2, 3, 4, 5].map(id => world.join(id))
     for (let i = 0; i < 30; i++) replicas[0]!.submit(`common ${i}`)
@@ -590,7 +590,7 @@ describe('replicas with a quorum', () => {
     assert.equal(outcome.state, 'applied')
   })
 
-  it('refuse a command that was accepted before the quorum was lost and delivered after', () => {
+  it('refuse a command that was accepted before the quorum was lost, but delivered afterwards', () => {
     const world = new World(2).start([1, 2])
     const [a, b] = [world.join(1), world.join(2)]
     world.settle()
@@ -802,8 +802,8 @@ const RUNS = Number(process.env.REPLICA_RUNS ?? 200)
 
 const chunks = fc.constantFrom(10, 100, 100_000)
 
-describe('random histories of replicas', () => {
-  it('end well for one that was left out, heard of it late, and met another then', () => {
+describe('random histories of optimistic replicas', () => {
+  it('converge when an excluded replica learns of its exclusion late, and then meets another replica', () => {
     const list: Action[] = [
       ['kill', 0, 0],
       ['step', 951028, 10124],
@@ -834,7 +834,7 @@ describe('random histories of replicas', () => {
     run(0, false, list, 10, [3])
   })
 
-  it('end in equal copies, whatever joins, leaves, crashes, parts and merges', () => {
+  it('end in identical states after any joins, leaves, crashes, partitions and merges', () => {
     fc.assert(
       fc.property(actions(ROUGH), chunks, (list, chunkBytes) => {
         run(0, false, list, chunkBytes)
@@ -843,7 +843,7 @@ describe('random histories of replicas', () => {
     )
   })
 
-  it('do so with members that never answer, and replicas that do not wait for them', () => {
+  it('end in identical states with unresponsive members that the replicas do not wait for', () => {
     fc.assert(
       fc.property(
         actions(STRANGE),
@@ -858,7 +858,7 @@ describe('random histories of replicas', () => {
     )
   })
 
-  it('do so with a quorum, too', () => {
+  it('end in identical states with a quorum', () => {
     fc.assert(
       fc.property(actions(ROUGH), chunks, (list, chunkBytes) => {
         run(3, false, list, chunkBytes)
@@ -867,7 +867,7 @@ describe('random histories of replicas', () => {
     )
   })
 
-  it('lose no answered command without a report, as long as every replica lives', () => {
+  it('lose no acknowledged command without reporting it, as long as no replica crashes', () => {
     fc.assert(
       fc.property(actions(GENTLE), chunks, (list, chunkBytes) => {
         const { open } = run(0, false, list, chunkBytes)
@@ -885,7 +885,7 @@ describe('random histories of replicas', () => {
     )
   })
 
-  it('lose no answered command at all with a quorum, when partitions cut between messages', () => {
+  it('lose no acknowledged command with a quorum, if partitions happen between messages', () => {
     fc.assert(
       fc.property(actions(GENTLE), chunks, (list, chunkBytes) => {
         const { open } = run(3, true, list, chunkBytes)

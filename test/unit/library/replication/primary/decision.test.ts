@@ -30,8 +30,8 @@ function formed(root: number, ...nodes: readonly number[]) {
 const IN_MEMORY = { isDurable: false, hasDirectory: false }
 const abandoned = [{ root: 7, number: 1 }]
 
-describe('the decision about a primary component', () => {
-  it('does not count a member that has given up the history', () => {
+describe('the decision whether a partition is the primary component', () => {
+  it('does not count a member that has abandoned the history of earlier primaries', () => {
     const { isQuorate, missing } = decidePrimary(
       [report(1, formed(7, 1, 2, 3)), report(2, { ...formed(8, 2), abandoned })],
       9,
@@ -45,17 +45,17 @@ describe('the decision about a primary component', () => {
     assert.deepEqual([isQuorate, history!.root], [true, 8])
   })
 
-  it('creates no primary from a client whose host may have a record', () => {
+  it('creates no primary from a client whose host may have a stored voting record', () => {
     assert.equal(decidePrimary([report(1, {}, { ...IN_MEMORY, mayHaveRecord: true })], 9).isQuorate, false)
   })
 
-  it('creates no primary from a new node beside one with a damaged record, unless forced', () => {
+  it('creates no primary from a new node and a node with a damaged voting record, unless forced', () => {
     const damaged = report(1, {}, { mayHaveRecord: true })
     assert.equal(decidePrimary([damaged, report(2)], 9).isQuorate, false)
     assert.equal(decidePrimary([damaged, report(2, {}, { forcesRecovery: true })], 9).isQuorate, true)
   })
 
-  it('lets a stopping agent resign for its node, but not a tool', () => {
+  it('lets a stopping agent withdraw the vote of its node, but not a command-line tool', () => {
     const nodes = [1, 2].map(id => report(id, formed(7, 1, 2)))
     const attemptBeside = (hasDirectory: boolean) =>
       decidePrimary([...nodes, report(1, { id: 99 }, { ...IN_MEMORY, hasDirectory, isLeaving: true })], 9).attempt

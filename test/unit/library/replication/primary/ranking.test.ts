@@ -29,14 +29,14 @@ function outcome(...primaries: readonly (readonly NodeReport[])[]): readonly num
   return [first!.root, ...first!.defeated]
 }
 
-describe('the ranking of primary components', () => {
+describe('the ranking of competing primary components', () => {
   it('counts one that release 0.3.0 has stored as older than any later one', () => {
     const stored = primary([1], { isOfOlderRelease: true })
     assert.deepEqual(outcome(stored, primary([2, 3], { ageMs: 1e12 })), [1, 2])
     assert.deepEqual(outcome(stored, primary([2, 3], { isOfOlderRelease: true })), [2, 1])
   })
 
-  it('prefers data even to one that release 0.3.0 has stored', () => {
+  it('prefers a primary with data even to an empty one stored by release 0.3.0', () => {
     assert.deepEqual(outcome(primary([1, 2], { isOfOlderRelease: true, hasData: false }), primary([3], {})), [3, 1])
   })
 

@@ -5,8 +5,8 @@ import { describe, it } from 'node:test'
 import { emptyRecord, type PrimaryMessage } from '../../../../../src/library/replication/primary/records.js'
 import { PrimaryVoting } from '../../../../../src/library/replication/primary/voting.js'
 
-describe('the resignation of a process', () => {
-  it('applies to its node until a process starts there or 10 s have passed', () => {
+describe('a process that withdraws from the vote on the primary component', () => {
+  it('withdraws its whole node, until a process starts there or 10 s have passed', () => {
     for (const isRestarted of [false, true]) {
       const [server, agent] = [
         { nodeId: 1, pid: 1 },

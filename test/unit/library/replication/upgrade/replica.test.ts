@@ -69,7 +69,7 @@ function breakRing(stage: UpgradeStage, without: readonly number[], reached: rea
   stage.cpg.reconfigure([without, reached], n => (side++ === 0 ? 0 : n - 1))
 }
 
-describe('replicas that are upgraded one after the other', () => {
+describe('a rolling upgrade from optimistic to consensus replicas', () => {
   const CASES: Readonly<Record<string, UpgradeOptions>> = {
     'lose no acknowledged command and apply none twice if no node fails': { nodes: 3, isRough: false },
     'lose no committed command when rings break and programs end': { nodes: 3, isRough: true },
@@ -89,7 +89,7 @@ describe('replicas that are upgraded one after the other', () => {
     })
   }
 
-  it('do as the older ones until the last of them is replaced', () => {
+  it('uses the old protocol until the last old replica is replaced', () => {
     const stage = upgraded(1, 2)
     assert.deepEqual([states(stage), commits(stage)], [ACTIVE, NO])
     assert.deepEqual(stage.replica(1).outdated, ['2', '3'])
@@ -100,7 +100,7 @@ describe('replicas that are upgraded one after the other', () => {
     assert.equal(stage.replica(1).core.index, 1)
   })
 
-  it('do not wait for ever for a node without a replica', () => {
+  it('does not wait forever for a node without a replica', () => {
     const stage = new UpgradeStage(3)
     for (const id of [1, 3]) stage.start(id, 'old')
     stage.settle()
@@ -111,7 +111,7 @@ describe('replicas that are upgraded one after the other', () => {
     assert.deepEqual([states(stage), commits(stage)], [ACTIVE.slice(1), [true, true]])
   })
 
-  it('can be told not to wait for a missing node', () => {
+  it('can be forced to complete without a missing node', () => {
     const stage = upgraded(1, 2)
     assert.equal(stage.replica(1).core.forceRecovery?.(), false, 'an older one is there')
     stage.replica(3).kill()
@@ -124,7 +124,7 @@ describe('replicas that are upgraded one after the other', () => {
     assert.deepEqual([states(stage), commits(stage), lists(stage)], [ACTIVE.slice(1), [true, true], ['a', 'a']])
   })
 
-  it('wait for a machine that takes its time', async () => {
+  it('waits for a slow asynchronous state machine', async () => {
     const { stage } = almost()
     for (const { machine } of stage.open) {
       const apply = machine.apply.bind(machine)
@@ -141,8 +141,8 @@ describe('replicas that are upgraded one after the other', () => {
   })
 })
 
-describe('the end of the older way', () => {
-  it('reaches two of three, one of which then loses its memory', () => {
+describe('the message that switches replicas from the optimistic to the consensus protocol', () => {
+  it('loses no acknowledged command if it reaches two of three replicas, and one of them loses its state', () => {
     const { stage, nodes } = almost()
     while (stage.cpg.number(nodes[0]!));
     breakRing(stage, [3], [1, 2])
@@ -168,7 +168,7 @@ describe('the end of the older way', () => {
     assert.deepEqual([...stage.replica(1).list].sort(), ['a', 'b', 'late 2', 'late 3'])
   })
 
-  it('does not come, for a node is missing and another one has lost its memory, until an administrator says so', () => {
+  it('needs a forced recovery if one node is missing and another has lost its state', () => {
     const { stage } = almost()
     stage.cpg.reconfigure([[1], [2, 3]])
     replace(stage, 2, 'new')
@@ -179,7 +179,7 @@ describe('the end of the older way', () => {
     assert.deepEqual([states(stage).slice(1), lists(stage).slice(1)], [ACTIVE.slice(1), ['a', 'a']])
   })
 
-  it('reaches one of three, which has a longer history, and the others go on', () => {
+  it('loses no acknowledged command if it reaches only the replica with the longest history', () => {
     const { stage, nodes } = almost()
     for (const command of ['x', 'y', 'z']) stage.replica(3).submit(command)
     stage.replica(3).pump()
@@ -201,7 +201,7 @@ describe('the end of the older way', () => {
     assert.deepEqual([states(stage), commits(stage), lists(stage)], [ACTIVE, YES, ['a b', 'a b', 'a b']])
   })
 
-  it('comes behind an older replica that has just returned, and does not count', () => {
+  it('is ignored if it is delivered just after an old replica has rejoined', () => {
     const { stage, nodes } = almost()
     const { pid } = stage.replica(3)
     const node = nodes[2]!
@@ -215,8 +215,8 @@ describe('the end of the older way', () => {
   })
 })
 
-describe('an older replica', () => {
-  it('gets no state after the upgrade, even with other old replicas', () => {
+describe('a replica of an old release with the optimistic protocol', () => {
+  it('receives no state after the upgrade, even from other old replicas', () => {
     const stage = upgraded(1, 2, 3)
     replace(stage, 3, 'old')
     stage.pass(3)
@@ -261,7 +261,7 @@ describe('an older replica', () => {
     }
   })
 
-  it('is looked for before new ones begin a state', () => {
+  it('is waited for before new replicas create a state', () => {
     const stage = new UpgradeStage(3)
     const silent = { deliver() {}, deliverPartial() {}, membershipChanged() {}, ringChanged() {} }
     stage.cpg.nodes.get(2)!.connect(silent).join(new TextEncoder().encode('replicas'), 1, 0)
@@ -273,7 +273,7 @@ describe('an older replica', () => {
     assert.deepEqual([states(stage), commits(stage)], [ACTIVE, YES])
   })
 
-  it('begins a state with new ones, once all nodes are there', () => {
+  it('creates a state together with new replicas, once all nodes are present', () => {
     const stage = new UpgradeStage(3)
     stage.cpg.reconfigure([[1, 2], [3]])
     stage.start(1, 'new')

@@ -93,7 +93,7 @@ function choose(
   return `log of ${choice.best.replica.nodeId}, held by ${choice.holders.map(({ nodeId }) => nodeId).join(' ')}`
 }
 
-describe('the choice of a log', () => {
+describe('the choice of a log in an election', () => {
   it('prefers the latest term, then the longest log, then the lowest node id', () => {
     assert.equal(choose({ 1: { log: [4, 90] }, 2: { log: [8, 5] }, 3: { log: [8, 6] } }), 'log of 3, held by 3')
     assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [8, 6] }, 3: { log: [8, 6] } }), 'log of 2, held by 2 3')
@@ -103,12 +103,12 @@ describe('the choice of a log', () => {
     assert.equal(choose({ 2: { log: [4, 9], sure: true } }), 'waits for voters 1 3')
   })
 
-  it('needs a majority that has kept its state, or a replica that never lost the majority', () => {
+  it('needs a majority that has kept its state, or one replica that was never outside a majority', () => {
     assert.equal(choose({ 1: { log: [4, 9] }, 2: {} }), 'waits for memory 2 3')
     assert.equal(choose({ 1: { log: [4, 9], sure: true }, 2: {} }), 'log of 1, held by 1')
   })
 
-  it('waits a while for a slow member before locks continue from the disks', () => {
+  it('waits a limited time for a slow member before the lock service recovers from the disks', () => {
     const directoryIds = [1, 2, 3].map(nodeId => ({ nodeId, pid: 1, incarnation: nodeId }))
     const statuses = [1, 3].map(node => {
       const { replica, report } = status(node, { log: [4, 9] })
@@ -129,7 +129,7 @@ describe('the choice of a log', () => {
     assert.equal(chooseWith(false).kind, 'log')
   })
 
-  it('needs half of an even number of voters, if their list is certain', () => {
+  it('needs only half of an even number of voters to hold the state, unless the voters may be changing', () => {
     const row = { log: [4, 9], voters: [1, 2, 3, 4] } as const
     assert.equal(choose({ 2: row, 3: row, 4: {} }), 'log of 2, held by 2 3')
     assert.equal(choose({ 2: row, 3: {}, 4: {} }), 'waits for memory 1 3 4')
@@ -137,12 +137,12 @@ describe('the choice of a log', () => {
     assert.equal(choose({ 2: changing, 3: changing, 4: {} }), 'waits for memory 1 4')
   })
 
-  it('counts a replica that witnessed the creation of the state but never held it', () => {
+  it('counts a replica that saw the creation of the state but never held it', () => {
     assert.equal(choose({ 1: { log: [4, 1] }, 2: { sawBeginning: true } }), 'log of 1, held by 1')
     assert.equal(choose({ 1: { log: [4, 1] }, 2: { sawBeginning: true, stateId: [1, 1] } }), 'waits for memory 2 3')
   })
 
-  it('ignores a term that only a witness knows, if too few replicas took part in it', () => {
+  it('ignores a term that only a witness knows, if too few replicas took part in that term', () => {
     const witness = { log: [8, 10], isWitness: true } as const
     assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [4, 8] }, 3: witness }), 'log of 1, held by 1')
     // 1 and 3 may have committed something.
@@ -169,7 +169,7 @@ describe('the choice of a log', () => {
     assert.equal(choose(rows, { silent: [3], isOverdue: true }), 'log of 1, held by 1 2')
   })
 
-  it('keeps waiting while the missing responses could decide it', () => {
+  it('keeps waiting while the missing responses could change the outcome', () => {
     assert.equal(choose({}, { silent: [1, 2] }), 'waits for answers 1 2')
     const first = { 1: { log: [4, 9] } } as const
     assert.equal(choose(first, { silent: [2], isOverdue: true }), 'waits for answers 2')
@@ -201,7 +201,7 @@ describe('the choice of a log', () => {
   })
 })
 
-describe('a new term', () => {
+describe('a new consensus term', () => {
   const ring = { ...NO_TERM, seq: 8, nodeId: 1 }
   const seen = (era: number, seq: number) => ({ seen: { era, seq, nodeId: 1, round: 0 } })
 
@@ -209,7 +209,7 @@ describe('a new term', () => {
     assert.deepEqual(nextTerm(ring, [seen(0, 4), seen(0, 0)]), ring)
   })
 
-  it('has a later era after the ring sequence is reset', () => {
+  it('gets a higher era number after the ring sequence number is reset', () => {
     assert.deepEqual(nextTerm(ring, [seen(0, 4), seen(0, 400)]), { ...ring, era: 1 })
     assert.deepEqual(nextTerm(ring, [seen(1, 4), seen(0, 400)]), { ...ring, era: 1 })
     assert.deepEqual(nextTerm(ring, [seen(1, 12)]), { ...ring, era: 2 })
