@@ -35,8 +35,8 @@ function verify(...rows: Row[]): string | number {
   return verdict.kind === 'violated' ? operations.indexOf(verdict.operation) : verdict.kind
 }
 
-describe('a register', () => {
-  it('may execute commands sequentially', () => {
+describe('the linearizability checker, for a register', () => {
+  it('accepts commands that are executed sequentially', () => {
     const history: Row[] = [
       [1, 1, 2, swap(null, 'a'), 'set'],
       [2, 3, 4, swap(null, 'b'), 'found a'],
@@ -47,7 +47,7 @@ describe('a register', () => {
     assert.equal(verify(...history), 'linearizable')
   })
 
-  it('may execute concurrent commands in any order', () => {
+  it('accepts concurrent commands in any order', () => {
     // The first one called and answered is the last one in the order.
     assert.equal(
       verify([1, 1, 4, put('a'), 'put'], [2, 2, 5, put('b'), 'put'], [3, 3, 6, swap('b', 'c'), 'found a']),
@@ -59,15 +59,15 @@ describe('a register', () => {
     )
   })
 
-  it('must not return a stale value after an acknowledged write', () => {
+  it('rejects a stale read after an acknowledged write', () => {
     assert.equal(verify([1, 1, 2, put('a'), 'put'], [2, 3, 4, swap('x', 'b'), 'found null']), 1)
   })
 
-  it('must not let two compare-and-set commands succeed on the same value', () => {
+  it('rejects two successful compare-and-set commands on the same value', () => {
     assert.equal(verify([1, 1, 3, swap(null, 'a'), 'set'], [2, 2, 4, swap(null, 'b'), 'set']), 1)
   })
 
-  it('must not go back to a value that was overwritten', () => {
+  it('rejects a return to a value that was overwritten', () => {
     const history: Row[] = [
       [1, 1, 2, put('a'), 'put'],
       [1, 3, 6, put('b'), 'put'],
@@ -78,7 +78,7 @@ describe('a register', () => {
   })
 })
 
-describe('an unacknowledged command', () => {
+describe('in the linearizability checker, an unacknowledged command', () => {
   const unknown: Row = [1, 1, NEVER, put('a')]
 
   it('may take effect at any time after its call, or never', () => {
@@ -103,8 +103,8 @@ describe('an unacknowledged command', () => {
   })
 })
 
-describe('a queue', () => {
-  it('may order concurrent pushes in any way, but consistently', () => {
+describe('the linearizability checker, for a queue', () => {
+  it('accepts any consistent order of concurrent pushes', () => {
     const pushes: Row[] = [
       [1, 1, 3, push('a'), '2'],
       [2, 2, 4, push('b'), '1'],
@@ -113,20 +113,20 @@ describe('a queue', () => {
     assert.equal(verify(...pushes, [3, 5, 6, pop, 'a']), 2)
   })
 
-  it('must not give one item to two clients, nor lose one', () => {
+  it('rejects an item that is delivered to two clients, or lost', () => {
     const first: Row = [1, 1, 2, push('a'), '1']
     assert.equal(verify(first, [2, 3, 5, pop, 'a'], [3, 4, 6, pop, 'a']), 2)
     assert.equal(verify(first, [2, 3, 4, pop, 'empty']), 1)
   })
 
-  it('accepts no items beyond its capacity', () => {
+  it('rejects a push that succeeds beyond the capacity', () => {
     const full = Array.from({ length: 100 }, (_, i): Row => [1, 2 * i, 2 * i + 1, push(`${i}`), `${i + 1}`])
     assert.equal(verify(...full, [1, 200, 201, push('x'), 'full'], [1, 202, 203, pop, '0']), 'linearizable')
     assert.equal(verify(...full, [1, 200, 201, push('x'), '101']), 100)
   })
 })
 
-describe('the search', () => {
+describe('the search of the linearizability checker', () => {
   it('agrees with an exhaustive search', () => {
     const prng = new Prng(7, 'histories')
     const found = { linearizable: 0, violated: 0 }
@@ -161,7 +161,7 @@ describe('the search', () => {
     assert.equal(checkLinearizable(told).kind, 'linearizable')
   })
 
-  it('leaves a history undecided that has too many orders', () => {
+  it('leaves a history undecided if it has too many possible orders', () => {
     const open = Array.from({ length: 40 }, (_, i): Row => [i, i, NEVER, push(`${i}`)])
     assert.equal(verify(...open, [50, 50, 51, pop, 'an item that nobody pushed']), 'undecided')
   })

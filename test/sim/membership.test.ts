@@ -9,7 +9,7 @@ import { MEMBERSHIP_SCRIPTS, playMembershipScript } from '../support/replication
 
 const HISTORIES = 8
 
-describe('a cluster whose node list changes', () => {
+describe('a simulated cluster whose node list changes', () => {
   it('loses no write, and converges by itself', async () => {
     const counts = createReplicaCounts(HISTORY_KINDS.membership)
     for (let seed = 1; seed <= HISTORIES; seed++)
@@ -19,7 +19,7 @@ describe('a cluster whose node list changes', () => {
     }
   })
 
-  it('repeats a history from its seed', async () => {
+  it('replays the same history from the same seed', async () => {
     const story = async () => {
       const lines: string[] = []
       await runMembershipHistory(3, { tell: line => lines.push(line) })
@@ -29,6 +29,6 @@ describe('a cluster whose node list changes', () => {
   })
 
   for (const name of Object.keys(MEMBERSHIP_SCRIPTS)) {
-    it(`passes the script: ${name}`, async () => assert.equal(await playMembershipScript(name, 1), undefined))
+    it(`passes the scenario: ${name}`, async () => assert.equal(await playMembershipScript(name, 1), undefined))
   }
 })

@@ -5,9 +5,9 @@ import { CALLS, countMessageDelays } from '../support/sim/message-delays.js'
 const DELAYS = { write: 4, lock: 4, read: 2, message: 2 }
 const DATAGRAMS_OF_WRITE_MAX = 30
 
-describe('an isolated call on the fast path', () => {
+describe('a single coordination call on the fast path of an idle ring', () => {
   for (const nodes of [3, 5, 9]) {
-    it(`takes the same few message delays from each of ${nodes} nodes`, async () => {
+    it(`takes the same small number of network delays from each of ${nodes} nodes`, async () => {
       const { costs, datagramsOfWrite } = await countMessageDelays(nodes)
       for (const call of CALLS) {
         const delays = costs[call].map(cost => cost.delays)

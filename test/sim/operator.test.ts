@@ -18,7 +18,7 @@ const STORAGE_HISTORIES = 6
 /** The seeds of past faults need ordered reports to repeat their histories. */
 const ORDERED = { usesDirectReports: false }
 
-describe('replicas under a simulated operator', () => {
+describe('replicas under random actions of a simulated operator', () => {
   it('lose writes only in the permitted cases, and recover automatically', () => {
     const counts = createReplicaCounts(HISTORY_KINDS.operator)
     for (const seed of SEEDS) assert.equal(countHistory(runOperatorHistory(seed), counts), undefined)
@@ -35,7 +35,7 @@ describe('replicas under a simulated operator', () => {
     assert.ok(counts.answers > 20 * SEEDS.length, `${counts.answers} writes`)
   })
 
-  it('keep the same guarantees on the real storage, whatever is damaged', async () => {
+  it('keep their durability guarantees on the real storage code, whichever file is damaged', async () => {
     let damaged = 0
     for (let seed = 1; seed <= STORAGE_HISTORIES; seed++) {
       const { fault, sights } = await runOnStorage(seed, {
@@ -57,23 +57,23 @@ describe('replicas under a simulated operator', () => {
       assert.equal((await runOnSickDisks(seed)).fault, undefined)
   })
 
-  it('leave the vote to the healthy disk when its report is late', async () => {
+  it('let the node with the healthy disk keep its vote, even when its report is late', async () => {
     assert.equal((await runOnSickDisks(10_958)).fault, undefined)
   })
 
-  it('report exactly the lost writes after rare takeovers', () => {
+  it('report exactly the lost writes after rare takeover sequences', () => {
     for (const seed of [701, 6893, 7762]) assert.equal(runOperatorHistory(seed, { plan: ORDERED }).fault, undefined)
   })
 
-  it('report a lost write when both sides have opened equal terms', () => {
+  it('report a lost write when both sides of a partition have started equal terms', () => {
     assert.equal(runOperatorHistory(5773, { plan: { setup: 'both sides', ...ORDERED } }).fault, undefined)
   })
 
-  it('recover when a ring ends at a takeover or a departure', async () => {
+  it('recover when the ring breaks during a takeover or a departure', async () => {
     for (const seed of [58_157, 83_856]) assert.equal((await runOnStorage(seed, { plan: ORDERED })).fault, undefined)
   })
 
-  it('repeat a history from its seed', () => {
+  it('replay the same history from the same seed', () => {
     const story = () => {
       const lines: string[] = []
       runOperatorHistory(7, { tell: line => lines.push(line) })
@@ -83,7 +83,7 @@ describe('replicas under a simulated operator', () => {
   })
 
   for (const name of Object.keys(OPERATOR_SCRIPTS)) {
-    it(`pass the script: ${name}`, () => {
+    it(`pass the scenario: ${name}`, () => {
       for (const usesDirectReports of [false, true])
         assert.equal(playOperatorScript(name, 1, undefined, usesDirectReports), undefined)
     })

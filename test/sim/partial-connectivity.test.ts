@@ -56,8 +56,8 @@ for (const [name, network] of [
   ['udpu', {}],
   ['knet', { links: 1 }],
 ] as const) {
-  describe(`nodes that do not reach each other, over ${name}`, () => {
-    it('leave a ring of all but one, whose nodes name the pair', () => {
+  describe(`a cluster in which some nodes cannot reach each other, over ${name}`, () => {
+    it('drops one node of a disconnected pair, and the remaining nodes report the broken path', () => {
       for (let seed = 1; seed <= 5; seed++) {
         const seen = watch({ nodes: 4, seed, ...network }, both(2, 3))
         assert.deepEqual(largestRing(seen), [1, 2, 4])
@@ -66,7 +66,7 @@ for (const [name, network] of [
       }
     })
 
-    it('cost the one node that hears few others, not those that it does not hear', () => {
+    it('drops the one node that receives from few others, and not the nodes that it cannot hear', () => {
       const seen = watch(
         { nodes: 5, ...network },
         [2, 3, 5].map(from => [from, 1]),
@@ -75,27 +75,27 @@ for (const [name, network] of [
       assert.equal(seen.changes, 1)
     })
 
-    it('cost the same node where silent hosts are removed early', () => {
+    it('drops only the worst-connected node, even if silent hosts are removed early', () => {
       const totem = { ...TIMERS, tokenTimeoutMs: 3000, consensusMs: 3600, removesSilentHosts: true }
       const seen = watch({ nodes: 5, totem, ...network }, [...both(1, 2), ...both(1, 3)])
       assert.deepEqual(largestRing(seen), [2, 3, 4, 5])
     })
 
-    it('do not let a node that comes back push a member out', () => {
+    it('does not let a returning node displace a member', () => {
       const away: Fault = { kind: 'crash', host: 0, forMs: 2 * ROUND_MS }
       const seen = watch({ nodes: 4, ...network }, both(1, 2), [away])
       assert.deepEqual(largestRing(seen), [2, 3, 4])
     })
 
-    it('are together again when one of the pair is gone', () => {
+    it('readmits the dropped node when the other node of the disconnected pair is gone', () => {
       const dies: ScheduledFault = { atMs: 4 * ROUND_MS, fault: { kind: 'crash', host: 1, forMs: 1e6 } }
       assert.deepEqual(watch({ nodes: 4, ...network }, both(2, 3), [dies]).rings.get(3), [1, 3, 4])
     })
   })
 }
 
-describe('a node whose cable returns just before the consensus timeout', () => {
-  it('displaces no node that was never cut, although its links come up one after the other', () => {
+describe('a node whose cable is reconnected just before the consensus timeout', () => {
+  it('displaces no node that stayed connected, although its links come up one after the other', () => {
     for (const links of [{}, { links: 1 }]) {
       for (let backMs = 5800; backMs <= 7800; backMs += 200) {
         const faults = [both(1, 2), both(1, 3)].flatMap((ways, i) =>
@@ -114,7 +114,7 @@ describe('a node whose cable returns just before the consensus timeout', () => {
 })
 
 describe('a knet link that flaps', () => {
-  it('stops interrupting the other nodes after the second outage, whether that outlasts the timeouts or not', () => {
+  it('stops disrupting the other nodes after the second outage, whether or not that exceeds the timeouts', () => {
     for (const forMs of [5000, 9000]) {
       const everyMs = forMs + 1500
       const flaps = Array.from(
@@ -131,8 +131,8 @@ describe('a knet link that flaps', () => {
   })
 })
 
-describe('several random cuts among four to eight nodes', () => {
-  it('leave a ring that is as large as any set of nodes that all reach each other', () => {
+describe('several random link failures among four to eight nodes', () => {
+  it('leave a ring as large as the largest fully connected set of nodes', () => {
     for (const seed of new Set([...Array.from({ length: SEEDS }, (_, i) => i + 1), ...HARD_SEEDS])) {
       const prng = new Prng(seed, 'cuts')
       const nodes = 4 + prng.int(5)

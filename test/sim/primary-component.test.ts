@@ -18,17 +18,17 @@ function servingAfter(cluster: PrimaryCluster, ...partitions: readonly string[])
   return partitions.map(sides => cluster.partition(sides).serving())
 }
 
-describe('a primary component', () => {
+describe('the primary component under dynamic voting', () => {
   it('is unique however its attempts are interrupted', () => {
     assert(searchAttempts(5, 2).cases > 1000)
     assert(searchAttempts(3, 4).cases > 1000)
   })
 
-  it('loses no write in a sample of all sequences', () => {
+  it('loses no write in a sample of all fault sequences', () => {
     for (let i = 0; i < SEQUENCES.length; i += 463) runSequence(SEQUENCES[i]!, i)
   })
 
-  it('loses no write after a change of port, whatever happens to the folders', async () => {
+  it('loses no write after a change of port, whatever happens to the state directories', async () => {
     const shrunk = ['partition 12|34', 'partition 1|234']
     await runFolderSequence(['port 123'], 1)
     await runFolderSequence(['unreadable 123'], 1)
@@ -36,7 +36,7 @@ describe('a primary component', () => {
     for (let i = 0; i < FOLDER_SEQUENCES.length; i += 1777) await runFolderSequence(FOLDER_SEQUENCES[i]!, i)
   })
 
-  it('forms after any sequence of first starts', () => {
+  it('forms whatever the order in which the nodes first start', () => {
     for (let seed = 0; seed < 10; seed++) runFirstStart(seed)
   })
 
@@ -45,7 +45,7 @@ describe('a primary component', () => {
     for (const seed of [106, 123, 197]) runLateMerge(seed)
   })
 
-  it('shrinks to one node, and breaks ties by the lowest id', () => {
+  it('can shrink to one node, and breaks ties by the lowest node id', () => {
     for (const hasDisks of [true, false]) {
       const steps = ['1|2345', '134|25', '1345|2', '12345']
       assert.deepEqual(servingAfter(started('12345', { hasDisks }), ...steps), ['2345', '25', '2', '12345'])
@@ -83,21 +83,21 @@ describe('a primary component', () => {
     assert.equal(cluster.partition('12345').serving(), '12345')
   })
 
-  it('does not use the decision of the previous ring', () => {
+  it('does not reuse the decision from the previous ring', () => {
     const cluster = started('123')
     cluster.stalledGroups = [0]
     cluster.isChecked = false
     assert.equal(cluster.partition('12|3').serving(), '')
   })
 
-  it('does not count a new disk, which outranks no part of a cluster', () => {
+  it('does not count a node with a new disk, which never outranks a part of the existing cluster', () => {
     const cluster = started('123')
     assert.equal(cluster.partition('12|3').serving(), '12')
     cluster.replaceDisks(2).partition('1|2|3').settle()
     assert.deepEqual(servingAfter(cluster, '1|23', '123'), ['1', '123'])
   })
 
-  it('creates no empty state on nodes that have joined it before the transfer', () => {
+  it('creates no empty state on nodes that joined it but have not received the state', () => {
     const cluster = started('1').start(2)
     assert.equal(cluster.partition('12').serving(), '12')
     cluster.stop(1).settle().stalledGroups = [1, 2]
@@ -114,14 +114,14 @@ describe('a primary component', () => {
     assert.equal(cluster.serving(8), '123')
   })
 
-  it('continues after a forced recovery, which a returning node follows', () => {
+  it('continues after a forced recovery, which a returning node accepts', () => {
     const cluster = started('123').kill(1).kill(2).partition('3').settle()
     for (const { replica } of cluster.nodes.get(3)!.logs) assert(replica.forceRecovery())
     assert.equal(cluster.serving(), '3')
     assert.deepEqual(servingAfter(cluster.start(2), '23', '2|3'), ['23', '2'])
   })
 
-  it('leaves out a node whose disk fails or hangs, or whose process is frozen', () => {
+  it('excludes a node whose disk fails or hangs, or whose process is frozen', () => {
     for (const fault of ['failing', 'hung', 'frozen'] as const) {
       const cluster = started('1234')
       if (fault === 'frozen') cluster.frozenNodes = [3]
@@ -134,7 +134,7 @@ describe('a primary component', () => {
     }
   })
 
-  it('survives a crash after the logs of its tie-breaker have begun to hang', () => {
+  it('survives a node crash while the log writes of its tie-breaker node hang', () => {
     const cluster = started('1234')
     const disks = cluster.disks.get(1)!
     for (const log of disks.logs) log.setFault('hung')
@@ -142,7 +142,7 @@ describe('a primary component', () => {
     assert.equal(cluster.settle(4).kill(4).partition().serving(4), '123')
   })
 
-  it('comes into force with its feature level, even in an open term', () => {
+  it('takes effect when the feature level is raised, even in the middle of a term', () => {
     const cluster = started('123', { maxLevel: V0_2_LEVEL })
     cluster.isChecked = false
     assert.equal(cluster.partition('12|3').serving(), '12|3')
@@ -151,7 +151,7 @@ describe('a primary component', () => {
     assert.deepEqual([cluster.serving(), ...servingAfter(cluster, '123', '1|23')], ['12', '123', '23'])
   })
 
-  it('is turned on and off node by node', () => {
+  it('can be turned on and off one node at a time', () => {
     const cluster = new PrimaryCluster('12', { hasKey: false })
     for (const [hasKey, serving] of [
       [true, '1'],
@@ -164,7 +164,7 @@ describe('a primary component', () => {
     }
   })
 
-  it('keeps its writes when an idle node without the key returns', () => {
+  it('keeps its writes when an idle node that has the setting turned off returns', () => {
     const cluster = new PrimaryCluster('3', { hasKey: false }).settle().start(1).start(2).partition('123').settle(4)
     const log = cluster.partition('12|3').settle(4).nodes.get(1)!.logs[0]!
     log.replica.submit(Buffer.from('kept'), () => {}, assert.ifError)

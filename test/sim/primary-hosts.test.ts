@@ -56,20 +56,20 @@ function merged(cluster: PrimaryCluster): string {
   return wordsOf(cluster)
 }
 
-describe('a merge of separately founded primaries', () => {
-  it('keeps three old, quiet nodes beside a new, busy one', () => {
+describe('a merge of separately created primary components', () => {
+  it('prefers three old, idle nodes to a new, busy one', () => {
     assert.equal(merged(addNew(oldCluster('234'), '1')), 'old')
   })
 
-  it('keeps one old node with data beside two new ones', () => {
+  it('prefers one old node with data to two new ones', () => {
     assert.equal(merged(addNew(oldCluster('3'), '12')), 'old')
   })
 
-  it('keeps a new node with data beside an old cluster without', () => {
+  it('prefers a new node with data to an old cluster without data', () => {
     assert.equal(merged(addNew(oldCluster('123', 1, false), '4', 1)), 'new')
   })
 
-  it('counts the running time before a power cut', () => {
+  it('counts the running time before a power cut towards the age of a primary', () => {
     const cluster = oldCluster('23')
     cluster
       .kill(2)
@@ -82,14 +82,14 @@ describe('a merge of separately founded primaries', () => {
     assert.match(merged(cluster.start(2).start(3)), /^old$/)
   })
 
-  it('waits for a quorum of the older one, and erases nothing', () => {
+  it('waits for a quorum of the older primary, and erases nothing', () => {
     const cluster = addNew(oldCluster('123').kill(1).kill(2), '4')
     assert.equal(cluster.partition('34').serving(4), '')
     assert.deepEqual(cluster.nodes.get(4)!.voting.missing, [1, 2])
     assert.equal(merged(cluster.start(1)), 'old')
   })
 
-  it('replaces the logs of the loser even if they join, or restart, before those of the winner', () => {
+  it('replaces the logs of the losing side even if they join, or restart, before those of the winner', () => {
     const cluster = addNew(oldCluster('23'), '1')
     cluster.kill(2).kill(3).start(2, true, [0]).start(3, true, [0]).partition('123').settle(4)
     assert.equal(write(cluster, 1, 'newer'), 0)
@@ -99,7 +99,7 @@ describe('a merge of separately founded primaries', () => {
     assert(cluster.nodes.get(1)!.logs[0]!.state.includes('old'))
   })
 
-  it('ends the open term of the loser when the winner appears in the same ring', () => {
+  it('ends the current term of the losing side when the winner appears in the same ring', () => {
     const cluster = addNew(oldCluster('23'), '1')
     cluster.kill(2).kill(3).start(2, true, []).start(3, true, []).partition('123').settle(4)
     cluster.join(2, [0]).join(3, [0]).settle(4)
@@ -107,7 +107,7 @@ describe('a merge of separately founded primaries', () => {
     assert.deepEqual(cluster.nodes.get(1)!.logs[0]!.replica.established, [])
   })
 
-  it('keeps the log of the winner when it meets the other before the nodes have voted', () => {
+  it('keeps the log of the winner when the two logs meet before the nodes have voted', () => {
     const cluster = addNew(oldCluster('23'), '1')
     cluster.kill(2).kill(3).start(2, true, []).start(3, true, []).partition('123').settle(4)
     cluster.join(2, [1, 2]).join(3, [1, 2]).settle(8).join(2, [0]).join(3, [0])
@@ -137,7 +137,7 @@ describe('a merge of separately founded primaries', () => {
     assert.equal(merged(cluster.restart(3)), 'new newer')
   })
 
-  it('keeps an upgraded log beside a longer one whose node has lost the merge under release 0.3.0', () => {
+  it('prefers an upgraded log to a longer one whose node lost the merge under release 0.3.0', () => {
     for (const isLate of [false, true]) {
       const cluster = oldCluster('23')
       cluster.maxLevel = V0_3_LEVEL
@@ -164,7 +164,7 @@ describe('a merge of separately founded primaries', () => {
   })
 })
 
-describe('disks at new addresses', () => {
+describe('under dynamic voting, disks that are moved or cloned to new addresses', () => {
   it('vote once a primary has recorded them', () => {
     const cluster = oldCluster('123').move([[3, 5]])
     assert.equal(cluster.partition('1|25').settle(4).nodes.get(2)!.voting.isPrimary(), false)
@@ -172,7 +172,7 @@ describe('disks at new addresses', () => {
     assert.equal(cluster.partition('1|25').serving(), '25')
   })
 
-  it('vote when all members are present, even after an exchange', () => {
+  it('can vote only when all members are present, even if they have swapped addresses', () => {
     for (const to of ['132', '231', '456']) {
       const cluster = oldCluster('123').move([1, 2, 3].map(id => [id, Number(to[id - 1])]))
       assert.equal(cluster.partition(`${to.slice(0, 2)}|${to[2]}`).serving(4), '')
@@ -182,7 +182,7 @@ describe('disks at new addresses', () => {
     }
   })
 
-  it('vote again at the old address if no primary has admitted them elsewhere', () => {
+  it('can vote again at the old address if no primary component has admitted them elsewhere', () => {
     const cluster = oldCluster('123')
       .kill(1)
       .move([[3, 5]])
@@ -196,7 +196,7 @@ describe('disks at new addresses', () => {
     )
   })
 
-  it('do not stand in for a voter of a log that has later writes', () => {
+  it('do not replace a voter whose log has later writes', () => {
     const cluster = oldCluster('123').clone(2, 5).partition('123').settle()
     cluster.disks.get(3)!.logs[0]!.setFault('hung')
     write(cluster, 1, 'old2')
@@ -207,7 +207,7 @@ describe('disks at new addresses', () => {
     assert.deepEqual(cluster.nodes.get(3)!.logs[0]!.replica.blockingReason?.nodes, [1, 2])
   })
 
-  it('name the absent member whose id one of them has taken', () => {
+  it('report the absent member whose node id one of them has taken', () => {
     const cluster = oldCluster('12')
       .stop(2)
       .settle(4)
@@ -218,11 +218,11 @@ describe('disks at new addresses', () => {
     assert.match(cluster.nodes.get(1)!.logs[0]!.replica.blockingReason!.text, /the host that was node 1,/)
   })
 
-  it('vote on their own host, even if one of them is a quorum', () => {
+  it('can vote if they are still in their own host, even if one of them alone is a quorum', () => {
     for (const nodes of ['1', '12']) assert.equal(merged(oldCluster(nodes).move([[1, 5]])), 'old')
   })
 
-  it('do not stand in for an original that can be the primary alone, until a forced recovery', () => {
+  it('do not replace an original that can be the primary alone, until a forced recovery', () => {
     assert.equal(oldCluster('1').clone(1, 5).start(5).partition('1|5').serving(4), '1')
     const cluster = oldCluster('12').partition('12').clone(1, 5).partition('12').settle(4)
     assert.equal(cluster.start(5).partition('1|25').serving(4), '1')
@@ -231,7 +231,7 @@ describe('disks at new addresses', () => {
     assert.equal(merged(cluster.settle(4)), 'old')
   })
 
-  it('do not count as a second move while their MAC address is unknown', () => {
+  it('do not count as moved a second time while their MAC address is unknown', () => {
     const cluster = oldCluster('12').clone(1, 5).partition('12').settle(4).partition('1|2').settle(4)
     const disks = cluster.disks.get(2)!
     const { hardware } = disks
@@ -248,7 +248,7 @@ describe('disks at new addresses', () => {
     assert.equal(cluster.settle(4).nodes.get(4)!.voting.isPrimary(), false)
   })
 
-  it('vote when a late link shows that they are in their own host', () => {
+  it('can vote once a late network interface shows that they are in their own host', () => {
     const cluster = oldCluster('1')
     const disks = cluster.disks.get(1)!
     const { hardware } = disks
@@ -264,11 +264,11 @@ describe('disks at new addresses', () => {
     assert.equal(merged(cluster), 'old')
   })
 
-  it('are recorded after a change of voters that began before they moved', () => {
+  it('are recorded after a voter change that began before they moved', () => {
     for (const seed of [2019, 4810]) runHostChanges(seed)
   })
 
-  it('do not stand in for a voter that can commit alone', () => {
+  it('do not replace a voter that can commit alone', () => {
     const cluster = oldCluster('12').clone(1, 5).partition('12').settle(4)
     cluster.disks.get(2)!.logs[0]!.setFault('hung')
     write(cluster, 1, 'old2')
@@ -287,14 +287,14 @@ describe('disks at new addresses', () => {
     assert.equal(cluster.partition('1|25').serving(4), '1')
   })
 
-  it('lose the merge with the original, if they were a whole primary', () => {
+  it('lose the merge with the original, if they formed a primary component on their own', () => {
     const cluster = withSameHardware(oldCluster('1').clone(1, 5)).start(2).partition('12').settle().age(MINUTE_MS)
     write(cluster, 1, 'old2')
     assert.equal(write(cluster.start(5).partition('12|5').settle(), 5, 'new', 40), 80)
     assert.equal(merged(cluster), 'old old2')
   })
 
-  it('continue beside a node that the primary had left behind', () => {
+  it('keep their state when a node that the primary component had left behind returns', () => {
     const cluster = oldCluster('123').partition('12|3').settle()
     const { details } = cluster.disks.get(3)!
     cluster.disks.get(3)!.details = { ...details, profile: { ...details.profile!, ageMs: 2 * MINUTE_MS } }
@@ -310,6 +310,6 @@ describe('disks at new addresses', () => {
   })
 })
 
-it('a sample of random changes of hosts is safe and available', () => {
+it('a primary component stays safe and available in a sample of random host changes', () => {
   for (let seed = 0; seed < 10; seed++) runHostChanges(seed)
 })

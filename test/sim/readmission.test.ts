@@ -20,7 +20,7 @@ const partition = (some: number[], others: number[], forMs: number): Fault => ({
 /** Node 3 fails three times, and waits for its readmission from 50 s to 57 s. */
 const OFFENDER = repeat(powerOff(2, 10_000), 3, 20_000)
 
-describe('a failed node', () => {
+describe('the readmission of a failed node to the ring', () => {
   it('waits longer after each restart, but less than 10 s', () => {
     const seen = watch({ nodes: 3 }, repeat(powerOff(2, 10_000), 4, 20_000), 80_000)
     assert.deepEqual(
@@ -33,7 +33,7 @@ describe('a failed node', () => {
     )
   })
 
-  it('has its failures reset after a minute as a member', () => {
+  it('forgets earlier failures once the node has been a member for a minute', () => {
     const seen = watch({ nodes: 3 }, repeat(powerOff(2, 10_000), 2, 80_000), 95_000)
     assertBetween(timesOf(seen, 'joined', 3)[1], 90_000, 90_400)
   })
@@ -45,7 +45,7 @@ describe('a failed node', () => {
     }
   })
 
-  it('does not wait after repeated partitions or pauses, nor after one restart that follows them', () => {
+  it('is not delayed after repeated partitions or pauses, or after one restart that follows them', () => {
     for (const fault of [partition([0, 1], [2], 10_000), pause(2, 10_000)]) {
       const seen = watch({ nodes: 3 }, [...repeat(fault, 3, 15_000), at(45_000, powerOff(2, 10_000))], 57_000)
       for (let i = 0; i < 4; i++) assertBetween(timesOf(seen, 'joined', 3)[i]! - i * 15_000, 10_000, 10_500)
@@ -64,14 +64,14 @@ describe('a failed node', () => {
       }
   })
 
-  it('keeps its quorum after a pause, as a C daemon does, unless it must wait', () => {
+  it('lets the node keep quorum after a pause, as a C daemon does, unless readmission is delayed', () => {
     const seen = watch({ nodes: 3, links: 1 }, [pause(2, 12_000)], 14_500)
     assert.deepEqual([timesOf(seen, 'joined', 3).length, seen.lostQuorum], [1, []])
     const slow = watch({ nodes: 3, links: 1, totem: { removesSlowNodes: true } }, [pause(2, 12_000)], 12_400)
     assert.deepEqual([slow.rings.get(3), slow.lostQuorum], [[3], [3]])
   })
 
-  it('stays out of the ring in a crash loop, even if it restarts before the timeouts', () => {
+  it('does not happen during a crash loop, even if the node restarts before the timeouts', () => {
     for (const network of [{}, { links: 1 }]) {
       const seen = watch({ nodes: 3, ...network }, repeat(powerOff(2, 1000), 12, 2500), 29_000)
       assert.ok(timesOf(seen, 'joined', 3).length <= 1)
@@ -88,14 +88,14 @@ describe('a failed node', () => {
     }
   })
 
-  it('is back at once after one quick restart, and within seconds after a slow one', () => {
+  it('is immediate after one quick restart, and takes seconds after a slow one', () => {
     const backMs = (downMs: number) =>
       timesOf(watch({ nodes: 3, links: 1 }, [powerOff(2, downMs)], 11_000), 'joined', 3)[0]
     assertBetween(backMs(1000), 1000, 2000)
     assertBetween(backMs(4500), 4500 + TOKEN_MS / 2, 7500)
   })
 
-  it('causes no other removal and no timeout if only some members remember its last failure', () => {
+  it('causes no other removal and no timeout if only some members remember the last failure', () => {
     // Only a few seeds have a member in COMMIT when the other one rejects the node.
     for (let seed = 1; seed <= 12; seed++)
       for (const downMs of [1000, 4500]) {
@@ -110,17 +110,17 @@ describe('a failed node', () => {
       }
   })
 
-  it('causes no loss of quorum if it restarts while another node joins', () => {
+  it('causes no loss of quorum if the node restarts while another node joins', () => {
     const seen = watch({ nodes: 4, links: 1 }, [crash(1, 9600), at(5250, crash(3, 7600))], 20_000)
     assert.deepEqual([seen.lostQuorum, seen.rings.get(1), seen.changes], [[], [1, 2, 3, 4], 3])
   })
 
-  it('is back within a second when a cut from one peer ends', () => {
+  it('takes less than a second once its path to one peer is restored', () => {
     for (const forMs of [10_000, 11_000])
       assertBetween(watch({ nodes: 3 }, [cut(1, 2, forMs)], 14_000).lastChangeMs, forMs, forMs + 800)
   })
 
-  it('is back within three ping intervals when a cut from one knet peer ends', () => {
+  it('takes less than three ping intervals once its path to one knet peer is restored', () => {
     for (const seed of [4, 6]) {
       const forMs = 14_000 + seed * 310
       const seen = watch({ nodes: 3, links: 1, seed, gapMs: 300 }, [partition([1], [2], forMs)], 20_000)
@@ -128,12 +128,12 @@ describe('a failed node', () => {
     }
   })
 
-  it('is readmitted despite pauses that would not remove a member', () => {
+  it('happens despite pauses that are too short to remove a member', () => {
     const seen = watch({ nodes: 3, links: 1 }, [...OFFENDER, ...repeat(pause(2, 2000), 2, 8000, 54_000)], 66_000)
     assertBetween(timesOf(seen, 'joined', 3).at(-1), 57_000, 62_000)
   })
 
-  it('does not wait after a clean stop', () => {
+  it('is not delayed after a clean stop', () => {
     const seen = watch({ nodes: 3 }, [...OFFENDER, at(51_000, leave(2, 500)), at(53_000, leave(2, 500))], 55_000)
     assertBetween(timesOf(seen, 'joined', 3)[2], 51_500, 52_000)
     assertBetween(timesOf(seen, 'joined', 3)[3], 53_500, 54_000)
@@ -155,7 +155,7 @@ describe('a failed node', () => {
     }
   })
 
-  it('stops waiting when a reload turns remove_slow_nodes off', () => {
+  it('is no longer delayed once a reload turns remove_slow_nodes off', () => {
     const reload = ({ hosts, scenario }: Simulation, now: number) => {
       for (const host of hosts.slice(0, 2)) {
         const node = host.node as ClusterNode
@@ -170,7 +170,7 @@ describe('a failed node', () => {
     assertBetween(timesOf(seen, 'joined', 3)[3], 13_000, 13_500)
   })
 
-  it('disrupts the ring no more than a crashed node if it is cut from one peer', () => {
+  it('is withheld from a node that cannot reach one peer, so that it disrupts no more than a crash', () => {
     for (const host of [0, 1, 2]) {
       const seen = watch({ nodes: 3, links: 1 }, [cut(host, (host + 1) % 3)], 25_000)
       assert.equal(seen.changes, 1)
@@ -178,7 +178,7 @@ describe('a failed node', () => {
     }
   })
 
-  it('leaves in the same round as the node at a second cut', () => {
+  it('is withheld from one node of each of two broken paths, and both leave in the same round', () => {
     for (let seed = 1; seed <= 6; seed++) {
       const seen = watch({ nodes: 5, seed }, [cut(0, 1), cut(2, 3), cut(3, 2)], 12_000)
       assert.equal(seen.rings.get(5)?.length, 3, `seed ${seed}`)
@@ -200,7 +200,7 @@ describe('a failed node', () => {
     assertBetween(timesOf(seen, 'left', 1, 2)[0], removedMs - 1000, removedMs + 300)
   })
 
-  it('is not kept out of a ring with a C daemon', () => {
+  it('is not withheld in a ring with a C daemon', () => {
     const seen = watch({ nodes: 3, passive: [1] }, repeat(crash(2, 10_000), 3, 20_000), 55_000)
     assertBetween(timesOf(seen, 'joined', 3)[2], 50_000, 50_500)
     assert.deepEqual(eventsOf(seen, 'keptOut'), [])

@@ -24,7 +24,7 @@ function passes(seed: number, traces: readonly Recording[]): void {
 }
 
 describe('recordings of simulated runs', () => {
-  it('pass as the runs did, even when one node or two have none, like nodes that run the C daemon', () => {
+  it('pass the protocol checks, even if one or two nodes have no recording, as with the C daemon', () => {
     let delivered = 0
     for (let seed = 1; seed <= SEEDS; seed++) {
       const scenario = generateScenario(seed, { nodes: [3, 6], faults: RECORDABLE })
@@ -42,7 +42,7 @@ describe('recordings of simulated runs', () => {
     assert.ok(delivered > 1000 * SEEDS, `${delivered} packets`)
   })
 
-  it('pass when they are cut off anywhere', () => {
+  it('pass the protocol checks when they are truncated at any point', () => {
     const { traces } = recordRun(generateScenario(2, { nodes: 4, faults: RECORDABLE }))
     for (const [index, trace] of traces.entries()) {
       for (const share of index % 2 === 0 ? [0.1, 0.5] : [0.3, 0.8]) {
@@ -82,8 +82,8 @@ function changed(node: SimNode, change: Partial<SimNode>): SimNode {
   })
 }
 
-describe('recordings of a broken node show', () => {
-  it('bytes that it damages (B5)', () => {
+describe('the check of recordings detects a broken node', () => {
+  it('that corrupts message bytes (B5)', () => {
     const [inRun, shown] = found({ engine: 'ring', faults: [] }, real => (config, services) => {
       const node = real(config, services)
       let count = 0
@@ -99,7 +99,7 @@ describe('recordings of a broken node show', () => {
     assert.ok(shown.includes('B5'), shown.join())
   })
 
-  it('a ring sequence number that it has forgotten (C3)', () => {
+  it('that forgets its ring sequence number (C3)', () => {
     const [inRun, shown] = found({ nodes: 1, faults: ['crash'] }, real => (config, services) => {
       const node = real(config, services)
       return changed(node, { start: now => node.start(now, 0) })
@@ -108,7 +108,7 @@ describe('recordings of a broken node show', () => {
     assert.ok(shown.includes('C3'), shown.join())
   })
 
-  it('packets that it keeps from a node that came along (D6 or D2)', () => {
+  it('that withholds packets from a node that moved with it to the next ring (D6 or D2)', () => {
     const [inRun, shown] = found({ faults: ['loss', 'partition'] }, real => (config, services) => {
       const wire = createGeneration3()
       const { readToken } = wire

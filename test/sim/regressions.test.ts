@@ -11,7 +11,7 @@ import { formatFailure } from '../../src/sim/trace.js'
 
 const FOLDER = fileURLToPath(new URL('../../../test/data/scenarios/', import.meta.url))
 
-describe('a scenario that once failed', () => {
+describe('a simulator scenario that once exposed a bug passes', () => {
   for (const file of readdirSync(FOLDER).sort()) {
     it(file.replace('.json', '').replaceAll('-', ' '), () => {
       const scenario = loadScenario(`${FOLDER}${file}`)

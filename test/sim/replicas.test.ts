@@ -53,7 +53,7 @@ function foundBroken(factory: (scenario: Scenario) => SimNodeFactory = factoryFo
   return undefined
 }
 
-describe('replicas on nodes in virtual time', () => {
+describe('replicas on simulated nodes', () => {
   for (const majority of [false, true]) {
     it(`converge, ${majority ? 'with a majority as quorum' : 'without a quorum requirement'}`, () => {
       let [applied, restored, discarded, refused] = [0, 0, 0, 0]
@@ -73,7 +73,7 @@ describe('replicas on nodes in virtual time', () => {
   }
 })
 
-describe('replicas that acknowledge after the commit, on nodes in virtual time', () => {
+describe('consensus replicas on simulated nodes', () => {
   it('share one history, lose no acknowledged command, and continue when the faults end', () => {
     let [committed, answered, reads, restored, refused, waits] = [0, 0, 0, 0, 0, 0]
     for (let seed = 1; seed <= COMMITTED_SEEDS; seed++) {
@@ -141,7 +141,7 @@ function foundWithCopies(age: number): string | undefined {
 }
 
 describe('the simulator detects replicas', () => {
-  it('of which one misses messages (R1)', () => {
+  it('when one of them misses messages (R1)', () => {
     const found = foundBroken(scenario => {
       const real = factoryFor(scenario)
       return (config, services) => {

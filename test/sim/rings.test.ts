@@ -52,7 +52,7 @@ function lost(ring: number, loss = 1): Fault & { readonly kind: 'link' } {
 
 for (const mode of ['passive', 'active'] as const) {
   describe(`one of two redundant rings (${mode})`, () => {
-    it('may fail: every node calls it FAULTY and then recovered, and no configuration changes', () => {
+    it('can fail without a membership change, and every node marks it FAULTY and then recovered', () => {
       for (const ring of [0, 1]) {
         const { changes, verdicts } = underFaults(mode, [lost(ring)])
         assert.equal(changes, 0)
@@ -63,34 +63,34 @@ for (const mode of ['passive', 'active'] as const) {
       }
     })
 
-    it('may fail in one direction of one node', () => {
+    it('can fail in one direction on one node', () => {
       for (const ends of [{ senders: [1] }, { receivers: [1] }]) {
         assert.equal(underFaults(mode, [{ ...lost(1), ...ends }]).changes, 0)
       }
     })
 
-    it('may lose some packets, without being FAULTY', () => {
+    it('can lose some packets without being marked FAULTY', () => {
       assert.deepEqual(underFaults(mode, [lost(0, 0.03)]), { changes: 0, verdicts: [] })
     })
 
-    it('may fail after the other has come back', () => {
+    it('can fail after the other ring has recovered', () => {
       assert.equal(underFaults(mode, [lost(0), lost(1), lost(0)], FAULT_MS + 1000).changes, 0)
     })
   })
 
   describe(`both redundant rings (${mode})`, () => {
-    it('part the cluster when they fail together, and bring it together again', () => {
+    it('partition the cluster when they fail together, and merge it when they recover', () => {
       assert.ok(underFaults(mode, [lost(0), lost(1)]).changes >= NODES)
     })
   })
 }
 
 describe('clusters on two redundant rings', () => {
-  it('keep their configuration while one ring works, seeds 1 to 3', () => {
+  it('keep their membership while one ring works, seeds 1 to 3', () => {
     runSeeds(1, 3, { transport: 'rings', nodes: [2, 6], faults: ['link'] })
   })
 
-  it('keep every property under all faults, seeds 1 to 6', () => {
+  it('keep every protocol guarantee under all faults, seeds 1 to 6', () => {
     runSeeds(1, 6, { transport: 'rings', nodes: [2, 6] })
   })
 })

@@ -19,13 +19,13 @@ function isPackaged(file: string): boolean {
   return files.some(entry => file === entry || file.startsWith(`${entry}/`))
 }
 
-describe('the links of', () => {
+describe('the links resolve in the documentation page', () => {
   for (const page of pages) {
     it(page, () => assert.deepEqual(brokenLinks(ROOT, page), []))
   }
 })
 
-describe('in the package, the links of', () => {
+describe('in the npm package, the links resolve in the page', () => {
   for (const page of pages.filter(isPackaged)) {
     it(page, () => assert.deepEqual(brokenLinks(ROOT, page, isPackaged), []))
   }

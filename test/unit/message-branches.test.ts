@@ -27,8 +27,8 @@ const EXCEPTIONS = [
 
 const isBranch = (line: string) => BRANCHES.some(pattern => pattern.test(line))
 
-describe('branches on the text of a message', () => {
-  it('are recognized', () => {
+describe('source lines that branch on the text of an error message', () => {
+  it('are detected by the source scan', () => {
     for (const line of [
       "if (error.message.startsWith('there is no call')) return",
       'return error.message === MARK_LOST',
@@ -38,7 +38,7 @@ describe('branches on the text of a message', () => {
       assert.ok(isBranch(line), line)
   })
 
-  it('occur only in the listed files', () => {
+  it('occur only in the allowed files', () => {
     const found = readdirSync(SRC, { recursive: true, encoding: 'utf8' })
       .filter(file => file.endsWith('.ts'))
       .flatMap(file =>

@@ -24,15 +24,15 @@ function assertContains(all: ReadonlySet<string>, lines: ReadonlySet<string>, me
 }
 
 describe('the public API', () => {
-  it('has lost nothing', () => {
+  it('still contains every recorded declaration', () => {
     assertContains(declared, stored, `Removed or changed. If no user's code can break, delete these from ${LIST}:`)
   })
 
-  it('has no unlisted additions', () => {
+  it('contains no declaration that is not recorded', () => {
     assertContains(stored, declared, 'New in the public API. Run: UPDATE_PUBLIC_API=1 npm run t -- public-api')
   })
 
-  it('has a file for every program', () => {
+  it('has a file for every recorded executable', () => {
     const programs = [...stored].filter(line => line.startsWith('bin/'))
     assert.deepEqual(
       programs.filter(program => !existsSync(join(ROOT, program))),

@@ -57,7 +57,7 @@ async function present(node: Cluster): Promise<readonly string[]> {
   ]
 }
 
-describe('retention times', { timeout: 215_000 }, () => {
+describe('the retention times of SA Forum objects', { timeout: 215_000 }, () => {
   it('are neither extended by a rolling restart, nor shortened by a wrong clock', async t => {
     const cluster = await createTestCluster({ nodes: 3 })
     t.after(() => cluster.close())
@@ -80,7 +80,7 @@ describe('retention times', { timeout: 215_000 }, () => {
     assert.deepEqual([await present(cluster.node(3)), await firstEvent()], [[], 'new'])
   })
 
-  it('start when the process with the handles is gone, not at the preceding command', async t => {
+  it('start when the process that holds the handles is gone, not at the preceding command', async t => {
     const cluster = await createTestCluster({ nodes: 3 })
     t.after(() => cluster.close())
     await syncAll(cluster.nodes)

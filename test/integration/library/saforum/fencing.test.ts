@@ -89,7 +89,7 @@ async function assertFenced(former: Program) {
   return fresh
 }
 
-describe('a process that has lost its lock', () => {
+describe('a process that has lost its SA Forum lock', () => {
   for (const place of ['embedded', 'served']) {
     it(`is refused until it regains the lock, and with older handles for ever (${place})`, async t => {
       const { nodes, active, standby, delay } = await start(t, place)
@@ -118,7 +118,7 @@ describe('a process that has lost its lock', () => {
     })
   }
 
-  it('behind a frozen server is notified before the next holder gets the lock', async t => {
+  it('is notified before the next holder gets the lock, even if its server is frozen', async t => {
     const { nodes, active, standby } = await start(t, 'served')
     const wasNotified = standby.lock().then(() => active.selection.pending)
     await nodes.advance(20_000)
@@ -139,7 +139,7 @@ describe('a process that has lost its lock', () => {
     nodes.cpg.reconfigure([[1, 2, 3]])
   })
 
-  it('with its server is refused by the next one until it finalizes, unlike a process without a lock', async t => {
+  it('in a server restart is refused until it finalizes, unlike a process that held no lock', async t => {
     const { shared, run } = await CoordinationServers.start(t)
     await run(syncAll(shared.options.map(({ calls }) => calls!.cluster as Cluster)))
     const clusters = [shared.program(1), shared.program(1)] as const
@@ -157,7 +157,7 @@ describe('a process that has lost its lock', () => {
   })
 })
 
-describe('the next holder', () => {
+describe('the next holder of an SA Forum lock', () => {
   it('waits until a write with an unknown result is revoked, while other locks are granted', async t => {
     const { nodes, active, standby, delay } = await start(t)
     const other = await nodes.run(program(nodes.cluster(3), 'b'))
@@ -188,8 +188,8 @@ describe('the next holder', () => {
   })
 })
 
-describe('a holder that has lost nothing', () => {
-  it('keeps its lock through a pause of itself and its server', async t => {
+describe('an SA Forum lock holder that has not lost its lock', () => {
+  it('keeps the lock while both it and its server are paused', async t => {
     const { nodes, active } = await start(t, 'served')
     for (const process of HOST) nodes.block(process)
     await nodes.advance(20_000)
@@ -201,7 +201,7 @@ describe('a holder that has lost nothing', () => {
     assert.equal(await nodes.run(active.write(2)), OK)
   })
 
-  it('keeps the order of its calls when a departure ends the epoch', async t => {
+  it("keeps the order of its calls when a node's departure starts a new fencing epoch", async t => {
     const { nodes, active, epoch } = await start(t)
     const before = epoch()
     nodes.cpg.reconfigure([[1, 2], [3]])
@@ -211,7 +211,7 @@ describe('a holder that has lost nothing', () => {
     assert.deepEqual(await nodes.run(Promise.all(calls)), [OK, OK, OK, 4, OK])
   })
 
-  it('has its mark and its epoch in snapshots, except those for older clients and a restore', async t => {
+  it('has its fencing state in snapshots, except in those for older clients or for a restore', async t => {
     const { nodes, epoch } = await start(t)
     const locks = new LckTable({ changed: ignore, openChanged: ignore, blocked: ignore })
     const checkpoints = new CheckpointTable({ began: ignore, ended: ignore })
@@ -226,8 +226,8 @@ describe('a holder that has lost nothing', () => {
   })
 })
 
-describe('lock.orphan_on_close', () => {
-  it('decides whether close and finalize leave orphans, and must be valid', async t => {
+describe('the setting lock.orphan_on_close', () => {
+  it('decides whether close and finalize leave orphan locks, and must be valid', async t => {
     const { nodes } = await start(t)
     const cluster = nodes.cluster(3)
     let value = ''

@@ -94,7 +94,7 @@ async function start(
 }
 
 describe('pipelined checkpoint writes', () => {
-  it('share a commit, keep their order, and precede a read', async t => {
+  it('share one commit, keep their order, and are applied before a later read', async t => {
     const { run, writer, submit } = await start(t, { mode: sa.SA_CKPT_WR_ACTIVE_REPLICA_WEAK })
     for (const text of ['first', 'second', 'abc']) assert.equal(await writer.overwrite(text), OK)
     for (const at of [1, 2, 3]) assert.equal(await writer.write(at, `${at}.`), OK)
@@ -110,7 +110,7 @@ describe('pipelined checkpoint writes', () => {
     })
   }
 
-  it('return a predictable error from the call itself', async t => {
+  it('return an error from the call itself if it can be predicted locally', async t => {
     const { run, writer } = await start(t)
     await writer.write(0, 'a')
     assert.equal(await run(writer.write(WRITE_BATCH_BYTES, 'b')), sa.SA_AIS_ERR_INVALID_PARAM)
@@ -126,7 +126,7 @@ describe('pipelined checkpoint writes', () => {
     assert.equal(await run(waiting), LIBRARY)
   })
 
-  it('keep their order in a retry', async t => {
+  it('keep their order when they are retried', async t => {
     const { run, writer, stall } = await start(t)
     const fail = stall()
     for (const text of ['aa', 'b']) await writer.write(0, text)
@@ -148,7 +148,7 @@ describe('pipelined checkpoint writes', () => {
     while ((await run(other.read())) !== 'aa') t.signal.throwIfAborted()
   })
 
-  it('stop at a failure, and report it until the finalization', async t => {
+  it('stop at the first failure, and report it until the client finalizes', async t => {
     const { run, open, writer, other, stall, alert } = await start(t)
     const sibling = await run(open(1))
     const fail = stall()

@@ -74,9 +74,10 @@ describe('a client of a daemon', { skip }, () => {
     assert.deepEqual(await cluster.cmap.get('totem.cluster_name'), { type: 'str', value: 'connected' })
   })
 
-  for (const [name, check] of Object.entries(serviceChecks)) it(`passes the check of ${name}`, () => check(cluster))
+  for (const [name, check] of Object.entries(serviceChecks))
+    it(`passes the API check for ${name}`, () => check(cluster))
 
-  it('receives the joins, leaves and messages of group members', async () => {
+  it('receives the joins, leaves and messages of CPG group members', async () => {
     const group = await cluster.cpg.join('g')
     assert.deepEqual(group.members, [group.self])
     assert.deepEqual(await cluster.cpg.members('g'), [group.self])
@@ -153,7 +154,7 @@ describe('a client of a daemon', { skip }, () => {
     await limited.close()
   })
 
-  it('loses its membership when its unread data exceeds the limit by more than one message', async () => {
+  it('loses its CPG membership when its unread data exceeds the limit by more than one message', async () => {
     const limited = await connect({ prefix, maxQueuedBytes: 100_000 })
     const group = await limited.cpg.join('slow')
     const sending = (async () => {
@@ -168,7 +169,7 @@ describe('a client of a daemon', { skip }, () => {
     await limited.close()
   })
 
-  it('keeps replicated state', async () => {
+  it('can run a replicated state machine', async () => {
     let sum = 0
     const replica = await replicate(cluster, 'sum', {
       apply: command => {
@@ -199,7 +200,7 @@ describe('a client of a daemon', { skip }, () => {
     await assert.rejects(other.cpg.join('closing'), ClosedError)
   })
 
-  it('finds no daemon under another name', async () => {
+  it('finds no daemon under a different socket name', async () => {
     await assert.rejects(connect({ prefix: `${prefix}none-`, timeoutMs: 100 }), ConnectionError)
     await assert.rejects(connect({ sockets: running.folder, timeoutMs: 100 }), (error: unknown) => {
       assert.ok(error instanceof ConnectionError)

@@ -76,9 +76,9 @@ async function messages(group: Group, count: number): Promise<Uint8Array[]> {
   return list
 }
 
-describe('a recorded node', () => {
+describe('an embedded node with recording enabled', () => {
   for (const engine of ['native', 'dgram'] as const) {
-    it(`writes a recording that passes the checks, engine ${engine}`, async () => {
+    it(`writes a recording that passes the protocol checks, engine ${engine}`, async () => {
       const { status, report } = await recordedAlone(engine)
       assert.equal(status, 0, report)
       assert.match(report, /^engines of node 1\n {2}B1 +no invention +kept +[1-9]/)
@@ -99,8 +99,8 @@ const COMBINATIONS = [
 ] as const
 
 for (const [engines, encryption] of COMBINATIONS) {
-  describe(`a cluster of engines ${engines.join(' and ')}${encryption ? ', encrypted' : ''}`, () => {
-    it('forms a ring, carries messages of every size in one order, and loses a node that closes', async () => {
+  describe(`a cluster with the engines ${engines.join(' and ')}${encryption ? ', encrypted' : ''}`, () => {
+    it('forms a ring, delivers messages of every size in one order, and removes a node that closes', async () => {
       const describeNode = describeNodes(2, await freePort())
       const clusters = await Promise.all(
         engines.map((engine, i) => start({ config: describeNode(i + 1), engine, encryption })),
@@ -159,7 +159,7 @@ describe('a node where the native engine fails', () => {
     writeFileSync(join(copy, 'package.json'), '{ "type": "module" }')
   })
 
-  it('runs over node:dgram without the binding to the C library, and logs why', async () => {
+  it('falls back to node:dgram if the native binding is missing, and logs why', async () => {
     const { engine, log } = await startCopy({ encryption: ENCRYPTION })
     assert.equal(engine, 'dgram')
     assert.match(log, /runs over node:dgram.*the binding to the C library does not load: Cannot find module 'koffi'/)
@@ -169,7 +169,7 @@ describe('a node where the native engine fails', () => {
     )
   })
 
-  it('runs over node:dgram when the thread of the engine fails, and logs why', async () => {
+  it('falls back to node:dgram when the engine thread fails, and logs why', async () => {
     symlinkSync(fileURLToPath(new URL('../../../../../node_modules', import.meta.url)), join(copy, 'node_modules'))
     rmSync(join(copy, 'dist/src/runtime/executive/worker.js'))
     const { engine, log } = await startCopy({})
@@ -397,7 +397,7 @@ describe('a process with an embedded node', () => {
   })
 })
 
-describe('the resources of a node', () => {
+describe('the resources of an embedded node', () => {
   const descriptors = () => readdirSync('/proc/self/fd').length
   const skip = unless('linux')
 
@@ -445,14 +445,14 @@ describe('the resources of a node', () => {
   }
 })
 
-describe('continueAfterMs', () => {
+describe('the option continueAfterMs', () => {
   const describeThree = async (more: Partial<NodeDescription>): Promise<NodeDescription> => {
     const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
     return { nodeId: 1, nodes, port: await freePort(), ...more }
   }
 
   for (const continueAfterMs of [500, 1000, 1001, 600_000]) {
-    it(`is the sum of the ring's two timeouts: ${continueAfterMs} ms`, async () => {
+    it(`is the sum of the token and consensus timeouts: ${continueAfterMs} ms`, async () => {
       const cluster = await start({ config: await describeThree({ continueAfterMs }) })
       const timer = async (name: string) => Number((await cluster.cmap.get(`runtime.config.totem.${name}`))?.value)
       const [token, consensus] = [await timer('token'), await timer('consensus')]
@@ -462,7 +462,7 @@ describe('continueAfterMs', () => {
     })
   }
 
-  it('cannot be combined with the settings that it derives', async () => {
+  it('cannot be combined with the timeouts that are derived from it', async () => {
     for (const more of [{ token: 500 }, { totem: { consensus: 900 } }, { totem: { token_coefficient: 0 } }]) {
       const config = await describeThree({ continueAfterMs: 1000, ...more })
       await assert.rejects(startNode({ config }), { code: 'CS_ERR_INVALID_PARAM', message: /continueAfterMs/ })
@@ -470,8 +470,8 @@ describe('continueAfterMs', () => {
   })
 })
 
-describe('a client that joins and leaves repeatedly', () => {
-  it('resolves every leave, and reuses the memory of channels', async () => {
+describe('a client that joins and leaves CPG groups repeatedly', () => {
+  it('completes every leave, and reuses the shared memory of its connections', async () => {
     const cluster = await start({ config: describeNodes(1, await freePort())(1), engine: 'native' })
     // Take a baseline, because buffers of earlier tests may still be allocated.
     const before = process.memoryUsage().arrayBuffers

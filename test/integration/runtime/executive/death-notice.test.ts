@@ -68,7 +68,7 @@ const gone = (pid: number) => until('the companion to exit', WAIT_MS, () => !isA
 
 describe('an embedded node that is killed', { concurrency: true }, () => {
   for (const engine of ['native', 'dgram']) {
-    it(`is removed on its death notice, with the engine ${engine}`, async t => {
+    it(`is removed from the ring as soon as its death notice arrives, with the engine ${engine}`, async t => {
       const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
       const totem = { token: 300_000, token_retransmit: 100 }
       const port = await freePort()
@@ -91,8 +91,8 @@ describe('an embedded node that is killed', { concurrency: true }, () => {
   }
 })
 
-describe('the companion process', { concurrency: true }, () => {
-  it('shows no secret in its arguments, is replaced if it is killed, and sends after the exit', async t => {
+describe("the companion process that sends a node's death notice", { concurrency: true }, () => {
+  it('shows no secret in its arguments, is replaced if it is killed, and sends the notice after the node exits', async t => {
     const { notice, drained } = await listen(t)
     const node = keeperProcess(t, notice)
     await node.until(/kept/)
@@ -112,7 +112,7 @@ describe('the companion process', { concurrency: true }, () => {
     assert.deepEqual(await drained(), ['abcd', 'abcd', 'abcd'])
   })
 
-  it('sends nothing when its pipe closes while the process lives', async t => {
+  it("sends nothing when its pipe closes while the node's process is still alive", async t => {
     const { notice, drained } = await listen(t)
     const worker = `import(${moduleUrl('runtime/executive/death-notice-keeper')}).then(({ DeathNoticeKeeper }) =>
       new DeathNoticeKeeper(console.error).keep({ ...${JSON.stringify(notice)}, pid: process.pid }))`
@@ -137,8 +137,8 @@ describe('the companion process', { concurrency: true }, () => {
   })
 })
 
-describe('the file for ExecStopPost', () => {
-  it('is private, and is sent once, only after the exit', async t => {
+describe("the death notice file for systemd's ExecStopPost", () => {
+  it('is private, and is sent once, only after the daemon has exited', async t => {
     const directory = mkdtempSync(join(tmpdir(), 'death-notice-'))
     t.after(() => rmSync(directory, { recursive: true }))
     const file = join(directory, 'notice')
@@ -163,7 +163,7 @@ describe('the file for ExecStopPost', () => {
   })
 })
 
-describe('a prepared notice', () => {
+describe('a prepared death notice', () => {
   it('has a new secret at each start, and a route for each link that a recipient has', () => {
     const addresses = [
       ['a0', 'a1', ''],

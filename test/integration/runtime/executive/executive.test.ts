@@ -45,7 +45,7 @@ async function run(change: Partial<ExecutiveSetup> = {}): Promise<Running> {
   return { executive: new ExecutiveThread(setup, listener), lines, synchronized: whenSynchronized, ended: whenEnded }
 }
 
-describe('an executive', () => {
+describe('the executive thread that runs the ring', () => {
   it('forms a ring, sends heartbeats, and leaves and exits on request', async () => {
     const { executive, lines, synchronized, ended } = await run()
     await synchronized
@@ -60,7 +60,7 @@ describe('an executive', () => {
     executive.leave()
   })
 
-  it('is woken and stops while the main thread is blocked', async t => {
+  it('can be woken and stopped while the main thread is blocked', async t => {
     const { executive, synchronized, ended } = await run()
     await synchronized
     const wakeUps = t.mock.method(native(), 'write')
@@ -103,7 +103,7 @@ describe('an executive', () => {
     assert.equal(executive.stopNow(0), true)
   })
 
-  it('sends only the log messages that pass the filter', async () => {
+  it('forwards only the log messages that pass the log filter', async () => {
     const { executive, lines, synchronized, ended } = await run({ logFilter: { otherwise: -1, ranks: { QUORUM: 8 } } })
     await synchronized
     executive.leave()

@@ -33,7 +33,7 @@ async function assertEnds(how: string, expected: number): Promise<void> {
   assert.equal(code, expected, err)
 }
 
-describe('a process whose worker waits in the loop', () => {
+describe('a process whose worker thread is blocked in the native event loop', () => {
   it('exits on process.exit', async () => {
     await assertEnds('exit', 7)
   })
@@ -48,7 +48,7 @@ describe('a process whose worker waits in the loop', () => {
     await assertEnds('terminate', 8)
   })
 
-  it('exits with an exit handler that stops the loop, wakes it and waits', async () => {
+  it('exits when an exit handler stops the loop, wakes it and waits for it', async () => {
     await assertEnds('handler', 9)
   })
 
@@ -59,7 +59,7 @@ describe('a process whose worker waits in the loop', () => {
   })
 })
 
-describe('a loop that is never idle', () => {
+describe('a native event loop that is never idle', () => {
   it('still lets Node.js timers fire', async () => {
     const loop = new RingLoop({
       transport: unicastTransport(1, ['127.0.0.1'], await freePort()),
@@ -82,7 +82,7 @@ describe('a loop that is never idle', () => {
   })
 })
 
-describe('a signal during a wait', () => {
+describe('a signal that interrupts the wait of the native event loop', () => {
   it('is not reported as an event', async () => {
     const loop = new RingLoop({
       transport: unicastTransport(1, ['127.0.0.1'], await freePort()),

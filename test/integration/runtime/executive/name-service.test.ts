@@ -43,8 +43,8 @@ function scenario(title: string, program: string): void {
   })
 }
 
-describe('name lookups', () => {
-  it('read /etc/hosts in both directions', async () => {
+describe('host name lookups', () => {
+  it('use /etc/hosts for both forward and reverse lookups', async () => {
     const name = await nameOfAddress('127.0.0.1')
     assert.ok((await addressesOfName(name!)).found.includes('127.0.0.1'))
     for (const invalid of ['', 'localhost\0x']) assert.deepEqual((await addressesOfName(invalid)).found, [])

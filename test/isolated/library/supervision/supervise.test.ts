@@ -36,7 +36,7 @@ const RULES: RecoveryRules = {
 /** Formats actions as text. */
 const told = (actions: readonly RecoveryAction[]) => actions.map(action => Object.values(action).join(' ')).join(', ')
 
-describe('data that a process stores', () => {
+describe('data that a supervised process stores', () => {
   it('is unaffected when the process reuses its buffer', () => {
     const buffer = Buffer.from('stored')
     const data = storedData('data', buffer)
@@ -45,13 +45,13 @@ describe('data that a process stores', () => {
   })
 })
 
-describe('the recovery of a process', () => {
+describe('the restart logic of the process supervisor', () => {
   const begun = (rules: Partial<RecoveryRules> = {}) => {
     const recovery = new ProcessRecovery({ ...RULES, ...rules })
     return { recovery, first: told(recovery.begin(0)) }
   }
 
-  it('warns a silent process, kills it, and starts another one', () => {
+  it('warns a process that sends no heartbeats, kills it, and starts another one', () => {
     const { recovery, first } = begun()
     assert.equal(first, 'start 1')
     assert.equal(recovery.nextDeadline, 1000)
@@ -95,7 +95,7 @@ describe('the recovery of a process', () => {
     assert.equal(told(recovery.exited(5001)), 'end finished')
   })
 
-  it('gives up only after too many restarts in a short time', () => {
+  it('stops restarting only after too many restarts in a short time', () => {
     const { recovery } = begun()
     for (const now of [0, 9000, 10_000, 19_500]) assert.match(told(recovery.exited(now)), /start/)
     assert.equal(told(recovery.exited(19_999)), 'state failed, end restarts')
@@ -304,7 +304,7 @@ describe('a supervised process', TOGETHER, () => {
     await supervision.stop()
   })
 
-  it('is not restarted with the quit policy, and its keys remain for the watchdog', async () => {
+  it('is not restarted with the quit policy, and its cmap keys remain for the watchdog', async () => {
     const { values, cmap } = fakeMap()
     const { supervision } = await start('exit', { policy: 'quit', cmap })
     assert.deepEqual(await supervision.ended, { code: 3, signal: null, reason: 'exit', instance: 1 })
@@ -370,14 +370,14 @@ describe('a supervised process', TOGETHER, () => {
     await supervision.stop()
   })
 
-  it('is not stopped by a signal that does not exist, and can be stopped after that', async () => {
+  it('is not stopped by an unknown signal name, and can still be stopped afterwards', async () => {
     const { supervision, until } = await start('rest')
     await until('resting 1')
     await assert.rejects(async () => supervision.stop('SIGNOT' as 'SIGTERM'), /signal must be a signal/)
     assert.equal((await supervision.stop()).reason, 'stopped')
   })
 
-  it('is not started if the keys cannot be written', async () => {
+  it('is not started if its cmap keys cannot be written', async () => {
     const cmap = { set: () => Promise.reject(new Error('no access')), delete: async () => {} }
     const onStart = () => assert.fail('it was started')
     await assert.rejects(start('rest', { cmap, onStart }), /no access/)
@@ -450,7 +450,7 @@ describe('a supervised process', TOGETHER, () => {
     }
   })
 
-  it('gets clear error messages', async () => {
+  it('gets clear error messages for invalid options', async () => {
     await assert.rejects(supervise('/nowhere/to/be/found.js'), /there is no script \/nowhere/)
     await assert.rejects(
       supervise(SUPERVISED, [], { warnSignal: 'SIGNOT' as 'SIGTERM' }),

@@ -36,8 +36,8 @@ function hang(t: TestContext) {
   }
 }
 
-describe('the reserve of ring ids', () => {
-  it('lets rings form on a hung disk as far as their numbers are stored, and names the disk', async t => {
+describe('the range of ring ids that is reserved on disk in advance', () => {
+  it('lets rings form on a hung disk until it is used up, and then reports the disk', async t => {
     const { writer, stored } = await start(t)
     t.mock.timers.enable({ apis: ['setInterval'] })
     const thaw = hang(t)
@@ -52,7 +52,7 @@ describe('the reserve of ring ids', () => {
     assert.deepEqual([stored(), writer.problem], [6 + 2 * RESERVED_SEQUENCES, undefined])
   })
 
-  it("is not lowered by a write that the ring's thread has overtaken", async t => {
+  it('is not lowered by a background write that completes after a newer write of the ring thread', async t => {
     const { writer, stored, stateDir } = await start(t)
     const ring = openRingIdStore({ stateDir, nodeId: 1 } as ExecutiveSetup, writer.reserve, () => writer.refill())
     const thaw = hang(t)
@@ -66,7 +66,7 @@ describe('the reserve of ring ids', () => {
     ring.close()
   })
 
-  it('survives a failed write until it is used up', async t => {
+  it('stays usable after a failed write, until it is used up', async t => {
     const { writer } = await start(t)
     const { mock } = t.mock.method(diskThreads, 'run', () => Promise.reject(new Error('EIO')))
     assert.equal(writer.write(9), undefined)
@@ -82,7 +82,7 @@ describe('the reserve of ring ids', () => {
     assert.equal(stored(), 9)
   })
 
-  it('is kept at a stop on a hung disk, which does not wait', async t => {
+  it('is kept at a stop on a hung disk, and the stop does not wait for the disk', async t => {
     const { writer, stored } = await start(t)
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const thaw = hang(t)
@@ -94,7 +94,7 @@ describe('the reserve of ring ids', () => {
     assert.ok(stored() > 5 + 2 * RESERVED_SEQUENCES)
   })
 
-  it('does not reserve numbers ahead of the clock', async t => {
+  it('does not extend beyond the sequence number derived from the clock', async t => {
     const { writer, stored } = await start(t)
     const sequence = sequenceOfClock() + 10_000
     await writer.write(sequence)

@@ -110,7 +110,7 @@ const SERVICES: Readonly<Record<string, Service>> = {
 afterEach(() => saUseCluster(undefined))
 
 for (const [name, { open, dispatch, select, use, close }] of Object.entries(SERVICES)) {
-  describe(`the service of ${name}`, () => {
+  describe(`the SA Forum service for ${name}`, () => {
     it('can be initialized twice, and each handle is finalized once', async () => {
       const { a, run } = await threePrograms(async () => {})
       saUseCluster(a)
@@ -139,7 +139,7 @@ for (const [name, { open, dispatch, select, use, close }] of Object.entries(SERV
       assert.equal((await run(close(handle!))).rc, ais.SA_AIS_OK)
     })
 
-    it('tells a program when its node has ended, and is finalized all the same', async () => {
+    it('notifies a client when its node has closed, and can still be finalized', async () => {
       const { a, run } = await threePrograms(async () => {})
       saUseCluster(a)
       const { handle } = await run(open())

@@ -48,12 +48,12 @@ function noise(length: number, seed = 1): Uint8Array {
   })
 }
 
-describe('compression of packets', () => {
+describe('packet compression', () => {
   for (const [i, [model, library]] of MODELS.entries()) {
     const id = i + 1
     const skip = unless(library)
 
-    it(`reads what the C engine compressed: ${model}`, { skip }, () => {
+    it(`decompresses what the C engine compressed: ${model}`, { skip }, () => {
       const reader = create('none')
       let packets = 0
       for (const name of ['knet-zlib-2n', 'knet-compressed']) {
@@ -70,7 +70,7 @@ describe('compression of packets', () => {
       assert.ok(packets > 0)
     })
 
-    it(`gives back what it took, up to the largest packet: ${model}`, { skip }, () => {
+    it(`round-trips packets up to the largest size: ${model}`, { skip }, () => {
       const [writer, reader] = [create(model), create('none')]
       assert.deepEqual(writer.outgoing, { id, threshold: 100 })
       for (const length of [200, 1000, 65536]) {
@@ -81,18 +81,18 @@ describe('compression of packets', () => {
       }
     })
 
-    it(`has nothing to give where a packet would not get shorter: ${model}`, { skip }, () => {
+    it(`returns no output if a packet would not get shorter: ${model}`, { skip }, () => {
       const writer = create(model)
       for (const length of [1, 101, 65536]) assert.equal(writer.compress(noise(length), 0, length), 0)
     })
 
-    it(`does not let a few bytes become more than a packet may have: ${model}`, { skip }, () => {
+    it(`refuses input that would expand beyond the maximum packet size: ${model}`, { skip }, () => {
       const writer = create(model)
       const bytes = compressed(writer, new Uint8Array(65537))
       assert.equal(create('none').decompress(id, bytes, 0, bytes.length), -2)
     })
 
-    it(`survives bytes that were cut, changed or made up: ${model}`, { skip }, () => {
+    it(`does not crash on truncated, corrupted or random input: ${model}`, { skip }, () => {
       const reader = create('none')
       const bytes = compressed(create(model), sample(500))
       for (let length = 0; length < bytes.length; length++) {
@@ -112,7 +112,7 @@ describe('compression of packets', () => {
     })
   }
 
-  it('replaces a level that does not compress, and says so: 0 of zlib, which is the default of the configuration', {
+  it('replaces zlib level 0, the configuration default, with a level that compresses, and logs that', {
     skip: unless('libz'),
   }, () => {
     const lines: string[] = []
@@ -122,7 +122,7 @@ describe('compression of packets', () => {
     ])
   })
 
-  it('has no outgoing model when none is configured, and does not know one that does not exist', () => {
+  it('compresses nothing if no model is configured, and rejects an unknown model id', () => {
     const compression = create('none')
     assert.equal(compression.outgoing, undefined)
     assert.equal(compression.compress(sample(500), 0, 500), 0)
@@ -130,14 +130,14 @@ describe('compression of packets', () => {
   })
 })
 
-describe('the check of a configured model', () => {
+describe('the check of the configured compression model', () => {
   for (const [model, library] of MODELS) {
     it(`does not warn if the library is installed: ${model}`, { skip: unless(library) }, () => {
       assert.deepEqual(compressionWarnings(model), [])
     })
   }
 
-  it('warns only if this host cannot use it', () => {
+  it('warns only if this host cannot use the model', () => {
     for (const model of [undefined, 'none']) assert.deepEqual(compressionWarnings(model), [])
     assert.match(compressionWarnings('brotli')[0]!.message, /brotli.*would drop the compressed packets/)
   })

@@ -41,11 +41,13 @@ function openedText(security: PacketSecurity, packet: Uint8Array): Uint8Array {
   return packet.slice(security.opened.off, security.opened.off + security.opened.length)
 }
 
-it('calls OpenSSL directly here', { skip: unless('binding') }, () => {
+it("knet packet encryption can call the host's OpenSSL directly on this machine", { skip: unless('binding') }, () => {
   assert.ok(openSsl())
 })
 
-it("makes the same packets with the host's OpenSSL as with that of Node.js", { skip: unless('libcrypto') }, () => {
+it("knet packet encryption produces the same packets with the host's OpenSSL as with that of Node.js", {
+  skip: unless('libcrypto'),
+}, () => {
   const salts = (bytes: Uint8Array, off: number) => bytes.fill(7, off, off + 16)
   for (const algorithms of COMBINATIONS) {
     const [host, own] = ['openssl', 'nss'].map(model => create({ ...algorithms, model, salts }))
@@ -59,7 +61,7 @@ it("makes the same packets with the host's OpenSSL as with that of Node.js", { s
 for (const direct of [true, false]) {
   describe(direct ? 'packet security by OpenSSL' : 'packet security by node:crypto', () => {
     for (const { name, packets, ...algorithms } of sealedCaptures()) {
-      it(`opens packets of the C engine and seals them to the same bytes: ${name}`, () => {
+      it(`decrypts packets of the C engine, and encrypts them again to the same bytes: ${name}`, () => {
         const security = create({ ...algorithms, direct })
         let salt = new Uint8Array(0)
         const again = create({ ...algorithms, direct, salts: (bytes, off) => bytes.set(salt, off) })
@@ -74,7 +76,7 @@ for (const direct of [true, false]) {
     }
 
     for (const { cipher, hash } of COMBINATIONS) {
-      it(`opens what the other way sealed: ${cipher}, ${hash}`, () => {
+      it(`decrypts what the other implementation encrypted: ${cipher}, ${hash}`, () => {
         const [one, other] = [create({ cipher, hash, direct }), create({ cipher, hash, direct: !direct })]
         for (const length of [1, 15, 16, 17, 1446, 65536]) {
           const text = plaintext(length)
@@ -84,7 +86,7 @@ for (const direct of [true, false]) {
       })
     }
 
-    it('takes every single flipped bit for a forgery, and leaves the packet as it came', () => {
+    it('rejects a packet with any single bit flipped, and leaves it unmodified', () => {
       for (const cipher of ['aes256', 'none']) {
         const security = create({ cipher, direct })
         const packet = sealed(security, plaintext(26))
@@ -98,7 +100,7 @@ for (const direct of [true, false]) {
       }
     })
 
-    it('opens nothing that was cut or has grown', () => {
+    it('rejects truncated and extended packets', () => {
       const security = create({ direct })
       const packet = sealed(security, plaintext(40))
       for (let length = 0; length < packet.length; length++) {
@@ -109,7 +111,7 @@ for (const direct of [true, false]) {
       assert.equal(security.open(Uint8Array.from([...packet, 0]), 0, packet.length + 1), 'digest')
     })
 
-    it('opens nothing of another key, another digest or another cipher', () => {
+    it('rejects packets made with another key, digest or cipher', () => {
       const security = create({ direct })
       const key = testKey(128)
       key[127]! ^= 1
@@ -123,7 +125,7 @@ for (const direct of [true, false]) {
       assert.equal(security.open(short, 0, short.length), 'padding')
     })
 
-    it('refuses rubbish from holders of the key: no body, half a block, padding that is none', () => {
+    it('rejects authenticated but malformed packets: no body, half a block, invalid padding', () => {
       // A node without a cipher signs whatever it is given.
       const signer = create({ cipher: 'none', direct })
       const security = create({ direct })
@@ -151,7 +153,7 @@ for (const direct of [true, false]) {
       assert.equal(salts.size, 1000)
     })
 
-    it('does not touch what lies outside the bytes it is given', () => {
+    it('does not touch memory outside the given byte range', () => {
       const security = create({ direct })
       const bytes = new Uint8Array(100)
       assert.throws(() => security.seal(bytes, 0, 60), RangeError)
@@ -160,7 +162,7 @@ for (const direct of [true, false]) {
       assert.deepEqual(bytes, new Uint8Array(100))
     })
 
-    it('works in every kind of memory', () => {
+    it('works on every kind of memory buffer', () => {
       const security = create({ direct })
       const text = plaintext(3)
       for (const make of [
@@ -179,11 +181,11 @@ for (const direct of [true, false]) {
   })
 }
 
-it('is not there without cipher and hash', () => {
+it('knet packet encryption is disabled if both cipher and hash are none', () => {
   assert.equal(createPacketSecurity({ model: 'nss', cipher: 'none', hash: 'none', key: testKey(128) }), undefined)
 })
 
-it('names an algorithm that there is not', () => {
+it('knet packet encryption reports an unknown algorithm by name', () => {
   for (const direct of [true, false]) {
     assert.throws(() => create({ hash: 'crc32', direct }), { code: 'UNAVAILABLE_ALGORITHM', message: /crc32/ })
   }

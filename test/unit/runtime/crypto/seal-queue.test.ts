@@ -85,7 +85,7 @@ function scripted(firstBatch = 0) {
 }
 
 describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
-  it('uses the batches of all threads in order, even when their numbers wrap', () => {
+  it('sends the batches of all threads in order, even when their sequence numbers wrap', () => {
     const { memory, traffic, queue } = scripted(2 ** 31 - 2)
     traffic.send(queue, 6, BATCH_BYTES)
     const claimed = [0, 1, 2, 3].map(() => memory.claim()!)
@@ -94,7 +94,7 @@ describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
     assert.deepEqual([traffic.received, traffic.sealedHere, traffic.areas.size], [6, 2, 5])
   })
 
-  it('passes on its oldest batch when it is full', () => {
+  it('flushes its oldest batch when it is full', () => {
     const { traffic, queue } = scripted()
     traffic.send(queue, BATCHES * BATCH_PACKETS - 1, 20)
     assert.equal(traffic.received, 0)
@@ -102,7 +102,7 @@ describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
     assert.equal(traffic.received, BATCH_PACKETS)
   })
 
-  it('takes over from a stalled thread, and ignores its late result in a reused slot', () => {
+  it('takes over the batch of a stalled thread, and ignores its late result in a reused slot', () => {
     const { memory, traffic, queue } = scripted()
     traffic.send(queue, 1, BATCH_BYTES)
     const stalled = memory.claim()!
@@ -126,7 +126,7 @@ describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
     assert.deepEqual([traffic.received, traffic.areas.size], [BATCHES + 1, 2])
   })
 
-  it('keeps the order and the keys, however four threads are delayed', () => {
+  it('keeps the packet order and uses the right keys, no matter how four threads are delayed', () => {
     const step = fc.tuple(fc.constantFrom('send', 'work', 'work', 'work', 'drain', 'rotate'), fc.nat(11))
     const property = fc.property(fc.array(step, { minLength: 100, maxLength: 200 }), steps => {
       const { memory, traffic, queue } = scripted(2 ** 31 - BATCHES)
@@ -153,7 +153,7 @@ describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
     fc.assert(property, { numRuns: 20 })
   })
 
-  it('takes the largest datagram at the end of a batch, and refuses a larger one', () => {
+  it('accepts the largest datagram at the end of a batch, and refuses a larger one', () => {
     const { traffic, queue } = scripted()
     for (const length of [BATCH_BYTES - 65, 65536 - 49, 100]) traffic.send(queue, 1, length)
     assert.throws(() => queue.add(65536 - 48, 0), /a datagram of 65552 bytes/)
@@ -172,7 +172,7 @@ describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
 })
 
 describe('an encryption thread', () => {
-  it('encrypts for every generation, and changes keys while packets are queued', {
+  it('encrypts for every wire protocol version, and changes keys while packets are queued', {
     skip: unless('binding'),
   }, async t => {
     const traffic = new Traffic()
@@ -215,8 +215,8 @@ describe('an encryption thread', () => {
   })
 })
 
-describe('totem.threads', () => {
-  it('starts four threads that keep the order, change keys, and outlive one of them', {
+describe('the setting totem.threads', () => {
+  it('starts four encryption threads that keep packet order, change keys, and survive the loss of one', {
     skip: unless('binding'),
   }, async t => {
     const workers: Worker[] = []
@@ -243,7 +243,7 @@ describe('totem.threads', () => {
     await eventually(() => workers.every(({ threadId }) => threadId === -1))
   })
 
-  it('is limited by the cores and the size of the queue', () => {
+  it('is limited by the number of cores and the size of the encryption queue', () => {
     const { lines, log } = keptLog()
     const count = (threads: number, cores: number) => sealThreadCount(threads, log, cores)
     assert.deepEqual([count(0, 8), count(0, 1), count(1, 2), count(4, 5), count(BATCHES, 64)], [0, 0, 1, 4, BATCHES])

@@ -35,14 +35,16 @@ const CAPTURES = [
   { name: 'retrans-nss-3n', sober: 0, nss: 894, untyped: 0 },
 ]
 
-it('calls OpenSSL directly here', { skip: unless('binding') }, () => {
+it("corosync 1.x packet encryption can call the host's OpenSSL directly on this machine", {
+  skip: unless('binding'),
+}, () => {
   assert.ok(sha1Functions())
 })
 
 for (const direct of [true, false]) {
   describe(direct ? 'security of 1.x by OpenSSL' : 'security of 1.x by node:crypto', () => {
     for (const { name, ...expected } of CAPTURES) {
-      it(`opens all packets of real daemons and seals them to the same bytes: ${name}`, () => {
+      it(`decrypts all packets of real daemons, and encrypts them again to the same bytes: ${name}`, () => {
         const security = create({ direct })
         let salt = new Uint8Array(0)
         const salts = (bytes: Uint8Array, off: number) => bytes.set(salt, off)
@@ -62,7 +64,7 @@ for (const direct of [true, false]) {
       })
     }
 
-    it('opens what the other way sealed, of any length', () => {
+    it('decrypts what the other implementation encrypted, at any length', () => {
       for (const type of ['sober', 'nss'] as const) {
         const [one, other] = [create({ type, direct }), create({ type, direct: !direct })]
         for (const length of [1, 2, 3, 15, 16, 17, 1338, 8999, 65_000]) {
@@ -71,7 +73,7 @@ for (const direct of [true, false]) {
       }
     })
 
-    it('refuses every single flipped bit, and leaves the packet as it came', () => {
+    it('rejects a packet with any single bit flipped, and leaves it unmodified', () => {
       for (const type of ['sober', 'nss'] as const) {
         const security = create({ type, direct })
         const packet = sealCopy(security, text(26))
@@ -85,7 +87,7 @@ for (const direct of [true, false]) {
       }
     })
 
-    it('refuses packets that were cut or have grown', () => {
+    it('rejects truncated and extended packets', () => {
       for (const type of ['sober', 'nss'] as const) {
         const security = create({ type, direct })
         const packet = sealCopy(security, text(40))
@@ -100,7 +102,7 @@ for (const direct of [true, false]) {
       }
     })
 
-    it('refuses packets of another key, wherever it differs', () => {
+    it('rejects packets made with another key, whichever key byte differs', () => {
       for (const place of [0, 31, 32, 127]) {
         const key = legacyKey()
         key[place]! ^= 1
@@ -108,7 +110,7 @@ for (const direct of [true, false]) {
       }
     })
 
-    it('opens packets without a type byte, also where their last byte looks like one', () => {
+    it('decrypts packets without a type byte, even if their last byte looks like one', () => {
       const security = create({ direct })
       const seen = new Set<number>()
       for (let tries = 0; seen.size < 3 && tries < 20_000; tries++) {
@@ -121,7 +123,7 @@ for (const direct of [true, false]) {
       assert.equal(seen.size, 3)
     })
 
-    it('neither sends nor takes AES where only the old kind is accepted', () => {
+    it('neither sends nor accepts AES with crypto_accept: old', () => {
       const old = create({ accept: 'old', type: 'nss', direct })
       const packet = sealCopy(old, text(20))
       assert.equal(packet.length, 36 + 20 + 1)
@@ -137,7 +139,7 @@ for (const direct of [true, false]) {
       assert.equal(salts.size, 1000)
     })
 
-    it('touches nothing outside the bytes that it is given', () => {
+    it('does not touch memory outside the given byte range', () => {
       for (const type of ['sober', 'nss'] as const) {
         const security = create({ type, direct })
         const bytes = new Uint8Array(100)
@@ -156,7 +158,7 @@ for (const direct of [true, false]) {
   })
 }
 
-it('reads nothing but the packet that it refuses', () => {
+it('corosync 1.x packet encryption reads no bytes outside a packet that it rejects', () => {
   const security = create({ direct: false })
   const packet = sealCopy(create(), text(30))
   packet[40]! ^= 1
@@ -169,12 +171,12 @@ it('reads nothing but the packet that it refuses', () => {
   }
 })
 
-it('takes keys of 128 bytes only', () => {
+it('corosync 1.x packet encryption accepts only keys of 128 bytes', () => {
   assert.throws(() => create({ key: new Uint8Array(127) }), RangeError)
   assert.throws(() => create({ key: new Uint8Array(256) }), RangeError)
 })
 
-it('takes no more off the MTU than corosync 1.x does', () => {
+it('corosync 1.x packet encryption reduces the MTU by no more than the C daemon does', () => {
   assert.equal(create().headroom, 36)
   assert.equal(create({ type: 'nss' }).headroom, 36)
 })
@@ -199,7 +201,7 @@ function growth(packets: readonly SecuredDatagram[]): Set<number> {
   return grown
 }
 
-it('shows the bytes by which messages grow when a daemon of 1.4 forwards them', () => {
+it('decrypted captures show by how many bytes a message grows when a 1.4 daemon retransmits it', () => {
   assert.deepEqual(growth(securedDatagrams('legacy14-secauth-retrans-sober-3n')), new Set([1]))
   assert.deepEqual(growth(securedDatagrams('legacy14-secauth-retrans-nss-3n')), new Set([12]))
 })

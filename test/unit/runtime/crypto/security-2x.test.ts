@@ -37,7 +37,7 @@ const COMBINATIONS = [
 for (const direct of [true, false]) {
   describe(direct ? 'security of 2.x by OpenSSL' : 'security of 2.x by node:crypto', () => {
     for (const { name, cipher, hash, packets } of CAPTURES) {
-      it(`opens all packets of real daemons and seals them to the same bytes: ${name}`, () => {
+      it(`decrypts all packets of real daemons, and encrypts them again to the same bytes: ${name}`, () => {
         const security = create({ cipher, hash, direct })
         let salt = new Uint8Array(0)
         const again = create({ cipher, hash, direct, salts: (bytes, off) => bytes.set(salt, off) })
@@ -52,7 +52,7 @@ for (const direct of [true, false]) {
       })
     }
 
-    it('opens what the other way sealed, with every cipher and hash', () => {
+    it('decrypts what the other implementation encrypted, with every cipher and hash', () => {
       for (const algorithms of COMBINATIONS) {
         const [one, other] = [create({ ...algorithms, direct }), create({ ...algorithms, direct: !direct })]
         for (const length of [1, 7, 8, 15, 16, 17, 1202, 65_000]) {
@@ -63,7 +63,7 @@ for (const direct of [true, false]) {
       }
     })
 
-    it('refuses every single flipped bit, and leaves the packet as it came', () => {
+    it('rejects a packet with any single bit flipped, and leaves it unmodified', () => {
       for (const cipher of ['aes256', '3des', 'none']) {
         const security = create({ cipher, direct })
         const packet = sealCopy(security, text(26))
@@ -77,7 +77,7 @@ for (const direct of [true, false]) {
       }
     })
 
-    it('refuses packets that were cut or have grown', () => {
+    it('rejects truncated and extended packets', () => {
       for (const algorithms of COMBINATIONS.filter(({ hash }) => hash !== 'none')) {
         const security = create({ ...algorithms, direct })
         const packet = sealCopy(security, text(40))
@@ -93,7 +93,7 @@ for (const direct of [true, false]) {
       }
     })
 
-    it('refuses packets of another key or another hash', () => {
+    it('rejects packets made with another key or another hash', () => {
       const security = create({ direct })
       for (const place of [0, 127]) {
         const key = legacyKey()
@@ -103,7 +103,7 @@ for (const direct of [true, false]) {
       assert.equal(openCopy(security, sealCopy(create({ hash: 'md5', direct }), text(100))), 'digest')
     })
 
-    it('refuses rubbish from holders of the key: no body, half a block, padding that is none', () => {
+    it('rejects authenticated but malformed packets: no body, half a block, invalid padding', () => {
       for (const cipher of ['aes256', '3des']) {
         const [signer, security] = [create({ cipher: 'none', direct }), create({ cipher, direct })]
         // A node without a cipher signs whatever it is given: here a salt, and then what should be encrypted.
@@ -120,7 +120,7 @@ for (const direct of [true, false]) {
       }
     })
 
-    it('touches nothing outside the bytes that it is given', () => {
+    it('does not touch memory outside the given byte range', () => {
       const security = create({ cipher: '3des', direct })
       const bytes = new Uint8Array(100)
       assert.throws(() => security.seal(bytes, 0, 60), RangeError)
@@ -134,7 +134,7 @@ for (const direct of [true, false]) {
   })
 }
 
-it('takes as much off the MTU as corosync 2.4 does', () => {
+it('corosync 2.x packet encryption reduces the MTU by as much as corosync 2.4 does', () => {
   const cost = (cipher: string, hash: string) => {
     const { headroom, block, digest } = create({ cipher, hash })
     return headroom + 2 * block + digest
@@ -147,7 +147,7 @@ it('takes as much off the MTU as corosync 2.4 does', () => {
   assert.equal(body('none', 'sha384'), 1222)
 })
 
-it('names algorithms that there are not, and a cipher without a hash', () => {
+it('corosync 2.x packet encryption reports unknown algorithms, and a cipher without a hash', () => {
   for (const direct of [true, false]) {
     for (const algorithms of [{ cipher: 'rot13' }, { hash: 'crc32' }, { hash: 'none' }, { cipher: 'toString' }]) {
       assert.throws(() => create({ ...algorithms, direct }), { code: 'UNAVAILABLE_ALGORITHM' })

@@ -25,25 +25,25 @@ function keystream(key: Uint8Array, salt: Uint8Array, length: number): string {
 }
 
 describe('the keystream of SOBER-128', () => {
-  it('is that of corosync 1.x for the key of a ring', () => {
+  it('matches corosync 1.x for a ring key', () => {
     assert.equal(
       keystream(counting(0, 128), new Uint8Array(16), 48),
       '3187d4b5dbe0d20f049c44e980e2e5ad6640df35bd45036fc2434c9a1a9bc8918439a037d61f50e80e6a0ec615277562',
     )
   })
 
-  it('is that of corosync 1.x for the key of a packet', () => {
+  it('matches corosync 1.x for a per-packet key', () => {
     assert.equal(keystream(counting(0, 16), counting(16, 16), 24), '1196c0699a78659c06765f483fa4b223c2166386e1d1de3f')
   })
 
-  it('begins alike whatever its length', () => {
+  it('starts with the same bytes whatever length is requested', () => {
     const long = keystream(counting(0, 16), counting(16, 16), 70000)
     for (const length of [4, 64, 68, 72, 1436]) {
       assert.equal(keystream(counting(0, 16), counting(16, 16), length), long.slice(0, length * 2))
     }
   })
 
-  it('encrypts what lies there, and the same again decrypts it', () => {
+  it('encrypts a buffer in place, and decrypts it when applied again', () => {
     const cipher = createSober128(TEXT + 100)
     const memory = new Uint8Array(cipher.memory.buffer)
     cipher.key16(KEY, STATE)

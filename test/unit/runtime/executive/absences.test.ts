@@ -60,8 +60,8 @@ class Fixture {
   }
 }
 
-describe('nodes that stay apart', () => {
-  it('are named once where this node does not list them', () => {
+describe('nodes that fail to join the ring', () => {
+  it('are logged once if they are missing from the local nodelist', () => {
     const fixture = new Fixture()
     fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.9', nodeId: 9, listedAs: undefined }]
     assert.deepEqual(fixture.pass(LATER), [
@@ -70,7 +70,7 @@ describe('nodes that stay apart', () => {
     assert.deepEqual(fixture.pass(LATER), [])
   })
 
-  it('are named once where their hosts answer, but nothing comes from them', () => {
+  it('are logged once if their hosts are reachable, but they send nothing', () => {
     const fixture = new Fixture()
     fixture.answering = [3]
     const lines = fixture.pass(LATER)
@@ -79,7 +79,7 @@ describe('nodes that stay apart', () => {
     assert.deepEqual(fixture.pass(LATER), [])
   })
 
-  it('are named with both ids where the lists have different ones', () => {
+  it('are logged with both node ids if the nodelists disagree about the id', () => {
     const fixture = new Fixture()
     fixture.members = [1, 2]
     fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.3', nodeId: 7, listedAs: 3 }]
@@ -88,7 +88,7 @@ describe('nodes that stay apart', () => {
     assert.deepEqual(more, [])
   })
 
-  it('are named where they send, but reject what this node sends', () => {
+  it('are logged if they send packets, but reject those of this node', () => {
     const fixture = new Fixture()
     fixture.members = [1, 2]
     fixture.pings = 5
@@ -98,7 +98,7 @@ describe('nodes that stay apart', () => {
     )
   })
 
-  it('are named again after they were members', () => {
+  it('are logged again if they have been members in between', () => {
     const fixture = new Fixture()
     fixture.members = [1, 2]
     fixture.refusals = [{ cause: 'address', from: '10.0.0.8', nodeId: 3, listedAs: undefined }]
@@ -110,7 +110,7 @@ describe('nodes that stay apart', () => {
   })
 })
 
-describe('no line is written', () => {
+describe('the warning about nodes that fail to join is not logged', () => {
   const cases: readonly [string, (fixture: Fixture) => void][] = [
     ['about hosts that are down', () => {}],
     ['about members', fixture => Object.assign(fixture, { members: [1, 2, 3], answering: [2, 3] })],
@@ -126,7 +126,7 @@ describe('no line is written', () => {
       assert.deepEqual(fixture.pass(LATER), [])
     })
 
-  it('about former members that send nothing: their departure has been explained', () => {
+  it('about silent former members, whose departure was already logged', () => {
     const fixture = new Fixture()
     fixture.members = [1, 2, 3]
     fixture.pass(10_000)
@@ -147,7 +147,7 @@ describe('no line is written', () => {
       assert.deepEqual(fixture.pass(10_000), [])
     })
 
-  it('about nodes that find each other in time, or a packet that came late', () => {
+  it('about nodes that join in time, or about a late packet', () => {
     const fixture = new Fixture()
     fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.9', nodeId: 9, listedAs: undefined }]
     fixture.answering = [2, 3]
@@ -157,7 +157,7 @@ describe('no line is written', () => {
     assert.deepEqual(fixture.pass(LATER), [])
   })
 
-  it('for every forged sender', () => {
+  it('for more than a limited number of forged senders', () => {
     const fixture = new Fixture()
     fixture.members = [1, 2, 3]
     fixture.refusals = Array.from({ length: 90 }, (_, i) => ({
@@ -171,7 +171,7 @@ describe('no line is written', () => {
 })
 
 describe('nodes behind a network that drops large packets', () => {
-  it('are never said to send nothing', () => {
+  it('are never reported as sending nothing', () => {
     const fixture = new Fixture()
     fixture.answering = [2, 3]
     fixture.mtu = { ...fixture.mtu, stall: 'recent', paths: [{ nodeId: 3, address: '10.0.0.3', mtu: 1280 }] }

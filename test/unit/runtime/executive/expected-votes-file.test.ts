@@ -16,8 +16,8 @@ afterEach(() => rmSync(folder, { recursive: true }))
 const open = (path = folder) => new ExpectedVotesFile(path, (level, _, message) => logged.push(`${level} ${message}`))
 const hex = (path: string) => readFileSync(path).toString('hex')
 
-describe('the file of expected votes', () => {
-  it('is not there before somebody asks', () => {
+describe('the expected votes file (ev_tracking)', () => {
+  it('is created only on first use', () => {
     const file = open()
     assert.ok(!existsSync(file.path))
     assert.equal(file.barrier, 0)
@@ -27,7 +27,7 @@ describe('the file of expected votes', () => {
     file.close()
   })
 
-  it('keeps the number, in the order of this host', () => {
+  it('stores the number in host byte order', () => {
     const file = open()
     assert.equal(file.barrier, 0)
     file.write(300)
@@ -36,13 +36,13 @@ describe('the file of expected votes', () => {
     assert.equal(open().barrier, 300)
   })
 
-  it('counts from 0 again where it was cut short', () => {
+  it('is read as 0 if it is truncated', () => {
     writeFileSync(join(folder, 'ev_tracking'), 'abc')
     assert.equal(open().barrier, 0)
     assert.equal(hex(join(folder, 'ev_tracking')), '00000000')
   })
 
-  it('that cannot be read ends the start', () => {
+  it('aborts the start if it cannot be read', () => {
     mkdirSync(join(folder, 'ev_tracking'))
     assert.throws(
       () => open().barrier,
@@ -50,7 +50,7 @@ describe('the file of expected votes', () => {
     )
   })
 
-  it('that cannot be written is a warning: the ring goes on', () => {
+  it('causes only a warning if it cannot be written, and the ring continues', () => {
     open(join(folder, 'nowhere')).write(3)
     assert.match(logged.join(), /^warning Unable to update ev_tracking_barrier on disk data!!! path=.*nowhere/)
   })

@@ -16,14 +16,14 @@ SwapFree:         900 kB
 SReclaimable:      50 kB
 `
 
-describe('memory in use', () => {
-  it('is what holds neither files nor nothing, with the swap', () => {
+describe("the host's memory usage", () => {
+  it('excludes free memory and the file cache, and includes swap', () => {
     assert.equal(memoryUsedPercent(MEMINFO), 30)
     assert.equal(memoryUsedPercent(''), 0)
   })
 
   // Not the host's own /proc/meminfo: a large idle host uses less than one percent.
-  it('is read from a file, and 0 where there is none', () => {
+  it('is read from a meminfo file, and is 0 if that file is missing', () => {
     const directory = mkdtempSync(join(tmpdir(), 'meminfo-'))
     try {
       writeFileSync(join(directory, 'meminfo'), MEMINFO)

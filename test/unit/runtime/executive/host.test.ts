@@ -7,14 +7,14 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { HOST_FILES, readHost, resolveHost } from '../../../../src/runtime/executive/host.js'
 
-describe('the host', () => {
+describe('the lookup of host information', () => {
   let folder = ''
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'corosync-host-'))
   })
   after(() => rmSync(folder, { recursive: true }))
 
-  it('has a name, a loopback interface and root', () => {
+  it('finds the host name, the loopback interface and the root user', () => {
     const host = readHost()
     assert.equal(host.hostname, hostname())
     const loopback = host.interfaces.find(own => own.address === '127.0.0.1')
@@ -23,12 +23,12 @@ describe('the host', () => {
     assert.equal(host.groupId('root'), 0)
   })
 
-  it('has no users of impossible names', () => {
+  it('finds no user for an invalid name', () => {
     const host = readHost()
     for (const name of ['', '-V', 'root:x', 'no_such_user_x']) assert.equal(host.userId(name), undefined, name)
   })
 
-  it('resolves the names of a file and nothing else', async () => {
+  it('resolves the host names in a configuration file, and nothing else', async () => {
     const path = join(folder, 'corosync.conf')
     writeFileSync(path, 'nodelist {\nnode {\nring0_addr: localhost\n}\nnode {\nring0_addr: 203.0.113.2\n}\n}\n')
     const host = await resolveHost(path)
@@ -36,11 +36,11 @@ describe('the host', () => {
     assert.deepEqual(host.resolve('203.0.113.2'), [])
   })
 
-  it('resolves nothing for a file that is not there', async () => {
+  it('resolves nothing if the configuration file is missing', async () => {
     assert.deepEqual((await resolveHost(join(folder, 'missing'))).resolve('localhost'), [])
   })
 
-  it('lists the regular files of a directory, none when there is none', () => {
+  it('lists the regular files of a directory, and nothing for a missing directory', () => {
     const directory = join(folder, 'uidgid.d')
     assert.deepEqual(HOST_FILES.list(directory), [])
     mkdirSync(join(directory, 'sub'), { recursive: true })

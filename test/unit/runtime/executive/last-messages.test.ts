@@ -30,13 +30,13 @@ describe('the last messages of a node that stops', () => {
     assert.equal(areSafe(), false)
   })
 
-  it('are reported if the node ends up alone', () => {
+  it('are reported as possibly lost if the node ends up alone', () => {
     const { network, outcome } = stopping()
     network.pass = (from, to) => (from === 2) === (to === 2)
     assert.deepEqual(outcome(), [true, [1, 3], [0, 1, 0]])
   })
 
-  it('are not reported for a member that stops too', () => {
+  it('are not reported as lost for a member that also stops', () => {
     const { network, members, outcome } = stopping()
     network.pass = () => true
     members[2]!.ring.leave(network.now)

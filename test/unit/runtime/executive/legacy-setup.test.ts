@@ -24,14 +24,14 @@ const member = (address: string) => `member {\nmemberaddr: ${address}\n}\n`
 const ring = (number: number, more: string) =>
   `interface {\nringnumber: ${number}\nbindnetaddr: 10.78.${number}.0\nmcastport: ${5405 + 2 * number}\n${more}}\n`
 
-describe('a file of 1.4 with two rings', () => {
+describe('a corosync 1.4 configuration file with two rings', () => {
   const members = (number: number) => [1, 2].map(node => member(`10.78.${number}.${node}`)).join('')
   const { rings, wire } = setUp(
     'totem {\nversion: 2\nsecauth: off\ntransport: udpu\nrrp_mode: active\n' +
       `${ring(0, members(0))}${ring(1, members(1))}}\n`,
   )
 
-  it('has an interface, a port and members of its own for each', () => {
+  it('gives each ring its own interface, port and members', () => {
     assert.deepEqual(
       rings.rings.map(({ transport, bindAddress, bindExact, port, blockUnlistedIps, members: others }) => ({
         transport,
@@ -49,7 +49,7 @@ describe('a file of 1.4 with two rings', () => {
     assert.equal(rings.redundancy.mode, 'active')
   })
 
-  it('makes node ids from addresses as 1.4 does', () => {
+  it('derives node ids from addresses as corosync 1.4 does', () => {
     assert.equal(rings.nodeId, 0x01004e0a)
     assert.equal(wire.name, '1.4')
     const own = wire.processorOfNode(rings.nodeId)
@@ -60,14 +60,14 @@ describe('a file of 1.4 with two rings', () => {
   })
 })
 
-describe('a file of 2.4 with a nodelist', () => {
+describe('a corosync 2.4 configuration file with a nodelist', () => {
   const node = (id: number) => `node {\nnodeid: ${id}\nring0_addr: 10.78.0.${id}\nring1_addr: 10.78.1.${id}\n}\n`
   const { rings, wire } = setUp(
     'totem {\nversion: 2\nwire: 2.4\nsecauth: off\ntransport: udpu\nrrp_mode: passive\n}\n' +
       `nodelist {\n${node(1)}${node(2)}}\n`,
   )
 
-  it('names the members of each ring by their node ids', () => {
+  it('identifies the members of each ring by their node ids', () => {
     const listed = rings.rings.map(({ members }) => members.map(({ nodeId, addresses }) => `${nodeId} ${addresses[0]}`))
     assert.deepEqual(listed, [
       ['1 10.78.0.1', '2 10.78.0.2'],
@@ -75,12 +75,12 @@ describe('a file of 2.4 with a nodelist', () => {
     ])
   })
 
-  it('tells the generation where they are before they are heard', () => {
+  it('gives the wire codec the address of each member before a packet arrives from it', () => {
     assert.equal(formatIp(wire.addressOf(wire.processorOfNode(2), 1)!), '10.78.1.2')
   })
 })
 
-describe('a multicast file of 2.4 whose nodelist has the first ring only', () => {
+describe('a corosync 2.4 multicast configuration whose nodelist covers only the first ring', () => {
   it('has no listed members on the second ring', () => {
     const node = (id: number) => `node {\nnodeid: ${id}\nring0_addr: 10.78.0.${id}\n}\n`
     const { rings } = setUp(

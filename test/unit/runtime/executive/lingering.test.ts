@@ -41,21 +41,21 @@ class Visits {
   }
 }
 
-describe('a token on a machine with several cores', () => {
-  it('takes along what a program asks after an answer', () => {
+describe('the short hold of the Totem token for a local client, on a multi-core machine', () => {
+  it('lets the same token visit carry the request that a client sends after a reply', () => {
     const visits = new Visits()
     for (const ms of visits.come(10)) assert.ok(ms >= 0.05 && ms < 0.1)
     assert.equal(visits.performed, 10)
   })
 
-  it('takes along two requests of a program that had its answer at once, and no third', () => {
+  it('lets one token visit carry at most two requests of a client that was answered immediately', () => {
     const visits = new Visits()
     visits.seconds = 5
     for (const ms of visits.come(2)) assert.ok(ms >= 0.1 && ms < 0.2, `${ms}`)
     assert.equal(visits.performed, 4)
   })
 
-  it('waits less and less often for one that does not ask', () => {
+  it('happens less and less often for a client that sends no further request', () => {
     const visits = new Visits()
     visits.answerMs = Number.POSITIVE_INFINITY
     const waits = visits.come(1000).filter(ms => ms > 0)
@@ -63,7 +63,7 @@ describe('a token on a machine with several cores', () => {
     assert.ok(waits.length < 12, `${waits.length}`)
   })
 
-  it('goes on waiting if that is mostly worth it', () => {
+  it('continues as long as it usually catches a request', () => {
     const visits = new Visits()
     visits.come(20)
     visits.answerMs = Number.POSITIVE_INFINITY

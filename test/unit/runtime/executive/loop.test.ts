@@ -56,8 +56,10 @@ function numbered(sequence: number, length: number): Uint8Array {
 }
 
 for (const offload of [true, false]) {
-  describe(`datagrams between loops, offload ${offload ? 'on' : 'off'}`, { skip: unless('binding') }, () => {
-    it('all arrive, whole and in order, whatever their sizes', async () => {
+  describe(`datagrams between native event loops, with UDP offload ${offload ? 'on' : 'off'}`, {
+    skip: unless('binding'),
+  }, () => {
+    it('all arrive intact and in order, whatever their sizes', async () => {
       const { nodes, loops } = await threeLoops(offload)
       const sizes = [1400, 1400, 1400, 64, 64, 9000, 1400, 8, 60000, 60000, 1472]
       const expected = [0, 0]
@@ -86,7 +88,7 @@ for (const offload of [true, false]) {
       assert.equal(loops[0]!.transport.stats.sendFailures, 0)
     })
 
-    it('a unicast leaves behind the multicasts that were queued before it', async () => {
+    it('keep their order when a unicast follows queued multicasts', async () => {
       const { nodes, loops } = await threeLoops(offload)
       const seen: number[] = []
       nodes[1]!.onReceive = (buf, off, len) => seen.push(len > 4 ? buf[off + 4]! : -1)
@@ -98,10 +100,10 @@ for (const offload of [true, false]) {
   })
 }
 
-describe('members that change', { skip: unless('binding') }, () => {
+describe("a change of the UDP transport's member list", { skip: unless('binding') }, () => {
   const hello = numbered(1, 40)
 
-  it('are sent to and heard from the moment they are known, and no longer than that', async () => {
+  it('applies at once to both sending and receiving, for added and removed members', async () => {
     const { nodes, loops } = await threeLoops(true)
     const [first, second, third] = loops
     const heard = nodes.map(node => {
@@ -133,7 +135,7 @@ describe('members that change', { skip: unless('binding') }, () => {
     assert.deepEqual(heard[2]?.sort(), ['127.0.0.1', '127.0.0.2'])
   })
 
-  it('that are dropped still get what was queued for them', async () => {
+  it('still sends a removed member the datagrams that were queued for it', async () => {
     const { nodes, loops } = await threeLoops(true)
     let received = 0
     nodes[2]!.onReceive = () => received++
@@ -143,7 +145,7 @@ describe('members that change', { skip: unless('binding') }, () => {
     assert.equal(received, 1)
   })
 
-  it('need not be listed where unlisted addresses are not blocked', async () => {
+  it('is not needed for a new sender if unlisted addresses are not blocked', async () => {
     const { nodes, loops } = await threeLoops(true)
     let received = 0
     nodes[0]!.onReceive = () => received++
@@ -160,8 +162,8 @@ describe('members that change', { skip: unless('binding') }, () => {
   })
 })
 
-describe('segmented sends', { skip: unless('binding') }, () => {
-  it('carry a burst in one system call per destination, and arrive in few', async () => {
+describe('sends with UDP segmentation offload', { skip: unless('binding') }, () => {
+  it('carry a burst in one system call per destination, which is received in a few calls', async () => {
     const { loops, nodes } = await threeLoops(true)
     let received = 0
     nodes[1]!.onReceive = () => received++
@@ -173,7 +175,7 @@ describe('segmented sends', { skip: unless('binding') }, () => {
     assert.equal(loops[1]!.transport.stats.receiveCalls, 1)
   })
 
-  it('are off when the configuration says so', async () => {
+  it('are not used if the configuration disables them', async () => {
     const { loops } = await threeLoops(false)
     for (let i = 0; i < 17; i++) loops[0]!.transport.multicast(numbered(i, 1400), 0, 1400)
     loops[0]!.turn(0)
@@ -181,8 +183,8 @@ describe('segmented sends', { skip: unless('binding') }, () => {
   })
 })
 
-describe('discarding input', { skip: unless('binding') }, () => {
-  it('drops the rest of what was read and what the kernel holds, and counts it', async () => {
+describe('discarding the input of the UDP transport', { skip: unless('binding') }, () => {
+  it('drops the datagrams that were already read and those in the kernel buffer, and counts them', async () => {
     const { loops, nodes } = await threeLoops(true)
     for (let i = 0; i < 10; i++) loops[0]!.transport.multicast(numbered(i, 200), 0, 200)
     loops[0]!.transport.multicast(numbered(10, 100), 0, 100)
@@ -207,8 +209,8 @@ describe('discarding input', { skip: unless('binding') }, () => {
   })
 })
 
-describe('sources', { skip: unless('binding') }, () => {
-  it('that no member has are rejected, whatever the port', async () => {
+describe('incoming datagrams of the UDP transport', { skip: unless('binding') }, () => {
+  it('are rejected if their source address belongs to no member, whatever the port', async () => {
     const port = await freePort()
     const node = new FakeNode()
     const unknownSender = new FakeNode()
@@ -229,7 +231,7 @@ describe('sources', { skip: unless('binding') }, () => {
     assert.deepEqual([refusal?.cause, refusal?.from, refusal?.listedAs], ['unknown node', '127.0.0.9', undefined])
   })
 
-  it('that join under the id of another node are noted, and heard all the same', async () => {
+  it('are recorded but still accepted if they are join messages with the id of another node', async () => {
     const port = await freePort()
     const node = new FakeNode()
     const addresses = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
@@ -258,7 +260,7 @@ describe('sources', { skip: unless('binding') }, () => {
     )
   })
 
-  it('are taken from anywhere with block_unlisted_ips off', async () => {
+  it('are accepted from any address with block_unlisted_ips off', async () => {
     const port = await freePort()
     const node = new FakeNode()
     const loop = makeLoop(node, {
@@ -276,8 +278,8 @@ describe('sources', { skip: unless('binding') }, () => {
   })
 })
 
-describe('a turn', { skip: unless('binding') }, () => {
-  it('starts the node once the socket is open, with the stored ring sequence', async () => {
+describe('an iteration of the native event loop', { skip: unless('binding') }, () => {
+  it('starts the node once the socket is open, with the stored ring sequence number', async () => {
     const node = new FakeNode()
     const ringId = new MemoryRingId()
     ringId.sequence = 77
@@ -296,7 +298,7 @@ describe('a turn', { skip: unless('binding') }, () => {
     assert.ok(waited > 200 && waited < 5000, `waited ${waited}`)
   })
 
-  it('wakes for the deadline of the node', async () => {
+  it("wakes up for the node's next timer", async () => {
     const { loops, nodes } = await threeLoops(true)
     // On a busy machine one wait may be late, but if all of several exceed the maximum wait, the deadline was ignored.
     const waits: number[] = []
@@ -310,7 +312,7 @@ describe('a turn', { skip: unless('binding') }, () => {
     assert.ok(Math.min(...waits) >= 15 && Math.min(...waits) < 200, waits.join())
   })
 
-  it('lets a ring of one turn a bounded number of times', async () => {
+  it('runs the timers of a single-node ring a bounded number of times', async () => {
     const { loops, nodes } = await threeLoops(true)
     nodes[0]!.deadline = 0
     nodes[0]!.onExpire = () => {}
@@ -318,7 +320,7 @@ describe('a turn', { skip: unless('binding') }, () => {
     assert.ok(nodes[0]!.expirations > 1 && nodes[0]!.expirations < 100)
   })
 
-  it('moves the heartbeat', async () => {
+  it('advances the heartbeat counter', async () => {
     const heartbeat = new Int32Array(new SharedArrayBuffer(4))
     const transport = unicastTransport(1, ['127.0.0.1'], await freePort())
     const loop = makeLoop(new FakeNode(), { transport, heartbeat })
@@ -327,7 +329,7 @@ describe('a turn', { skip: unless('binding') }, () => {
     assert.equal(heartbeat[0], 2)
   })
 
-  it('is ended by a wake-up', async () => {
+  it('stops waiting when it is woken', async () => {
     const { loops } = await threeLoops(true)
     let woken = 0
     const waker = loops[0]!.addWaker(() => woken++)
@@ -339,8 +341,8 @@ describe('a turn', { skip: unless('binding') }, () => {
   })
 })
 
-describe('further descriptors', { skip: unless('binding') }, () => {
-  it('have their handlers called, until they are taken away', async () => {
+describe('additional file descriptors in the native event loop', { skip: unless('binding') }, () => {
+  it('have their handlers called until they are removed', async () => {
     const { loops } = await threeLoops(true)
     const [first, second] = [openEventFd(), openEventFd()]
     const called: string[] = []
@@ -364,7 +366,7 @@ describe('further descriptors', { skip: unless('binding') }, () => {
   })
 })
 
-describe('leaving', { skip: unless('binding') }, () => {
+describe('a node that leaves the ring', { skip: unless('binding') }, () => {
   it('sends the leave message at once', async () => {
     const { loops, nodes } = await threeLoops(true)
     nodes[0]!.onLeave = () => loops[0]!.transport.multicast(numbered(5, 37), 0, 37)
@@ -379,10 +381,10 @@ describe('leaving', { skip: unless('binding') }, () => {
   })
 })
 
-describe('a refused system call', { skip: unless('binding') }, () => {
+describe('a failed system call in the UDP transport', { skip: unless('binding') }, () => {
   const refusal = (call: string) => sysError(Errno.ENOBUFS, call)
 
-  it('leaves the link as it was when interfaces cannot be listed', async () => {
+  it('leaves the link state unchanged if it was listing the interfaces', async () => {
     const { nodes, loops } = await threeLoops(true)
     const { list } = InterfaceMonitor.prototype
     InterfaceMonitor.prototype.list = () => {
@@ -401,7 +403,7 @@ describe('a refused system call', { skip: unless('binding') }, () => {
     assert.equal(seen, 1)
   })
 
-  it('is tried again when it concerns the sockets of the ring', async () => {
+  it('is retried if it concerns the sockets of the ring', async () => {
     const node = new FakeNode()
     const loop = makeLoop(node, { transport: unicastTransport(1, ['127.0.0.1'], await freePort()) })
     const { add } = EventPoll.prototype
@@ -420,8 +422,8 @@ describe('a refused system call', { skip: unless('binding') }, () => {
   })
 })
 
-describe('an address that is taken', { skip: unless('binding') }, () => {
-  it('is tried again and then named in the error', async () => {
+describe('binding the UDP transport to its address', { skip: unless('binding') }, () => {
+  it('is retried while the address is in use, and then fails with an error that names it', async () => {
     const port = await freePort()
     const first = makeLoop(new FakeNode(), { transport: unicastTransport(1, ['127.0.0.1'], port) })
     first.turn(0)
@@ -442,7 +444,7 @@ describe('an address that is taken', { skip: unless('binding') }, () => {
     assert.equal(node.startedWith, undefined)
   })
 
-  it('is had when it becomes free in time', async () => {
+  it('succeeds if the address becomes free in time', async () => {
     const port = await freePort()
     const first = makeLoop(new FakeNode(), { transport: unicastTransport(1, ['127.0.0.1'], port) })
     first.turn(0)
@@ -455,7 +457,7 @@ describe('an address that is taken', { skip: unless('binding') }, () => {
     assert.equal(node.startedWith, 0)
   })
 
-  it('that no interface has is an error', () => {
+  it('fails if no interface has the address', () => {
     let now = 0
     const loop = makeLoop(new FakeNode(), { transport: unicastTransport(1, ['192.0.2.77'], 5405), clock: () => now })
     assert.throws(
@@ -485,8 +487,8 @@ for (const [what, group] of [
   ['multicast', '239.192.77.1'],
   ['broadcast', '255.255.255.255'],
 ] as const) {
-  describe(`udp with ${what}`, { skip: unless('binding') }, () => {
-    it('sends once for everybody and hears nothing of itself', async () => {
+  describe(`the udp transport with ${what}`, { skip: unless('binding') }, () => {
+    it('sends one datagram for all members, and does not receive its own', async () => {
       const { nodes, loops } = await udpLoops(group, true)
       const seen: string[] = []
       nodes[0]!.onReceive = () => assert.fail('its own message came back')
@@ -499,7 +501,7 @@ for (const [what, group] of [
       assert.equal(loops[0]!.transport.stats.sendCalls, 1)
     })
 
-    it('acts on a token only after the multicasts that wait', async () => {
+    it('processes a token only after the pending multicasts', async () => {
       const { nodes, loops } = await udpLoops(group, true)
       const seen: number[] = []
       nodes[1]!.onReceive = (_buf, _off, len) => seen.push(len)
@@ -511,7 +513,7 @@ for (const [what, group] of [
       assert.deepEqual(seen, [...Array.from({ length: 40 }, (_, i) => 1000 + i), 70])
     })
 
-    it('discards tokens that wait along with the multicasts', async () => {
+    it('discards pending tokens along with the pending multicasts', async () => {
       const { nodes, loops } = await udpLoops(group, true)
       let received = 0
       let discarded = 0
@@ -530,7 +532,7 @@ for (const [what, group] of [
   })
 }
 
-describe('udp without a nodelist', { skip: unless('binding') }, () => {
+describe('the udp transport without a nodelist', { skip: unless('binding') }, () => {
   it('learns from a join message where to send tokens', async () => {
     const { nodes, loops } = await udpLoops('239.192.77.2', false)
     const join = '70c0030300010000000000000001000000010000000000000009000000000000000' + '1000000'

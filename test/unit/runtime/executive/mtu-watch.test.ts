@@ -68,8 +68,8 @@ class Fixture {
 
 const carries = (mtu: number) => (probe: MtuProbe) => probe.bytes <= mtu
 
-describe('a healthy ring', () => {
-  it('causes no probe and no wake-up', () => {
+describe('the MTU monitor on a healthy ring', () => {
+  it('sends no probe and causes no wake-up', () => {
     const fixture = new Fixture()
     fixture.take({ kind: 'recoveryEntered', ring: RING, window: 0 }, { kind: 'operationalEntered', ring: RING })
     fixture.take({ kind: 'synchronised' })
@@ -80,8 +80,8 @@ describe('a healthy ring', () => {
   })
 })
 
-describe('a network that drops large packets', () => {
-  it('is reported once, with the nodes behind it and a netmtu that also fits recovery', () => {
+describe('a network path that drops large packets', () => {
+  it('is reported once, with the affected nodes and a netmtu value that also fits recovery messages', () => {
     const fixture = new Fixture()
     fixture.answers = probe => probe.address !== '10.0.0.3' || probe.bytes <= 1450
     assert.deepEqual(fixture.stall(120_000), [
@@ -89,7 +89,7 @@ describe('a network that drops large packets', () => {
     ])
   })
 
-  it('is measured to the byte, even if it also loses packets at random', () => {
+  it('has its MTU measured to the byte, even if it also loses packets at random', () => {
     const losses = fc.array(fc.constantFrom(false, false, true), { minLength: 97, maxLength: 97 })
     fc.assert(
       fc.property(fc.integer({ min: 200, max: 8999 }), losses, (mtu, lost) => {
@@ -104,7 +104,7 @@ describe('a network that drops large packets', () => {
     )
   })
 
-  it('is found when the services of a new ring do not synchronise, even without a nodelist', () => {
+  it('is detected when the services of a new ring do not synchronise, even without a nodelist', () => {
     const fixture = new Fixture({ transport: 'udp' }, [])
     fixture.map.set('runtime.totem.wire', { type: 'str', value: '1.4' })
     fixture.answers = carries(1300)
@@ -114,7 +114,7 @@ describe('a network that drops large packets', () => {
     assert.match(fixture.lines.join(), /reach node 5, .* 1300 bytes.* totem\.netmtu to 1183 /)
   })
 
-  it('is found when a C daemon serves the requests of this node, which therefore never come back', () => {
+  it("is detected from an overdue message when a C daemon consumes this node's retransmit requests", () => {
     const fixture = new Fixture()
     fixture.answers = carries(1280)
     fixture.take({ kind: 'messageOverdue' })
@@ -122,7 +122,7 @@ describe('a network that drops large packets', () => {
     assert.match(fixture.lines.join(), /path MTU is 1280 bytes/)
   })
 
-  it('is found when only the commit token is too large', () => {
+  it('is detected when only the commit token is too large', () => {
     const fixture = new Fixture()
     fixture.answers = carries(1000)
     fixture.take({ kind: 'gatherEntered', reason: 'tokenLostInCommit' })
@@ -130,20 +130,20 @@ describe('a network that drops large packets', () => {
     assert.match(fixture.lines.join(), /reach nodes 2, 3, .* 1000 bytes/)
   })
 
-  it('is found when only the wrapped frames of recovery are too large', () => {
+  it('is detected when only the encapsulated recovery messages are too large', () => {
     const fixture = new Fixture({ netMtu: 1400 })
     fixture.answers = carries(1400)
     fixture.state = 'recovery'
     assert.match(fixture.stall(20_000).join(), /totem\.netmtu to 1372 /)
   })
 
-  it('needs a repair if no setting is small enough', () => {
+  it('is reported as needing repair if no netmtu value is small enough', () => {
     const fixture = new Fixture()
     fixture.answers = carries(590)
     assert.match(fixture.stall(20_000).join(), /No value of totem\.netmtu is small enough/)
   })
 
-  it('is forgotten after the repair, and the probes stop', () => {
+  it('is no longer reported after the repair, and the probes stop', () => {
     const fixture = new Fixture()
     fixture.answers = carries(1400)
     fixture.stall(20_000)
@@ -153,7 +153,7 @@ describe('a network that drops large packets', () => {
     assert.deepEqual([fixture.watch.nextDeadline(), fixture.isOpen], [Number.POSITIVE_INFINITY, false])
   })
 
-  it('is named as the probable cause where ICMP is blocked', () => {
+  it('is reported as the probable cause if ICMP is blocked', () => {
     const fixture = new Fixture()
     fixture.answers = () => false
     assert.deepEqual(fixture.stall(10_000), [])
@@ -163,8 +163,8 @@ describe('a network that drops large packets', () => {
   })
 })
 
-describe('other faults', () => {
-  it('random loss is not reported', () => {
+describe('the MTU monitor reports no MTU problem', () => {
+  it('for random packet loss', () => {
     const fixture = new Fixture()
     let count = 0
     fixture.answers = () => ++count % 5 < 2
@@ -173,7 +173,7 @@ describe('other faults', () => {
     assert.ok(fixture.probes.length > 0)
   })
 
-  it('requests that repeat while the token is lost too are not reported where ICMP is blocked', () => {
+  it('for repeated retransmit requests while the token is also being lost and ICMP is blocked', () => {
     const fixture = new Fixture()
     fixture.answers = () => false
     fixture.stall(5000)
@@ -181,7 +181,7 @@ describe('other faults', () => {
       assert.deepEqual([fixture.stall(8000), fixture.stall(1, { kind: 'tokenResent' })], [[], []])
   })
 
-  it('messages that arrive after many quick retransmissions are not reported', () => {
+  it('for messages that arrive after many quick retransmissions', () => {
     const fixture = new Fixture({ transport: 'udp' })
     for (let seq = 1; seq < 100; seq++, fixture.pass(100)) {
       for (let i = 0; i < 40; i++) fixture.take({ kind: 'retransmitList', seqs: [seq] })
@@ -189,7 +189,7 @@ describe('other faults', () => {
     assert.deepEqual(fixture.lines, [])
   })
 
-  it('a node that dies during the measurement is not reported', () => {
+  it('for a node that dies during the measurement', () => {
     const fixture = new Fixture({}, [1, 2])
     fixture.answers = ({ bytes }) => bytes < 1500 && fixture.probes.length < 20
     fixture.take({ kind: 'gatherEntered', reason: 'tokenLostInCommit' })
@@ -198,8 +198,8 @@ describe('other faults', () => {
   })
 })
 
-describe('knet', () => {
-  it('reports its own measurement once the link loses no pings, and needs no ICMP', () => {
+describe('the MTU monitor on knet', () => {
+  it("reports knet's own measurement once the link loses no pings, and needs no ICMP", () => {
     const fixture = new Fixture({ transport: 'knet' })
     fixture.link = { connected: true, loss: 60, blackHoleMtu: 1380 }
     assert.deepEqual(fixture.stall(60_000), [])
@@ -210,7 +210,7 @@ describe('knet', () => {
     assert.deepEqual(fixture.probes, [])
   })
 
-  it('is probed at the size of totem.knet_mtu if that is set', () => {
+  it('probes at the size of totem.knet_mtu if that is set', () => {
     const fixture = new Fixture({ transport: 'knet', netMtu: 65536 })
     fixture.map.set('totem.knet_mtu', { type: 'u32', value: 9000 })
     fixture.answers = carries(1500)

@@ -18,14 +18,14 @@ function start(hasBacklog: boolean) {
   return { drain, drops, finish }
 }
 
-describe('the multicasts at a shutdown', () => {
-  it('are served while they keep coming, whatever else clients request', () => {
+describe('the pending client multicasts at a daemon shutdown', () => {
+  it('are sent as long as more keep arriving, whatever else clients request', () => {
     const { drops, finish } = start(false)
     const end = finish(now => assert.ok(!drops(now < 100 ? undefined : joinRequest(Buffer.from('g'), 7, 0))))
     assert.ok(end > 105 && end < 120)
   })
 
-  it('are not considered finished after a pause of the daemon', () => {
+  it('are not considered finished merely because the daemon was paused', () => {
     const { drain } = start(false)
     drain.work(500)
     assert.ok(!drain.isFinished)

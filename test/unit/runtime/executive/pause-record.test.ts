@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { PauseRecord } from '../../../../src/runtime/executive/pause-record.js'
 
-it('shows a pause to another thread, before and after the node resumes', t => {
+it("the pause record makes a node's pause visible to another thread, before and after the node resumes", t => {
   let nowMs = 50_000
   t.mock.method(process.hrtime, 'bigint', () => BigInt(nowMs * 1e6))
   const slots = new BigInt64Array(3)

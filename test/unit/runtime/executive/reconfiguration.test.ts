@@ -85,8 +85,8 @@ class Fixture {
   }
 }
 
-describe('a timer that a program writes into the map', () => {
-  it('applies at once, with all that follows from it', () => {
+describe('a Totem setting that a client writes to cmap', () => {
+  it('applies at once, together with the values derived from it', () => {
     const fixture = new Fixture({ 'totem.token': u32(1000) })
     fixture.map.set('totem.token', u32(2000))
     const [parameters] = fixture.parameters
@@ -98,14 +98,14 @@ describe('a timer that a program writes into the map', () => {
     assert.equal(fixture.map.getNumber('runtime.config.totem.consensus', 'u32'), 2400)
   })
 
-  it('counts the nodes of the list', () => {
+  it('is scaled by the number of nodes in the nodelist, if it is the token timeout', () => {
     const fixture = new Fixture()
     for (let i = 0; i < 4; i++) fixture.map.set(`nodelist.node.${i}.ring0_addr`, str(`10.0.0.${i}`))
     fixture.map.set('totem.token', u32(1000))
     assert.equal(fixture.parameters.at(-1)?.tokenTimeoutMs, 1000 + 2 * 650)
   })
 
-  it('that is deleted, or has the wrong type, is the default again', () => {
+  it('reverts to the default if it is deleted, or has the wrong type', () => {
     const fixture = new Fixture({ 'totem.token': u32(1000) })
     fixture.map.set('totem.token', str('2000'))
     fixture.map.set('totem.token', u32(2000))
@@ -116,7 +116,7 @@ describe('a timer that a program writes into the map', () => {
     )
   })
 
-  it('that cannot be is told, and changes nothing', () => {
+  it('is logged as an error and changes nothing if its value is invalid', () => {
     const fixture = new Fixture({ 'totem.token': u32(1000) })
     fixture.map.set('totem.token', u32(50))
     assert.deepEqual(fixture.parameters, [])
@@ -126,7 +126,7 @@ describe('a timer that a program writes into the map', () => {
     ])
   })
 
-  it('is told apart from what the file says', () => {
+  it('is distinguished from the value in the configuration file', () => {
     const fixture = new Fixture({ 'totem.token': u32(1000) })
     const stats = new StatsMap()
     fixture.reconfiguration.defineStats(stats)
@@ -137,7 +137,7 @@ describe('a timer that a program writes into the map', () => {
     assert.deepEqual(stats.get(EXPLAIN_FILE_TOTEM), str('{"join":60,"token":2000}'))
   })
 
-  it('waits until a reload is over', () => {
+  it('is not applied until a reload in progress has finished', () => {
     const fixture = new Fixture()
     fixture.map.set(RELOAD_TOTEM_KEY, u8(1))
     fixture.map.set('totem.token', u32(1500))
@@ -150,7 +150,7 @@ describe('a timer that a program writes into the map', () => {
     )
   })
 
-  it('of the transport goes to the transport', () => {
+  it('is passed to the transport if it belongs to the transport', () => {
     const fixture = new Fixture()
     fixture.map.set('totem.block_unlisted_ips', str('no'))
     fixture.map.set('totem.downcheck', u32(200))
@@ -161,11 +161,11 @@ describe('a timer that a program writes into the map', () => {
   })
 })
 
-describe('log settings in the map', () => {
+describe('logging settings written to cmap', () => {
   const told = (fixture: Fixture) =>
     fixture.logging.map(entries => entries.map(({ key, value }) => `${key}=${value.value}`))
 
-  it('are told once per turn, all of them', () => {
+  it('are passed to the logger all together, once per event loop iteration', () => {
     const fixture = new Fixture({ 'logging.to_syslog': str('no') })
     assert.equal(fixture.reconfiguration.nextDeadline(), Number.POSITIVE_INFINITY)
     fixture.map.set('logging.debug', str('on'))
@@ -177,7 +177,7 @@ describe('log settings in the map', () => {
     assert.deepEqual(told(fixture), [['logging.debug=on', 'logging.timestamp=off', 'logging.to_syslog=no']])
   })
 
-  it('that are as before are not told, nor are values of other types', () => {
+  it('are not passed to the logger if they are unchanged, or have another type', () => {
     const fixture = new Fixture({ 'logging.debug': str('off') })
     fixture.map.set('logging.debug', str('on'))
     fixture.map.set('logging.debug', str('off'))
@@ -186,7 +186,7 @@ describe('log settings in the map', () => {
     assert.deepEqual(told(fixture), [])
   })
 
-  it('wait until a reload is over', () => {
+  it('are not applied until a reload in progress has finished', () => {
     const fixture = new Fixture()
     fixture.map.set(RELOAD_TOTEM_KEY, u8(1))
     fixture.map.set('logging.debug', str('on'))
@@ -198,13 +198,13 @@ describe('log settings in the map', () => {
   })
 })
 
-describe('keys of packets', () => {
+describe('reloaded packet encryption keys', () => {
   const keyed = (cipher: string, byte: number) => ({
     ...nodes(1, 2, 3),
     crypto: { model: 'nss', cipher, hash: 'sha256', key: new Uint8Array(128).fill(byte) },
   })
 
-  it('go to the transport in their phases, unless they are the same', () => {
+  it('are passed to the transport in three phases (load, activate, clean up), unless they are unchanged', () => {
     const { reconfiguration, keys, log } = new Fixture()
     assert.equal(reconfiguration.loadCrypto(nodes(1, 2, 3)), false)
     assert.equal(reconfiguration.loadCrypto(keyed('aes256', 1)), true)
@@ -222,8 +222,8 @@ describe('keys of packets', () => {
   })
 })
 
-describe('a list of nodes that changes', () => {
-  it('lets new nodes in at once', () => {
+describe('a nodelist change at runtime', () => {
+  it('admits new nodes at once', () => {
     const fixture = new Fixture()
     fixture.reconfiguration.apply(nodes(1, 2, 3, 4))
     assert.deepEqual(fixture.members, ['1 2 3 4'])
@@ -231,7 +231,7 @@ describe('a list of nodes that changes', () => {
     assert.deepEqual(fixture.members, ['1 2 3 4'])
   })
 
-  it('cuts off those who are not in it when this node has said what it had to say', () => {
+  it('disconnects removed nodes once this node has sent its pending messages', () => {
     const fixture = new Fixture()
     fixture.sent = false
     fixture.reconfiguration.apply(nodes(1, 2, 4))
@@ -244,7 +244,7 @@ describe('a list of nodes that changes', () => {
     assert.equal(fixture.reconfiguration.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 
-  it('cuts them off after a moment when the ring takes nothing', () => {
+  it('disconnects removed nodes after a short timeout if the ring accepts no messages', () => {
     const fixture = new Fixture()
     fixture.sent = false
     fixture.reconfiguration.apply(nodes(1, 2))
@@ -257,7 +257,7 @@ describe('a list of nodes that changes', () => {
     assert.deepEqual(fixture.members, ['1 2 3', '1 2'])
   })
 
-  it('and changes back in between keeps everybody', () => {
+  it('keeps all nodes if it is reverted before the removed nodes are disconnected', () => {
     const fixture = new Fixture()
     fixture.sent = false
     fixture.reconfiguration.apply(nodes(1, 2))
@@ -267,7 +267,7 @@ describe('a list of nodes that changes', () => {
     assert.deepEqual(fixture.members.at(-1), '1 2 3')
   })
 
-  it('is refused when a node in it would have another address', () => {
+  it('is refused if it changes the address of an existing node', () => {
     const fixture = new Fixture()
     const moved = { ...nodes(1, 2, 3), nodes: [{ nodeId: 3, addresses: ['10.0.0.33'] }] }
     assert.match(fixture.reconfiguration.refuses(moved) ?? '', /must be deleted and recreated/)
@@ -277,7 +277,7 @@ describe('a list of nodes that changes', () => {
     assert.equal(fixture.reconfiguration.refuses(nodes(1, 3, 9)), undefined)
   })
 
-  it('is refused when a link in it would have another protocol', () => {
+  it('is refused if it changes the protocol of an existing link', () => {
     const listed = (link: number) => [`nodelist.node.0.ring${link}_addr`, str(`10.0.${link}.1`)] as const
     const protocol = ['totem.interface.1.knet_transport', str('sctp')] as const
     const file = (...keys: readonly (readonly [string, MapValue])[]) => ({
@@ -296,24 +296,24 @@ describe('a list of nodes that changes', () => {
     assert.match(sctp.reconfiguration.refuses(file(...both)) ?? '', /must be deleted and recreated/)
   })
 
-  it('forgets the address of a node that was not in it', () => {
+  it('lets a removed node return later with another address', () => {
     const fixture = new Fixture()
     fixture.reconfiguration.apply(nodes(1, 2))
     const moved = { ...nodes(1, 2), nodes: [...nodes(1, 2).nodes, { nodeId: 3, addresses: ['10.0.0.33'] }] }
     assert.equal(fixture.reconfiguration.refuses(moved), undefined)
   })
 
-  it('that is empty leaves membership open', () => {
+  it('leaves the membership open to any node if the new list is empty', () => {
     const fixture = new Fixture()
     fixture.reconfiguration.apply(nodes())
     assert.deepEqual(fixture.members, [])
   })
 })
 
-describe('the status of a node', () => {
+describe('the node status on a transport other than knet', () => {
   const { links } = new Fixture().reconfiguration
 
-  it('is that of the membership, with the address of the node where C daemons have it', () => {
+  it("reflects the membership, with the node's address in the same field as on C daemons", () => {
     assert.deepEqual(links.nodeStatus(2), {
       reachable: true,
       remote: false,
@@ -337,7 +337,7 @@ describe('the status of a node', () => {
     assert.deepEqual(links.nodeStatus(9)?.links, [])
   })
 
-  it('has addresses as bytes, and one link', () => {
+  it('has addresses as bytes, and a single link', () => {
     assert.deepEqual(links.nodeAddresses(3), [Uint8Array.of(10, 0, 0, 3)])
     assert.deepEqual(links.nodeAddresses(9), [])
     assert.deepEqual(links.ringStatus(), [{ name: '0 10.0.0.1', status: 'OK' }])

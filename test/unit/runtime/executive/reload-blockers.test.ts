@@ -18,7 +18,7 @@ function blocker(before: ConfigMap, after: ConfigMap): string | undefined {
 
 const link = (number: number, lines: string) => `interface {\nlinknumber: ${number}\n${lines}\n}`
 
-describe('a value that knet rejects', () => {
+describe('a configuration value that knet rejects', () => {
   for (const [totem, reason] of [
     ['knet_mtu: 65536', /totem\.knet_mtu is 65536; the maximum is 65535$/],
     ['knet_pmtud_interval: 86401', /totem\.knet_pmtud_interval is 86401; the range is 1 to 86400 s$/],
@@ -26,14 +26,14 @@ describe('a value that knet rejects', () => {
     [link(0, 'knet_pong_count: 256'), /knet_pong_count is 256; the maximum is 255$/],
     [`token: 300\n${link(0, 'knet_pong_count: 200')}`, /too short for 200 pings on link 0$/],
   ] as const) {
-    it(`refuses a reload that introduces it, but none that keeps it: ${reason.source}`, () => {
+    it(`fails a reload that introduces it, but not one that leaves it unchanged: ${reason.source}`, () => {
       assert.match(blocker(mapWith(''), mapWith(totem)) ?? '', reason)
       assert.equal(blocker(mapWith(totem), mapWith(`${totem}\njoin: 60`)), undefined)
     })
   }
 })
 
-describe('a reload on knet', () => {
+describe('a configuration reload on knet', () => {
   it('is refused if it adds a link over sctp', () => {
     const second = 'ring1_addr: 127.0.0.2'
     const sctp = mapWith(link(1, 'knet_transport: sctp'), second)
@@ -42,13 +42,13 @@ describe('a reload on knet', () => {
     assert.equal(blocker(mapWith(''), mapWith('', second)), undefined)
   })
 
-  it('is refused if this host does not have its compression model', () => {
+  it('is refused if this host lacks the configured compression model', () => {
     const unknown = mapWith('')
     unknown.set('totem.knet_compression_model', { type: 'str', value: 'brotli' })
     assert.match(blocker(mapWith(''), unknown) ?? '', /unknown compression model 'brotli'/)
   })
 
-  it('is accepted with values that knet takes, even unwise ones', () => {
+  it('is accepted with any values that knet accepts, even unwise ones', () => {
     const unwise = mapWith(link(0, 'knet_ping_interval: 900\nknet_ping_timeout: 800'))
     assert.equal(blocker(mapWith(''), unwise), undefined)
   })

@@ -15,7 +15,7 @@ afterEach(() => rmSync(folder, { recursive: true }))
 const hex = (path: string) => readFileSync(path).toString('hex')
 
 describe('the ring-id file', () => {
-  it('is created at once, for its owner alone, with sequence 0', () => {
+  it('is created at once, accessible only to its owner, with sequence number 0', () => {
     const file = new RingIdFile(folder, 'ringid_4000000000')
     assert.equal(file.sequence, 0)
     assert.equal(file.path, join(folder, 'ringid_4000000000'))
@@ -24,7 +24,7 @@ describe('the ring-id file', () => {
     file.close()
   })
 
-  it('holds eight bytes in the order of this host', () => {
+  it('holds eight bytes in host byte order', () => {
     const file = new RingIdFile(folder, 'ringid_1')
     file.write(0x15)
     assert.equal(hex(file.path), '1500000000000000')
@@ -41,7 +41,7 @@ describe('the ring-id file', () => {
     ['short', '15000000000000'],
     ['beyond what can be counted', 'ffffffffffffffff'],
   ] as const) {
-    it(`that is ${what} counts as 0 and is made good`, () => {
+    it(`is read as 0 and repaired if it is ${what}`, () => {
       const path = join(folder, 'ringid_1')
       writeFileSync(path, Buffer.from(content, 'hex'))
       const file = new RingIdFile(folder, 'ringid_1')
@@ -51,7 +51,7 @@ describe('the ring-id file', () => {
     })
   }
 
-  it('that cannot be created is fatal, with the exit code of the C daemon', () => {
+  it('causes a fatal error, with the exit code of the C daemon, if it cannot be created', () => {
     const file = join(folder, 'file')
     writeFileSync(file, '')
     for (const stateDir of [join(folder, 'missing'), file]) {
@@ -63,7 +63,7 @@ describe('the ring-id file', () => {
     }
   })
 
-  it('in a directory that is read-only is fatal', () => {
+  it('causes a fatal error if its directory is read-only', () => {
     const stateDir = join(folder, 'state')
     mkdirSync(stateDir)
     chmodSync(stateDir, 0o555)
@@ -78,7 +78,7 @@ describe('the ring-id file', () => {
     }
   })
 
-  it('that cannot be written any more is fatal', { skip: unless('/dev/full') }, () => {
+  it('causes a fatal error if it can no longer be written', { skip: unless('/dev/full') }, () => {
     symlinkSync('/dev/full', join(folder, 'ringid_1'))
     assert.throws(() => new RingIdFile(folder, 'ringid_1'), { code: 'RING_ID_FILE' })
   })

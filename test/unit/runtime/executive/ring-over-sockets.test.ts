@@ -30,8 +30,8 @@ function nodeOf(nodeId: number, output: NodeOutput): ClusterNode {
   return new ClusterNode({ config, output, random: Math.random })
 }
 
-describe('three nodes on two kinds of driver', { skip: unless('binding') }, () => {
-  it('form a ring, deliver everything in one order, and part', async () => {
+describe('three nodes on the native and node:dgram drivers', { skip: unless('binding') }, () => {
+  it('form a ring, deliver all messages in one order, and leave', async () => {
     const port = await freePort()
     const options = (nodeId: number): DriverOptions => ({
       transport: unicastTransport(nodeId, addresses, port),

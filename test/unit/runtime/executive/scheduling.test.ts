@@ -45,23 +45,23 @@ function apply(what: SchedulingConfiguration, setting: Setting) {
 }
 
 describe('realtime scheduling', () => {
-  it('that works needs nothing else, and ignores the priority', () => {
+  it('needs no other step if it succeeds, and then ignores the priority setting', () => {
     const { calls, lines, realtime } = apply({ ...wish, priority: 'max' }, { roundRobin: [0] })
     assert.deepEqual(calls, ['rr'])
     assert.deepEqual(lines, [])
     assert.equal(realtime, true)
   })
-  it('is tried again in the root group when that is automatic', () => {
+  it('is retried in the root cgroup if move_to_root_cgroup is auto', () => {
     const { calls, lines, realtime } = apply(wish, { roundRobin: [EPERM, 0] })
     assert.deepEqual(calls, ['rr', 'move', 'rr'])
     assert.deepEqual(lines, [])
     assert.equal(realtime, true)
   })
-  it('moves first when told to, and never when told not to', () => {
+  it('moves to the root cgroup first if move_to_root_cgroup is yes, and never if it is no', () => {
     assert.deepEqual(apply({ ...wish, moveToRootCgroup: 'yes' }, { roundRobin: [0] }).calls, ['move', 'rr'])
     assert.deepEqual(apply({ ...wish, moveToRootCgroup: 'no' }, { roundRobin: [EPERM] }).calls, ['rr', 'nice -20'])
   })
-  it('that an ordinary user may not have is said, line by line', () => {
+  it('logs each failed step if an unprivileged user may not have it', () => {
     const { calls, lines, realtime } = apply(wish, { roundRobin: [EPERM, EPERM], moved: false, nice: EACCES })
     assert.deepEqual(calls, ['rr', 'move', 'rr', 'nice -20'])
     assert.deepEqual(lines, [
@@ -71,7 +71,7 @@ describe('realtime scheduling', () => {
     ])
     assert.equal(realtime, false)
   })
-  it('switched off sets the priority, if there is one', () => {
+  it('is replaced by the configured priority, if any, when it is switched off', () => {
     assert.deepEqual(apply({ ...wish, roundRobin: false }, { roundRobin: [] }).calls, [])
     assert.deepEqual(apply({ ...wish, roundRobin: false, priority: 'max' }, { roundRobin: [] }).calls, ['nice -20'])
     assert.deepEqual(apply({ ...wish, roundRobin: false, priority: 'min' }, { roundRobin: [] }).calls, ['nice 19'])
@@ -97,7 +97,7 @@ describe('the move to the root control group', () => {
       rmSync(mount, { recursive: true })
     })
 
-  it('fails where there is no such group', () => {
+  it('fails if there is no such group', () => {
     assert.equal(moveToRootCgroup(4711, join(tmpdir(), 'no-such-mount')), false)
   })
 })

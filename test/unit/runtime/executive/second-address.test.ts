@@ -8,7 +8,7 @@ import { peersAmong } from '../../../../src/runtime/net/transport.js'
 const NEVER = Number.POSITIVE_INFINITY
 const formed = (joined: number[] = [], left: number[] = []) => ({ kind: 'membershipFormed', joined, left }) as never
 
-describe('a new address on ring 1', () => {
+describe("a node's new address on its second ring (ring 1)", () => {
   it('is announced once the membership has settled', () => {
     const second = new SecondAddress(NO_ADDRESS, () => undefined)
     second.totemEvent(0, formed([1]))
@@ -33,8 +33,8 @@ describe('a new address on ring 1', () => {
   })
 })
 
-describe('the peers in a member list', () => {
-  it('never get the id of this node, whatever its place in the list', () => {
+describe('the peers in a list of member addresses', () => {
+  it('are never assigned the id of this node, whatever its position in the list', () => {
     const peers = peersAmong(['10.0.0.1', '10.0.0.2', '10.0.0.3', NO_ADDRESS], '10.0.0.3', 1)
     assert.deepEqual(peers, [
       { nodeId: 5, addresses: ['10.0.0.1'] },

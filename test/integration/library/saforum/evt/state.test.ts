@@ -53,7 +53,7 @@ class Channels {
   }
 }
 
-describe('event channels', () => {
+describe('SA Forum event channels', () => {
   it('are created only with the create flag, and persist after the last close', () => {
     const channels = new Channels()
     assert.equal(channels.open('a', 1, { canCreate: false }), 0)
@@ -84,7 +84,7 @@ describe('event channels', () => {
     assert.deepEqual(channels.told, ['+x', '-x', '+y', '-y', 'closed 1:1'])
   })
 
-  it('can be reopened by clients that were declared gone, even after an unlink', () => {
+  it('can be reopened by clients that were presumed lost, even after an unlink', () => {
     const channels = new Channels()
     const channel = channels.open('a', 1)
     channels.open('a', 1, { node: 2 })
@@ -102,7 +102,7 @@ describe('event channels', () => {
   })
 })
 
-describe('retained events', () => {
+describe('retained SA Forum events', () => {
   it('are kept in their order until they are cleared or expire', () => {
     const channels = new Channels()
     const channel = channels.open('a', 1)
@@ -117,7 +117,7 @@ describe('retained events', () => {
     assert.equal(channels.retained(channel), '')
   })
 
-  it('have increasing ids that identify their node and outlive its clients', () => {
+  it('have increasing ids that identify their node, and keep increasing after its clients exit', () => {
     const channels = new Channels()
     const channel = channels.open('a', 1)
     assert.equal(channels.publish(channel, 'x'), (1n << 32n) + 1001n)
@@ -128,7 +128,7 @@ describe('retained events', () => {
     assert.equal(next.publish(channel, 'y', 0n, 2 ** 32 - 1), ((2n ** 32n - 1n) << 32n) + 1001n)
   })
 
-  it('have a cost that does not grow with their number', () => {
+  it('take the same time per operation regardless of their number', () => {
     const time = (count: number) => {
       const channels = new Channels()
       const channel = channels.open('a', 1)
@@ -151,7 +151,7 @@ describe('retained events', () => {
   })
 })
 
-describe('the state of event channels', () => {
+describe('the state machine of SA Forum event channels', () => {
   it('behaves identically after a restore from a snapshot', () => {
     const channels = new Channels()
     const a = channels.open('a', 1)
@@ -250,7 +250,7 @@ describe('the state of event channels', () => {
   })
 })
 
-describe('the filters of a subscription', () => {
+describe('the filters of an event subscription', () => {
   const [PREFIX, SUFFIX, EXACT, ALL] = [1, 2, 3, 4] as const
   const matches = (filters: readonly (readonly [SaEvtEventFilterTypeT, string])[], patterns: readonly string[]) =>
     filtersMatch(
@@ -284,7 +284,7 @@ describe('the filters of a subscription', () => {
   })
 })
 
-describe('the queue of a slow subscriber', () => {
+describe('the event queue of a slow subscriber', () => {
   const fill = (queue: DeliveryQueue<string>, count: number, priority: number) =>
     Array.from({ length: count }, (_, n) => queue.push(`${priority}.${n}`, priority, () => 'lost')).filter(
       item => item !== undefined,
@@ -323,7 +323,7 @@ describe('the queue of a slow subscriber', () => {
 })
 
 describe('reserved event ids', () => {
-  it('need level 5, are assigned to no other event, and keep the copies of older clients consistent', () => {
+  it('need feature level 5, are assigned to no other event, and keep the state copies of older clients consistent', () => {
     const [channels, older] = [new Channels(), new Channels()]
     const channel = channels.open('a', 1)
     older.open('a', 1)

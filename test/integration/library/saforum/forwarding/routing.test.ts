@@ -70,7 +70,7 @@ async function subscribe(delivered: (subscription: number, event: bigint) => voi
 for (const place of ['embedded', 'thin'] as const) {
   describe(`a client of the SA Forum services (${place})`, () => {
     it(
-      'reads into its own buffers, and writes a long vector',
+      'reads a checkpoint into its own buffers, and writes a long I/O vector',
       scenario('sa checkpoints', place, async () => {
         const [service, handle] = await openCheckpoint()
         const dataBuffer = bytes(0, 0)
@@ -84,7 +84,7 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
-      'gets the checkpoint version that it asks for, and the functions of B.02',
+      'gets the checkpoint API version that it requests, and the functions of version B.02',
       scenario('sa checkpoints', place, async () => {
         for (const version of [VERSION, { ...VERSION, majorVersion: 2, minorVersion: 2 }]) {
           const { ckptHandle = 0n, ...result } = await sa.saCkptInitialize({}, { ...version, minorVersion: 1 })
@@ -101,7 +101,7 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
-      'gets the limits of events B.03, and frees patterns',
+      'can read the limits of event API version B.03, and free patterns',
       scenario('sa events', place, async () => {
         const version = { ...VERSION, majorVersion: 3 }
         const { evtHandle = 0n, ...result } = await sa.saEvtInitialize({}, version)
@@ -123,7 +123,7 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
-      'gets no grant of a resource that a callback has closed',
+      'gets no grant callback for a lock resource that an earlier callback has closed',
       scenario('sa locks', place, async () => {
         const closing: Promise<unknown>[] = []
         const saLckLockGrantCallback = () => closing.push(sa.saLckResourceClose(resource))
@@ -138,7 +138,7 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
-      'keeps its active replica after finalizing',
+      'keeps its active checkpoint replica after finalizing',
       scenario('sa checkpoints', place, async () => {
         const creationFlags = sa.SA_CKPT_WR_ACTIVE_REPLICA | sa.SA_CKPT_CHECKPOINT_COLLOCATED
         for (const call of [sa.saCkptActiveReplicaSet, sa.saCkptCheckpointSynchronize]) {
@@ -151,7 +151,7 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
-      'skips a section that is deleted during an iteration',
+      'skips a checkpoint section that is deleted during an iteration',
       scenario('sa checkpoints', place, async () => {
         const { ckptHandle = 0n } = await sa.saCkptInitialize({}, VERSION)
         const { checkpointHandle: handle = 0n } = await sa.saCkptCheckpointOpen(
@@ -183,7 +183,7 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
-      'gets an error code for a value that no request can carry, and keeps its handles',
+      'gets an error code for a value that cannot be encoded in a request, and keeps its handles',
       scenario('sa checkpoints', place, async () => {
         const [service, handle] = await openCheckpoint()
         const rc = sa.SA_AIS_ERR_INVALID_PARAM
@@ -263,7 +263,7 @@ for (const place of ['embedded', 'thin'] as const) {
 }
 
 it(
-  'loses no event of a burst while it waits in a blocking dispatch',
+  'an SA Forum client loses no event of a burst while it waits in a blocking dispatch',
   scenario('sa events', 'thin', async () => {
     let count = 0
     const { evtHandle, eventHandle } = await subscribe(() => count++)
@@ -277,7 +277,7 @@ it(
   }),
 )
 
-describe('a client whose coordination server restarts', () => {
+describe('an SA Forum client whose coordination server restarts', () => {
   for (const release of ['new', 'older'] as const) {
     const place = release === 'new' ? 'thin' : 'any'
     it(
@@ -346,7 +346,7 @@ describe('a client whose coordination server restarts', () => {
   }
 
   it(
-    'gets a message again that it received just before',
+    'is redelivered a message that it received just before the restart',
     scenario('sa messages', 'thin', async (restart, t) => {
       const { msgHandle = 0n } = await sa.saMsgInitialize({}, VERSION)
       const attributes = { creationFlags: sa.SA_MSG_QUEUE_PERSISTENT, size: [9], retentionTime: 0n }
@@ -377,7 +377,7 @@ describe('a client whose coordination server restarts', () => {
   )
 })
 
-it('exports the forwarding version of every function that takes a handle of the server', () => {
+it('corosync-ts/sa exports the forwarding variant of every function that takes a server-side handle', () => {
   const routed = Object.entries(ROUTED_API).filter(
     ([name]) => !/^saEvtEvent(Free|PatternFree|Attributes|DataGet)/.test(name),
   )

@@ -66,7 +66,7 @@ function numbersFrom(seed: number): (below: number) => number {
   }
 }
 
-describe('a resource', () => {
+describe('an SA Forum lock resource', () => {
   it('exists from its creation until the last client closes it', () => {
     const { table } = new Locks()
     const open = (isCreating: boolean, number: number) =>
@@ -96,7 +96,7 @@ describe('a resource', () => {
     assert.equal(locks.unlock(2, 1), 'absent')
   })
 
-  it('refuses invalid requests, and blocked requests that must not wait', () => {
+  it('refuses invalid requests, and requests that would block but must not wait', () => {
     const locks = new Locks()
     const [a, b] = [locks.open(1, 'r'), locks.open(2, 'r')]
     assert.equal(locks.lock(1, a, 1, EX), 'granted')
@@ -120,7 +120,7 @@ describe('a resource', () => {
   })
 })
 
-describe('a holder', () => {
+describe('the holder of an SA Forum lock', () => {
   it('is notified of a waiter if both have enabled notification', () => {
     const locks = new Locks()
     const [a, b, c] = [locks.open(1, 'r', { hasCallback: true }), locks.open(2, 'r'), locks.open(3, 'r')]
@@ -148,7 +148,7 @@ describe('a holder', () => {
   })
 })
 
-describe('a deadlock', () => {
+describe('a deadlock among SA Forum locks', () => {
   it('is prevented by refusing the request that would complete the cycle', () => {
     const locks = new Locks()
     const opens = [1, 2, 3].map(node => ['x', 'y', 'z'].map(name => locks.open(node, name)))
@@ -181,7 +181,7 @@ describe('a deadlock', () => {
   })
 })
 
-describe('deadlock detection', () => {
+describe('deadlock detection for SA Forum locks', () => {
   it('agrees with an exhaustive search', () => {
     const names = ['x', 'y', 'z']
     const verdicts = new Map<string, number>()
@@ -223,7 +223,7 @@ function reaches(locks: Locks, names: readonly string[], from: number, to: numbe
     .some(next => next === to || reaches(locks, names, next, to, seen))
 }
 
-describe('a client that crashes', () => {
+describe('an SA Forum client that crashes', () => {
   it('leaves its orphan locks held until they are purged', () => {
     const locks = new Locks()
     const [a, b] = [locks.open(1, 'r'), locks.open(1, 's')]
@@ -249,8 +249,8 @@ describe('a client that crashes', () => {
   })
 })
 
-describe('the locks', () => {
-  it('reject an invalid command', () => {
+describe('the state machine of SA Forum locks', () => {
+  it('rejects an invalid command', () => {
     const { table } = new Locks()
     const command = openLckCommand({ number: 1, name: 'r', connection: 1, isCreating: true, hasCallback: false })
     const before = table.snapshot()
@@ -263,7 +263,7 @@ describe('the locks', () => {
     assert.deepEqual(table.snapshot(), before)
   })
 
-  it('behave identically after a restore from a snapshot, for any commands', () => {
+  it('behaves identically after a restore from a snapshot, for any commands', () => {
     for (let seed = 1; seed <= 40; seed++) {
       const pick = numbersFrom(seed)
       const [one, two] = [new Locks(), new Locks()]
@@ -300,7 +300,7 @@ describe('the locks', () => {
     }
   })
 
-  it('do not slow down a client with many resources as other waiters increase', () => {
+  it('does not slow down a client with many resources as the number of other waiters grows', () => {
     const microseconds = (waiting: number) => {
       const locks = new Locks(2 * waiting)
       locks.lock(1, locks.open(1, 'hot'), 0, EX)
@@ -320,7 +320,7 @@ describe('the locks', () => {
     assert.ok(many < 10 * few + 100, `${many} and ${few} microseconds`)
   })
 
-  it('have a cost that does not grow with their number', () => {
+  it('takes the same time per operation regardless of the number of locks', () => {
     const microseconds = (count: number) => {
       const locks = new Locks(2 * count + 1)
       const begin = process.cpuUsage()

@@ -82,7 +82,7 @@ class Messages {
   }
 }
 
-describe('a message queue', () => {
+describe('an SA Forum message queue', () => {
   it('delivers messages by priority, and in order within a priority', () => {
     const messages = new Messages()
     const q = messages.open(1, 'q')
@@ -223,7 +223,7 @@ describe('a message queue', () => {
   })
 })
 
-describe('a group of message queues', () => {
+describe('a group of SA Forum message queues', () => {
   it('sends round-robin, even after a member is removed or full', () => {
     const messages = new Messages()
     messages.group('round robin', { a: 1, b: 1, c: 1 })
@@ -271,7 +271,7 @@ describe('a group of message queues', () => {
   })
 })
 
-describe('a snapshot of the message service', () => {
+describe('a snapshot of the SA Forum message service', () => {
   const busy = () => {
     const messages = new Messages()
     const [a, b] = messages.group('local round robin', { a: 1, b: 2, c: 1, d: 3 })
@@ -285,7 +285,7 @@ describe('a snapshot of the message service', () => {
     return { messages, a: a!, b: b! }
   }
 
-  it('changes no later result', () => {
+  it('does not change the results of later commands', () => {
     const { messages, a, b } = busy()
     const { messages: copy } = busy()
     const snapshot = copy.table.snapshot()

@@ -64,7 +64,7 @@ class Checkpoints {
   }
 }
 
-describe('a batch of writes', () => {
+describe('a batch of checkpoint writes', () => {
   const start = (level: number) => {
     const all = new Checkpoints()
     all.table.featureLevelChanged(level)
@@ -82,7 +82,7 @@ describe('a batch of writes', () => {
     return { all, commands, content: () => all.content(checkpoint) }
   }
 
-  it('stops at the first refusal, and reaches older clients in a form that they know', () => {
+  it('stops at the first refused write, and reaches older clients as individual commands', () => {
     const { all, commands, content } = start(6)
     assert.equal(all.table.stored.growthOf(encodeCheckpointCommand({ kind: 'batch', commands })), 4)
     assert.deepEqual(all.do({ kind: 'batch', commands }), { refusal: 'missing' })
@@ -91,7 +91,7 @@ describe('a batch of writes', () => {
     assert.deepEqual([5, 6].map(all.table.legacy.isUnknownAt!), [true, false])
   })
 
-  it('changes nothing below feature level 6, or if it contains another command', () => {
+  it('changes nothing below feature level 6, or if it contains a command that is not a write', () => {
     for (const [level, error] of [
       [5, /needs feature level 6/],
       [6, /cannot contain the command 'unlink'/],
@@ -105,7 +105,7 @@ describe('a batch of writes', () => {
 })
 
 describe('the sections of a checkpoint', () => {
-  it('are written atomically in pieces, with zeros in the gaps', () => {
+  it('are written atomically from several fragments, with zeros in the gaps', () => {
     const all = new Checkpoints()
     const id = all.open(1)
     all.create(id, 'a', 'one')
@@ -136,7 +136,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(all.table.find(id)!.sections.memoryUsed, 5)
   })
 
-  it('are created once, within the limits', () => {
+  it('can be created only once, and only within the limits', () => {
     const all = new Checkpoints()
     const id = all.open(1, { maxSections: 2 })
     assert.equal(all.create(id, 'a', 'x'.repeat(101)).refusal, 'invalid')
@@ -157,7 +157,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(all.table.find(id)!.sections.memoryUsed, 1)
   })
 
-  it('get unique generated ids, even short ones, until none is left', () => {
+  it('get unique generated ids, even if ids are short, until no id is left', () => {
     const all = new Checkpoints()
     const long = all.create(all.open(1), '')
     assert.deepEqual(long.section, Uint8Array.of(0, 0, 0, 1, 0, 0, 0, 1))
@@ -185,7 +185,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(all.deadlines.size, 0)
   })
 
-  it('have a cost that does not depend on their number', () => {
+  it('take the same time per operation regardless of their number', () => {
     const all = new Checkpoints()
     const ids = [1, 2].map(number => all.open(number, { maxSections: 50_000 }, 1, `c${number}`))
     const cost = (from: number, to: number) => {
@@ -207,7 +207,7 @@ describe('the sections of a checkpoint', () => {
   })
 })
 
-describe('a checkpoint', () => {
+describe('an SA Forum checkpoint', () => {
   it('is kept for its retention time after the last client closes it', () => {
     const all = new Checkpoints()
     const id = all.open(1)
@@ -298,7 +298,7 @@ function randomCommand(random: () => number): Wanted {
   return commands[below(commands.length)]!
 }
 
-describe('a snapshot of the checkpoints', () => {
+describe('a snapshot of the checkpoint state machine', () => {
   it('does not change the results of later commands', () => {
     let done = 0
     for (let seed = 1; seed <= 40; seed++) {

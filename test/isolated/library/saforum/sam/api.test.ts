@@ -16,7 +16,7 @@ import { unless } from '../../../../support/requirements.js'
 const skip = unless('binding')
 const PROGRAM = fileURLToPath(new URL('../../../../support/saforum/sam-names-process.js', import.meta.url))
 
-describe('the functions of sam.h', () => {
+describe('the Simple Availability Manager functions (sam.h)', () => {
   it('restart a process with its data, and let it exit after it stops the health checks', async t => {
     const child = new Child(process.execPath, [PROGRAM, `${SAM_RECOVERY_POLICY_RESTART}`])
     t.after(() => child.stop())

@@ -79,8 +79,8 @@ const line = ({ viewNumber, notification }: SaClmClusterNotificationBufferT, mem
   return `view ${viewNumber}${members === undefined ? '' : ` of ${members}`}: ${nodes.join(', ')}`
 }
 
-describe('cluster membership of the SA Forum', () => {
-  it('knows members, and answers in the order of the questions (CLM-1)', async () => {
+describe('the SA Forum cluster membership service (CLM)', () => {
+  it('returns the data of member nodes, and calls back in the order of the requests (CLM-1)', async () => {
     const answers: string[] = []
     const views: string[] = []
     const { handle, run } = await oneNode({
@@ -122,7 +122,7 @@ describe('cluster membership of the SA Forum', () => {
     assert.equal((await saClmFinalize(handle)).rc, SA_AIS_ERR_BAD_HANDLE)
   })
 
-  it('stops a tracking once, and only one of changes (CLM-2)', async () => {
+  it('accepts a request to stop tracking only while changes are being tracked (CLM-2)', async () => {
     const { handle } = await oneNode({ saClmClusterTrackCallback: () => {} })
     assert.equal((await saClmClusterTrackStop(handle)).rc, SA_AIS_ERR_NOT_EXIST)
     assert.equal((await saClmClusterTrack(handle, SA_TRACK_CURRENT)).rc, SA_AIS_OK)
@@ -132,7 +132,7 @@ describe('cluster membership of the SA Forum', () => {
     assert.equal((await saClmClusterTrackStop(handle)).rc, SA_AIS_ERR_NOT_EXIST)
   })
 
-  it('refuses flags that contradict each other, and places where nothing fits (CLM-3)', async () => {
+  it('refuses contradictory tracking flags, and a buffer of size 0 (CLM-3)', async () => {
     const { handle } = await oneNode()
     for (const flags of [SA_TRACK_CHANGES | SA_TRACK_CHANGES_ONLY, 8, 0]) {
       assert.equal((await saClmClusterTrack(handle, flags)).rc, SA_AIS_ERR_BAD_FLAGS)
@@ -144,7 +144,7 @@ describe('cluster membership of the SA Forum', () => {
     assert.equal((await saClmClusterTrack(0n, SA_TRACK_CURRENT, {})).rc, SA_AIS_ERR_BAD_HANDLE)
   })
 
-  it('has no answer in no time, and none without a callback (CLM-4)', async () => {
+  it('times out with a timeout of 0, and refuses an asynchronous call without a callback (CLM-4)', async () => {
     const { handle } = await oneNode({ saClmClusterNodeGetCallback: null as never })
     assert.equal((await saClmClusterNodeGet(handle, 1)).rc, SA_AIS_OK)
     assert.equal((await saClmClusterNodeGet(handle, 1, 0n)).rc, SA_AIS_ERR_TIMEOUT)
@@ -183,7 +183,7 @@ describe('cluster membership of the SA Forum', () => {
     assert.deepEqual(called, ['node'])
   })
 
-  it('tells each view once, with all members or with the changes only (CLM-5)', async () => {
+  it('reports each view once, with all members or only with the changes (CLM-5)', async () => {
     const { a, b, c, cpg, run } = await threePrograms(async () => {})
     cpg.reconfigure([[1], [2], [3]])
     const [full, delta]: [string[], string[]] = [[], []]
@@ -216,7 +216,7 @@ describe('cluster membership of the SA Forum', () => {
     assert.deepEqual(delta, [`view ${first} of 3: 2 joined, 3 joined`, `view ${second} of 2: 3 left no member`])
   })
 
-  it('works on a node that is cut off, and agrees with the others when it is back', async () => {
+  it('works on a partitioned node, which agrees with the others after it rejoins', async () => {
     const { a, b, c, cpg, run } = await threePrograms(async () => {})
     const changes: number[][] = []
     const alone = await run(
@@ -249,7 +249,7 @@ describe('cluster membership of the SA Forum', () => {
     )
   })
 
-  it('does not wait for a program that hangs', async () => {
+  it('does not wait for a client that hangs', async () => {
     const { a, b, run } = await threePrograms(async () => {})
     await run(b.cpg.join('corosync-ts clm'))
     const handle = await run(initialize(a))
@@ -257,7 +257,7 @@ describe('cluster membership of the SA Forum', () => {
     assert.deepEqual([clusterNode!.member, clusterNode!.bootTimestamp], [true, 0n])
   })
 
-  it('says how many members there are when they do not fit', async () => {
+  it('reports the number of members when they do not fit in the buffer', async () => {
     const { a, run } = await threePrograms(async () => {})
     const handle = await run(initialize(a))
     const { rc, notificationBuffer } = await saClmClusterTrack(handle, SA_TRACK_CURRENT, { numberOfItems: 2 })
@@ -266,7 +266,7 @@ describe('cluster membership of the SA Forum', () => {
     assert.equal(notificationBuffer!.notification.length, 2)
   })
 
-  it('fails after the node has ended, and can be finalized', async () => {
+  it('fails after the node has closed, and can still be finalized', async () => {
     const { handle, cluster, run } = await oneNode()
     const { selectionObject } = await saClmSelectionObjectGet(handle)
     const [waiting, dispatching] = [selectionObject!.wait(), saClmDispatch(handle, SA_DISPATCH_BLOCKING)]

@@ -49,8 +49,8 @@ class Ring {
   }
 }
 
-describe('the views of the cluster', () => {
-  it('say since when each node is a member, and when it has booted', () => {
+describe('the membership views of the SA Forum CLM service', () => {
+  it('record since when each node has been a member, and when it booted', () => {
     const all = new Ring().start(1, 2, 3)
     all.form(1, [1])
     all.form(2, [1, 2, 3])
@@ -66,7 +66,7 @@ describe('the views of the cluster', () => {
     for (const nodeId of [1, 2, 3]) assert.deepEqual(all.view(nodeId)?.rows, [...expected.slice(0, 2), [3, 30, 6]])
   })
 
-  it('go on from the side with most nodes when two sides meet', () => {
+  it('continue from the side with more nodes when two partitions merge', () => {
     const all = new Ring().start(1, 2, 3)
     all.form(1, [1, 2, 3])
     all.form(2, [1])
@@ -81,7 +81,7 @@ describe('the views of the cluster', () => {
     }
   })
 
-  it('know that a node was away, also if it is back in the next ring', () => {
+  it('record that a node was absent, even if it is back in the next ring', () => {
     const all = new Ring().start(1, 2)
     all.form(1, [1, 2])
     assert.deepEqual(all.view(1)?.returned, [])
@@ -98,7 +98,7 @@ describe('the views of the cluster', () => {
     assert.deepEqual(all.view(1)?.returned, [])
   })
 
-  it('have nodes without the service, and tell a process that comes later what the others know', () => {
+  it('include nodes that do not run the service, and are passed on to a process that starts later', () => {
     const all = new Ring().start(1)
     all.form(1, [1, 2, 3])
     all.form(2, [1, 2, 3, 4])
@@ -119,7 +119,7 @@ describe('the views of the cluster', () => {
     for (const nodeId of [1, 4]) assert.deepEqual(all.view(nodeId)?.rows, [...before.slice(0, 3), [4, 40, 2]])
   })
 
-  it('wait for all processes, but not for those that have gone or say nothing', () => {
+  it('wait for the announcements of all processes, except those that have left or stay silent', () => {
     const exchange = new MembershipExchange(10)
     exchange.processesChanged([1, 2, 3].map(process), [])
     assert.equal(exchange.announcement(), undefined)
@@ -135,7 +135,7 @@ describe('the views of the cluster', () => {
     assert.deepEqual(rows(exchange.takeView()?.records)[1], [2, 20, 1])
   })
 
-  it('ignore what is no announcement', () => {
+  it('ignore a message that is not a valid announcement', () => {
     const bytes = encodeClmAnnouncement({
       ring: ring(1),
       bootTime: 1,
@@ -148,10 +148,10 @@ describe('the views of the cluster', () => {
   })
 })
 
-describe('the changes between two views', () => {
+describe('the changes between two CLM membership views', () => {
   const node = (nodeId: number, name = `n${nodeId}`) => ({ nodeId, name, address: '', bootTime: 0, initialView: 1 })
 
-  it('name who has come, gone, returned, or has another name', () => {
+  it('list the nodes that have joined, left, rejoined or been renamed', () => {
     const changes = changesBetween(
       [node(1), node(2), node(3), node(4)],
       [node(1), node(2, 'new'), node(4), node(5)],
@@ -163,7 +163,7 @@ describe('the changes between two views', () => {
     )
   })
 
-  it('do not name a node that begins to use the service, and says when it has booted', () => {
+  it('exclude a node that merely starts the service and reports its boot time', () => {
     const [{ change }] = changesBetween([node(1)], [{ ...node(1), bootTime: 7 }]) as [NodeChange]
     assert.equal(change, 'none')
   })

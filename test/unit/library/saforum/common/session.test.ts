@@ -18,8 +18,8 @@ import {
   SaSession,
 } from '../../../../../src/library/saforum/common/session.js'
 
-describe('a name', () => {
-  it('is text, of whole characters: otherwise, other nodes would have another one', () => {
+describe('an SA Forum name', () => {
+  it('must be a non-empty, well-formed Unicode string, so that all nodes see the same name', () => {
     checkSaName('käse')
     for (const name of ['', 42, null, 'half \ud83d']) {
       assert.throws(() => checkSaName(name as string), { rc: SA_AIS_ERR_INVALID_PARAM }, `${name}`)
@@ -27,8 +27,8 @@ describe('a name', () => {
   })
 })
 
-describe('a callback that throws', () => {
-  it('is no error of the service, and leaves the others to the next dispatch', async () => {
+describe('an SA Forum callback that throws', () => {
+  it('rejects the dispatch with its own error, and leaves the other callbacks to the next dispatch', async () => {
     const session = new SaSession()
     const seen: number[] = []
     session.later(() => {
@@ -42,8 +42,8 @@ describe('a callback that throws', () => {
   })
 })
 
-describe('a selection object', () => {
-  it('waits until there is something to dispatch, or the program has enough', async () => {
+describe('an SA Forum selection object', () => {
+  it('waits until there is a callback to dispatch, or the client aborts', async () => {
     const session = new SaSession()
     const { selectionObject } = session
     const signal = AbortSignal.abort('before')
@@ -60,8 +60,8 @@ describe('a selection object', () => {
   })
 })
 
-describe('flags', () => {
-  it('are numbers of which every bit is known', () => {
+describe('SA Forum flags', () => {
+  it('must be a number with only known bits set', () => {
     checkSaFlags(5, 7)
     for (const flags of [8, -1, 2 ** 33]) assert.throws(() => checkSaFlags(flags, 7), { rc: SA_AIS_ERR_BAD_FLAGS })
     for (const flags of [undefined, null, 1.5, '1', true]) {
@@ -69,14 +69,14 @@ describe('flags', () => {
     }
   })
 
-  it('to track something want one kind of changes at most', () => {
+  it('for tracking may select at most one kind of change notification', () => {
     for (const flags of [1, 2, 3, 4, 5]) checkTrackFlags(flags)
     for (const flags of [0, 6, 7, 8]) assert.throws(() => checkTrackFlags(flags), { rc: SA_AIS_ERR_BAD_FLAGS })
   })
 })
 
-describe('a buffer for notifications', () => {
-  it('has room for some, for all, or is not there', () => {
+describe('an SA Forum notification buffer', () => {
+  it('may be limited, unlimited or absent, and is refused if its size is invalid', () => {
     assert.deepEqual(
       [roomIn({ numberOfItems: 3 }), roomIn({}), roomIn(undefined)],
       [3, Number.POSITIVE_INFINITY, undefined],
@@ -87,8 +87,8 @@ describe('a buffer for notifications', () => {
   })
 })
 
-describe('the code of an error', () => {
-  it('says that a program can try again when there is no quorum, or too much of it waits', () => {
+describe('the SA Forum error code', () => {
+  it("is TRY_AGAIN when there is no quorum, or the client's send queue is full", () => {
     assert.equal(codeOf(new NoQuorumError(1, 2)), SA_AIS_ERR_TRY_AGAIN)
     assert.equal(codeOf(new QueueFullError()), SA_AIS_ERR_TRY_AGAIN)
     assert.equal(codeOf(new Error()), SA_AIS_ERR_LIBRARY)

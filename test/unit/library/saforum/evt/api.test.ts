@@ -144,8 +144,8 @@ async function dataOf(event: bigint): Promise<string> {
 
 after(() => saUseCluster(undefined))
 
-describe('the event service', () => {
-  it('speaks version B.1 (COM-1)', async () => {
+describe('the SA Forum event service', () => {
+  it('supports API version B.1 (COM-1)', async () => {
     saUseCluster((await programs()).a)
     const codes: number[] = []
     for (const [releaseCode, majorVersion, minorVersion] of [
@@ -163,13 +163,13 @@ describe('the event service', () => {
     assert.equal((await saEvtInitialize({}, undefined)).rc, SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('begins when programs on all nodes have initialized it, whoever opens a channel', async () => {
+  it('starts once clients on all nodes have initialized it, even if only one opens a channel', async () => {
     const ring = await threePrograms(async () => {})
     const users = [await User.on(ring, ring.a), await User.on(ring, ring.b), await User.on(ring, ring.c)]
     assert.ok((await users[0]!.open()) > 0n)
   })
 
-  it('ends a blocking dispatch when it is finalized, and has nothing for the handle then (COM-2)', async () => {
+  it('ends a blocking dispatch when it is finalized, and then returns BAD_HANDLE (COM-2)', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const channel = await user.open()
@@ -184,7 +184,7 @@ describe('the event service', () => {
   })
 })
 
-describe('subscriptions', () => {
+describe('SA Forum event subscriptions', () => {
   it('get the events that match their filters (EVT-1, EVT-9)', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
@@ -202,7 +202,7 @@ describe('subscriptions', () => {
     assert.deepEqual(await user.read(), ['3 all'])
   })
 
-  it('get an event once for each time that the channel is open (EVT-2)', async () => {
+  it('get an event once for each open handle of the channel (EVT-2)', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const [first, second] = [await user.open(), await user.open()]
@@ -225,7 +225,7 @@ describe('subscriptions', () => {
     assert.deepEqual(await user.read(), ['1 x'])
   })
 
-  it('that end leave what waits to others that match it', async () => {
+  it('leave their queued events to other matching subscriptions when they are removed', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const channel = await user.open()
@@ -248,7 +248,7 @@ describe('subscriptions', () => {
     assert.deepEqual(await user.read(), ['3 y'])
   })
 
-  it('get the same events in the same order on all nodes, the urgent ones first (EVT-11)', async () => {
+  it('get the same events in the same order on all nodes, highest priority first (EVT-11)', async () => {
     const ring = await programs()
     const users = [await User.on(ring, ring.a), await User.on(ring, ring.b)]
     const channels = [await users[0]!.open(), await users[1]!.open()]
@@ -273,7 +273,7 @@ describe('subscriptions', () => {
     assert.deepEqual(urgency, urgency.toSorted())
   })
 
-  it('keep as much as the configuration says (spec: ais 5.6)', async t => {
+  it('queue as many events as event.delivery_queue_size allows (spec: ais 5.6)', async t => {
     const ring = await programs()
     const keys = new Map([['event.delivery_queue_size', '20']])
     t.mock.method(ring.a.cmap, 'get', async (key: string) => keys.has(key) && { type: 'str', value: keys.get(key) })
@@ -288,7 +288,7 @@ describe('subscriptions', () => {
     assert.deepEqual(await user.read(), ['2 ', ...Array(5).fill('1 0'), ...Array(15).fill('1 3')])
   })
 
-  it('of a slow program lose events, and are told once (EVT-10)', async () => {
+  it('lose events if the client is slow, which is notified once (EVT-10)', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const channel = await user.open()
@@ -307,8 +307,8 @@ describe('subscriptions', () => {
   })
 })
 
-describe('retained events', () => {
-  it('come to those who subscribe in time (EVT-4)', async () => {
+describe('retained SA Forum events', () => {
+  it('are delivered to clients that subscribe within the retention time (EVT-4)', async () => {
     const ring = await programs()
     const [user, other] = [await User.on(ring, ring.a), await User.on(ring, ring.b)]
     const [channel, elsewhere] = [await user.open(), await other.open()]
@@ -327,7 +327,7 @@ describe('retained events', () => {
     }
   })
 
-  it('all come to a program that reads them, also those that have found no room', async () => {
+  it('are all delivered to a client that reads them, even those that did not fit in its queue', async () => {
     const ring = await programs()
     const [user, slow] = [await User.on(ring, ring.a), await User.on(ring, ring.b)]
     const channel = await user.open()
@@ -344,7 +344,7 @@ describe('retained events', () => {
     assert.deepEqual(late.toSorted(), expected.toSorted())
   })
 
-  it('leave the state of all nodes when their time has passed', async () => {
+  it('are removed from the state of all nodes when their retention time has passed', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const channel = await user.open()
@@ -386,7 +386,7 @@ describe('retained events', () => {
     assert.equal(await clear(5n), SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('outlive their node, which uses no id again (EVT-12)', async () => {
+  it('outlive the node that published them, which reuses no event id after a restart (EVT-12)', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const old = await user.publish(await user.open(), 'old', { retention: SA_TIME_ONE_HOUR })
@@ -401,8 +401,8 @@ describe('retained events', () => {
   })
 })
 
-describe('a channel', () => {
-  it('that is unlinked serves those who have it open, and nobody else (EVT-6)', async () => {
+describe('an SA Forum event channel', () => {
+  it('serves only the clients that already have it open once it is unlinked (EVT-6)', async () => {
     const ring = await programs()
     const [user, other] = [await User.on(ring, ring.a), await User.on(ring, ring.b)]
     const old = await user.open()
@@ -420,7 +420,7 @@ describe('a channel', () => {
     assert.equal(await user.subscribe(await user.open(), 1), SA_AIS_OK)
   })
 
-  it('opens in the background, if there is a callback', async () => {
+  it('can be opened asynchronously if the client has a callback', async () => {
     const ring = await programs()
     saUseCluster(ring.a)
     const seen: unknown[] = []
@@ -438,7 +438,7 @@ describe('a channel', () => {
     assert.equal((await saEvtChannelOpenAsync(silent.evtHandle!, 5n, 'a', ALL_FLAGS)).rc, SA_AIS_ERR_INIT)
   })
 
-  it('refuses what cannot be', async () => {
+  it('rejects invalid calls', async () => {
     const ring = await programs()
     const { handle } = await User.on(ring, ring.a)
     const open = async (name: string, flags: number, timeout?: bigint) =>
@@ -452,7 +452,7 @@ describe('a channel', () => {
     assert.equal((await saEvtChannelOpen(0n, 'a', ALL_FLAGS)).rc, SA_AIS_ERR_BAD_HANDLE)
   })
 
-  it('is closed on all nodes when it opens too late, and when its node is back', async t => {
+  it('is closed on all nodes after its open call timed out, and when its node rejoins', async t => {
     const { mock } = t.mock.method(ChannelTable.prototype, 'apply')
     const ring = await programs()
     const user = await User.on(ring, ring.a)
@@ -476,7 +476,7 @@ describe('a channel', () => {
     assert.deepEqual(opens(), [[], [], []])
   })
 
-  it('costs the same to close however many are open', async t => {
+  it('takes the same time to close regardless of how many channels are open', async t => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const opening = Array.from({ length: 50 }, (_, n) => saEvtChannelOpen(user.handle, `${n}`, ALL_FLAGS))
@@ -486,7 +486,7 @@ describe('a channel', () => {
     assert.ok(mock.callCount() < 5, `${mock.callCount()} channels were looked at`)
   })
 
-  it('is lost with the connection to its node, and only closing is left', async () => {
+  it('can only be closed once the connection to its node is lost', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const channel = await user.open()
@@ -501,8 +501,8 @@ describe('a channel', () => {
   })
 })
 
-describe('an event', () => {
-  it('that a program prepares has no data to get (EVT-7)', async () => {
+describe('an SA Forum event', () => {
+  it('has no data to read if the client allocated it itself (EVT-7)', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const { eventHandle } = await saEvtEventAllocate(await user.open())
@@ -532,7 +532,7 @@ describe('an event', () => {
     assert.equal((await saEvtEventFree(eventHandle!)).rc, SA_AIS_ERR_BAD_HANDLE)
   })
 
-  it('is handled as in C where the program passes null', async () => {
+  it('handles null arguments as the C API does', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const { eventHandle } = await saEvtEventAllocate(await user.open())
@@ -555,7 +555,7 @@ describe('an event', () => {
     assert.equal(await user.subscribe(channelHandle!, 1), SA_AIS_ERR_INIT)
   })
 
-  it('gives its patterns to buffers of the program, and says if these are too small (spec: ais 5.2)', async () => {
+  it("copies its patterns to the client's buffers, and reports if they are too small (spec: ais 5.2)", async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const { eventHandle } = await saEvtEventAllocate(await user.open())
@@ -575,7 +575,7 @@ describe('an event', () => {
     assert.equal((await saEvtEventAttributesGet(eventHandle!, [1] as never)).rc, SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('has limits, and belongs to its publisher (EVT-8)', async () => {
+  it('has size limits, and can be published only on a channel opened for publishing (EVT-8)', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const channel = await user.open()
@@ -617,8 +617,8 @@ describe('an event', () => {
   })
 })
 
-describe('a node that is cut off', () => {
-  it('can change nothing, and has its channels and the retained events when it is back', async () => {
+describe('the SA Forum event service on a partitioned node', () => {
+  it('can change nothing, and has its channels and the retained events after the node rejoins', async () => {
     const ring = await programs()
     const [user, other] = [await User.on(ring, ring.a), await User.on(ring, ring.b)]
     const [channel, elsewhere] = [await user.open(), await other.open()]

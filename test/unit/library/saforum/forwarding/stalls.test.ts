@@ -73,7 +73,7 @@ async function locker() {
 }
 
 it(
-  'redelivers a message that a client has not read before it dies',
+  'an SA Forum message is redelivered if its client dies before reading it from the server connection',
   scenario('sa messages', async ({ socket, useServer }) => {
     const { msgHandle, queueHandle } = await openQueue()
     await sa.saMsgMessageSend(msgHandle, 'a', MESSAGE)
@@ -88,7 +88,7 @@ it(
 )
 
 it(
-  'requeues a message that arrives after the timeout, and then delivers it once',
+  'an SA Forum client requeues a message that arrives after the receive timed out, and then gets it once',
   scenario('sa messages', async ({ socket, fire }) => {
     const { msgHandle, queueHandle } = await openQueue()
     await sa.saMsgMessageSend(msgHandle, 'a', MESSAGE)
@@ -104,7 +104,7 @@ it(
 )
 
 it(
-  'releases a lock whose grant arrives after the timeout',
+  'an SA Forum client releases a lock whose grant arrives after the request timed out',
   scenario('sa locks', async ({ socket, fire, useServer }) => {
     const locking = (await locker()).lock(sa.SA_TIME_ONE_HOUR)
     await leaveReplyUnread(socket())
@@ -117,7 +117,7 @@ it(
 )
 
 it(
-  'ends calls without a timeout while the server is frozen, and lets them be repeated',
+  'SA Forum calls with no timeout argument still return while the server is frozen, and can be repeated',
   scenario('sa locks', async ({ socket, fire }) => {
     const { lckHandle, lock } = await locker()
     socket().cork()
@@ -132,7 +132,7 @@ it(
 )
 
 it(
-  'keeps waiting for a lock on a server that is only silent',
+  'an SA Forum client keeps waiting for a lock while its server is idle but responsive',
   scenario('sa locks', async ({ fire, useServer }) => {
     const { lckHandle, lock } = await locker()
     useServer()

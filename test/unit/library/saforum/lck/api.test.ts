@@ -118,8 +118,8 @@ async function kill({ cpg }: Programs, nodeId: number): Promise<void> {
   cpg.reconfigure([[1, 2, 3].filter(id => id !== nodeId)])
 }
 
-describe('locks of the SA Forum', () => {
-  it('are given up by a holder that is told who waits (LCK-1)', async () => {
+describe('SA Forum locks', () => {
+  it('can be released by a holder from its waiter callback (LCK-1)', async () => {
     const ring = await nodes()
     const told: unknown[] = []
     const handle = await initialize(ring.a, {
@@ -148,7 +148,7 @@ describe('locks of the SA Forum', () => {
     assert.deepEqual(told, [55n, PR, EX, SA_AIS_OK, 25n, SA_AIS_OK])
   })
 
-  it('tell their holder of each that waits, and only when it dispatches', async () => {
+  it('notify their holder of each waiter, but only when it dispatches', async () => {
     const ring = await nodes()
     const told: unknown[] = []
     const holder = await Program.start(ring, ring.a, 'r', { saLckLockWaiterCallback: signal => told.push(signal) })
@@ -189,7 +189,7 @@ describe('locks of the SA Forum', () => {
     assert.deepEqual(told, [2n])
   })
 
-  it('are refused, waited for in vain, and granted when the holder dies (LCK-2)', async () => {
+  it('are refused or time out while held, and are granted when the holder dies (LCK-2)', async () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
     assert.equal((await one.lock(EX)).lockStatus, GRANTED)
@@ -220,7 +220,7 @@ describe('locks of the SA Forum', () => {
     )
   })
 
-  it('are exclusive once for each handle of a resource (LCK-4)', async () => {
+  it('refuse a second exclusive request on the same resource handle, but queue one on another (LCK-4)', async () => {
     const ring = await nodes()
     const program = await Program.start(ring, ring.a, 'r', { saLckLockWaiterCallback: () => {} })
     const held = await program.lock(EX)
@@ -232,7 +232,7 @@ describe('locks of the SA Forum', () => {
     assert.equal(answer.status, GRANTED)
   })
 
-  it('are refused to a request that would never end (LCK-5)', async () => {
+  it('are refused to a request that would deadlock (LCK-5)', async () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a, 'r1'), await Program.start(ring, ring.b, 'r2')]
     await one.lock(EX)
@@ -245,7 +245,7 @@ describe('locks of the SA Forum', () => {
     assert.equal(waiting.answer.status, GRANTED)
   })
 
-  it('outlive their program if they shall, until they are purged (LCK-6)', async () => {
+  it('outlive their client if the orphan flag is set, until they are purged (LCK-6)', async () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
     for (let n = 0; n < 9; n++) assert.equal((await one.lock(PR, SA_LCK_LOCK_ORPHAN)).lockStatus, GRANTED)
@@ -256,7 +256,7 @@ describe('locks of the SA Forum', () => {
     assert.equal((await two.lock(EX)).lockStatus, GRANTED)
   })
 
-  it('go to a writer before the readers that came after it (LCK-7)', async () => {
+  it('are granted to a writer before readers that asked later (LCK-7)', async () => {
     const ring = await nodes()
     const [one, two, three] = [
       await Program.start(ring, ring.a),
@@ -275,7 +275,7 @@ describe('locks of the SA Forum', () => {
     assert.equal(reader.answer.status, GRANTED)
   })
 
-  it('are unlocked once, and not after their handle (LCK-8)', async () => {
+  it('can be unlocked only once, and not after their handle is finalized (LCK-8)', async () => {
     const ring = await nodes()
     const program = await Program.start(ring, ring.a)
     const [first, second] = [await program.lock(PR), await program.lock(PR)]
@@ -288,7 +288,7 @@ describe('locks of the SA Forum', () => {
     assert.equal((await other.lock(EX, SA_LCK_LOCK_NO_QUEUE)).lockStatus, GRANTED)
   })
 
-  it('stay where they are when a node with a lower id starts (LCK-9)', async () => {
+  it('keep their holders when a node with a lower id starts (LCK-9)', async () => {
     const ring = await nodes()
     const two = await Program.start(ring, ring.b)
     const held = await two.lock(EX)
@@ -300,7 +300,7 @@ describe('locks of the SA Forum', () => {
     assert.equal((await ring.run(saLckResourceUnlock(held.lockId!))).rc, SA_AIS_OK)
   })
 
-  it('are lost by a node that is cut off, where nothing can be locked (LCK-10)', async t => {
+  it('are lost on a partitioned node, where no new lock is granted (LCK-10)', async t => {
     const clocked = await ClockedNodes.start(t)
     const [a, b, c] = [clocked.cluster(1), clocked.cluster(2), clocked.cluster(3)]
     const ring = { cpg: clocked.cpg, a, b, c, run: clocked.run.bind(clocked) } as Programs
@@ -329,7 +329,7 @@ describe('locks of the SA Forum', () => {
     assert.equal((await one.lock(EX)).lockStatus, GRANTED)
   })
 
-  it('leave nothing behind after a thousand requests that came to nothing (LCK-11)', async () => {
+  it('leak nothing after a thousand requests have timed out (LCK-11)', async () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
     const held = await one.lock(EX)
@@ -343,7 +343,7 @@ describe('locks of the SA Forum', () => {
     assert.equal((await two.lock(EX, SA_LCK_LOCK_NO_QUEUE)).lockStatus, GRANTED)
   })
 
-  it('are waited for through a short interruption', async () => {
+  it('keep their waiters through a short interruption', async () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
     const held = await two.lock(EX)
@@ -358,7 +358,7 @@ describe('locks of the SA Forum', () => {
     assert.equal(answer.status, GRANTED)
   })
 
-  it('are kept by every program that has initialized the service', async () => {
+  it('are replicated by every client that has initialized the service', async () => {
     const cpg = new FakeCpg()
     const clusters = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster)
     cpg.reconfigure([[1, 2, 3]])
@@ -368,7 +368,7 @@ describe('locks of the SA Forum', () => {
     assert.equal((await settled(cpg, opening)).rc, SA_AIS_OK)
   })
 
-  it('are not waited for by a program that has given up, at whatever moment after its node was cut off', async () => {
+  it('keep no request that its client has cancelled, at any moment after a partition heals', async () => {
     const ring = await nodes()
     const callbacks = { saLckLockGrantCallback: () => {}, saLckResourceUnlockCallback: () => {} }
     const one = await Program.start(ring, ring.a, 'r', callbacks)
@@ -390,7 +390,7 @@ describe('locks of the SA Forum', () => {
     }
   })
 
-  it('leave nothing behind when nodes are cut off at any moment', async () => {
+  it('leak nothing when nodes are partitioned at any moment', async () => {
     for (let seed = 1; seed <= 8; seed++) {
       const ring = await nodes()
       let state = seed
@@ -430,7 +430,7 @@ describe('locks of the SA Forum', () => {
     }
   })
 
-  it('are asked for and given up in the background', async () => {
+  it('can be requested and released asynchronously', async () => {
     const ring = await nodes()
     const told: unknown[][] = []
     let resource = 0n
@@ -468,7 +468,7 @@ describe('locks of the SA Forum', () => {
     assert.deepEqual(await news(), [['lock', 6n, GRANTED, SA_AIS_OK]])
   })
 
-  it('end the waiting of a program that closes the resource', async () => {
+  it('end the wait of a client that closes the resource', async () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
     await one.lock(EX)
@@ -479,7 +479,7 @@ describe('locks of the SA Forum', () => {
     assert.equal((await saLckResourceClose(two.resource)).rc, SA_AIS_ERR_BAD_HANDLE)
   })
 
-  it('refuse what cannot be', async () => {
+  it('reject invalid calls', async () => {
     const ring = await nodes()
     assert.equal((await saLckInitialize({}, undefined)).rc, SA_AIS_ERR_INVALID_PARAM)
     assert.deepEqual(await saLckInitialize({}, { ...VERSION, releaseCode: 'A' }), {

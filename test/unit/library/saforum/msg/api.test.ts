@@ -108,7 +108,7 @@ async function start() {
   return { programs, cpg: programs.cpg, run: programs.run, on, a, b, c }
 }
 
-describe('message queues of the SA Forum', () => {
+describe('SA Forum message queues', () => {
   it('deliver messages in order, and confirm the delivery (MSG-1)', async () => {
     const { a, run } = await start()
     const queue = await a.open('queue')
@@ -134,7 +134,7 @@ describe('message queues of the SA Forum', () => {
     assert.equal((await run(msg.saMsgFinalize(a.handle))).rc, OK)
   })
 
-  it('are open in one client at a time (MSG-3)', async () => {
+  it('can be open in only one client at a time (MSG-3)', async () => {
     const { a, b, run } = await start()
     const queue = await a.open('queue')
     assert.equal(await b.reopen('queue'), ais.SA_AIS_ERR_BUSY)
@@ -214,7 +214,7 @@ describe('message queues of the SA Forum', () => {
     assert.deepEqual([(await run(getting)).rc, (await run(asking)).rc], [16, ais.SA_AIS_ERR_TIMEOUT])
   })
 
-  it('do not deny the delivery of a message or reply that is in flight at the finalization', async () => {
+  it('return TIMEOUT, meaning an unknown result, for a message or reply in flight when the client finalizes', async () => {
     const { a, b, cpg, run } = await start()
     const queue = await a.open('queue')
     msg.saMsgMessageSendReceive(b.handle, 'queue', message('?'))
@@ -367,7 +367,7 @@ describe('message queues of the SA Forum', () => {
   })
 })
 
-describe('a queue that was full', () => {
+describe('an SA Forum message queue that was full', () => {
   it('causes no stale notification for a new queue of the same name', async () => {
     const { a, c, cpg, run } = await start()
     const full = await a.open('queue', { size: [1, 0, 0, 0], retentionTime: 0n })
@@ -383,7 +383,7 @@ describe('a queue that was full', () => {
   })
 })
 
-describe('queue groups of the SA Forum', () => {
+describe('SA Forum queue groups', () => {
   it('deliver round-robin, and notify trackers (MSG-2)', async () => {
     const { a, run } = await start()
     const queues = new Map<string, bigint>()
@@ -461,8 +461,8 @@ describe('queue groups of the SA Forum', () => {
   })
 })
 
-describe('a partitioned node', () => {
-  it('changes nothing, and has the same queues after it rejoins', async () => {
+describe('the SA Forum message service on a partitioned node', () => {
+  it('changes nothing, and has the same queues as the others after the node rejoins', async () => {
     const { a, b, c, cpg, run } = await start()
     const [lost, kept] = [await a.open('lost'), await b.open('kept')]
     await a.send('lost', 'early')
@@ -485,7 +485,7 @@ describe('a partitioned node', () => {
   })
 })
 
-describe('a message', () => {
+describe('an SA Forum message', () => {
   it('is not sent after its call has timed out', async () => {
     const { a, b, cpg, run } = await start()
     const queue = await b.open('queue')
@@ -503,9 +503,9 @@ const SPLITS = [[[1], [2, 3]], [[2], [1, 3]], [[3], [1, 2]], [[1], [2], [3]], [[
 const SEEDS = 4
 const CHANGES = 15
 
-describe('a ring that partitions and merges', () => {
+describe('SA Forum message queues on a ring that partitions and merges', () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
-    it(`neither loses nor duplicates a message (${seed})`, async () => {
+    it(`neither lose nor duplicate a message (${seed})`, async () => {
       const { a, b, c, cpg, run } = await start()
       const queue = await a.open('queue', { creationFlags: msg.SA_MSG_QUEUE_PERSISTENT, size: [2 ** 20, 0, 0, 0] })
       await run(msg.saMsgQueueClose(queue))
@@ -544,7 +544,7 @@ describe('a ring that partitions and merges', () => {
   }
 })
 
-describe('clients that connect and disconnect during partitions', () => {
+describe('SA Forum message clients that connect and disconnect during partitions', () => {
   it('leak no queue, request or reply', async () => {
     for (let seed = 1; seed <= 8; seed++) {
       const { programs, cpg, run, on } = await start()
@@ -589,7 +589,7 @@ describe('clients that connect and disconnect during partitions', () => {
   })
 })
 
-describe('the message service', () => {
+describe('the SA Forum message service', () => {
   it('rejects invalid calls', async () => {
     const { a, run } = await start()
     const open = async (attributes: typeof QUEUE | undefined, flags: number, timeout?: bigint) =>

@@ -35,8 +35,8 @@ const after = (ms: bigint, everyMs = 0n) =>
     timerPeriodDuration: everyMs * SA_TIME_ONE_MILLISECOND,
   }) as const
 
-describe('timers of the SA Forum', () => {
-  it('run until they are cancelled, and give their data back (TMR-1, TMR-2)', async () => {
+describe('SA Forum timers', () => {
+  it('run until they are cancelled, and return their user data (TMR-1, TMR-2)', async () => {
     const seen: string[] = []
     const { timerHandle } = await saTmrInitialize(
       { saTmrTimerExpiredCallback: (_, data, count) => seen.push(`${data} ${count}`) },
@@ -57,7 +57,7 @@ describe('timers of the SA Forum', () => {
     }
   })
 
-  it('have nothing to tell when they are cancelled', async () => {
+  it('drop a pending expiry callback when they are cancelled', async () => {
     const callbacks = { saTmrTimerExpiredCallback: () => assert.fail() }
     const { timerHandle, tmrHandle } = await saTmrInitialize(callbacks, VERSION)
     assert.equal(tmrHandle, timerHandle)
@@ -69,7 +69,7 @@ describe('timers of the SA Forum', () => {
     assert.equal((await saTmrFinalize(timerHandle!)).rc, SA_AIS_OK)
   })
 
-  it('refuse what cannot be', async () => {
+  it('reject invalid calls', async () => {
     assert.equal((await saTmrInitialize({}, undefined)).rc, SA_AIS_ERR_INVALID_PARAM)
     const other = await saTmrInitialize({}, { ...VERSION, releaseCode: 'B' })
     assert.deepEqual(other, { rc: SA_AIS_ERR_VERSION, version: VERSION })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ProgramTimers } from '../../../../../src/library/saforum/tmr/state.js'
 
-describe('a timer', () => {
+describe('an SA Forum timer', () => {
   it('expires once, and stays known until it is cancelled', () => {
     const timers = new ProgramTimers()
     timers.start(1n, { at: 300, period: 0 })
@@ -13,7 +13,7 @@ describe('a timer', () => {
     assert.deepEqual([timers.cancel(1n), timers.cancel(1n), timers.remaining(1n, 0)], [true, false, undefined])
   })
 
-  it('keeps its rhythm, and counts what is skipped and what is missed', () => {
+  it('keeps its period without drift, and counts skipped and missed expirations', () => {
     const timers = new ProgramTimers()
     timers.start(1n, { at: 100, period: 100 })
     const counts: number[] = []
@@ -27,7 +27,7 @@ describe('a timer', () => {
     assert.equal(timers.skip(2n), false)
   })
 
-  it('is told before those that expired later', () => {
+  it('is reported before timers that expired later', () => {
     const timers = new ProgramTimers()
     timers.start(1n, { at: 20, period: 0 })
     timers.start(2n, { at: 10, period: 0 })

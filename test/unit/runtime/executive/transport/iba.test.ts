@@ -23,7 +23,7 @@ function member({ node }: ScriptedNode) {
   return { lengths, send: (bytes: number) => connection.mcast(new Uint8Array(bytes), 0, bytes) }
 }
 
-describe('transport iba', () => {
+describe('the InfiniBand transport (iba)', () => {
   beforeEach(() => {
     fabric = new ScriptedFabric()
   })
@@ -32,7 +32,7 @@ describe('transport iba', () => {
   })
 
   for (const wire of ['1.4', '2.4'] as const) {
-    it(`fits a full retransmit list and the frames of a recovery into the MTU, on wire ${wire}`, () => {
+    it(`fits a full retransmit list and recovery messages into the MTU, with wire protocol ${wire}`, () => {
       const nodes = [1, 2, 3].map(id => fabric.start(id, wire))
       fabric.settle()
       const [sender, receiver] = nodes.map(member)
@@ -53,7 +53,7 @@ describe('transport iba', () => {
     })
   }
 
-  it('brings a ring back after a failed completion, while the other ring keeps the members', () => {
+  it('restores a ring after a failed RDMA completion, while the other ring keeps the membership', () => {
     const nodes = [1, 2].map(id => fabric.start(id, '2.4', [0, 1]))
     fabric.settle()
     for (const address of ['127.0.0.1', '127.0.1.1']) {
@@ -88,13 +88,13 @@ describe('transport iba', () => {
     assert.equal(fabric.nodes.size, 11)
   })
 
-  it('refuses a nodelist that is too large at the start', () => {
+  it('refuses to start with a nodelist that is too large', () => {
     const nodes = Array.from({ length: 12 }, (_, i) => `node {\nring0_addr: 127.0.0.${i + 1}\nnodeid: ${i + 1}\n}\n`)
     assert.throws(() => fabric.start(1, '2.4', [0], `nodelist {\n${nodes.join('')}}\n`), /allows 11 nodes/)
     assert.equal(fabric.ports.size, 0)
   })
 
-  it('names the wire of a node of the other generation', () => {
+  it('logs the wire protocol of a node that uses the other version', () => {
     fabric.start(1, '1.4')
     fabric.start(2, '2.4')
     logged(/^1: Ignoring packets from 127.0.0.2, .*"wire: 2.4"/)

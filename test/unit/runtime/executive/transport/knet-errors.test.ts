@@ -30,7 +30,7 @@ function told(t: TestContext, errno: number, mtu: number, fromTarget: boolean): 
   return lines
 }
 
-describe('what a router or a host answers to a datagram', { skip: unless('binding') }, () => {
+describe('an ICMP error in response to a knet datagram', { skip: unless('binding') }, () => {
   for (const [what, errno, mtu, fromTarget, expected] of [
     ['nobody listens', Errno.ECONNREFUSED, 0, true, ['path 0 unreachable']],
     ['a router refuses', Errno.ECONNREFUSED, 0, false, ['path 0 no-route']],
@@ -38,7 +38,7 @@ describe('what a router or a host answers to a datagram', { skip: unless('bindin
     ['too large, and what would pass', Errno.EMSGSIZE, 1300, false, ['path 0 carries 1300']],
     ['too large, and no more', Errno.EMSGSIZE, 0, false, []],
   ] as const) {
-    it(`reaches the endpoint as it was meant: ${what}`, t => {
+    it(`is passed to the knet endpoint with the right meaning: ${what}`, t => {
       assert.deepEqual(told(t, errno, mtu, fromTarget), expected)
     })
   }

@@ -17,14 +17,14 @@ function keysOf(map: StatsMap, prefix: string): string[] {
   return keys
 }
 
-describe('statistics of knet', () => {
+describe('knet statistics', () => {
   const net = new KnetNet({ nodes: 2, links: 2 })
   const endpoint = net.endpoint(1)
   const map = new StatsMap()
   const stats = new KnetStats(map, endpoint)
   const value = (key: string) => Number(map.get(`stats.knet.${key}`)?.value)
 
-  it('are those of the C daemon, and loss and jitter of each link', () => {
+  it('have the keys of the C daemon, plus the loss and jitter of each link', () => {
     const shown = keysOf(map, 'stats.knet.').map(key => `${key} (${map.get(key)?.type})`)
     const own = shown.filter(line => /\.(loss|jitter) \(u32\)$/.test(line))
     assert.equal(own.length, 6)
@@ -32,7 +32,7 @@ describe('statistics of knet', () => {
     assert.deepEqual(shown.filter(line => !own.includes(line)).sort(), recorded.sort())
   })
 
-  it('start with the largest number where a minimum of nothing is asked for', () => {
+  it('report the largest integer as a minimum that has no samples yet', () => {
     assert.equal(map.get('stats.knet.handle.tx_crypt_time_min')?.value, 2n ** 64n - 1n)
     assert.equal(value('node2.link0.latency_min'), 0xffffffff)
   })
@@ -43,7 +43,7 @@ describe('statistics of knet', () => {
     assert.equal(hosts.mock.callCount(), 0)
   })
 
-  it('are read when somebody asks, totals too', () => {
+  it('are computed on request, including the totals', () => {
     net.run(5000)
     assert.equal(value('node2.link1.connected'), 1)
     assert.equal(value('node2.link1.up_count'), 1)
@@ -54,7 +54,7 @@ describe('statistics of knet', () => {
     assert.equal(value('node2.link1.tx_total_packets'), data! + ping! + pong! + pmtu!)
   })
 
-  it('begin anew when a program wants it', () => {
+  it('are reset when a client clears them', () => {
     map.set('stats.clear.knet')
     assert.equal(value('node2.link1.tx_total_packets'), 0)
     net.run(5000)
@@ -63,7 +63,7 @@ describe('statistics of knet', () => {
     assert.equal(value('node2.link1.tx_total_packets'), 0)
   })
 
-  it('come and go with links, and whoever tracks them is told', () => {
+  it('appear and disappear with their links, and trackers are notified', () => {
     const told: string[] = []
     const { ADD, DELETE } = MapEvent
     map.track(

@@ -19,12 +19,12 @@ function statusOf(net: KnetNet, nodeId: number): KnetStatus {
   })
 }
 
-describe('links of three nodes', () => {
+describe('the knet link status in a cluster of three nodes', () => {
   const net = new KnetNet({ nodes: 3, links: 2 })
   const status = statusOf(net, 1)
   const texts = () => status.ringStatus().map(link => `${link.name} ${link.status}`)
 
-  it('are enabled, then connected, then not', () => {
+  it('changes from enabled to connected to disconnected', () => {
     assert.deepEqual(texts(), ['0 10.0.0.1 n11', '1 10.1.0.1 n11'])
     net.run(UP_MS)
     assert.deepEqual(texts(), ['0 10.0.0.1 n33', '1 10.1.0.1 n33'])
@@ -33,7 +33,7 @@ describe('links of three nodes', () => {
     assert.deepEqual(texts(), ['0 10.0.0.1 n13', '1 10.1.0.1 n33'])
   })
 
-  it('have ends and a size', () => {
+  it('includes the source and destination addresses and the MTU', () => {
     const node = status.nodeStatus(2)
     assert.equal(node?.reachable, true)
     assert.deepEqual(
@@ -46,7 +46,7 @@ describe('links of three nodes', () => {
     assert.equal(node?.links[1]?.mtu, 1446)
   })
 
-  it('are one to the node itself, which never fails', () => {
+  it('shows a single link to the local node, which never fails', () => {
     const node = status.nodeStatus(1)
     assert.equal(node?.reachable, true)
     assert.deepEqual(node?.links, [
@@ -61,14 +61,14 @@ describe('links of three nodes', () => {
     ])
   })
 
-  it('of a node that nobody knows are none', () => {
+  it('shows no links for an unknown node', () => {
     assert.equal(status.nodeStatus(9), undefined)
     assert.deepEqual(status.nodeAddresses(9), [])
     assert.deepEqual(status.nodeAddresses(3), [Uint8Array.of(10, 0, 0, 3), Uint8Array.of(10, 1, 0, 3)])
   })
 })
 
-describe('links with gaps in their numbers', () => {
+describe('the status of knet links with gaps in their numbers', () => {
   const link = (number: number): KnetLinkView => ({ ...loopback, link: number, connected: false, mtu: 1206 })
   const [loopback] = new KnetNet({ nodes: 1, links: 1 }).endpoint(1).hosts()[0]!.links as [KnetLinkView]
   const hosts: KnetHostView[] = [
@@ -83,14 +83,14 @@ describe('links with gaps in their numbers', () => {
     addressesOf: nodeId => addresses[nodeId] ?? [],
   })
 
-  it('keep their numbers in names, and those of a node that lacks one move up', () => {
+  it('keeps the link numbers in the ring names, and shifts the states of a node that lacks a link', () => {
     assert.deepEqual(status.ringStatus(), [
       { name: '0 10.1.0.1', status: 'n11' },
       { name: '3 fd77::1', status: 'n1d' },
     ])
   })
 
-  it('keep their numbers as ends, where IPv6 has a scope', () => {
+  it('lists the addresses under their link numbers, with the scope of IPv6 addresses', () => {
     const links = status.nodeStatus(2)?.links
     assert.equal(links?.[1], undefined)
     assert.deepEqual([links?.[3]?.source, links?.[3]?.destination], ['fd77::1%2', 'fd77::2%2'])

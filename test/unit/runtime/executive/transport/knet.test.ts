@@ -126,8 +126,8 @@ for (const [name, crypto] of [
   ['in the clear', undefined],
   ['encrypted', CRYPTO],
 ] as const) {
-  describe(`packets ${name}`, { skip: unless('binding') }, () => {
-    it('reach every peer whole and in order, and a token comes behind what was sent before', async () => {
+  describe(`knet packets ${name}`, { skip: unless('binding') }, () => {
+    it('reach every peer intact and in order, and a token arrives after what was sent before it', async () => {
       const all = await fixture(3, 1, crypto === undefined ? {} : { crypto })
       const { nodes, loops } = all
       all.turnUntil('links', () => [0, 1, 2].every(i => all.connected(i) === '+ + +'))
@@ -159,8 +159,8 @@ for (const [name, crypto] of [
   })
 }
 
-describe('equal datagrams', { skip: unless('binding') }, () => {
-  it('and a token behind them leave in one system call for each peer', async () => {
+describe('knet datagrams of equal size', { skip: unless('binding') }, () => {
+  it('are sent with the token that follows them in one system call per peer', async () => {
     const all = await fixture(3, 1)
     all.turnUntil('links', () => all.connected(0) === '+ + +')
     const { stats } = all.transport(0)
@@ -172,8 +172,8 @@ describe('equal datagrams', { skip: unless('binding') }, () => {
   })
 })
 
-describe('a flood', { skip: unless('binding') }, () => {
-  it('begins to arrive while its node still puts the rest together', async () => {
+describe('a burst of large knet packets', { skip: unless('binding') }, () => {
+  it('starts to arrive while the sender is still assembling the rest', async () => {
     const all = await fixture(2, 1, { crypto: CRYPTO })
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     let received = 0
@@ -185,8 +185,8 @@ describe('a flood', { skip: unless('binding') }, () => {
   })
 })
 
-describe('two links', { skip: unless('binding') }, () => {
-  it('carry on when one is cut', async () => {
+describe('knet with two links', { skip: unless('binding') }, () => {
+  it('keeps delivering when one link fails', async () => {
     const all = await fixture(2, 2)
     all.turnUntil('links', () => all.connected(0) === '+ ++' && all.connected(1) === '++ +')
     let received = 0
@@ -206,8 +206,8 @@ describe('two links', { skip: unless('binding') }, () => {
   })
 })
 
-describe('a node', { skip: unless('binding') }, () => {
-  it('starts at once, whether or not a peer, or even its address, is there', async () => {
+describe('a knet node', { skip: unless('binding') }, () => {
+  it('starts at once, even if a peer is down or its address is unavailable', async () => {
     const port = await freePort()
     const members = [
       { nodeId: 1, addresses: ['192.0.2.1'] },
@@ -221,7 +221,7 @@ describe('a node', { skip: unless('binding') }, () => {
     assert.deepEqual(about.slice(0, 2), ['info [TOTEM] Configuring link 0', configured])
   })
 
-  it('goes on without a port that is taken, says so once, and has it when it is free', async () => {
+  it('runs without a port that is in use, logs that once, and binds the port when it is free', async () => {
     const port = await freePort()
     const other = new UdpSocket(4)
     other.setInt(SocketOption.SOL_SOCKET, SocketOption.SO_REUSEADDR, 0)
@@ -237,7 +237,7 @@ describe('a node', { skip: unless('binding') }, () => {
     all.turnUntil('the link', () => all.connected(0) === '+ +')
   })
 
-  it('counts pings that could not be sent as pings', async () => {
+  it('includes pings that could not be sent in its ping count', async () => {
     const port = await freePort()
     const members = ['127.0.0.1', '255.255.255.255'].map((address, i) => ({ nodeId: i + 1, addresses: [address] }))
     const all = new Fixture([knetConfig(1, members, [port])])
@@ -249,7 +249,7 @@ describe('a node', { skip: unless('binding') }, () => {
     assert.equal(errors()[1], 0)
   })
 
-  it('sends its pings before it waits for answers', async t => {
+  it('flushes its pings before it waits for input', async t => {
     const { transport } = (await fixture(2, 1)).loops[0]!
     const steps: string[] = []
     for (const step of ['expire', 'flush', 'nextDeadline'] as const) {
@@ -264,7 +264,7 @@ describe('a node', { skip: unless('binding') }, () => {
     assert.deepEqual(steps.slice(0, 4), ['nextDeadline', 'expire', 'flush', 'nextDeadline'])
   })
 
-  it('drops what waits after a pause, and its links stay', async () => {
+  it('discards pending input after a pause, and its links stay up', async () => {
     const all = await fixture(2, 1)
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     let received = 0
@@ -282,7 +282,7 @@ describe('a node', { skip: unless('binding') }, () => {
     assert.equal(all.connected(1), '+ +')
   })
 
-  it('is heard at once when it restarted so quickly that nobody missed it', async () => {
+  it('is accepted at once after a restart so quick that no peer noticed', async () => {
     const links = [{ ...LINK, pingTimeoutMs: 60_000 }]
     const all = await fixture(2, 1, {
       settings: { links, pmtudIntervalMs: 30_000, manualMtu: 1500, blockUnlistedIps: true },
@@ -299,7 +299,7 @@ describe('a node', { skip: unless('binding') }, () => {
     assert.ok(!all.logs[0]!.lines.some(line => line.includes('is down')))
   })
 
-  it('is told by the kernel that a peer is gone', async () => {
+  it('is notified by the kernel that a peer is gone', async () => {
     const all = await fixture(2, 1, {
       settings: {
         links: [{ ...LINK, pingTimeoutMs: 60_000 }],
@@ -315,8 +315,8 @@ describe('a node', { skip: unless('binding') }, () => {
   })
 })
 
-describe('input that is held', { skip: unless('binding') }, () => {
-  it('comes when it is released, under keys that were loaded meanwhile', async () => {
+describe('knet input that is held back during a key change', { skip: unless('binding') }, () => {
+  it('is delivered when it is released, using the keys that were loaded meanwhile', async () => {
     const all = await fixture(2, 1, { crypto: CRYPTO })
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     const [first, second] = [all.transport(0), all.transport(1)]
@@ -336,7 +336,7 @@ describe('input that is held', { skip: unless('binding') }, () => {
     assert.ok(!all.logs[1]!.lines.some(line => line.includes('Digest')))
   })
 
-  it('is not held for longer than a moment', async () => {
+  it('is held only for a short time', async () => {
     const all = await fixture(2, 1)
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     let received = 0
@@ -347,12 +347,12 @@ describe('input that is held', { skip: unless('binding') }, () => {
   })
 })
 
-describe('keys that change', { skip: unless('binding') }, () => {
+describe('a change of the knet encryption keys', { skip: unless('binding') }, () => {
   for (const [name, crypto] of [
     ['others', { ...CRYPTO, key: new Uint8Array(128).fill(9) }],
     ['none', undefined],
   ] as const) {
-    it(`to ${name} are used by a node that learns of them after its peer has forgotten the old ones`, async () => {
+    it(`to ${name} works on a node that loads them after its peer has discarded the old ones`, async () => {
       const all = await fixture(2, 1, { crypto: CRYPTO })
       all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
       const [first, second] = [all.transport(0), all.transport(1)]
@@ -378,7 +378,7 @@ describe('keys that change', { skip: unless('binding') }, () => {
     ['cipher alone, from none', { ...CRYPTO, cipher: 'none' }, CRYPTO],
     ['from a hash alone to none', { ...CRYPTO, cipher: 'none' }, undefined],
   ] as const) {
-    it(`lose no packet in their phases: ${name}`, async () => {
+    it(`loses no packet in any of its phases: ${name}`, async () => {
       const all = await fixture(2, 1, { crypto: from })
       all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
       let received = 0
