@@ -11,11 +11,11 @@ import { SEARCH_RULES } from '../support/availability/search/rules.js'
 /** The campaign searches all of them. */
 const MUTANT_STRIDE = 8
 
-describe('a service is safe and available', () => {
+describe('the failover state search finds a service safe and available in the scenario', () => {
   for (const text of [...PARTS.singles, ...PARTS.sequences]) it(text, () => expectClean(text))
 })
 
-describe('the search alone finds a mutant in which', () => {
+describe('the failover state search detects a mutant in which', () => {
   for (const { words, change, scenario, violation } of SEARCH_RULES) {
     it(words, async () => {
       expectClean(scenario)
@@ -23,7 +23,7 @@ describe('the search alone finds a mutant in which', () => {
     })
   }
 
-  it('a condition of step is forced, or a transition is removed', async () => {
+  it('a condition of the state machine is forced to a constant, or a transition is removed', async () => {
     const search = new MutantSearch(MUTANT_SCENARIOS.flatMap(scenariosOf))
     const sample = (await stateMutants()).filter((_, index) => index % MUTANT_STRIDE === 0)
     assert.ok(sample.length > 0)

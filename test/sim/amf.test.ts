@@ -10,19 +10,19 @@ import { MaintenanceHistory } from '../support/availability/maintenance-history.
 const SEEDS = [1, 2, 3, 6, 9, 15, 16, 20, 21, 24, 25, 27, 28, 29]
 const HAPPENS = ['crashes', 'cuts', 'freezes', 'agents killed', 'majorities lost', 'lies', 'lock', 'swap', 'restart']
 
-describe('applications under faults', () => {
-  it('are left alone in maintenance mode, and adopted afterwards', () => {
+describe('applications of the availability manager under random faults', () => {
+  it('are left untouched in maintenance mode, and are adopted when it ends', () => {
     const histories = Array.from({ length: 4 }, (_, i) => new MaintenanceHistory(i + 1))
     for (const history of histories) history.run()
     const happened = histories.flatMap(({ counts }) => Object.keys(counts))
     for (const name of ['holds', 'adoptions', 'fences', 'confirm-down']) assert.ok(happened.includes(name), name)
   })
 
-  it('are active once while starts continue after failed cleanups', () => {
+  it('never have two active copies while starts are retried after failed cleanups', () => {
     for (let seed = 1; seed <= 6; seed++) new RetryHistory(seed).run()
   })
 
-  it('are active once, and come to rest', () => {
+  it('never have two active copies, and reach a stable placement', () => {
     const happened = new Set<string>()
     for (const seed of SEEDS) {
       const history = new AmfHistory(seed)

@@ -80,15 +80,15 @@ function withLostDisk(breakage: Breakage): string[] {
   return result.violations.map(violation => violation.property)
 }
 
-describe('the laboratory notices a node that', () => {
-  it('is in order, by finding nothing despite a lost disk', () => {
+describe("the simulator's property checker", () => {
+  it('reports no violation for correct nodes, even after a disk is lost', () => {
     assert.deepEqual(
       withLostDisk((real, config, services) => new Wrapped(real(config, services))),
       [],
     )
   })
 
-  it('forgets its ring sequence number while the disk of another is lost (C3)', () => {
+  it("detects a node that forgets its ring sequence number while another node's disk is lost (C3)", () => {
     class Forgetful extends Wrapped {
       override start(now: number) {
         super.start(now, 0)
@@ -101,7 +101,7 @@ describe('the laboratory notices a node that', () => {
     assert.deepEqual(found, ['C3'])
   })
 
-  it('has another idea of who is in a ring than the others, after the disk of one was lost (C2)', () => {
+  it("detects a node that disagrees about a ring's members after a disk was lost (C2)", () => {
     const found = withLostDisk((real, config, services) => {
       const { observer } = services
       let lost = false
@@ -119,7 +119,7 @@ describe('the laboratory notices a node that', () => {
   })
 
   for (const faults of [[], ['disk']] as const) {
-    it(`does not listen to joins (L1)${faults.length > 0 ? ', damaged disks or not' : ''}`, () => {
+    it(`detects a node that ignores join messages (L1)${faults.length > 0 ? ', damaged disks or not' : ''}`, () => {
       class Deaf extends Wrapped {
         override receive(now: number, buf: Uint8Array, off: number, len: number, from: string) {
           if (buf[off + TYPE_AT] !== JOIN) super.receive(now, buf, off, len, from)

@@ -8,8 +8,8 @@ import { REPLICA_SIGHTS } from '../../src/sim/replicas/checker.js'
 /** Together, these reach every kind of event. */
 const SEEDS = [1, 4, 7, 10, 11, 14, 17, 18, 19, 20, 21, 22, 23, 24, 29, 30, 31, 32, 35, 38, 40, 44, 46, 47, 48, 166]
 
-describe('replicas that acknowledge on commit', () => {
-  it('have one history, and continue when all is repaired', () => {
+describe('replicas that acknowledge writes on commit', () => {
+  it('agree on one history under random faults, and make progress once all faults are repaired', () => {
     const counts = createReplicaCounts(HISTORY_KINDS.replicas)
     const faults: string[] = []
     for (const seed of SEEDS) {

@@ -102,10 +102,10 @@ const CLUSTERS: readonly (readonly [nodes: number, load: string, gapMs: number, 
 ]
 
 for (const [nodes, load, gapMs, stride, first] of CLUSTERS)
-  describe(`a cluster of ${nodes} with ${load}`, () => {
+  describe(`a cluster of ${nodes} nodes with ${load}`, () => {
     for (const cuts of patterns(nodes).filter((_, i) => SEEDS > 1 || i % stride === first)) {
       const name = cuts.length === 1 ? `from host ${cuts[0]!.join(' to ')}` : `between hosts ${cuts[0]!.join(' and ')}`
-      it(`comes to rest under a lasting cut ${name}`, () => {
+      it(`reaches a stable membership under a lasting partial partition ${name}`, () => {
         for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
           const { result, nodes: seen } = run(scenarioOf(seed, nodes, cuts, gapMs))
           const story = `seed ${seed}: ${JSON.stringify(seen)}`

@@ -30,8 +30,8 @@ function assertRing(seen: Seen, members: number[], withinMs = LONG): void {
 }
 
 for (const [name, network] of NETWORKS) {
-  describe(`a daemon that is killed, over ${name}`, () => {
-    it('is gone within 0.3 s, wherever it is in the ring', () => {
+  describe(`a killed daemon on the transport ${name}`, () => {
+    it('is removed from the membership within 0.3 s, wherever it is in the ring', () => {
       for (const host of [0, 1, 2]) {
         const others = [1, 2, 3].filter(nodeId => nodeId !== host + 1)
         assertRing(watch({ nodes: 3, seed: host + 1, ...network }, [crash(host)], 1000), others, 300)
@@ -39,17 +39,17 @@ for (const [name, network] of NETWORKS) {
       assertRing(watch({ nodes: 2, quorum: { quorum: { two_node: 1 } }, ...network }, [crash(0)], 1000), [2], 300)
     })
 
-    it('is gone as soon with others, and among C daemons', () => {
+    it('is removed just as quickly if others are killed too, or if the ring has C daemons', () => {
       assertRing(watch({ nodes: 7, ...network }, [crash(2), crash(3), crash(4)], 1000), [1, 2, 6, 7], 300)
       assertRing(watch({ nodes: 5, passive: [0, 3, 4], ...network }, [crash(2)], 1000), [1, 2, 4, 5], 300)
     })
 
-    it('is gone as soon after each restart', () => {
+    it('is removed just as quickly after each of several restarts', () => {
       const seen = watch({ nodes: 3, ...network }, [{ atMs: -9000, fault: crash(1, 500) }, crash(1)], 1000)
       assertRing(seen, [1, 3], 300)
     })
 
-    it('stays until the timeouts if it is a C daemon, if its host is gone too, or with `no`', () => {
+    it('is removed only by timeout if it is a C daemon, its host is down too, or early removal is off', () => {
       const cases: [Partial<Setting>, Fault][] = [
         [{ passive: [1] }, crash(1)],
         [{}, { kind: 'poweroff', host: 1, forMs: LONG }],
@@ -59,7 +59,7 @@ for (const [name, network] of NETWORKS) {
         assert.equal(watch({ nodes: 3, ...setting, ...network }, [fault], 2500).changes, 0)
     })
 
-    it('costs no quorum if it restarts while another node is down', () => {
+    it('causes no loss of quorum if it restarts while another node is down', () => {
       const seen = watch({ nodes: 3, ...network }, [{ atMs: -5000, fault: crash(2) }, crash(1, 1500)], 15_000)
       assert.deepEqual(
         eventsOf(seen, 'deathNoticeAccepted').map(({ isDeferred }) => isDeferred),
@@ -69,7 +69,7 @@ for (const [name, network] of NETWORKS) {
       assert.deepEqual(seen.lostQuorum, [])
     })
 
-    it('costs no quorum if it has the deciding votes, or wins ties', () => {
+    it('causes no loss of quorum even if it has the deciding votes or wins ties', () => {
       const weighted = watch({ nodes: 3, quorum: { votes: { 2: 3 } }, ...network }, [crash(1, 1500)], 9000)
       const ties = { nodes: 2, quorum: { quorum: { auto_tie_breaker: 1 } }, ...network }
       for (const seen of [weighted, watch(ties, [crash(0, 1500)], 9000)])
@@ -77,7 +77,7 @@ for (const [name, network] of NETWORKS) {
       assertRing(watch(ties, [crash(1)], 1000), [1], 300)
     })
 
-    it('costs no quorum if another node fails at the same time, and one of them returns', () => {
+    it('causes no loss of quorum if another node fails at the same time, and one of them returns', () => {
       const off: Fault = { kind: 'poweroff', host: 2, forMs: LONG }
       for (const restartMs of [200, 1000, 2500]) {
         for (const other of [off, crash(2), { atMs: 30, fault: crash(2) }]) {
@@ -88,7 +88,7 @@ for (const [name, network] of NETWORKS) {
       }
     })
 
-    it('costs no quorum if one member misses the notice while another is paused', () => {
+    it('causes no loss of quorum if one member misses the death notice while another is paused', () => {
       const actions: Setting['actions'] = [[-1, ({ hosts }) => hosts[1]!.deathNotice!.setRecipients([1, 4])]]
       const pause: Fault = { kind: 'pause', host: 3, forMs: 7000, inputFirst: true }
       assert.deepEqual(
@@ -97,7 +97,7 @@ for (const [name, network] of NETWORKS) {
       )
     })
 
-    it('costs no quorum in a series of crashes and restarts beside a host without power', () => {
+    it('causes no loss of quorum in a series of crashes and restarts while another host is powered off', () => {
       const off = (host: number, forMs: number): Fault => ({ kind: 'poweroff', host, forMs })
       const histories: [nodes: number, faults: (Fault | ScheduledFault)[]][] = [
         [4, [off(3, 6000), crash(2, 1000), { atMs: 2000, fault: crash(1, 500) }]],
@@ -107,7 +107,7 @@ for (const [name, network] of NETWORKS) {
         assert.ok(!watch({ nodes, ...network }, faults, 25_000).lostQuorum.includes(1), `${nodes} nodes`)
     })
 
-    it('leaves a paused node token plus consensus to return, also in the eyes of C daemons', () => {
+    it('does not shorten the token plus consensus time that a paused node has to return, even with C daemons', () => {
       const pause: Fault = { kind: 'pause', host: 2, forMs: 8000, inputFirst: true }
       for (const passive of [[], [0], [0, 2, 4]]) {
         const seen = watch({ nodes: 5, passive, ...network }, [crash(1), pause], 15_000)
@@ -121,14 +121,14 @@ for (const [name, network] of NETWORKS) {
     })
   })
 
-  describe(`a death notice about a running daemon, over ${name}`, () => {
+  describe(`a death notice about a daemon that still runs, on the transport ${name}`, () => {
     const send = (incarnation: number): NonNullable<Setting['actions']> => {
       const notice = new SimDeathNotice(2, incarnation)
       notice.setRecipients([1, 3])
       return [[0, (simulation, now) => simulation.hosts[1]!.sendDeathNotice(now, notice)]]
     }
 
-    it('is rejected if it has a wrong secret, or that of the run before', () => {
+    it("is rejected if it has a wrong secret, or the secret of the daemon's previous run", () => {
       const forged = watch({ nodes: 3, actions: send(77), ...network }, [], 2000)
       const replayed = watch({ nodes: 3, actions: send(1), ...network }, [{ atMs: -9000, fault: crash(1, 100) }], 2000)
       for (const seen of [forged, replayed]) {
@@ -138,8 +138,8 @@ for (const [name, network] of NETWORKS) {
     })
   })
 
-  describe(`firewalls that reject for a second, over ${name}`, () => {
-    it('change nothing, on any hosts and in any direction', () => {
+  describe(`firewalls that reject packets for one second, on the transport ${name}`, () => {
+    it('cause no membership change, on any hosts and in any direction', () => {
       const totem = { tokenTimeoutMs: 10_000, consensusMs: 12_000 }
       for (const hosts of [[1], [0, 2], [0, 1, 2]]) {
         for (const [incoming, outgoing] of [
@@ -155,7 +155,7 @@ for (const [name, network] of NETWORKS) {
   })
 }
 
-describe('an idle ring', () => {
+describe('an idle ring with early removal of failed nodes', () => {
   const packetsInTenSeconds = (setting: Partial<Setting>): number => {
     const sent: number[] = []
     const actions = [0, 10_000].map((atMs): NonNullable<Setting['actions']>[number] => [
@@ -166,13 +166,13 @@ describe('an idle ring', () => {
     return sent[1]! - sent[0]!
   }
 
-  it('has no more packets than a ring without early removal', () => {
+  it('sends no more packets than a ring without early removal', () => {
     assert.ok(packetsInTenSeconds({}) < 1.05 * packetsInTenSeconds({ totem: { usesDeathNotices: false } }))
   })
 })
 
-describe('a member of an older release', () => {
-  it('gets the probes and answers that keep it from removing a node behind a rejecting firewall', () => {
+describe('a ring member that runs an older release', () => {
+  it('receives the probes and replies that stop it from removing a node behind a rejecting firewall', () => {
     for (const passive of [[], [2, 3]]) {
       const reject: Fault = { kind: 'reject', host: 1, senders: [0, 2, 3], link: 0, forMs: 1000 }
       const seen = watch({ nodes: 4, older: [0], passive }, [reject], 10_000)
@@ -180,12 +180,12 @@ describe('a member of an older release', () => {
     }
   })
 
-  it('follows the other nodes when they get a notice', () => {
+  it('removes a killed node together with the members that receive its death notice', () => {
     assertRing(watch({ nodes: 5, older: [0] }, [crash(2)], 1000), [1, 2, 4, 5], 300)
   })
 })
 
-describe('a partial cut among nodes with unequal votes', () => {
+describe('a partial network partition among nodes with unequal votes', () => {
   const cuts = (...pairs: [number, number][]): Fault[] =>
     pairs.flatMap(([a, b]): Fault[] => [
       { kind: 'cut', from: a - 1, to: b - 1, forMs: LONG },
@@ -217,7 +217,7 @@ describe('a partial cut among nodes with unequal votes', () => {
     })
   }
 
-  it('comes to rest in the best set when one of its nodes returns during the cut', () => {
+  it('settles on the best set of nodes when one of them rejoins during the partition', () => {
     const cases: [Setting, Fault[], returning: number, wanted: number[]][] = [
       [{ nodes: 3, quorum: { votes: { 1: 3, 3: 2 } } }, cuts([2, 3]), 3, [1, 3]],
       [{ nodes: 3, quorum: { votes: { 2: 0 } } }, cuts([2, 3]), 3, [1, 3]],
@@ -234,13 +234,13 @@ describe('a partial cut among nodes with unequal votes', () => {
     }
   })
 
-  it('goes by size while a node of an older release takes part, because that node does', () => {
+  it('is resolved by node count, not votes, while a member runs an older release', () => {
     assertRing(watch({ nodes: 3, older: [1], quorum: { votes: { 1: 0 } } }, cuts([1, 3]), 60_000), [1, 2], 30_000)
   })
 })
 
-describe('a death notice whose hash was announced during COMMIT', () => {
-  it('removes its node', () => {
+describe('a death notice whose hash was announced in the Totem COMMIT state', () => {
+  it('removes the dead node from the membership', () => {
     assert.deepEqual(runSeed(206_903, { sick: true }).violations, [])
   })
 })

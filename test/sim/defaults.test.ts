@@ -6,8 +6,8 @@ import { compareDefaults } from '../support/sim/defaults.js'
 import { chooseDay } from '../support/sim/everyday-faults.js'
 import { pause, powerOff, repeat } from '../support/sim/sick-cluster.js'
 
-describe('the default extensions', () => {
-  it('lose no additional member or quorate time after a single fault', () => {
+describe('the protocol extensions that are on by default', () => {
+  it('cost no additional members or time without quorum after a single fault', () => {
     for (let seed = 1; seed <= 100; seed++) {
       if (chooseDay(seed).faults.length > 1) continue
       const costs = compareDefaults(chooseDay(seed)).costs.filter(({ kind }) => kind !== 'restarts')
@@ -24,7 +24,7 @@ describe('the default extensions', () => {
     ['quorum', true, repeat(pause(2, 9000), 1, 0)],
     ['restarts', false, repeat(powerOff(2, 1000), 2, 3000)],
   ] as const) {
-    it(`are compared closely enough to detect a regression of the kind '${kind}'`, () => {
+    it(`are compared with the plain protocol closely enough to detect a regression of the kind '${kind}'`, () => {
       const day = { setting: { nodes: 3, totem: { removesSlowNodes } }, faults, tokenTimeoutMs: 3650, watchMs: 12_000 }
       assert.deepEqual(
         compareDefaults(day).costs.map(cost => cost.kind),

@@ -7,13 +7,13 @@ import { formatFailure, formatStoryLine } from '../../src/sim/trace.js'
 const NEAR_WRAP = 0xfffffff0
 const SEEDS = [5, 12]
 
-describe('a seed', () => {
+describe('a simulator seed', () => {
   const firstRuns = new Map<number, ReturnType<typeof runSeed>>()
   before(() => {
     for (const seed of SEEDS) firstRuns.set(seed, runSeed(seed))
   })
 
-  it('gives the same run to the last event, also from JSON, and no node writes into what it receives', () => {
+  it('reproduces every event of a run, even after a JSON round trip, and no node modifies received packets', () => {
     for (const seed of SEEDS) {
       const copy = JSON.parse(JSON.stringify(generateScenario(seed))) as Scenario
       const result = runScenario(copy, { guardInput: true })
@@ -22,7 +22,7 @@ describe('a seed', () => {
     }
   })
 
-  it('gives the same story every time', () => {
+  it('produces the same event log every time', () => {
     const tell = () => {
       const lines: string[] = []
       runSeed(3, { nodes: 3 }, { story: (now, nodeId, text) => lines.push(formatStoryLine(now, nodeId, text)) })
@@ -33,19 +33,19 @@ describe('a seed', () => {
     assert.deepEqual(tell(), lines)
   })
 
-  it('gives the same run whether its story is told or not', () => {
+  it('produces the same run with and without event logging', () => {
     const told = runSeed(3, { nodes: 3 }, { story: () => {} })
     assert.equal(told.hash, runSeed(3, { nodes: 3 }).hash)
   })
 
-  it('gives another run than another seed', () => {
+  it('produces a different run than another seed', () => {
     const hashes = new Set(SEEDS.map(seed => firstRuns.get(seed)!.hash))
     assert.equal(hashes.size, SEEDS.length)
   })
 })
 
-describe('the wrap of the sequence numbers', () => {
-  it('passes unnoticed on rings that begin shortly before it', () => {
+describe('the wraparound of sequence numbers', () => {
+  it('causes no violation on simulated rings that start shortly before it', () => {
     let wrapped = 0
     for (let seed = 800_001; seed <= 800_006; seed++) {
       let [before, after] = [false, false]

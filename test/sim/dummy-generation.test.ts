@@ -17,8 +17,8 @@ function wire(scenario: Scenario, host: number) {
   })
 }
 
-describe('a ring on a wire of another generation', () => {
-  it('orders its members as that generation does', () => {
+describe('a simulated ring that uses a test-only wire format', () => {
+  it('orders its members as that wire format defines', () => {
     const order = [1, 2, 3].sort((a, b) => dummyOrder(a) - dummyOrder(b))
     assert.deepEqual(order, [2, 1, 3], 'not the order of the node ids')
     const rings: string[] = []
@@ -30,7 +30,7 @@ describe('a ring on a wire of another generation', () => {
     )
   })
 
-  it(`keeps every property in ${SEEDS} scenarios with all faults`, () => {
+  it(`satisfies every checked property in ${SEEDS} scenarios with all kinds of faults`, () => {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       const result = runSeed(seed, {}, { wire })
       assert.deepEqual(result.violations, [], formatFailure(result))

@@ -76,7 +76,7 @@ const SOURCES = FOLDERS.flatMap(folder =>
     .map(file => ({ name: `${folder}/${file}`, text: readFileSync(join(ROOT, folder, file), 'utf8') })),
 )
 
-describe('citations of the specification', () => {
+describe('citations of the specification in source comments', () => {
   it('name sections that exist', () => {
     const cited = SOURCES.filter(({ name }) => name !== THIS_FILE).map(({ name, text }) => ({
       name,
@@ -121,11 +121,11 @@ describe('citations of the specification', () => {
     ['(spec: folklore 3)', 'not understood: spec: folklore 3)'],
     ['(see totem 4.6)', 'not understood: totem 4.6)'],
   ] as const) {
-    it(`${citation} is reported`, () => assert.deepEqual(citationsIn(`// ${citation}`).faults, [fault]))
+    it(`are reported if invalid: ${citation}`, () => assert.deepEqual(citationsIn(`// ${citation}`).faults, [fault]))
   }
 })
 
-describe('comments', () => {
+describe('source comments', () => {
   it(`fit in ${COLUMNS} columns`, () => {
     const long = SOURCES.flatMap(({ name, text }) =>
       text

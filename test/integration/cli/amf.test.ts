@@ -133,7 +133,7 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
     assert.match(await refused('swap', 'w', 'n2'), /^swap w: u3 is not ready to take over/m)
   })
 
-  it('gives up on a cluster that stops replying during a command', async t => {
+  it('times out if the cluster stops replying during a command', async t => {
     const timers = t.mock.method(globalThis, 'setTimeout')
     let resume = (): void => {}
     t.mock.method(Availability.prototype, 'state', async () => {
@@ -149,7 +149,7 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
     assert.match(stderr, /the result of lock is unknown: the cluster has not replied within 31 s/)
   })
 
-  it('refuses a mistyped address in the long form', async t => {
+  it('rejects a mistyped IP address in a long-form amf.conf', async t => {
     await using availability = await cluster.availability({ node: 'n1', model: MODEL })
     await availability.settled('a')
     const folder = mkdtempSync(join(tmpdir(), 'corosync-load-'))
@@ -181,7 +181,7 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
     assert.match(stdout, /after a probe of node n2\..*corosync-amf confirm-down n2/s)
   })
 
-  it('cancels the end of maintenance mode without waiting for the absent active node', async t => {
+  it('cancels a pending exit from maintenance mode without waiting for the absent active node', async t => {
     const service = amfServiceOf(cluster)
     const begin = async () => (await service.submit({ do: 'maintenance', name: 'safApp=a', isOn: true })).isDone
     // The tool would refuse, because this manager has no state on disk.
@@ -202,7 +202,7 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
     assert.match(stdout, /its end was cancelled\.\nNode n1 has no agent/)
   })
 
-  it('fails after each kind of move that has needed SIGKILL', async t => {
+  it('reports failure after any service move that needed SIGKILL', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-kill-'))
     t.after(() => rmSync(folder, { recursive: true }))
     // The monitor succeeds once, when the program has begun to ignore SIGTERM.
@@ -233,14 +233,14 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
     assert.equal((await run('swap', 'w')).code, 0)
   })
 
-  it('reports the result of a command on a name that is ambiguous only for explain', async () => {
+  it('reports the result of a command on a name that only the explain command finds ambiguous', async () => {
     const { code, stdout } = await run('lock', 'c')
     assert.equal((await run('unlock', 'c')).code, 0)
     assert.equal(code, 0)
     assert.match(stdout, /^Cluster c is locked/m)
   })
 
-  it('does not report that a repair has stopped a copy whose monitor still succeeds', async t => {
+  it('does not claim that a repair stopped a service instance whose monitor still succeeds', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-copy-'))
     t.after(() => rmSync(folder, { recursive: true }))
     const [file, marker] = [join(folder, 'amf.conf'), join(folder, 'running')]

@@ -7,7 +7,7 @@ import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { unless } from '../../support/requirements.js'
 import { runTool } from '../../support/tools/run-tool.js'
 
-describe('the option --watchdog', () => {
+describe('the --watchdog option of corosync-explain', () => {
   for (const value of ['', '0', '-5', '1.5', '60s', '3601']) {
     it(`refuses '${value}'`, async () => {
       assert.deepEqual(await runTool(explain, ['timers', '--watchdog', value]), {
@@ -18,13 +18,13 @@ describe('the option --watchdog', () => {
     })
   }
 
-  it('is refused with another topic', async () => {
+  it('is refused with any topic other than timers', async () => {
     const { exit, stderr } = await runTool(explain, ['quorum', '--watchdog=3600'])
     assert.deepEqual([exit, stderr], ['1', "corosync-explain: --watchdog applies only to the topic 'timers'\n"])
   })
 })
 
-describe('the timers of a daemon', { skip: unless('binding') }, () => {
+describe('corosync-explain timers', { skip: unless('binding') }, () => {
   async function start(t: TestContext, device: string) {
     const daemon = await SingleDaemon.start(`corosync-timers-${process.pid}-`, {
       totem: 'token: 100000',
@@ -36,7 +36,7 @@ describe('the timers of a daemon', { skip: unless('binding') }, () => {
     return { text, json: async (...args: string[]) => JSON.parse(await text('--json', ...args)).timers }
   }
 
-  it('are compared with the configured watchdog, unless the option names another time', async t => {
+  it('compares the timers with the configured watchdog timeout, unless --watchdog overrides it', async t => {
     const { text, json } = await start(t, '/nonexistent/watchdog')
     const { watchdog, proposal } = await json()
     assert.deepEqual(watchdog, { timeoutMs: 120_000, source: 'resources.watchdog_timeout' })
@@ -47,7 +47,7 @@ describe('the timers of a daemon', { skip: unless('binding') }, () => {
     assert.deepEqual(given.proposal.warnings, [])
   })
 
-  it('get a proposal without an upper bound if no device is configured', async t => {
+  it('proposes timers without an upper bound if no watchdog device is configured', async t => {
     const { watchdog, proposal, details } = await (await start(t, 'off')).json()
     assert.equal(watchdog, undefined)
     assert.ok(details.includes(`  token: ${proposal.settings.totem.token}`))

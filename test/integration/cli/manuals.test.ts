@@ -27,7 +27,7 @@ function usageOptions(program: string): Set<string> {
   return options((stdout + stderr).match(/(?<![\w-])--?[A-Za-z][\w-]*/g) ?? [])
 }
 
-describe('--version', () => {
+describe('the --version option', () => {
   function run(program: string, option: string) {
     const { status, stdout, stderr } = spawnSync(join(ROOT, 'bin', program), [option], {
       encoding: 'utf8',
@@ -36,11 +36,11 @@ describe('--version', () => {
     return { status, stdout, stderr }
   }
 
-  it('abbreviates --versions in corosync-services', () => {
+  it('is an abbreviation of --versions in corosync-services', () => {
     assert.deepEqual(run('corosync-services', '--version'), run('corosync-services', '--versions'))
   })
 
-  it('works in every other program, without a cluster', () => {
+  it('works without a cluster in every program other than corosync-services', () => {
     for (const program of programs.filter(name => name !== 'corosync-services')) {
       const { status, stdout, stderr } = run(program, '--version')
       assert.deepEqual([status, stderr], [0, ''], program)
@@ -65,19 +65,19 @@ describe('the manual pages', () => {
     )
   })
 
-  it('have an alias in section 8 for each overview', () => {
+  it('include a section 8 alias for each overview page', () => {
     for (const page of pages.filter(name => name.endsWith('_overview.7')))
       assert.equal(readFileSync(join(ROOT, 'man', page.replace(/7$/, '8')), 'utf8'), `.so man7/${page}\n`)
   })
 
-  it('can all be reached from the overview', () => {
+  it('are all referenced from corosync_overview(7)', () => {
     const text = readFileSync(join(ROOT, 'man/corosync_overview.7'), 'utf8')
     const named = new Set([...text.matchAll(/\bXr (\S+) (\d)/g)].map(([, name, section]) => `${name}.${section}`))
     assert.deepEqual([...named, 'corosync_overview.7'].sort(), [...pages].sort())
   })
 
   for (const program of programs) {
-    it(`${program} documents every option of the program`, () => {
+    it(`document every option of ${program}`, () => {
       const page = pages.find(name => name.replace(/\.[18]$/, '') === program)
       assert.ok(page)
       const text = readFileSync(join(ROOT, 'man', page), 'utf8')

@@ -51,7 +51,7 @@ after(() => {
   else process.env.COROSYNC_IPC_PREFIX = given
 })
 
-describe('without a daemon', () => {
+describe('without a daemon, among the legacy and benchmark tools,', () => {
   const recorded = [...blocksOf('legacy-1.4-usage'), ...blocksOf('20-test-programs')]
   for (const command of ['corosync-objctl -h', 'corosync-objctl -a', 'cpgverify -i 5', 'cpgbench']) {
     it(command, async () => {
@@ -81,7 +81,7 @@ describe('without a daemon', () => {
     }
   })
 
-  it('the programs reject invalid durations, counts and options', async () => {
+  it('invalid durations, counts and options are rejected', async () => {
     assert.deepEqual(await runTool(cpgbench, ['-t', '0']), {
       exit: '1',
       stdout: '',
@@ -97,11 +97,11 @@ describe('without a daemon', () => {
   })
 })
 
-describe('messages of cpgverify', () => {
+describe('the test messages of cpgverify', () => {
   const { stdout } = blocksOf('20-test-programs').find(block => block.command.startsWith('cpgverify'))!
   const messages = [...stdout.matchAll(/msg '(.* (\d+))'\nSIZE (\d+) HASH: 0x(\w+)/g)]
 
-  it('have the checksums of the C program', () => {
+  it('have the same checksums as those of the C program', () => {
     assert.equal(messages.length, 4)
     for (const [, text, number, bytes, checksum] of messages) {
       const checked = checkMessage(checkedMessage(Number(number), Number(bytes)))
@@ -133,7 +133,7 @@ describe('the result line of a benchmark round', () => {
   })
 })
 
-describe('with a daemon', { skip: unless('binding') }, () => {
+describe('with a running daemon,', { skip: unless('binding') }, () => {
   let daemon: SingleDaemon
   let statusPort = 0
 
@@ -155,7 +155,7 @@ describe('with a daemon', { skip: unless('binding') }, () => {
     })
   }
 
-  it('objctl prints objects as in the configuration file, and checks the types of keys', async () => {
+  it('objctl prints objects in the layout of the configuration file, and checks the types of keys', async () => {
     const { stdout } = await runTool(objctl, ['totem'])
     const lines = stdout.split('\n')
     for (const line of ['totem.version=2', 'totem.interface.ringnumber=0', 'totem.interface.bindnetaddr=127.0.0.1']) {
@@ -180,7 +180,7 @@ describe('with a daemon', { skip: unless('binding') }, () => {
     assert.match(all.stdout, /^internal_configuration\.service\.0\.name=/m)
   })
 
-  it('objctl loads files', async () => {
+  it('objctl loads keys from a file', async () => {
     const file = join(daemon.folder, 'objects')
     writeFileSync(file, '# remark\n\nsect.a=1\n  sect.b.c=x=y\n')
     assert.equal((await runTool(objctl, ['-p', file])).exit, '0')
@@ -189,7 +189,7 @@ describe('with a daemon', { skip: unless('binding') }, () => {
     assert.equal((await runTool(objctl, ['sect'])).stdout, '')
   })
 
-  it('cmapctl loads files as editors save them, and warns about partly parsed numbers', async () => {
+  it('cmapctl loads files with any common editor encoding, and warns about partly parsed numbers', async () => {
     const file = join(daemon.folder, 'keys')
     const text = 'saved.wait u32 5s\n# remark\nsaved.name str Köln\n'
     const shown = 'saved.name (str) = Köln\nsaved.wait (u32) = 5\n'
@@ -207,7 +207,7 @@ describe('with a daemon', { skip: unless('binding') }, () => {
     assert.equal((await runTool(cmapctl, ['-D', 'saved.'])).exit, '0')
   })
 
-  it('explain, the log and the status page say that packets are not encrypted although secauth is yes', async () => {
+  it('corosync-explain, the log and the status page report that secauth: yes does not encrypt', async () => {
     const reason = /Packets are sent unencrypted: totem\.secauth is "yes"/
     assert.match((await runTool(explain, [])).stdout, reason)
     const { security } = JSON.parse((await runTool(explain, ['--json'])).stdout)
@@ -225,11 +225,11 @@ describe('with a daemon', { skip: unless('binding') }, () => {
     assert.match(await says('-w', 'runtime.config.totem.token=1'), /CS_ERR_ACCESS/)
   })
 
-  it('objctl shows the counters of the ring only on a node with an old protocol', async () => {
+  it('objctl shows no legacy ring counters unless the node uses a legacy protocol', async () => {
     assert.equal((await runTool(objctl, ['runtime.totem.pg'])).stdout, '')
   })
 
-  it('cpgtool distinguishes names that are not valid UTF-8', async () => {
+  it('cpgtool distinguishes group names that are not valid UTF-8', async () => {
     const cluster = await connect()
     // The bytes fe and ff.
     for (const name of ['\udcfe', '\udcff']) await cluster.cpg.join(name)
@@ -247,7 +247,7 @@ describe('with a daemon', { skip: unless('binding') }, () => {
     }
   })
 
-  it('a program has its own process name, and keeps its arguments', async () => {
+  it('a tool runs under its own process name, and keeps its arguments', async () => {
     const path = fileURLToPath(new URL('../../../../bin/testcpg', import.meta.url))
     const { pid, stdin } = spawn(path, ['-i', 'names'], { stdio: ['pipe', 'ignore', 'inherit'] })
     try {
@@ -287,7 +287,7 @@ describe('with a daemon', { skip: unless('binding') }, () => {
     assert.equal(exit, '0')
   })
 
-  it('evsbench sends through EVS', async () => {
+  it('evsbench sends its messages through the EVS service', async () => {
     const cluster = await connect()
     try {
       await cluster.evs.join(['key2'])
@@ -319,7 +319,7 @@ describe('with a daemon', { skip: unless('binding') }, () => {
   })
 })
 
-describe('objctl on a node with the protocol of 1.x', {
+describe('corosync-objctl on a node that uses the 1.x protocol', {
   skip: unless('binding'),
 }, () => {
   let daemon: SingleDaemon

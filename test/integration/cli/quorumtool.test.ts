@@ -61,8 +61,8 @@ function listOf(names: readonly string[], style: Partial<ReportStyle>, deviceOn 
   return voterLines(reportOf(names, deviceOn), { ...STYLE, ...style }).slice(4)
 }
 
-describe('the list of nodes', () => {
-  it('ends with the device when any node has registered one', () => {
+describe('the node list of corosync-quorumtool', () => {
+  it('ends with the quorum device if any node has registered one', () => {
     // Recorded from the C program, on the node that has none.
     assert.deepEqual(listOf(['zed', 'ann', 'mid'], {}, 2), [
       '         1          1         NR zed (local)',
@@ -73,12 +73,12 @@ describe('the list of nodes', () => {
     assert.equal(listOf(['zed', 'ann', 'mid'], { deviceColumn: true }).length, 3)
   })
 
-  it('has no column for devices where no votes are counted', () => {
+  it('has no quorum device column if votequorum is not in use', () => {
     const report = { ...reportOf(['zed'], 0), votequorum: undefined, voters: [] }
     assert.equal(voterLines(report, { ...STYLE, deviceColumn: true }).at(-1), '    Nodeid Name')
   })
 
-  it('is sorted by the names that it shows', () => {
+  it('is sorted by the displayed names or addresses', () => {
     const order = (style: Partial<ReportStyle>) =>
       listOf(['zed', 'ann', 'mid'], { order: 'n', ...style }).map(line => line.split(/ +/)[3])
     assert.deepEqual(order({}), ['ann', 'mid', 'zed'])
@@ -86,8 +86,8 @@ describe('the list of nodes', () => {
   })
 })
 
-describe('the status of quorum', () => {
-  it('has the ring id in hexadecimal, as the C program', () => {
+describe('the status output of corosync-quorumtool', () => {
+  it('shows the ring id in hexadecimal, as the C program does', () => {
     const shown = (nodeId: number, seq: number) =>
       reportLines({ ...reportOf(['zed'], 0), ring: { nodeId, seq } }, STYLE).find(line => line.startsWith('Ring ID'))
     assert.equal(shown(172359681, 9), 'Ring ID:          a460001.9')
@@ -95,7 +95,7 @@ describe('the status of quorum', () => {
   })
 })
 
-describe('names of addresses', { skip: unless('binding') }, () => {
+describe('reverse name lookups in corosync-quorumtool', { skip: unless('binding') }, () => {
   const prefix = `corosync-quorumtool-${process.pid}-`
   const { COROSYNC_IPC_PREFIX: givenPrefix, PATH: givenPath } = process.env
   const folder = mkdtempSync(join(tmpdir(), prefix))
@@ -130,17 +130,17 @@ describe('names of addresses', { skip: unless('binding') }, () => {
 
   const lastLine = async (...args: string[]) => (await runTool(quorumtool, args)).stdout.split('\n').at(-2)
 
-  it('are looked up where the configuration has none', async () => {
+  it('are made for nodes without a configured name', async () => {
     assert.equal(await lastLine('-l'), '         7          1 found (local)')
     assert.equal(readFileSync(asked, 'utf8'), 'hosts 127.0.0.1\n')
   })
 
-  it('are not looked up for a list of addresses', async () => {
+  it('are skipped when -i asks for IP addresses', async () => {
     assert.equal(await lastLine('-l', '-i'), '         7          1 127.0.0.1 (local)')
     assert.equal(readFileSync(asked, 'utf8'), '')
   })
 
-  it('are not looked up where the configuration has one', async () => {
+  it('are skipped for nodes with a configured name', async () => {
     await daemon.end()
     await start('name: listed')
     for (const args of [['-l'], ['-l', '-a'], ['-s']]) {
@@ -151,7 +151,7 @@ describe('names of addresses', { skip: unless('binding') }, () => {
     assert.equal(readFileSync(asked, 'utf8'), '')
   })
 
-  it('time out together when a name server does not respond', { timeout: 50_000 }, async () => {
+  it('share one timeout when the name server does not respond', { timeout: 50_000 }, async () => {
     getent('exec sleep 60')
     assert.deepEqual(await hostNames(['10.0.0.1', '10.0.0.2', '10.0.0.3'], 2000), new Map())
     assert.equal(readFileSync(asked, 'utf8').split('\n').length, 4)

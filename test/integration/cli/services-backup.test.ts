@@ -16,7 +16,7 @@ import { unless } from '../../support/requirements.js'
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const PREFIX = `corosync-backup-${process.pid}-`
 
-describe('the arguments of backup and restore', () => {
+describe('corosync-services backup and restore', () => {
   const cases: readonly [command: 'backup' | 'restore', args: readonly string[], error: RegExp][] = [
     ['backup', [], /backup needs the name of a file/],
     ['backup', ['-'], /needs a regular file/],
@@ -29,12 +29,12 @@ describe('the arguments of backup and restore', () => {
     ['restore', ['a', '--node-id=0', '--cluster-name=c', '--state-dir=d'], /--node-id must be a number from 1/],
   ]
   for (const [command, args, error] of cases) {
-    it(`${command} ${args.join(' ')} are refused`, () =>
+    it(`reject the arguments in '${command} ${args.join(' ')}'`, () =>
       assert.rejects(backupCommand(command, args, '', { out: assert.fail, err: assert.fail }), error))
   }
 })
 
-describe('without a coordination server', { skip: unless('binding') }, () => {
+describe('corosync-services without a coordination server', { skip: unless('binding') }, () => {
   let daemon: SingleDaemon
   before(async () => {
     daemon = await SingleDaemon.start(PREFIX, { totem: 'cluster_name: shop' })
@@ -42,7 +42,7 @@ describe('without a coordination server', { skip: unless('binding') }, () => {
   })
   after(() => daemon?.end())
 
-  it('backup refuses to write a file without any state', async () => {
+  it('refuses to write a backup if there is no state', async () => {
     const path = join(daemon.folder, 'nothing')
     const { code, stderr } = await daemon.call(servicesTool, 'backup', path)
     assert.equal(code, 1)
@@ -50,7 +50,7 @@ describe('without a coordination server', { skip: unless('binding') }, () => {
     assert.equal(existsSync(path), false)
   })
 
-  it('backup saves what clients hold, and restore prepares a daemon or an embedded node', async t => {
+  it('backs up the state that clients hold, and restores it for a daemon or an embedded node', async t => {
     const path = join(daemon.folder, 'backup')
     const client = await connect({ prefix: PREFIX })
     t.after(() => client.close())

@@ -56,7 +56,7 @@ async function start(t: TestContext, nodes = 1) {
   return { site, node, as, admin, local: tool('--server', socket), json, poison, hold }
 }
 
-describe('the repair commands', { timeout: 600_000 }, () => {
+describe('the repair commands of corosync-services', { timeout: 600_000 }, () => {
   it('show, retry and remove jobs, and report why an operation fails', async t => {
     const { node, admin, json, poison } = await start(t)
     const [first, second] = [await poison('q'), await poison('q'), await poison('q')]
@@ -79,14 +79,14 @@ describe('the repair commands', { timeout: 600_000 }, () => {
     assert.match((await admin('job', 'list', 'q')).out, /^ID.*\n\d+ +taken +1 +process \d+ on node 1 since \S+$/)
   })
 
-  it('list the keys with a prefix across pages', async t => {
+  it('list all keys with a given prefix, even when they span several result pages', async t => {
     const { node, admin } = await start(t)
     const keys = Array.from({ length: 1001 }, (_, i) => `k${1000 + i}`)
     await Promise.all(['a', ...keys, 'z'].map(key => node.map('m').set(key, 'x'.repeat(1000))))
     assert.deepEqual((await admin('key', 'list', 'm', 'k')).out.split('\n'), keys)
   })
 
-  it('end a session on every server, and pass its lock on only after its lease', async t => {
+  it('end a session on every server, and grant its lock to a waiter only after its lease expires', async t => {
     const { site, node, local, hold } = await start(t, 3)
     const { client, session, id, request } = await hold('a')
     await node.lock('b')
@@ -112,7 +112,7 @@ describe('the repair commands', { timeout: 600_000 }, () => {
     assert.match((await local('session', 'list', 'a')).out, /stop its process:\n {2}process \d+ on node 1: lock 'a'/)
   })
 
-  it('obey each role and prefix', async t => {
+  it('enforce the role and name prefix of each credential', async t => {
     const { site, node, as, admin, local, json, poison, hold } = await start(t)
     const { id } = await hold('b/lock')
     await node.lock('b/embedded')
@@ -158,7 +158,7 @@ describe('the repair commands', { timeout: 600_000 }, () => {
     assert.match(`${authors}`, /^,,(admin,){5}user \d+ on node 1$/)
   })
 
-  it('have their own help, and a single word is still parsed as a name', async t => {
+  it('each have their own help, while a single word is still parsed as a resource name', async t => {
     const { node, local } = await start(t)
     const commands = (await local('--help')).out.match(/(?<=services )(job|session|key|node|credential) [a-z-]+/g)!
     for (const command of commands)
@@ -175,7 +175,7 @@ describe('the repair commands', { timeout: 600_000 }, () => {
     }
   })
 
-  it('keep any name as text, and work as the status page suggests them', async t => {
+  it('run as the status page suggests them, whatever characters a name contains', async t => {
     const { site, node, admin, poison, hold } = await start(t)
     const suggested = (usage: ReturnType<typeof usageOf>, name?: string, ageMs = LONG_HELD_MS): string[] => {
       const { locks, queues } = withRepairCommands(usage, usage.locks!.rows[0]!.holders[0]!.since + ageMs)

@@ -101,7 +101,7 @@ describe('corosync-services', { skip: unless('binding') }, () => {
     assert.match((await run('--help')).stdout, /^usage: corosync-services/)
   })
 
-  it('lists holders and waiters', async () => {
+  it('lists lock holders and waiters', async () => {
     assert.equal((await run()).stdout, 'there is no shared state\n')
     const lock = await cluster.lock('printer')
     const waiting = cluster.lock('printer')
@@ -162,7 +162,7 @@ describe('corosync-services', { skip: unless('binding') }, () => {
     saUseCluster(undefined)
   })
 
-  it('prints a name with control characters as text', async () => {
+  it('escapes control characters in a name', async () => {
     const lock = await cluster.lock('a\nlock forged\x1b[31m')
     assert.match((await run()).stdout, /^lock a\\x0alock forged\\x1b\[31m: held by /m)
     await lock.release()
@@ -269,7 +269,7 @@ describe('corosync-services serve', { skip: unless('binding') }, () => {
     assert.equal(await value, 1)
   })
 
-  it('shows a held feature level, and finalizes it', async t => {
+  it('shows that the feature level is held back, and raises it on --finalize-upgrade', async t => {
     const { daemon, serve } = await host(t, 'hold', 'quorum {\nmax_feature_level: 4\n}')
     assert.match((await daemon.call(servicesTool, '--versions')).stderr, /no coordination server/)
     await serve()
@@ -300,7 +300,7 @@ describe('corosync-services serve', { skip: unless('binding') }, () => {
     )
   })
 
-  it('takes the directories over from the availability agent', async t => {
+  it('takes over the state directories from the availability agent', async t => {
     const { daemon, cluster, serve } = await host(t, 'agent', 'amf {\nmode: enabled\n}')
     // --ready covers only the services that the agent has started so far.
     await until('the agent', WAIT_MS, async () =>

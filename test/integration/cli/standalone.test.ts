@@ -16,7 +16,7 @@ import { StandaloneSite } from '../../support/tools/standalone-site.js'
 const SECRETS = '--secrets-dir s --listen 127.0.0.1:0'
 
 describe('corosync-node', () => {
-  it('names the option that is wrong', () => {
+  it('names the invalid option in a usage error', () => {
     for (const [line, message] of [
       ['start', /unexpected argument: 'start'/],
       ['--state-dir=', /must not be empty/],
@@ -38,7 +38,7 @@ describe('corosync-node', () => {
       assert.throws(() => parseStandaloneOptions(line.split(' ')), message, line)
   })
 
-  it('replaces phrases that the library still has', () => {
+  it('has option-name substitutions only for phrases that still occur in library errors', () => {
     const root = new URL('../../../../src/', import.meta.url)
     const files = readdirSync(root, { recursive: true, encoding: 'utf8' })
     const text = files
@@ -49,7 +49,7 @@ describe('corosync-node', () => {
     assert.equal(withOptionNames('or call removeNode(4) on a member'), "or run 'corosync-services node remove 4'")
   })
 
-  it('names its own options in errors of the library', async t => {
+  it('rewrites library errors to name its own command-line options', async t => {
     const site = new StandaloneSite()
     t.after(() => site.end())
     await site.run('services init s --host 127.0.0.1')
@@ -60,7 +60,7 @@ describe('corosync-node', () => {
     assert.doesNotMatch(mixed, /totem|description|ring0_addr/)
   })
 
-  it('names the nodes of a backup that is restored with another list', {
+  it('lists the nodes of a backup that is restored with a different node list', {
     skip: unless('loopback network'),
   }, async t => {
     const site = new StandaloneSite()
@@ -76,7 +76,7 @@ describe('corosync-node', () => {
     assert.doesNotMatch(await site.run(`node ${options} ${current} --state-dir c --restore b`), /warning/)
   })
 
-  it('keeps the id of its disk when a founder joins from another address', {
+  it('keeps the node id stored on disk when a founding node rejoins from another address', {
     skip: unless('loopback network'),
   }, async t => {
     const site = new StandaloneSite()
@@ -91,7 +91,7 @@ describe('corosync-node', () => {
     assert.match(moved.stdout, /^ready: node 2 /)
   })
 
-  it('takes each option from the environment, and reports variables without an effect', () => {
+  it('reads each option from the environment, and warns about variables that have no effect', () => {
     const warnings: string[] = []
     const parse = (values: Record<string, string>, ...args: string[]) => {
       const variables = Object.fromEntries(
@@ -132,7 +132,7 @@ describe('corosync-node', () => {
     })
   }
 
-  it('exits after a signal although it cannot remove its socket and its lock', { timeout: WAIT_MS }, async t => {
+  it('exits on a signal even if removing its socket and its lock hangs', { timeout: WAIT_MS }, async t => {
     const site = new StandaloneSite()
     t.after(() => site.end())
     const hang = `const fs = require('fs'), { rmdir, unlink } = fs
@@ -147,7 +147,7 @@ describe('corosync-node', () => {
     assert.match(node.stdout, /^socket$.*^lock$/ms)
   })
 
-  it('reports an error at the release of its lock', async t => {
+  it('reports an error that occurs while it releases its directory lock', async t => {
     const site = new StandaloneSite()
     t.after(() => site.end())
     const fail = `const fs = require('fs'), { close, rmdir } = fs
@@ -164,7 +164,7 @@ describe('corosync-node', () => {
     assert.match(node.stderr, /^corosync-node: cannot close the lock file$/m)
   })
 
-  it('is private and durable on both engines, and keeps other nodes out of its directory', async t => {
+  it('keeps its data private and durable on both engines, and locks its state directory', async t => {
     const site = new StandaloneSite()
     t.after(() => site.end())
     const count = async (): Promise<number> => {
@@ -195,8 +195,8 @@ describe('corosync-node', () => {
   })
 })
 
-describe('the target of a tool', () => {
-  it('is taken from the options before a command', () => {
+describe('the server that a command-line tool connects to', () => {
+  it('is taken from the options that precede the wrapped command', () => {
     assert.deepEqual(splitTargetOptions('--server a,b lock --s --server=c x -- cmd --server d'.split(' ')), {
       args: 'lock --s x -- cmd --server d'.split(' '),
       given: { servers: ['a', 'b', 'c'] },
@@ -206,7 +206,7 @@ describe('the target of a tool', () => {
     assert.deepEqual(chooseTarget(given), { servers: ['a'], learnServers: false })
   })
 
-  it('is the standalone node only if nothing else is named, and the host has no daemon', async t => {
+  it('defaults to the standalone node only if no server is given and the host has no daemon', async t => {
     const site = new StandaloneSite()
     const { env } = process
     t.after(() => {

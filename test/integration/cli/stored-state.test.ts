@@ -73,8 +73,8 @@ async function expectValue(client: Cluster, value: string | undefined): Promise<
 
 const expectEmpty = (client: Cluster) => expectValue(client, undefined)
 
-describe('a host with stored state', { skip: unless('binding') }, () => {
-  it('serves no empty state from a client, from memory or from another directory, unless forced', async t => {
+describe('a host with coordination state on disk', { skip: unless('binding') }, () => {
+  it('refuses to serve empty state from a client, from memory or from another directory, unless forced', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     await run(['--state-dir', data], store)
     for (const options of [['--memory-only'], ['--state-dir', join(daemon.folder, 'typo')]]) {
@@ -95,7 +95,7 @@ describe('a host with stored state', { skip: unless('binding') }, () => {
     assert.equal(existsSync(marker), false)
   })
 
-  it('is marked by a restore while the daemon runs, by a folder without a marker, and by a damaged marker', async t => {
+  it('is recognised after a live restore, and even if its marker file is missing or damaged', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     const backup = join(daemon.folder, 'backup')
     await run(undefined, client => store(client).then(() => client.backup(backup)))
@@ -120,7 +120,7 @@ describe('a host with stored state', { skip: unless('binding') }, () => {
     await run(undefined, expectBlocked)
   })
 
-  it('refuses an outdated copy of its folder, and a folder whose volume is not mounted', async t => {
+  it('refuses an outdated copy of its state directory, and a directory on an unmounted volume', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     const folder = join(data, 'services-shop-7')
     await run([], expectEmpty)
@@ -136,7 +136,7 @@ describe('a host with stored state', { skip: unless('binding') }, () => {
     await run([], expectBlocked)
   })
 
-  it('refuses an unusable folder that was named, and runs in memory with an unusable default', async t => {
+  it('refuses an unusable explicit directory, but runs in memory if the default one is unusable', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     mkdirSync(data)
     for (const name of ['data', 'state']) writeFileSync(join(daemon.folder, name, 'services-shop-7'), '')

@@ -82,7 +82,7 @@ async function gone(pid: number): Promise<void> {
   await eventually(() => !runs(pid))
 }
 
-describe('a daemon with applications', { skip, timeout: 300_000 }, () => {
+describe('a daemon that manages applications', { skip, timeout: 300_000 }, () => {
   after(() => rmSync(FOLDER, { recursive: true }))
 
   const start = (more = '') =>
@@ -92,7 +92,7 @@ describe('a daemon with applications', { skip, timeout: 300_000 }, () => {
       env: { COROSYNC_AMF_CONFIG_FILE: MODEL, COROSYNC_SERVICES_SOCKET: '', COROSYNC_AMF_SOCKET: SOCKET },
     })
 
-  it('restarts them after their agent is killed, and stops them before it leaves the ring', async () => {
+  it('restarts them after the availability agent is killed, and stops them before it leaves the ring', async () => {
     const daemon = await start()
     try {
       const first = await nextStart(0)
@@ -121,7 +121,7 @@ describe('a daemon with applications', { skip, timeout: 300_000 }, () => {
     }
   })
 
-  it('shows them on a web page', async () => {
+  it('shows the applications on its status page', async () => {
     const port = await freePort()
     const daemon = await start(`system {\nstatus_listen: 127.0.0.1:${port}\n}\n`)
     const report = async () => {
@@ -141,7 +141,7 @@ describe('a daemon with applications', { skip, timeout: 300_000 }, () => {
     }
   })
 
-  it('leaves none of them running when it is killed', async () => {
+  it('leaves no application running when it is killed', async () => {
     const before = started().length
     const daemon = await start()
     const pid = await nextStart(before)
@@ -155,7 +155,7 @@ describe('a daemon with applications', { skip, timeout: 300_000 }, () => {
     assert.notEqual(watching.stderr, '')
   })
 
-  it('is awaited by maintenance off, within the timeout', async t => {
+  it('may start after "corosync-amf maintenance off", which waits for it until a timeout', async t => {
     const env = { COROSYNC_IPC_PREFIX: PREFIX, COROSYNC_SERVICES_SOCKET: '' }
     const off = (seconds: string) =>
       new Child(process.execPath, [AMF, 'maintenance', 'off', '--timeout', seconds], { env })

@@ -12,7 +12,7 @@ import { unless } from '../../support/requirements.js'
 
 const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 
-describe('the command line of the daemon', { skip: unless('binding') }, () => {
+describe("the daemon's command line in the process list", { skip: unless('binding') }, () => {
   let folder: string
   let pidFile: string
   let args: string[]
@@ -49,21 +49,21 @@ describe('the command line of the daemon', { skip: unless('binding') }, () => {
     }
   }
 
-  it('is its path and its arguments, without Node.js and its options', async () => {
+  it("shows the daemon's path and arguments, without Node.js and its options", async () => {
     assert.deepEqual(await shown(['--no-deprecation', COROSYNC, '-f']), [COROSYNC, '-f', ...args])
   })
 
-  it('is the same in the background', async () => {
+  it('is the same when the daemon runs in the background', async () => {
     assert.deepEqual(await shown([COROSYNC]), [COROSYNC, '-f', ...args])
   })
 
-  it('begins with corosync after a start with a relative path', async () => {
+  it('begins with corosync when the daemon is started by a relative path', async () => {
     const [first, ...rest] = await shown(['corosync', '-f'], dirname(COROSYNC))
     assert.match(first ?? '', /(^|\/)corosync$/)
     assert.deepEqual(rest, ['-f', ...args])
   })
 
-  it('begins with corosync after a start under another name', async () => {
+  it('begins with corosync when the daemon is started under another name', async () => {
     symlinkSync(COROSYNC, join(folder, 'engine'))
     assert.deepEqual(await shown([join(folder, 'engine'), '-f']), ['corosync', '-f', ...args])
   })

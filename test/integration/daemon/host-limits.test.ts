@@ -13,7 +13,7 @@ const OPENSSL = { totem: 'crypto_model: openssl\ncrypto_cipher: aes128\ncrypto_h
 const NSS = { totem: 'crypto_cipher: aes128\ncrypto_hash: sha512' }
 
 describe("the host's OpenSSL policy", { skip: unless('libcrypto') }, () => {
-  it('stops the start with crypto_model: openssl if it forbids an algorithm', async t => {
+  it('prevents startup with crypto_model: openssl if it forbids a configured algorithm', async t => {
     const { launch, tool, file } = await knetDaemon(t, NOTHING)
     const daemon = launch(OPENSSL)
     assert.equal((await daemon.ended).code, 1)
@@ -21,14 +21,14 @@ describe("the host's OpenSSL policy", { skip: unless('libcrypto') }, () => {
     assert.match(daemon.stderr, /cannot encrypt packets as configured: .*OpenSSL policy.* not allow HMAC with sha512/)
   })
 
-  it('stops the start if it leaves no random generator for the salts', async t => {
+  it('prevents startup if it allows no random number generator for the salts', async t => {
     const site = await knetDaemon(t, opensslPolicy('openssl_conf', 'provider=default', 'provider=none'))
     const daemon = site.launch(OPENSSL)
     assert.equal((await daemon.ended).code, 1)
     assert.match(daemon.stderr, /does not allow any random generator/)
   })
 
-  it('is named in a warning with another model, and refuses a reload to crypto_model: openssl', async t => {
+  it('causes only a warning with another crypto_model, but blocks a reload to crypto_model: openssl', async t => {
     const { start, reload } = await knetDaemon(t, NOTHING)
     const daemon = await start(NSS)
     assert.match(daemon.stderr, /warning .*OpenSSL policy: it does not allow HMAC with sha512\. Set "crypto_model: op/)
@@ -37,7 +37,7 @@ describe("the host's OpenSSL policy", { skip: unless('libcrypto') }, () => {
     assert.equal(code, 1)
   })
 
-  it('is named in a warning when a reload turns encryption on outside the FIPS module', async t => {
+  it('causes a warning when a reload enables encryption outside the FIPS module', async t => {
     const { start, reload } = await knetDaemon(t, opensslPolicy('openssl_conf', 'fips=yes'))
     const daemon = await start({})
     assert.doesNotMatch(daemon.stderr, OUTSIDE)
@@ -45,7 +45,7 @@ describe("the host's OpenSSL policy", { skip: unless('libcrypto') }, () => {
     await daemon.until(/OpenSSL policy: the host is in FIPS mode, but its FIPS module is not used/, WAIT_MS)
   })
 
-  it('is not mentioned if it allows the algorithms', async t => {
+  it('causes no warning if it allows the configured algorithms', async t => {
     const { start, reload } = await knetDaemon(t, opensslPolicy('openssl_conf', 'provider=default'))
     const daemon = await start(NSS)
     assert.equal((await reload(OPENSSL)).code, 0)
@@ -54,10 +54,10 @@ describe("the host's OpenSSL policy", { skip: unless('libcrypto') }, () => {
   })
 })
 
-describe('a daemon under --jitless', { skip: unless('binding') }, () => {
+describe('a daemon under the Node.js option --jitless', { skip: unless('binding') }, () => {
   const JITLESS = { NODE_OPTIONS: '--jitless' }
 
-  it('serves with encryption, and warns that it is slower', async t => {
+  it('runs with encryption, and warns that it is slower', async t => {
     const { start, reload } = await knetDaemon(t, '', JITLESS)
     const daemon = await start(NSS)
     assert.match(daemon.stderr, /warning .*Node\.js runs with --jitless/)
@@ -65,7 +65,7 @@ describe('a daemon under --jitless', { skip: unless('binding') }, () => {
     assert.equal((await reload(NSS)).code, 0)
   })
 
-  it('serves clients where memory cannot become executable', { skip: unless('linux 6.3') }, async t => {
+  it('serves clients on a host that forbids making memory executable', { skip: unless('linux 6.3') }, async t => {
     const deny = new URL('../../support/daemon/deny-write-execute.js', import.meta.url)
     const { start, reload } = await knetDaemon(t, '', { NODE_OPTIONS: `--jitless --import ${deny}` })
     const daemon = await start(NSS)
@@ -73,7 +73,7 @@ describe('a daemon under --jitless', { skip: unless('binding') }, () => {
     assert.equal((await reload(NSS)).code, 0)
   })
 
-  it('refuses secauth of 1.4, which needs WebAssembly', async t => {
+  it('refuses the secauth encryption of corosync 1.4, which needs WebAssembly', async t => {
     const { folder, file, tool } = await knetDaemon(t, '', JITLESS)
     const link = 'interface {\nringnumber: 0\nbindnetaddr: 127.0.0.1\nmember {\nmemberaddr: 127.0.0.1\n}\n}\n'
     writeFileSync(

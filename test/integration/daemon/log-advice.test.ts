@@ -20,7 +20,7 @@ async function started(t: TestContext, options: Parameters<typeof SingleDaemon.s
   return daemon
 }
 
-describe('a daemon with fileline and function_name', { skip }, () => {
+describe('a daemon with the logging options fileline and function_name', { skip }, () => {
   it('prints the module, function and line of each log call, in both threads', async t => {
     const { child } = await started(t, { more: 'logging {\nfileline: on\nfunction_name: on\n}\n' })
     for (const [folder, origin, text] of [
@@ -36,7 +36,7 @@ describe('a daemon with fileline and function_name', { skip }, () => {
   })
 })
 
-describe('packets of another generation', { skip }, () => {
+describe('packets of another protocol version', { skip }, () => {
   for (const [title, totem, capture, wire] of [
     ['udpu', 'block_unlisted_ips: no', 'legacy24-crypto-aes128-sha512-2n', '2.4'],
     ['udpu, from an unlisted address', '', 'legacy14-secauth-nss-2n', '1.4'],

@@ -63,7 +63,7 @@ async function createSite(t: TestContext) {
   }
 }
 
-describe('the daemon on the portable engine', { concurrency: 2 }, () => {
+describe('the daemon on the portable (pure JavaScript) engine', { concurrency: 2 }, () => {
   it('must be selected explicitly on Linux', onLinux, async t => {
     const site = await createSite(t)
     const broken = { NODE_OPTIONS: otherSystem(site.folder, 'linux') }
@@ -111,7 +111,7 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
     }
   })
 
-  it('shares the pid lock with the native engine, and takes it over after a kill', onLinux, async t => {
+  it('uses the same pid lock as the native engine, and takes it over from a killed daemon', onLinux, async t => {
     const site = await createSite(t)
     for (const engine of [CHOSEN, NATIVE, CHOSEN]) {
       const daemon = site.start(engine)
@@ -151,7 +151,7 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
     await until('the lock to be removed', WAIT_MS, () => !existsSync(`${site.pidFile}.lock`) || undefined)
   })
 
-  it('listens when a start in the background returns, or returns its failure', async t => {
+  it('is already listening when a background start returns, or reports why the start failed', async t => {
     const site = await createSite(t)
     assert.equal((await site.run('corosync', site.args)).code, 0)
     try {
@@ -182,7 +182,7 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
     assert.equal((await daemon.ended).code, 0)
   })
 
-  it('keeps file descriptors for itself when a client leaks connections', async t => {
+  it('reserves file descriptors for itself when a client leaks connections', async t => {
     const site = await createSite(t)
     const command = ['-c', 'ulimit -n 128; exec "$@"', 'sh', process.execPath, `${BIN}corosync`, '-f', ...site.args]
     const daemon = new Child('sh', command, { env: site.environment })
@@ -196,7 +196,7 @@ describe('the daemon on the portable engine', { concurrency: 2 }, () => {
     await daemon.stop()
   })
 
-  it('refuses an availability agent outside Linux', async t => {
+  it('refuses to run the availability agent on systems other than Linux', async t => {
     const site = await createSite(t)
     await site.start().until(READY)
     const script = `const { connect } = await import('${new URL('../../../src/index.js', import.meta.url)}')

@@ -7,8 +7,8 @@ import { unless } from '../../support/requirements.js'
 
 const ERROR_KEY = 'config.reload_error_message'
 
-describe('a reload that cannot be applied', { skip: unless('binding') }, () => {
-  it('changes nothing and reports its cause, until a reload succeeds', async t => {
+describe('a configuration reload that cannot be applied', { skip: unless('binding') }, () => {
+  it('changes nothing, and its cause is reported until a later reload succeeds', async t => {
     const { start, reload, tool } = await knetDaemon(t, opensslPolicy('nodejs_conf', 'approved=yes'))
     const daemon = await start({})
     const settings = async () => (await tool('corosync-cmapctl', 'totem.', 'nodelist.', 'runtime.config.')).output

@@ -124,7 +124,7 @@ describe('a starting daemon', { skip: unless('binding') }, () => {
     assert.equal(existsSync(join(folder, 'pid')), false)
   })
 
-  it('sends heartbeats to the service manager while its executive runs', async () => {
+  it('sends heartbeats to the service manager while its protocol thread runs', async () => {
     const notify = new UnixReceiver(join(folder, 'notify'))
     const env = { NOTIFY_SOCKET: join(folder, 'notify'), WATCHDOG_USEC: '100000' }
     const daemon = run(['-f', '-c', configuration()], { env, script: 'stall' })
@@ -135,7 +135,7 @@ describe('a starting daemon', { skip: unless('binding') }, () => {
     notify.close()
   })
 
-  it('reads the file named in the environment, unless -c overrides it', async () => {
+  it('reads the configuration file named in the environment, unless -c overrides it', async () => {
     const path = configuration()
     const env = { COROSYNC_MAIN_CONFIG_FILE: path }
     const daemon = run(['-f'], { env })
@@ -296,7 +296,7 @@ describe('a daemon of an unprivileged user', { skip: unless('binding') }, () => 
   })
 })
 
-describe('a start in the background', { skip: unless('binding') }, () => {
+describe('starting the daemon in the background', { skip: unless('binding') }, () => {
   const logged = 'to_logfile: yes\nlogfile: log'
 
   it('exits with 0, and the daemon continues in its own session', async () => {

@@ -18,7 +18,7 @@ import { ENGINES, rawHandle } from '../../support/runtime/stream-rig.js'
 const BIN = fileURLToPath(new URL('../../../../bin', import.meta.url))
 
 for (const engine of ENGINES) {
-  describe(`the stream socket of a ${engine} daemon`, () => {
+  describe(`the client stream socket of a daemon on the ${engine} engine`, () => {
     const prefix = `stream-${engine}-${process.pid}-`
     let daemon: SingleDaemon
     let cluster: Cluster
@@ -52,7 +52,7 @@ for (const engine of ENGINES) {
       assert.equal((await daemon.run(...withoutModules('cpgverify', '-i', '20'))).code, 0)
     })
 
-    it('keeps the ring running while a member reads nothing', async () => {
+    it('does not stall the ring while a group member reads nothing', async () => {
       const [count, bytes] = [400, 64 << 10]
       const deaf = await rawMember()
       assert.equal(await deaf.call(joinRequest(Buffer.from('load'), 1, 0)), CsError.OK)
@@ -65,7 +65,7 @@ for (const engine of ENGINES) {
       await eventually(() => group.members.length === 1)
     })
 
-    it("lets no client take or end a membership by claiming another's pid", async () => {
+    it("lets no client take over or end a group membership by claiming another client's pid", async () => {
       const name = Buffer.from('claimed')
       const group = await cluster.cpg.join('claimed', { onEvent: () => {} })
       const other = await rawMember()
@@ -78,7 +78,7 @@ for (const engine of ENGINES) {
       assert.equal(group.members[0]!.pid, process.pid)
     })
 
-    it('serves a coordination server without native modules, which restricts its own socket', async t => {
+    it('serves a coordination server that has no native modules and restricts access to its own socket', async t => {
       const server = new Child(process.execPath, withoutModules('corosync-services', 'serve'), {
         env: daemon.environment,
       })
@@ -91,7 +91,7 @@ for (const engine of ENGINES) {
   })
 }
 
-it('warns on the native engine, and exits on the portable one, if the socket cannot be created', async t => {
+it('a stream socket that cannot be created is a warning on the native engine, and fatal on the portable engine', async t => {
   for (const engine of ENGINES) {
     const env = { COROSYNC_ENGINE: engine, COROSYNC_IPC_DIR: join(BIN, 'x'.repeat(100)) }
     const daemon = await SingleDaemon.start(`stream-none-${process.pid}-`, { env })

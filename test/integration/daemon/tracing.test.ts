@@ -7,7 +7,7 @@ const TRACE_LINE =
 
 const section = (name: string, tags: string) => `logger_subsys {\nsubsys: ${name}\ndebug: on\ntags: ${tags}\n}\n`
 
-describe('logging.tags', () => {
+describe('the logging.tags setting', () => {
   it('traces only the selected events of the selected subsystems, and follows reloads', async t => {
     const { start, reload, tool } = await knetDaemon(t, '', { COROSYNC_ENGINE: 'portable' })
     const daemon = await start({ logging: 'debug: on' })

@@ -40,7 +40,7 @@ function withoutStalls(text: string): string {
 }
 
 describe('a running daemon', () => {
-  it('logs the messages of its executive, and notifies the service manager when it is ready', async () => {
+  it('logs the messages of its protocol thread, and notifies the service manager when it is ready', async () => {
     const daemon = start('obey')
     await daemon.until(/READY=1/)
     assert.equal(withoutStalls(daemon.stderr), 'notice  [SERV  ] Service engine loaded: test [2]\n')
@@ -57,9 +57,9 @@ describe('a running daemon', () => {
   })
 })
 
-describe('a signal', { timeout: 600_000 }, () => {
+describe('a termination signal to the daemon', { timeout: 600_000 }, () => {
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1'] as const) {
-    it(`${signal} stops the daemon cleanly with status 0, and removes its pid file`, async () => {
+    it(`causes a clean exit with status 0, and removes the pid file (${signal})`, async () => {
       const daemon = start('obey')
       await daemon.until(/READY=1/)
       const before = daemon.stderr.length
@@ -75,7 +75,7 @@ describe('a signal', { timeout: 600_000 }, () => {
     })
   }
 
-  it('that arrives twice is logged once', async () => {
+  it('is logged once even if it arrives twice', async () => {
     const daemon = start('obey')
     await daemon.until(/READY=1/)
     daemon.kill('SIGTERM')
@@ -84,7 +84,7 @@ describe('a signal', { timeout: 600_000 }, () => {
     assert.equal(daemon.stderr.match(/shut down by a signal/g)?.length, 1)
   })
 
-  it('that the executive ignores still stops the process in bounded time, with a flight record', async () => {
+  it('stops the process in bounded time, with a flight data dump, even if the protocol thread ignores it', async () => {
     const daemon = start('ignore the wish to leave')
     await daemon.until(/READY=1/)
     daemon.kill('SIGTERM')
@@ -96,8 +96,8 @@ describe('a signal', { timeout: 600_000 }, () => {
   })
 })
 
-describe('an executive that exits unexpectedly', () => {
-  it('with an exception causes a flight record and exit status 15', async () => {
+describe("an unexpected exit of the daemon's protocol thread", () => {
+  it('causes a flight data dump and exit status 15 if the cause is an exception', async () => {
     const daemon = start('throw')
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /crit {4}\[MAIN {2}\] The executive died: scripted failure\n/)
@@ -114,14 +114,14 @@ describe('an executive that exits unexpectedly', () => {
     assert.equal(existsSync(join(folder, 'pid')), true)
   })
 
-  it('through process.exit in its thread is detected', async () => {
+  it('is detected if the thread calls process.exit', async () => {
     const daemon = start('exit')
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /The executive died: thread exit code 3\n/)
     assert.equal(flightRecord().reason, 'The executive died: thread exit code 3')
   })
 
-  it('with a fatal error sets the exit status of that error', async () => {
+  it('sets the exit status of the fatal error that caused it', async () => {
     const daemon = start('fatal')
     assert.equal((await daemon.ended).code, 21)
     assert.match(daemon.stderr, /error {3}\[MAIN {2}\] Unable to store new ring id\n/)
@@ -129,35 +129,35 @@ describe('an executive that exits unexpectedly', () => {
   })
 })
 
-describe('a main thread that exits unexpectedly', { timeout: 600_000 }, () => {
-  it('with an exception logs and records it, stops the executive and exits with 15', async () => {
+describe("the daemon's main thread", { timeout: 600_000 }, () => {
+  it('logs and records an uncaught exception, stops the protocol thread and exits with 15', async () => {
     const daemon = start('main throws')
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /crit {4}\[MAIN {2}\] The main thread failed: scripted failure on main\n/)
     assert.match((flightRecord().error as { message: string }).message, /scripted failure on main/)
   })
 
-  it('with an unhandled rejection treats it as an exception', async () => {
+  it('treats an unhandled rejection as an uncaught exception', async () => {
     const daemon = start('main rejects')
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /The main thread failed: scripted rejection on main\n/)
   })
 
-  it('by process.exit does not hang, and keeps its status', async () => {
+  it('does not hang in process.exit, and keeps the exit status', async () => {
     const daemon = start('main exits')
     const end = await daemon.ended
     assert.equal(end.code, 5)
   })
 
-  it('waits only a bounded time for an unresponsive executive', async () => {
+  it('waits only a bounded time for an unresponsive protocol thread when it exits', async () => {
     const daemon = start('main throws, executive deaf')
     const end = await daemon.ended
     assert.equal(end.code, 15)
   })
 })
 
-describe('a stalled executive', () => {
-  it('is logged, and logged again when it resumes', async () => {
+describe("a stall of the daemon's protocol thread", () => {
+  it('is logged when it is detected, and again when the thread resumes', async () => {
     const daemon = start('stall')
     await daemon.until(/was not scheduled/)
     daemon.kill('SIGWINCH')
@@ -171,7 +171,7 @@ describe('a stalled executive', () => {
   })
 })
 
-describe('a flight record that cannot be written', () => {
+describe('a failure to write the flight data dump', () => {
   it('is logged, and has no other effect', async () => {
     child = new Child(process.execPath, [program, 'throw', join(folder, 'missing')])
     assert.equal((await child.ended).code, 15)

@@ -35,26 +35,26 @@ async function measured(program: string, limitMs = 60_000) {
 
 const KEPT = /^\*Figures of an earlier run.*\*\n\n\| old \|$/
 
-describe('a benchmark that', () => {
-  it('completes updates all its figures on the page', async () => {
+describe('a benchmark run', () => {
+  it('updates all its figures on the performance page if it completes', async () => {
     assert.deepEqual(await measured('write("one"); write("two")'), { reason: undefined, one: 'new', two: 'new' })
   })
 
-  it('fails keeps the old figures, with a note on the page', async () => {
+  it('keeps the old figures, with a note on the page, if it fails', async () => {
     const { reason, one, two } = await measured('throw new Error("etcd is not installed")')
     assert.equal(reason, 'etcd is not installed')
     assert.match(one, KEPT)
     assert.match(two, KEPT)
   })
 
-  it('measures only some figures keeps the others', async () => {
+  it('keeps the remaining old figures if it measures only some', async () => {
     const { reason, one, two } = await measured('write("one"); console.error("no ring of 2.4"); process.exitCode = 1')
     assert.equal(reason, 'no ring of 2.4')
     assert.equal(one, 'new')
     assert.match(two, KEPT)
   })
 
-  it('times out is terminated', async () => {
+  it('is terminated if it times out', async () => {
     const { reason, one } = await measured('setInterval(() => {}, 1000)', 300)
     assert.match(reason!, /^not done after/)
     assert.match(one, KEPT)

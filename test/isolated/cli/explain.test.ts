@@ -9,7 +9,7 @@ import { runTool } from '../../support/tools/run-tool.js'
 
 const HOURS = 5 * 3_600_000
 
-describe('after a correction of the clock', { skip: unless('binding') }, () => {
+describe('corosync-explain after a correction of the system clock', { skip: unless('binding') }, () => {
   const prefix = `corosync-explain-${process.pid}-`
   const { COROSYNC_IPC_PREFIX: given } = process.env
   let daemon: SingleDaemon
@@ -30,7 +30,7 @@ describe('after a correction of the clock', { skip: unless('binding') }, () => {
     else process.env.COROSYNC_IPC_PREFIX = given
   })
 
-  it('changes of membership have the corrected time', async () => {
+  it('shows membership changes with the corrected time', async () => {
     const { stdout } = await runTool(explain, ['--json', 'membership'])
     const [{ time }] = JSON.parse(stdout).membership
     const correctedBy = time - began

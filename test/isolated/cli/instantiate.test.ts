@@ -9,7 +9,7 @@ import { openaisInstantiate } from '../../../src/cli/instantiate.js'
 import { runTool } from '../../support/tools/run-tool.js'
 
 describe('openais-instantiate', () => {
-  it('exits while the program keeps running with its arguments and environment', async () => {
+  it('exits, and leaves the launched program running with its arguments and environment', async () => {
     const path = fileURLToPath(new URL('../../../../bin/openais-instantiate', import.meta.url))
     // The standard error is a socket, which Node.js keeps open after the exit, unlike the standard input.
     const script = 'read -r word <&2; echo "$word $0 $NAME" >&2'

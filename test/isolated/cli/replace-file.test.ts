@@ -98,7 +98,7 @@ describe('on a full disk', () => {
     assert.equal(readFileSync(join(folder, 'other'), 'utf8'), 'old')
   })
 
-  it('the number in a pid file is replaced', async t => {
+  it('the process id in an existing pid file can still be replaced', async t => {
     writeFileSync(file, '4711\n')
     const { writeSync } = fs
     mockFile(t, 'writeSync', (fd: number, text: string, at: number) => {
@@ -112,8 +112,8 @@ describe('on a full disk', () => {
   })
 })
 
-describe('a file that is replaced', () => {
-  it('is complete at every moment', t => {
+describe('a file that a command-line tool replaces', () => {
+  it('is never visible in a partly written state', t => {
     writeFileSync(file, 'old')
     const { renameSync } = fs
     mockFile(t, 'renameSync', (from: string, to: string) => {
@@ -124,7 +124,7 @@ describe('a file that is replaced', () => {
     assert.equal(readFileSync(file, 'utf8'), 'new')
   })
 
-  it('keeps its mode, and its owner', () => {
+  it('keeps its mode and its owner', () => {
     writeFileSync(file, 'old')
     chmodSync(file, 0o640)
     if (process.getuid?.() === 0) chownSync(file, 12, 34)
@@ -158,7 +158,7 @@ describe('a file that is replaced', () => {
     ['is a mount of its own', 'renameSync', 'EBUSY'],
     ['is in a folder that the user must not change', 'openSync', 'EACCES'],
   ] as const)
-    it(`is overwritten when it ${why}`, t => {
+    it(`is overwritten in place when it ${why}`, t => {
       writeFileSync(file, 'the old contents')
       const { openSync } = fs
       mockFile(t, call, (path: string, ...rest: [string, number?]) => {
@@ -170,7 +170,7 @@ describe('a file that is replaced', () => {
       assert.deepEqual(readdirSync(folder), ['file'])
     })
 
-  it('may be a device', () => {
+  it('may be a device file', () => {
     replaceFile('/dev/null', 'nothing')
     assert.equal(statSync('/dev/null').isCharacterDevice(), true)
   })

@@ -48,9 +48,9 @@ after(() => {
 })
 
 for (const file of ['01-usage', '02-no-daemon']) {
-  describe(`the tools, as in ${file}`, () => {
+  describe(`the comparison of the tools with the C output recorded in ${file}`, () => {
     const blocks = blocksOf(file)
-    it('are all present', () => assert.ok(blocks.length >= 20))
+    it('covers at least 20 commands', () => assert.ok(blocks.length >= 20))
     for (const { command, exit, stdout, stderr } of blocks) {
       it(command, async () => {
         const [name, ...args] = commandWords(command)
@@ -112,7 +112,7 @@ describe('corosync-cfgtool', () => {
   })
 })
 
-describe('a tool whose output cannot be written', () => {
+describe('a command-line tool whose output cannot be written', () => {
   const program = fileURLToPath(new URL('../../../../bin/corosync-cfgtool', import.meta.url))
 
   it('prints a one-line error when the disk is full', { skip: unless('/dev/full') }, () => {

@@ -17,8 +17,8 @@ function isLocked(name: string): boolean {
   return /^VmFlags:.* lo /m.test(largest!) && kilobytes(largest!, 'Rss') === kilobytes(largest!, 'Size')
 }
 
-describe("the lock on the daemon's code", () => {
-  it("leaves out V8's heap and its alias of the executable, gaps, and data files", () => {
+describe("locking the daemon's code in memory", () => {
+  it("skips V8's heap, V8's second mapping of the executable, inaccessible pages and data files", () => {
     const maps = [
       '1000-2000 r-xp 00002000 fe:00 7     /my bin/node (deleted)',
       '2000-3000 rwxp 00000000 00:00 0 ',
@@ -48,7 +48,7 @@ describe("the lock on the daemon's code", () => {
     assert.deepEqual(levels, ['info'])
   })
 
-  it('warns once with the remedy if the limit is too low, and leaves nothing locked', {
+  it('warns once with a remedy if the memlock limit is too low, and leaves nothing locked', {
     skip: unless('binding'),
   }, () => {
     const script = `

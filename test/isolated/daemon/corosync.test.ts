@@ -204,7 +204,7 @@ ver: 1
     assert.ok(code === 0 || signal === 'SIGTERM', `code ${code}, signal ${signal}`)
   })
 
-  it('does not hang in process.exit while the executive waits for the network', async () => {
+  it('does not hang in process.exit while its protocol thread waits for the network', async () => {
     const daemon = run(rash, ['-f', '-c', configuration()], { ACT: 'exit' })
     await daemon.until(/acting/)
     assert.equal((await daemon.ended).code, 5)
@@ -214,7 +214,7 @@ ver: 1
     ['throw', 'thrown by the test'],
     ['reject', 'rejected by the test'],
   ] as const) {
-    it(`exits with 15 and a flight record when its main thread fails (${act})`, async () => {
+    it(`exits with 15 and dumps flight data when its main thread fails (${act})`, async () => {
       const daemon = run(rash, ['-f', '-c', configuration()], { ACT: act })
       await daemon.until(/acting/)
       assert.equal((await daemon.ended).code, 15)
@@ -226,7 +226,7 @@ ver: 1
     })
   }
 
-  it('exits with 15 and a flight record when its executive fails', async () => {
+  it('exits with 15 and dumps flight data when its protocol thread fails', async () => {
     const daemon = run(rash, ['-f', '-c', configuration()], { ACT: 'break' })
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /crit {4}\[MAIN {2}\] The executive died: Cannot read properties of undefined/)
@@ -247,7 +247,7 @@ ver: 1
     assert.equal(usage.stdout, '')
   })
 
-  it('records the ring on request, and refuses to start if it cannot record', async () => {
+  it('records ring traffic on request, and refuses to start if it cannot record', async () => {
     const trace = join(folder, 'trace')
     const daemon = run(corosync, ['-f', '-c', configuration(), '--record', trace])
     await daemon.until(READY)
@@ -268,7 +268,7 @@ ver: 1
     assert.match(refused.stderr, /error {3}\[MAIN {2}\] Cannot record to .*none\/trace\. No such file or directory/)
   })
 
-  it('keeps running when the recording fails', async () => {
+  it('keeps running when writing the traffic recording fails', async () => {
     const daemon = run(corosync, ['-f', '-c', configuration(), '--record', '/dev/full'])
     await daemon.until(READY)
     daemon.kill('SIGTERM')

@@ -99,7 +99,7 @@ describe('the files of the flight recorder', () => {
     })
   }
 
-  it('are deleted except for the newest sixteen', () => {
+  it('are pruned to the newest sixteen', () => {
     for (let day = 10; day < 30; day++) writeFileSync(join(folder, `fdata-2025-11-${day}T00:00:00-1`), '')
     new FlightFiles(folder, logger).begin()
     const kept = readdirSync(folder).filter(name => name.startsWith('fdata-2025'))

@@ -71,7 +71,7 @@ function create(
 
 const story = () => readFileSync(join(folder, 'story'), 'utf8')
 
-describe('a program of a service section', () => {
+describe('a program such as pacemakerd that a service section configures', () => {
   it('is started once, and stopped with the daemon', async () => {
     install(OBEDIENT)
     const started = create([['pacemaker', 0]])
@@ -130,7 +130,7 @@ describe('a program of a service section', () => {
     assert.match(lines[0] ?? '', /^error {3}\[MAIN {2}\] pacemakerd could not be started: .*ENOENT/)
   })
 
-  it('is awaited only until a timeout', async () => {
+  it('is given only a limited time to stop', async () => {
     install(STUBBORN)
     const started = create([['pacemaker', 0]], 300)
     started.start()
@@ -145,7 +145,7 @@ describe('a program of a service section', () => {
   })
 })
 
-describe('a program of a service section under systemd', () => {
+describe('under systemd, a program such as pacemakerd that a service section configures', () => {
   function start(systemctl: string, unit = 'corosync.service'): ServicePrograms {
     install(OBEDIENT)
     install(`echo $1 >> story\n${systemctl}`, 'systemctl')
@@ -154,7 +154,7 @@ describe('a program of a service section under systemd', () => {
     return started
   }
 
-  it('starts and stops once, as its unit, and not as a child', async () => {
+  it('is started and stopped once through its systemd unit, not as a child process', async () => {
     const started = start('echo active')
     await Promise.all([started.stop(), started.stop()])
     assert.equal(story(), 'start\nshow\nstop\n')
@@ -186,19 +186,19 @@ describe('a program of a service section under systemd', () => {
     assert.match(lines.at(-2)!, /Cannot stop pacemaker.service; retrying: no bus/)
   })
 
-  it('is a child if its unit is masked', async () => {
+  it('runs as a child process if its unit is masked', async () => {
     start('echo Unit is masked. >&2; exit 1')
     await eventually(() => story() === 'start\nstarted\n')
     assert.match(lines[0]!, /without systemd: Unit is masked/)
   })
 
-  it('is a child if the daemon has a unit of another name', async () => {
+  it("runs as a child process if the daemon's own unit has a non-standard name", async () => {
     start('', 'openais.service')
     await eventually(() => story() === 'started\n')
   })
 })
 
-describe('a daemon with a program', () => {
+describe('a daemon with a program such as pacemakerd in a service section', () => {
   const run = () => {
     daemon = new Child(process.execPath, [scriptedDaemon, 'obey', folder], {
       env: { ...process.env, PATH: `${folder}:${process.env.PATH}`, SERVICES: 'pacemaker:0' },
@@ -206,7 +206,7 @@ describe('a daemon with a program', () => {
     return daemon
   }
 
-  it('starts it once its services are ready, and stops it before leaving the ring', async () => {
+  it('starts the program once the daemon is ready, and stops it before leaving the ring', async () => {
     install(OBEDIENT)
     const started = run()
     await eventually(() => story() === 'started\n')

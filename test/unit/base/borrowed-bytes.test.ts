@@ -8,8 +8,8 @@ import {
   returnBytes,
 } from '../../../src/base/borrowed-bytes.js'
 
-describe('borrowed bytes', () => {
-  it('are lent again only after their return, and to one borrower', () => {
+describe('the byte buffer pool', () => {
+  it('reuses a buffer only after it is returned, and for one borrower only', () => {
     const first = borrowBytes(100_000)
     assert.ok(borrowBytes(100_000).buffer !== first.buffer)
     returnBytes(first.subarray(10))
@@ -21,12 +21,12 @@ describe('borrowed bytes', () => {
     )
   })
 
-  it('cover at least half of their buffer', () => {
+  it('never lends a buffer of more than twice the requested size', () => {
     returnBytes(borrowBytes(400_000))
     assert.ok(borrowBytes(200_000).buffer.byteLength <= 400_000)
   })
 
-  it('leave small, huge and foreign arrays to the collector', () => {
+  it('leaves very small, very large and externally allocated arrays to the garbage collector', () => {
     const lengths = [BORROWED_BYTES_MIN - 1, BORROWED_BYTES_MIN, RETURNED_BYTES_MAX / 2, RETURNED_BYTES_MAX / 2 + 1]
     assert.deepEqual(lengths.map(borrowBytes).map(isBorrowed), [false, true, true, false])
     const foreign = new Uint8Array(50_000)
@@ -34,7 +34,7 @@ describe('borrowed bytes', () => {
     assert.ok(borrowBytes(50_000).buffer !== foreign.buffer)
   })
 
-  it('are kept up to a limit', () => {
+  it('keeps returned buffers only up to a total size limit', () => {
     const borrowFive = () => Array.from({ length: 5 }, () => borrowBytes(RETURNED_BYTES_MAX / 4))
     const first = borrowFive()
     first.forEach(returnBytes)

@@ -18,7 +18,7 @@ function logOf(ownWire: string, packets: readonly Uint8Array[], intervalMs = 0):
 const captured = (name: string) => securedDatagrams(name).map(({ bytes }) => bytes)
 const advice = (lines: readonly string[]) => lines.map(line => /"(wire: .*)"/.exec(line)?.[1])
 
-describe('packets of an older generation', () => {
+describe('the log advice about packets of an older protocol version', () => {
   for (const [name, wire, other] of [
     ['legacy24-udp-plain-3n', '2.4', '1.4'],
     ['legacy24-crypto-aes256-sha1-2n', '2.4', '1.4'],
@@ -27,33 +27,33 @@ describe('packets of an older generation', () => {
     ['legacy14-secauth-sober128-2n', '1.4', '2.4'],
     ['legacy14-secauth-nss-2n', '1.4', '2.4'],
   ] as const) {
-    it(`${name} names wire: ${wire}, unless this node has that already`, () => {
+    it(`suggests wire: ${wire} for the capture ${name}, unless this node already uses that protocol`, () => {
       const packets = captured(name)
       for (const own of ['3', other]) assert.deepEqual(advice(logOf(own, packets)), [`wire: ${wire}`])
       assert.deepEqual(logOf(wire, packets), [])
     })
   }
 
-  it('cause one line a minute in the end', () => {
+  it('is rate-limited to one line a minute', () => {
     const [packet] = captured('legacy24-udp-plain-3n')
     const lines = logOf('3', Array(6000).fill(packet), 100)
     assert.equal(lines.length, 15)
     assert.match(lines.at(-1) ?? '', /suppressed=599$/)
   })
 
-  it('need several packets in a row if they are encrypted ones of 1.x', () => {
+  it('appears only after several consecutive packets if they are encrypted 1.x packets', () => {
     const packets = captured('legacy14-secauth-sober128-2n')
     assert.deepEqual(logOf('3', packets.slice(0, SECAUTH_PACKETS - 1)), [])
     assert.equal(logOf('3', packets.slice(0, SECAUTH_PACKETS)).length, 1)
   })
 })
 
-describe('other packets cause no advice', () => {
+describe('no advice about the protocol version is logged for', () => {
   for (const name of ['knet-aes256-sha256-2n', 'knet-none-2n', 'udpu-join-leave']) {
     it(name, () => assert.deepEqual(logOf('3', captured(name)), []))
   }
 
-  it('filler of other programs', () => {
+  it('padded datagrams of unrelated software', () => {
     assert.deepEqual(logOf('3', Array(20).fill(Buffer.concat([Buffer.from('hello'), Buffer.alloc(60)]))), [])
   })
 })

@@ -19,8 +19,8 @@ function tell(senders: (packet: number) => string, intervalMs: number, untilMs: 
   return lines
 }
 
-describe('lines about senders', () => {
-  it('name each of them at once', () => {
+describe('the per-sender log rate limiter', () => {
+  it('logs the first message about each sender immediately', () => {
     const lines = tell(packet => `peer ${packet % 3}`, 1, 500)
     assert.deepEqual(
       lines.map(({ text }) => text),
@@ -28,7 +28,7 @@ describe('lines about senders', () => {
     )
   })
 
-  it('come less and less often, down to one a minute, with the number of those left out', () => {
+  it('backs off to one line a minute, and reports the number of suppressed lines', () => {
     const lines = tell(() => 'peer', SECOND, 10 * MINUTE)
     assert.deepEqual(
       lines.slice(0, 9).map(({ at }) => at / SECOND),
@@ -37,7 +37,7 @@ describe('lines about senders', () => {
     assert.equal(lines.at(-1)!.text, 'from=peer suppressed=59')
   })
 
-  it('begin anew after a long silence', () => {
+  it('resets its backoff after a long silence', () => {
     const lines: number[] = []
     const log = new SenderLog(() => {}, 'error', 'KNET')
     const arrive = (now: number) => {
@@ -52,7 +52,7 @@ describe('lines about senders', () => {
     assert.equal(lines.length - before, 2)
   })
 
-  it('stay few when senders are invented, and hide none that was known before', () => {
+  it('bounds the output under spoofed senders, and still logs senders that it already knew', () => {
     const packets = (packet: number) => (packet % 100 === 0 ? 'peer' : `invented ${packet}`)
     const lines = tell(packets, 100, DAY / 24)
     assert.ok(lines.length < 400, `${lines.length} lines in an hour`)

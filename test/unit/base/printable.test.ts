@@ -8,14 +8,14 @@ import { ClusterContext } from '../../../src/library/core/context.js'
 const HOSTILE = 'a\n\r\x1b[1m\x7f\x9b\u2028\u202e\udc9b'
 const ESCAPED = 'a\\x0a\\x0d\\x1b[1m\\x7f\\x9b\\u2028\\u202e\\udc9b'
 
-describe('text from a user', () => {
-  it('is escaped where it could control a terminal, and nowhere else', () => {
+describe('user-supplied text', () => {
+  it('has only its terminal control characters escaped', () => {
     assert.equal(escapeControls(HOSTILE), ESCAPED)
     // The second half of U+1F49B is U+DC9B.
     assert.equal(escapeControls('größe\t\\ 名前 \u{1f49b}'), 'größe\t\\ 名前 \u{1f49b}')
   })
 
-  it('is exact in JSON, which then has only printable characters', () => {
+  it('is preserved exactly in JSON output, which contains only printable characters', () => {
     const json = printableJson({ name: HOSTILE }, 2)
     assert.deepEqual(JSON.parse(json), { name: HOSTILE })
     assert.match(json, /^\{\n[ -~]+\n\}$/)

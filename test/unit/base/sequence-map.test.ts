@@ -3,8 +3,8 @@ import { describe, it } from 'node:test'
 import { SequenceMap } from '../../../src/base/sequence-map.js'
 import { fc } from '../../support/properties.js'
 
-describe('a map of sequence numbers', () => {
-  it('behaves like a Map', () => {
+describe('a map keyed by increasing sequence numbers', () => {
+  it('behaves like a built-in Map under random additions and deletions', () => {
     const step = fc.record({ gap: fc.integer({ min: 1, max: 700 }), deletes: fc.array(fc.nat(4), { maxLength: 2 }) })
     fc.assert(
       fc.property(fc.array(step, { size: 'medium' }), steps => {
@@ -26,7 +26,7 @@ describe('a map of sequence numbers', () => {
     )
   })
 
-  it('refuses a key out of order', () => {
+  it('rejects a key that is not greater than the last key', () => {
     const map = new SequenceMap<object>()
     map.add(5, {})
     for (const key of [4, 5]) assert.throws(() => map.add(key, {}), RangeError)

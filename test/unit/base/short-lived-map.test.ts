@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ShortLivedMap } from '../../../src/base/short-lived-map.js'
 
-describe('a map of short-lived entries', () => {
-  it('keeps the entries that stay, in order, while others come and go', () => {
+describe('the map for short-lived entries', () => {
+  it('keeps long-lived entries in insertion order while others are added and deleted', () => {
     const map = new ShortLivedMap<number, string>()
     for (let key = 0; key < 1000; key++) {
       map.set(key, `${key}`)
@@ -14,7 +14,7 @@ describe('a map of short-lived entries', () => {
     assert.equal(map.size, 0)
   })
 
-  it('visits every entry of an iteration that deletes them', () => {
+  it('visits every entry even if entries are deleted during the iteration', () => {
     const map = new ShortLivedMap<number, number>()
     for (let key = 0; key < 1000; key++) map.set(key, key)
     for (const key of map.values()) assert.equal(map.delete(key), true)

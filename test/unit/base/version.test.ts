@@ -6,7 +6,7 @@ import { PACKAGE_VERSION } from '../../../src/base/version.js'
 const read = (name: string) => readFileSync(new URL(`../../../../${name}`, import.meta.url), 'utf8')
 
 describe('the version that nodes report', () => {
-  it('is that of the package', () => {
+  it('equals the version of the npm package', () => {
     assert.equal(JSON.parse(read('package.json')).version, PACKAGE_VERSION)
     assert.equal(JSON.parse(read('package-lock.json')).version, PACKAGE_VERSION)
   })

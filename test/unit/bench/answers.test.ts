@@ -14,16 +14,16 @@ const text = (path: string): string => readFileSync(new URL(`../../../../${path}
 const [page, readme] = [text(PERFORMANCE_PAGE), text('README.md')]
 
 describe('README.md', () => {
-  it('has the figures of the tables', () => {
+  it('quotes the same figures as the benchmark tables', () => {
     assert.equal(measuredText(readme, ANSWERS_PLACE), readmeFigures(page))
   })
 
-  it('has no typed time, rate or ratio', () => {
+  it('has no time, rate or ratio outside its generated benchmark table', () => {
     const prose = withMeasured(readme, ANSWERS_PLACE, '').replace(/```.*?```/gs, '')
     assert.equal(prose.match(/[\d.]*\d (%|(ms|µs|s|MB|times|a second)\b)/g), null)
   })
 
-  it('quotes only rows that are measured', () => {
+  it('quotes only rows that a benchmark measures', () => {
     const results = new Map(ROWS.wire.map(row => [row, { c: { value: 1 }, ours: { value: 2 } }]))
     const figures = readmeFigures(withMeasured(page, 'wire', wireTable(ROWS.wire, results)))
     for (const { title } of ANSWERS) assert.ok(figures.includes(title), title)
@@ -31,8 +31,8 @@ describe('README.md', () => {
   })
 })
 
-describe('the chart', () => {
-  it('shows the recorded figures, without a gap', () => {
+describe('the chart of the sick-node benchmark', () => {
+  it('shows the recorded figures, with none missing', () => {
     assert.equal(text(CHART_FILE), sickChart(page))
     assert.doesNotMatch(sickChart(page), /not measured/)
   })
@@ -54,7 +54,7 @@ describe('the performance page', () => {
     assert.deepEqual(page.match(/(?<=<!-- bench:)\S+/g)?.sort(), places.toSorted())
   })
 
-  it('names the versions above each table', () => {
+  it('names the software versions above each table', () => {
     assert.match(methodLine('once', []), VERSIONS)
     for (const place of places) assert.match(measuredText(page, place)!, VERSIONS, place)
   })

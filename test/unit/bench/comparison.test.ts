@@ -17,14 +17,14 @@ function history(node: number, lines: string[], ...downtimes: Downtime[]) {
   return { node, events: parseEvents(output), downtimes }
 }
 
-describe('the outcome of a disturbance', () => {
-  it('ignores what happened before it, and an incomplete line', () => {
+describe('the benchmark analysis of an injected fault', () => {
+  it('ignores events before the fault, and an incomplete log line', () => {
     const outcome = outcomeOf([history(1, []), history(2, []), history(3, [])], PERIOD, 3)
     assert.deepEqual(outcome, { ...UNHARMED, victimNotifiedMs: undefined, victimRemovedMs: undefined })
     assert.deepEqual(parseEvents('5 left 2\n6 quorate 1'), [{ atMs: 5, kind: 'left', nodes: [2] }])
   })
 
-  it('counts the time for which a removed node keeps its quorum', () => {
+  it('measures how long a removed node still reports quorum', () => {
     const majority = ['1300 left 2', '1300 quorate 1 3']
     const victim = history(2, ['9000 left 1 3', '9000 inquorate 2'])
     assert.deepEqual(outcomeOf([history(1, majority), victim, history(3, majority)], PERIOD, 2), {
@@ -38,7 +38,7 @@ describe('the outcome of a disturbance', () => {
     assert.equal(outcomeOf([history(1, majority), victim], PERIOD, undefined, 2).noQuorumMs, 12_000)
   })
 
-  it('counts a loss of quorum on all nodes, up to the end of the period', () => {
+  it('measures a loss of quorum on all nodes up to the end of the observation period', () => {
     const alone = (node: number, atMs: number) =>
       history(node, [
         `${atMs} left ${[1, 2, 3].filter(other => other !== node).join(' ')}`,
@@ -48,13 +48,13 @@ describe('the outcome of a disturbance', () => {
     assert.deepEqual({ membersLost, noQuorumMs }, { membersLost: 2, noQuorumMs: 18_000 })
   })
 
-  it('counts a node that leaves and returns in one change', () => {
+  it('counts a node as lost if it leaves and rejoins within one membership change', () => {
     const lines = ['5000 left 3', '5000 quorate 1 2 3']
     const histories = [history(1, lines), history(2, lines), history(3, ['5000 left 1 2', '5000 quorate 1 2 3'])]
     assert.equal(outcomeOf(histories, PERIOD).membersLost, 1)
   })
 
-  it('does not count a crashed daemon as lost, nor the old quorum of a paused one as the quorum of the cluster', () => {
+  it("does not count a crashed daemon as a lost member, nor a paused daemon's stale quorum as quorum", () => {
     const histories = [
       history(1, ['6000 left 2 3', '6000 inquorate 1', '9500 quorate 1 3']),
       history(2, ['1010 disconnected'], { kind: 'stopped', fromMs: 1000, untilMs: Infinity }),
@@ -70,14 +70,14 @@ describe('the outcome of a disturbance', () => {
     })
   })
 
-  it('counts a paused node as a second side only after it resumes', () => {
+  it('counts a paused node as a second quorate partition only after it resumes', () => {
     const majority = ['9000 left 2', '9000 quorate 1 3']
     const paused = history(2, ['13400 inquorate 2'], { kind: 'paused', fromMs: 1000, untilMs: 13_000 })
     assert.equal(outcomeOf([history(1, majority), paused, history(3, majority)], PERIOD).twoQuorateMs, 400)
   })
 })
 
-describe('the verdict', () => {
+describe('the verdict of the benchmark against the C daemon', () => {
   const worse = (rounds: Partial<Outcome>[], ofC: Partial<Outcome>) =>
     worseMeasures(
       rounds.map(round => ({ ...UNHARMED, ...round })),
@@ -104,7 +104,7 @@ describe('the verdict', () => {
     })
   }
 
-  it('allows a longer wait after repeated restarts', () => {
+  it('allows a longer recovery time after repeated restarts', () => {
     const late = { ...UNHARMED, recoveredMs: 15_000, worstNoQuorumMs: 20_000 }
     assert.deepEqual(worseMeasures([late], [{ ...UNHARMED, recoveredMs: 3000 }], true), [])
   })
@@ -115,7 +115,7 @@ describe('the verdict', () => {
   })
 })
 
-describe('a line of the table', () => {
+describe('a result row of the benchmark against the C daemon', () => {
   const disturbance = DISTURBANCES[0]!
   const row = (...outcomes: (Outcome | Error)[]): Row => ({
     disturbance,
@@ -126,19 +126,19 @@ describe('a line of the table', () => {
     })),
   })
 
-  it('accepts time without quorum only where C has two quorate sides instead', () => {
+  it('accepts time without quorum only if the C daemon has a split brain for that time', () => {
     const ofC = { ...UNHARMED, twoQuorateMs: 9000 }
     const table = (worstNoQuorumMs: number) => comparisonTable([row(ofC, { ...UNHARMED, worstNoQuorumMs }, ofC, ofC)])
     assert.match(table(9000), /less split brain \|$/)
     assert.match(table(12_000), /ours is worse/)
   })
 
-  it('marks the figure and the ring that are worse', () => {
+  it('highlights the figure and the cluster type that are worse than the C daemon', () => {
     const table = comparisonTable([row(UNHARMED, UNHARMED, { ...UNHARMED, membersLost: 1 }, UNHARMED)])
     assert.match(table, /\| 0 \/ 0 \/ \*\*1\*\* \/ 0 \| 0 \| 0 \| 0 \| - \|.*\| \*\*mixed-odd is worse\*\* \|$/)
   })
 
-  it('rejects a failed trial, unless it is one of several on the C ring', () => {
+  it('rejects a failed trial, unless it is one of several trials on the C cluster', () => {
     const [failure, round] = [new Error('no ring'), [UNHARMED, UNHARMED, UNHARMED, UNHARMED]]
     assert.deepEqual(objections(row(UNHARMED, failure, UNHARMED, UNHARMED, ...round)), ['ours failed: no ring'])
     assert.deepEqual(objections(row(failure, UNHARMED, UNHARMED, UNHARMED)), ['C failed: no ring'])

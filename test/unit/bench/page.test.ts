@@ -7,13 +7,13 @@ import { markdownTable, measuredTable, measuredText, withKept, withMeasured } fr
 const OLD = markdownTable(['size', 'ours'], [['64 B', '1']])
 const PAGE = `# Title\n\n<!-- bench:one -->\n${OLD}\n<!-- /bench:one -->\n\nText.\n\n<!-- bench:two -->\n<!-- /bench:two -->\n`
 
-describe('a table that was measured', () => {
-  it('takes the place of the old one, and changes nothing else', () => {
+describe('a newly measured benchmark table', () => {
+  it('replaces the old table, and changes nothing else on the page', () => {
     const page = withMeasured(PAGE, 'one', '| new |\n')
     assert.equal(page, PAGE.replace(OLD, '| new |'))
   })
 
-  it('goes into an empty place', () => {
+  it('is inserted into an empty placeholder', () => {
     assert.equal(measuredText(withMeasured(PAGE, 'two', '| new |'), 'two'), '| new |')
   })
 
@@ -27,33 +27,33 @@ describe('a table that was measured', () => {
     })
 })
 
-describe('a table that could not be measured', () => {
-  it('keeps its figures, and the page says so once', () => {
+describe('a benchmark table that could not be measured', () => {
+  it('keeps its old figures, with a single note that they are from an earlier run', () => {
     const once = withKept(PAGE, 'one')
     assert.match(measuredText(once, 'one')!, /^\*Figures of an earlier run.*\*\n\n/)
     assert.ok(measuredText(once, 'one')!.endsWith(OLD))
     assert.equal(withKept(once, 'one'), once)
   })
 
-  it('says nothing about figures where there are none', () => {
+  it('gets no note about earlier figures if it has none', () => {
     assert.equal(withKept(PAGE, 'two'), PAGE)
     assert.equal(withKept(PAGE, 'three'), PAGE)
     const unmeasured = withMeasured(PAGE, 'two', '*Not measured yet.*')
     assert.equal(withKept(unmeasured, 'two'), unmeasured)
   })
 
-  it('loses the remark with the next figures', () => {
+  it('loses its note about earlier figures at the next measurement', () => {
     assert.equal(withMeasured(withKept(PAGE, 'one'), 'one', OLD), PAGE)
   })
 })
 
-describe('the figures of a page', () => {
-  it('are found by row and column', () => {
+describe('the figures on the performance page', () => {
+  it('can be looked up by row and column', () => {
     const page = withMeasured(PAGE, 'one', `\`command\`: machine.\n\n${OLD}\n\n| another |`)
     assert.equal(measuredTable(page, 'one').get('64 B')?.get('ours'), '1')
   })
 
-  it('are none without a table or a place', () => {
+  it('are empty if the table or its placeholder is missing', () => {
     assert.equal(measuredTable(PAGE, 'two').size, 0)
     assert.equal(measuredTable(PAGE, 'three').size, 0)
   })

@@ -14,23 +14,23 @@ function result(system: string, fault: string, figures: Partial<Figures>, victim
   return { system, fault, nodes: 3, victim, outcome }
 }
 
-describe('the stalls of a writer', () => {
+describe('the write stalls in the sick-node benchmark', () => {
   const figures = (text: string) => {
     const { stalledMs, longestMs } = stallsOf(parseWrites(text), { fromMs: 1000, untilMs: 5000 })
     return [stalledMs, longestMs]
   }
 
-  it('are the writes above 100 ms, as far as they lie in the period', () => {
+  it('are the writes that take over 100 ms, clipped to the observation period', () => {
     assert.deepEqual(figures('0 700\n700 1200\n1200 1300\n1300 1401\n6000 9000\n'), [301, 200])
   })
 
-  it('include a write that has not ended', () => {
+  it('include a write that has not completed', () => {
     assert.deepEqual(figures('1000 1001\n2000 '), [3000, 3000])
   })
 })
 
-describe('the plan', () => {
-  it('fills every cell in its first pass, and has each node of a ring as the victim once', () => {
+describe('the trial plan of the sick-node benchmark', () => {
+  it('covers every table cell in its first pass, and makes each node the faulty one once', () => {
     const passes = planPasses(SYSTEMS, SICK_FAULTS, [3, 5], [1, 2, 3, 4, 5])
     assert.equal(passes[0]!.length, SYSTEMS.length * SICK_FAULTS.length * 2)
     const names = passes.flat().map(idOf).map(trialName)
@@ -40,7 +40,7 @@ describe('the plan', () => {
   })
 })
 
-describe('the goals', () => {
+describe('the targets of the sick-node benchmark', () => {
   const ofC = [result('c', 'stutter', { stalledMs: 5000 }), result('c', 'freeze', { longestMs: 8000 })]
   const limits: [system: string, fault: string, keyof Figures, limit: number][] = [
     ['ours', 'loss-10', 'stalledMs', 200],
@@ -60,21 +60,21 @@ describe('the goals', () => {
     })
 })
 
-describe('the results of a partial run', () => {
+describe('the results of a partial run of the sick-node benchmark', () => {
   const results = [
     result('ours', 'loss-2', { stalledMs: 300 }),
     result('ours', 'loss-2', { longestMs: 90 }, 3),
     { ...result('c', 'loss-2', {}), outcome: 'no ring' },
   ]
 
-  it('show the worst figures, the failures and the gaps', () => {
+  it('show the worst figures, the failed trials and the unmeasured cells', () => {
     assert.equal(
       sickTables(results).split('\n').at(-1),
       '| `loss-2`, 3 nodes | failed | 3.0 % / 90 ms / 0 | not measured |',
     )
   })
 
-  it('are read back, unless a line is damaged', () => {
+  it('are parsed back from their file, and a damaged line is an error', () => {
     const text = results.map(each => `${JSON.stringify(each)}\n`).join('')
     assert.deepEqual(parseResults(text), results)
     for (const line of ['{"system":', 'null', JSON.stringify({ ...results[0], outcome: {} })])

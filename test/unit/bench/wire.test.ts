@@ -12,7 +12,7 @@ describe('a row of the wire benchmark', () => {
     assert.equal(new Set(rows.map(row => rowCells(row, RESULT)[0])).size, rows.length)
   })
 
-  it('shows a note, and no ratio to a ring that delivered nothing', () => {
+  it('shows a note, and no ratio, if the reference cluster delivered nothing', () => {
     assert.deepEqual(rowCells(ROWS.links[0]!, RESULT).slice(2), ['0.00 (members lost)', '1.00', '-', '2.00', '0.50'])
   })
 })

@@ -44,14 +44,14 @@ const TEXTS: readonly (readonly [given: string, printed: string | undefined])[] 
   ['', undefined],
 ]
 
-describe('a number that is not read to its end', () => {
+describe('number parsing in corosync-cmapctl', () => {
   const warning = (type: string, text: string) => {
     const value = parseValue(type, text, () => new Uint8Array())
     assert.ok(!('problem' in value))
     return valueWarning('my.key', value, text)
   }
 
-  it('has a warning with what became of it', () => {
+  it('warns with the stored value if only the start of the input is parsed', () => {
     for (const [type, text, value] of [
       ['u32', '0x1388', '0'],
       ['u32', '5s', '5'],
@@ -67,7 +67,7 @@ describe('a number that is not read to its end', () => {
     }
   })
 
-  it('is not one that ends with blanks or has an exponent, and not a text', () => {
+  it('does not warn about surrounding blanks, exponents or string values', () => {
     for (const [type, text] of [
       ['u32', '5000'],
       ['i64', ' -7 '],
@@ -82,8 +82,8 @@ describe('a number that is not read to its end', () => {
   })
 })
 
-describe('a switch of the daemon', () => {
-  it('has a warning for a word that does not count', () => {
+describe('setting a boolean daemon option with corosync-cmapctl', () => {
+  it('warns if the value is neither yes nor no', () => {
     const warning = (key: string, value: string) => valueWarning(key, { type: 'str', value }, value)
     const line = 'Warning: totem.block_unlisted_ips: "off" is ignored, because only yes and no are recognised.'
     assert.equal(warning('totem.block_unlisted_ips', 'off'), line)
@@ -92,9 +92,9 @@ describe('a switch of the daemon', () => {
   })
 })
 
-describe('floating-point values', () => {
+describe('floating-point values in corosync-cmapctl', () => {
   for (const [given, printed] of TEXTS) {
-    it(`${JSON.stringify(given)} is ${printed ?? 'refused'}`, () => {
+    it(`are parsed and printed as by the C tool: ${JSON.stringify(given)} is ${printed ?? 'refused'}`, () => {
       const value = parseValue('dbl', given, () => new Uint8Array())
       if ('problem' in value)
         assert.deepEqual([printed, value.problem], [undefined, `${given} is not valid dbl type value`])
@@ -102,7 +102,7 @@ describe('floating-point values', () => {
     })
   }
 
-  it('are text in JSON where that has no number', () => {
+  it('are printed as JSON strings if they are NaN or infinite', () => {
     const values = { half: 0.5, none: Number.NaN, least: Number.NEGATIVE_INFINITY }
     const entries = Object.entries(values).map(([key, value]) => [key, { type: 'flt', value }] as const)
     assert.deepEqual(JSON.parse(keysJson('x/1', entries)), {

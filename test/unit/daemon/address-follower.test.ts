@@ -31,7 +31,7 @@ function following(text: string) {
   return { follower, change, orders }
 }
 
-describe('a node whose address has changed', () => {
+describe('a node whose IP address has changed', () => {
   it('restarts if its name or id depends on the address', () => {
     for (const more of ['', 'nodeid: 2', 'wire: 2.4', 'wire: 3']) {
       const { change } = following(oneRing(more))
@@ -40,7 +40,7 @@ describe('a node whose address has changed', () => {
     }
   })
 
-  it('keeps its clients where the wire allows that', () => {
+  it('switches address without a restart if its protocol version allows that', () => {
     assert.deepEqual(following(oneRing('wire: 3\nnodeid: 2')).change(0, '10.0.0.12'), ['10.0.0.12'])
     const { change } = following(TWO_RINGS)
     assert.deepEqual([change(1, '10.0.1.12'), change(1, '10.0.1.12')], [['10.0.1.12'], []])
@@ -51,7 +51,7 @@ describe('a node whose address has changed', () => {
     assert.deepEqual([change(0, '10.0.0.12'), change(0, '10.0.0.12', 1)], [[], ['restart']])
   })
 
-  it('stops at once if another host has its old address, but not while it has that too', () => {
+  it('stops at once if another host takes its old address, unless it still has that address itself', () => {
     for (const address of [undefined, '10.0.0.12']) {
       const { follower, change, orders } = following(TWO_RINGS)
       follower.addressTaken('10.0.1.3')
@@ -62,7 +62,7 @@ describe('a node whose address has changed', () => {
     }
   })
 
-  it('keeps wire 3 if it has used that at its old address', () => {
+  it('keeps the corosync 3 protocol if it used that protocol at its old address', () => {
     const wireWith = (...files: string[]) => {
       const result = loadText(oneRing(), HOST, { list: folder => (folder.endsWith('.d') ? [] : files) })
       return result.ok && result.configuration.wire
@@ -72,20 +72,20 @@ describe('a node whose address has changed', () => {
   })
 })
 
-describe('a daemon that lacks an address at its start', () => {
+describe('a daemon that lacks an IP address at startup', () => {
   function start(text: string, ...interfaces: string[]) {
     const addresses = new RingAddresses(() => {})
     const configuration = configured(text, addresses.forStart(fakeHost({ interfaces })))
     return { addresses, configuration, awaited: awaitedRing(configuration, addresses) }
   }
 
-  it('waits for ring 0, and still refuses a file with another mistake', () => {
+  it('waits for the address of ring 0, but still rejects a configuration with another error', () => {
     assert.equal(start(TWO_RINGS, '10.0.1.2/24').awaited, 0)
     assert.throws(() => start(oneRing('token: 1')), /token/)
     assert.equal(loadText(TWO_RINGS).ok, false)
   })
 
-  it('starts without ring 1, unless that uses RDMA', () => {
+  it('starts without ring 1, unless that ring uses RDMA', () => {
     const { awaited, configuration } = start(TWO_RINGS, '10.0.0.2/24')
     assert.deepEqual([awaited, configuration.links[1]!.localAddress], [undefined, NO_ADDRESS])
     assert.equal(start(TWO_RINGS.replace('secauth', 'transport: iba\nsecauth'), '10.0.0.2/24').awaited, 1)
@@ -97,7 +97,7 @@ describe('a daemon that lacks an address at its start', () => {
     assert.throws(() => start(text, '10.0.0.3/24'))
   })
 
-  it('reloads with the addresses in use, whatever the host has then', () => {
+  it("uses its current ring addresses for a reload, even if the host's addresses have changed", () => {
     const { addresses, configuration } = start(TWO_RINGS, '10.0.0.2/24')
     const reloaded = configured(TWO_RINGS, addresses.forReload(fakeHost({ interfaces: ['10.0.0.100/24'] })))
     assert.equal(reloaded.nodeId, configuration.nodeId)

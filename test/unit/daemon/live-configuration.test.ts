@@ -64,8 +64,8 @@ afterEach(() => {
 
 const logged = (name = 'log') => readFileSync(join(folder, name), 'utf8')
 
-describe('the file of a running daemon', () => {
-  it('is read again', async () => {
+describe('rereading the configuration file of a running daemon', () => {
+  it('returns the changed values', async () => {
     writeFileSync(join(folder, 'corosync.conf'), text().replace('token: 1000', 'token: 2000'))
     const read = await live.read()
     assert.ok(read.kind === 'valid')
@@ -76,7 +76,7 @@ describe('the file of a running daemon', () => {
     assert.deepEqual(structuredClone(read), read)
   })
 
-  it('that is broken, or asks for a log that cannot be, is told as such', async () => {
+  it('reports a syntax error, or a log file that cannot be opened', async () => {
     writeFileSync(join(folder, 'corosync.conf'), 'totem {\n')
     assert.equal((await live.read()).kind, 'unreadable')
     writeFileSync(join(folder, 'corosync.conf'), text('logfile: no/such/folder\n'))
@@ -86,7 +86,7 @@ describe('the file of a running daemon', () => {
   })
 })
 
-describe('a file of an old generation that is read again', () => {
+describe('a reloaded legacy configuration file', () => {
   const old = (totem: string, quorum: string) =>
     `totem {\nversion: 2\nwire: 2.4\ntransport: udpu\n${totem}\n` +
     'interface {\nringnumber: 0\nbindnetaddr: 127.0.0.1\nmember {\nmemberaddr: 127.0.0.1\n}\n}\n}\n' +
@@ -98,14 +98,14 @@ describe('a file of an old generation that is read again', () => {
     return new LiveConfiguration({ start, path, directory: folder, environment: {}, logger }).read()
   }
 
-  it('may change its votes, but not lose them', async () => {
+  it('may change expected_votes, but may not remove it', async () => {
     assert.equal((await read(old('secauth: off', 'expected_votes: 4'))).kind, 'valid')
     const without = await read(old('secauth: off', ''))
     assert.ok(without.kind === 'invalid')
     assert.match(without.problem, /nodelist or quorum\.expected_votes must be configured/)
   })
 
-  it('may not change its encryption', async () => {
+  it('may not change the encryption settings', async () => {
     const key = join(folder, 'key')
     writeFileSync(key, new Uint8Array(128))
     const encrypted = await read(old(`secauth: on\nkeyfile: ${key}`, 'expected_votes: 3'))
@@ -114,8 +114,8 @@ describe('a file of an old generation that is read again', () => {
   })
 })
 
-describe('a new key of packets', () => {
-  it('that others can read or guess is named once', { skip: unless('binding') }, async () => {
+describe('a new encryption key in a reload', () => {
+  it('causes one warning if it is weak or readable by other users', { skip: unless('binding') }, async () => {
     const start = configured(text().replace('transport: udpu', 'transport: knet'))
     const path = join(folder, 'corosync.conf')
     const key = join(folder, 'key')
@@ -133,7 +133,7 @@ describe('a new key of packets', () => {
 })
 
 describe('the log of a running daemon', () => {
-  it('takes other settings', () => {
+  it('applies changed logging settings', () => {
     logger.log('debug', 'CPG', 'before')
     const state = live.changeLogging(logging({ debug: 'on' }))
     logger.log('debug', 'CPG', 'after')
@@ -142,14 +142,14 @@ describe('the log of a running daemon', () => {
     assert.doesNotMatch(logged(), /before/)
   })
 
-  it('goes to another file', () => {
+  it('switches to a newly configured file', () => {
     live.changeLogging(logging({ logfile: 'other' }))
     logger.log('notice', 'MAIN', 'where')
     assert.match(logged('other'), /where/)
     assert.doesNotMatch(logged(), /where/)
   })
 
-  it('goes on as before when settings cannot be, and says so', () => {
+  it('keeps its settings, and logs why, if the new settings are invalid', () => {
     for (const values of [{ debug: 'maybe' }, { logfile: 'no/such/folder' }]) {
       assert.equal(live.changeLogging(logging(values)), undefined)
       assert.match(terminal.at(-1) ?? '', /The logging settings are unchanged/)
@@ -157,7 +157,7 @@ describe('the log of a running daemon', () => {
     }
   })
 
-  it('is opened again by its name after a rotation', () => {
+  it('is reopened by name after a log rotation', () => {
     logger.log('notice', 'MAIN', 'old')
     renameSync(join(folder, 'log'), join(folder, 'log.1'))
     assert.equal(live.reopenLogFiles(), true)
@@ -166,7 +166,7 @@ describe('the log of a running daemon', () => {
     assert.doesNotMatch(logged('log.1'), /new/)
   })
 
-  it('that cannot be opened again goes on to the old file', () => {
+  it('continues in the old file if it cannot be reopened', () => {
     renameSync(folder, `${folder}-moved`)
     try {
       assert.equal(live.reopenLogFiles(), false)

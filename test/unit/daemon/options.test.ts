@@ -38,28 +38,28 @@ const STARTS: readonly (readonly [string, Partial<DaemonOptions>])[] = [
   ['-t --translate -c x', { test: true, translate: true, configFile: 'x' }],
 ]
 
-describe('the command line', () => {
+describe("the daemon's command-line parser", () => {
   for (const [line, expected] of STARTS) {
-    it(`takes '${line}'`, () => {
+    it(`accepts '${line}'`, () => {
       const args = line.split(' ').filter(word => word !== '')
       assert.deepEqual(parseCommandLine(args), { kind: 'start', options: { ...none, ...expected } })
     })
   }
-  it('shows the version at once, whatever stands behind it', () => {
+  it('stops at -v to show the version, and ignores later options', () => {
     assert.deepEqual(parseCommandLine(['-f', '-v', '-x']), { kind: 'version' })
     assert.deepEqual(parseCommandLine(['-v', '-t']), { kind: 'version' })
   })
-  it('refuses what it does not know, help included, in the words of getopt', () => {
+  it('rejects unknown options, including help options, with the message of getopt', () => {
     for (const letter of ['x', 'h', '-']) {
       const message = `corosync: invalid option -- '${letter}'\n${USAGE}`
       assert.deepEqual(parseCommandLine([`-${letter}help`]), { kind: 'wrong', message })
     }
   })
-  it('refuses an option without its argument', () => {
+  it('rejects an option whose argument is missing', () => {
     const message = `corosync: option requires an argument -- 'c'\n${USAGE}`
     assert.deepEqual(parseCommandLine(['-f', '-c']), { kind: 'wrong', message })
   })
-  it('refuses a recording without a file', () => {
+  it('rejects --record without a usable file name', () => {
     const message = `corosync: option '--record' requires an argument\n${USAGE}`
     for (const args of [['-f', '--record'], ['--record=']]) {
       assert.deepEqual(parseCommandLine(args), { kind: 'wrong', message })
@@ -69,7 +69,7 @@ describe('the command line', () => {
       message: 'Record file path too long.',
     })
   })
-  it('takes a path of 4095 bytes, and none of 4096', () => {
+  it('accepts a configuration path of 4095 bytes, and rejects 4096', () => {
     assert.equal(parseCommandLine(['-c', 'x'.repeat(4095)]).kind, 'start')
     assert.deepEqual(parseCommandLine(['-t', '-c', 'x'.repeat(4096)]), {
       kind: 'wrong',

@@ -48,11 +48,11 @@ function runText(text: string, pool: object): [number | null, string] {
 }
 
 describe('disk I/O', () => {
-  it('works in a bundle while the thread pool is busy, without the preloads of the application', () => {
+  it('works in a bundled application while the thread pool is busy, and skips its preload scripts', () => {
     assert.deepEqual(run(BUNDLE, `fs.open('hung', () => {}); ${ROUND_TRIP}; fs.openSync('hung', 'w')`), [0, OUTPUT])
   })
 
-  it('leaves the pool, other volumes and the exit unaffected by a hung volume', () => {
+  it('on a hung volume blocks neither the thread pool, nor other volumes, nor process exit', () => {
     const hang = "const sick = new Disk('sick'); for (let i = 0; i < 20; i++) sick.open('hung', 'r')"
     const end = "await fs.promises.stat('.'); sick.abandon(); process.exitCode = 7"
     assert.deepEqual(run(MODULE, `${hang}; ${ROUND_TRIP}; ${end}`), [7, OUTPUT])
@@ -81,7 +81,7 @@ describe('disk I/O', () => {
     assert.deepEqual(run(BUNDLE, code), [0, 'preloaded true true\n'])
   })
 
-  it('gives each call its own result when replies come through the pipe and as messages', () => {
+  it('matches each result to its call when worker replies arrive both by pipe and by message', () => {
     const code = `
       import { native } from '${MODULE.replace('disk.js', 'native.js')}'
       const descriptors = () => fs.readdirSync('/proc/' + process.pid + '/fd').length
@@ -99,12 +99,12 @@ describe('disk I/O', () => {
     assert.deepEqual(run(MODULE, code), [0, 'preloaded true\ntrue\nEBADF\n'])
   })
 
-  it('uses the pool if no worker can start', () => {
+  it('falls back to the libuv thread pool if no worker thread can start', () => {
     assert.deepEqual(run(BUNDLE, `delete globalThis.SharedArrayBuffer; ${ROUND_TRIP}`), [0, OUTPUT])
   })
 })
 
-describe('disk I/O in a program that owns its thread pool', () => {
+describe('disk I/O in a process that sizes its own thread pool', () => {
   // The loader of ES modules would start the pool.
   const runFirst = (code: string, pool: object): [number | null, string] => {
     const contents = `
@@ -117,7 +117,7 @@ describe('disk I/O in a program that owns its thread pool', () => {
     return runText(buildSync({ stdin: { contents, resolveDir: cwd }, ...options }).outputFiles[0]!.text, pool)
   }
 
-  it('needs no worker for other volumes, urgent calls and the exit while a volume and all name lookups hang', () => {
+  it('needs no worker thread to stay responsive while one volume and all name lookups hang', () => {
     const code = `
       for (let i = 0; i < 16; i++) fs.open('hung', () => {})
       const sick = new Disk('sick')
@@ -131,7 +131,7 @@ describe('disk I/O in a program that owns its thread pool', () => {
     assert.deepEqual(runFirst(code, {}), [7, OUTPUT])
   })
 
-  it('uses workers if the user has chosen a small pool', () => {
+  it('uses worker threads if the user has configured a small pool', () => {
     assert.deepEqual(runFirst("await disk.stat('.')", { UV_THREADPOOL_SIZE: '4' }), [0, 'preloaded worker '])
   })
 })

@@ -30,18 +30,18 @@ async function statusAfter(t: TestContext, signal: NodeJS.Signals, program: stri
   return (await once(container, 'exit'))[0]
 }
 
-describe('process 1', { skip, timeout: 600_000 }, () => {
+describe('an embedded node or command-line tool that runs as PID 1', { skip, timeout: 600_000 }, () => {
   const node = `require('corosync-ts').startNode({ config: { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }] }, memoryOnly: true }).then(() => console.log('up'))`
   const tool = `require('./bin/start.cjs')(['cli/corosync'], () => console.log('up'))`
 
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const) {
-    it(`exits at ${signal}, with an embedded node and as a program without a handler`, async t => {
+    it(`exits on ${signal} if the application has no signal handler`, async t => {
       for (const program of [node, tool])
         assert.equal(await statusAfter(t, signal, program), 128 + constants.signals[signal])
     })
   }
 
-  it('leaves the exit to its own handler', async t => {
+  it("lets the application's own signal handler decide how to exit", async t => {
     const handler = `process.on('SIGTERM', () => setImmediate(() => process.exit(7)))`
     for (const program of [node, tool]) assert.equal(await statusAfter(t, 'SIGTERM', `${handler}; ${program}`), 7)
   })

@@ -19,22 +19,22 @@ function run(what: string) {
   return { status, signal, stdout, stderr }
 }
 
-describe('a truncated page of a mapped file', { skip: unless('binding') }, () => {
-  it('reads as zeros, accepts writes, and is counted', () => {
+describe('with the SIGBUS handler installed, a truncated page of a mapped file', { skip: unless('binding') }, () => {
+  it('reads as zeros, accepts writes, and is counted as a fault', () => {
     assert.deepEqual(run('arena'), { status: 0, signal: null, stdout: 'alive 1\n', stderr: '' })
   })
 
-  it('is handled in two arenas of one process', () => {
+  it('is handled in each of two memory arenas of one process', () => {
     assert.deepEqual(run('two arenas'), { status: 0, signal: null, stdout: 'alive 2\n', stderr: '' })
   })
 
-  it('is handled in another thread with its own arena', () => {
+  it('is handled in another thread that has its own memory arena', () => {
     const stdout = 'alive 1\nalive 1\n'
     assert.deepEqual(run('worker'), { status: 0, signal: null, stdout, stderr: '' })
   })
 })
 
-describe('SIGBUS for another reason', { skip: unless('binding') }, () => {
+describe('a SIGBUS that is not caused by a truncated shared memory file', { skip: unless('binding') }, () => {
   for (const what of ['outside', 'two arenas, outside', 'signal']) {
     it(`terminates the process (${what})`, () => {
       assert.deepEqual(run(what), { status: null, signal: 'SIGBUS', stdout: '', stderr: '' })
@@ -43,7 +43,7 @@ describe('SIGBUS for another reason', { skip: unless('binding') }, () => {
 })
 
 describe('the SIGBUS handler', () => {
-  it('exists for both architectures and fits before its data', () => {
+  it('has machine code for both CPU architectures that does not overlap its data', () => {
     for (const architecture of ['x64', 'arm64']) {
       const code = handlerCode(architecture)
       assert.ok(code !== undefined && code.length > 100 && code.length < 4096, architecture)

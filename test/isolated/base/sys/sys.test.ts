@@ -22,8 +22,8 @@ import { until } from '../../../support/testbed/testbed.js'
 const threadModule = new URL('../../../../src/base/sys/thread.js', import.meta.url).href
 const loopback = Uint8Array.of(127, 0, 0, 1)
 
-describe('a socket', { skip: unless('binding') }, () => {
-  it('has unread datagrams until the last one is read', async t => {
+describe('a native UDP socket', { skip: unless('binding') }, () => {
+  it('reports unread datagrams until the last one is read', async t => {
     const socket = new UdpSocket(4)
     t.after(() => socket.close())
     socket.bind(loopback, 0)
@@ -39,7 +39,7 @@ describe('a socket', { skip: unless('binding') }, () => {
 })
 
 describe('a failed system call', { skip: unless('binding') }, () => {
-  it('throws its name, number and call', () => {
+  it('throws an error with the errno name, the errno number and the name of the call', () => {
     const socket = new UdpSocket(4)
     assert.throws(
       () => socket.bind(Uint8Array.of(192, 0, 2, 200), 0),
@@ -55,7 +55,7 @@ describe('a failed system call', { skip: unless('binding') }, () => {
 })
 
 describe('native memory', () => {
-  it('holds pointers and sizes as the kernel reads them', () => {
+  it('stores pointers and sizes in the layout that the kernel expects', () => {
     const memory = new NativeMemory(16)
     memory.setPointer(0, 0x7f12_3456_789a)
     memory.setSize(8, 65536)
@@ -65,8 +65,8 @@ describe('native memory', () => {
   })
 })
 
-describe('epoll', { skip: unless('binding') }, () => {
-  it('reports the tag of a descriptor that is ready, and nothing else', () => {
+describe('the epoll binding', { skip: unless('binding') }, () => {
+  it('reports the tags of ready descriptors only', () => {
     const poll = new EventPoll()
     const [a, b] = [openEventFd(), openEventFd()]
     poll.add(a, Epoll.IN, 0xfffffff0)
@@ -101,8 +101,8 @@ describe('epoll', { skip: unless('binding') }, () => {
   })
 })
 
-describe('a UDP socket', { skip: unless('binding') }, () => {
-  it('reports its port and accepts options', () => {
+describe('a native UDP socket', { skip: unless('binding') }, () => {
+  it('reports its bound port and accepts socket options', () => {
     const socket = new UdpSocket(4)
     socket.bind(loopback, 0)
     assert.ok(socket.port > 0)
@@ -113,7 +113,7 @@ describe('a UDP socket', { skip: unless('binding') }, () => {
     socket.close()
   })
 
-  it('gets as much receive buffer as is allowed', () => {
+  it('grows its receive buffer as far as the kernel allows', () => {
     const socket = new UdpSocket(4)
     const limit = Number(readFileSync('/proc/sys/net/core/rmem_max', 'utf8'))
     const granted = socket.growReceiveBuffer(8 * 1024 * 1024)
@@ -122,7 +122,7 @@ describe('a UDP socket', { skip: unless('binding') }, () => {
     socket.close()
   })
 
-  it('has nothing to receive at first', () => {
+  it('returns EAGAIN from a receive before any datagram has arrived', () => {
     const socket = new UdpSocket(4)
     socket.bind(loopback, 0)
     assert.equal(new ReceiveBatch(2).receive(socket.fd), -os.constants.errno.EAGAIN)
@@ -130,7 +130,7 @@ describe('a UDP socket', { skip: unless('binding') }, () => {
   })
 })
 
-describe('the list of interfaces', () => {
+describe('the list of network interfaces from netlink', () => {
   it('matches the interfaces that Node.js reports as up', { skip: unless('binding') }, () => {
     const monitor = new InterfaceMonitor()
     const ours = monitor
@@ -176,8 +176,8 @@ describe('the list of interfaces', () => {
   })
 })
 
-describe('a record lock', { skip: unless('binding') }, () => {
-  it('excludes other processes, whatever their language', () => {
+describe('a POSIX record lock on a file', { skip: unless('binding') }, () => {
+  it('cannot be acquired by another process while it is held', () => {
     const folder = mkdtempSync(join(os.tmpdir(), 'corosync-ts-'))
     const path = join(folder, 'pid')
     const fd = openSync(path, 'w')
@@ -200,15 +200,15 @@ describe('a record lock', { skip: unless('binding') }, () => {
   })
 })
 
-describe('the calling thread', { skip: unless('binding') }, () => {
-  it('gets the name that ps shows, cut to fifteen bytes', () => {
+describe('the native thread controls', { skip: unless('binding') }, () => {
+  it('set the thread name that ps shows, truncated to fifteen bytes', () => {
     const before = readFileSync('/proc/self/comm', 'utf8').trim()
     setThreadName('corosync-with-a-long-name')
     assert.equal(readFileSync('/proc/self/comm', 'utf8').trim(), 'corosync-with-a')
     setThreadName(before)
   })
 
-  it('reports whether real-time priority and locked memory are allowed, and can always raise its nice value', () => {
+  it('report whether real-time priority and locked memory are allowed, and can always raise the nice value', () => {
     // Run in a separate process, so that neither setting affects the other tests.
     const program = `
       import { readFileSync } from 'node:fs'
@@ -229,7 +229,7 @@ describe('the calling thread', { skip: unless('binding') }, () => {
     assert.ok(memory === 'unlimited' || memory === 'EPERM', memory)
   })
 
-  it('locks its own memory, or reports why it cannot', () => {
+  it('lock a memory region, or report why the kernel refused', () => {
     const refused = lockMemory(new NativeMemory(65536))
     if (refused !== undefined) assert.ok(['EPERM', 'ENOMEM', 'ENOSYS'].includes(refused.code), refused.message)
     else assert.notEqual(/VmLck:\s+(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1], '0')

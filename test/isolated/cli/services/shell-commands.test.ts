@@ -20,7 +20,7 @@ import { fc } from '../../../support/properties.js'
 
 process.env.COROSYNC_SERVICES_SOCKET = ''
 
-describe('a usage error in a shell command', () => {
+describe('a usage error in a shell command of corosync-services', () => {
   for (const [line, status, message] of [
     ['lock a', 125, /COMMAND is missing/],
     ['lock -- true', 125, /NAME is missing/],
@@ -52,8 +52,8 @@ describe('a usage error in a shell command', () => {
   }
 })
 
-describe('a shell command that gives up on its server after connecting', () => {
-  it('fails', { timeout: WAIT_MS }, async t => {
+describe('a shell command of corosync-services', () => {
+  it('fails if it has to drop the server connection after connecting', { timeout: WAIT_MS }, async t => {
     const folder = mkdtempSync(join(tmpdir(), 'shell-'))
     const server = createServer(async socket => {
       socket.on('error', () => {})
@@ -76,24 +76,24 @@ describe('a shell command that gives up on its server after connecting', () => {
   })
 })
 
-describe('a value from the shell', () => {
-  it('is stored as Node.js would store it', () => {
+describe('a value passed to corosync-services on the command line', () => {
+  it('is stored as the same JSON bytes that a Node.js client would store', () => {
     const isStoredAlike = (value: unknown) =>
       Buffer.from(JSON.stringify(value)).equals(storedShellValue(Buffer.from(JSON.stringify(value, null, 2)), 'json'))
     fc.assert(fc.property(fc.jsonValue(), isStoredAlike))
   })
 
-  it('is printed as it was given', () => {
+  it('is printed back exactly as it was given', () => {
     for (const text of ['', '42', '"a"', '\ufeffé😀\\\0\n']) {
       assert.deepEqual(unquotedValue(storedShellValue(Buffer.from(text), 'text')), Buffer.from(text))
     }
   })
 
-  it('must be UTF-8 to be text', () => {
+  it('is rejected as text unless it is valid UTF-8', () => {
     assert.throws(() => storedShellValue(Uint8Array.of(0xff), 'text'), /use --bytes/)
   })
 
-  it('becomes one printable line, with all its digits', () => {
+  it('is output as one printable JSON line, without rounding large numbers', () => {
     assert.equal(
       shellRecord('get', {}, Buffer.from('[12345678901234567891,\n"é \u009b"]')),
       '{"schema":"corosync-services-get/1","value":[12345678901234567891,"é \\u009b"]}',

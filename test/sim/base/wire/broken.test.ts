@@ -19,7 +19,7 @@ function decodeGuarded({ name, decode }: Decoder, bytes: Uint8Array, length = by
   }
 }
 
-describe('the guards of these tests', () => {
+describe('the buffer guards of the decoder fuzz tests', () => {
   const peek = (place: number): Decoder => ({
     name: 'peek',
     sample: new Uint8Array(4),
@@ -39,17 +39,17 @@ describe('the guards of these tests', () => {
   })
 })
 
-describe('corrupt messages', () => {
+describe('decoding of corrupt wire messages', () => {
   for (const decoder of DECODERS) {
     const { name, sample, payloadAt = sample.length } = decoder
-    it(`${name}: every truncation is refused`, () => {
+    it(`rejects every truncation of ${name}`, () => {
       assert.equal(decodeGuarded(decoder, sample), true)
       for (let length = 0; length < sample.length; length++) {
         assert.equal(decodeGuarded(decoder, sample, length), length >= payloadAt, `at ${length}`)
       }
     })
 
-    it(`${name}: no changed byte crashes the decoder`, () => {
+    it(`does not crash on any single-byte change to ${name}`, () => {
       const bytes = Uint8Array.from(sample)
       let refused = 0
       for (let at = 0; at < bytes.length; at++) {
@@ -75,8 +75,8 @@ function replacements(original: number, at: number): number[] {
   return [...new Set([0, 1, 0x7f, 0x80, 0xff, ...flipped, ...selected])].filter(value => value !== original)
 }
 
-describe('random bytes', () => {
-  it('crash no decoder', () => {
+describe('the wire message decoders', () => {
+  it('do not crash on random bytes', () => {
     const prng = new Prng(TEST_SEED, 'bytes')
     const below = (n: number) => prng.int(n)
     let accepted = 0

@@ -17,15 +17,15 @@ function limitOf(cgroup: string, mounts: string | undefined, files: Record<strin
   })
 }
 
-describe('the memory limit of cgroup v2', () => {
-  it('is the lowest of all levels', () => {
+describe('the detected memory limit under cgroup v2', () => {
+  it('is the lowest limit among the cgroup and its ancestors', () => {
     for (const lowest of ['', 'a/', 'a/b/', 'a/b/c:d/']) {
       const files = { 'a/memory.max': 900, 'a/b/memory.max': 'max', 'a/b/c:d/memory.max': 800, 'a/x/memory.max': 1 }
       assert.equal(limitOf('0::/a/b/c:d', v2(), { ...files, [`${lowest}memory.max`]: 500 }), 500)
     }
   })
 
-  it('ignores soft limits, and files that are missing or odd', () => {
+  it('ignores soft limits, and missing or malformed files', () => {
     for (const odd of ['', 'max', '0', '-1', '1G', '1e3', '12 13']) {
       const files = { 'a/memory.max': 700, 'a/b/c/memory.max': odd, 'a/b/c/memory.high': 100 }
       assert.equal(limitOf('0::/a/b/c', v2(), files), 700)
@@ -44,7 +44,7 @@ describe('the memory limit of cgroup v2', () => {
     assert.equal(limitOf('0::/a', covered, { 'a/memory.max': 300, 'unified/a/memory.max': 1 }), 300)
   })
 
-  it('counts only ancestors in a cgroup namespace', () => {
+  it('considers only the ancestors that are visible inside a cgroup namespace', () => {
     const files = { 'memory.max': 400, 'a/memory.max': 200 }
     assert.equal(limitOf('0::/', v2(), files), 400)
     assert.equal(limitOf('0::/../a', v2(), files), NONE)
@@ -54,8 +54,8 @@ describe('the memory limit of cgroup v2', () => {
   })
 })
 
-describe('the memory limit of cgroup v1', () => {
-  it('ignores a reservation, and the hierarchies of other controllers', () => {
+describe('the detected memory limit under cgroup v1', () => {
+  it('ignores a memory reservation, and the hierarchies of other controllers', () => {
     const files = {
       'memory/a/memory.limit_in_bytes': 600,
       'memory/a/b/memory.limit_in_bytes': '9223372036854771712',
@@ -72,7 +72,7 @@ describe('the memory limit of cgroup v1', () => {
     assert.equal(limitOf('4:memory:/docker/c1', v1('/docker/c1'), { ...files, ...stat }), 500)
   })
 
-  it('ignores a parent that does not account for its children', () => {
+  it('ignores a parent cgroup without hierarchical accounting', () => {
     const files = { 'memory/a/memory.limit_in_bytes': 600, 'memory/a/memory.use_hierarchy': 0 }
     assert.equal(limitOf('4:memory:/a/b', v1(), files), NONE)
     assert.equal(limitOf('4:memory:/a', v1(), files), 600)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { connectionBound } from '../../../../src/base/sys/unix-socket.js'
 
-it('a listener takes the connections that it wants, but at most a quarter of the descriptors', () => {
+it('the connection limit of a listener is capped at a quarter of the file descriptor limit', () => {
   assert.equal(connectionBound(256, 20_000), 256)
   assert.equal(connectionBound(256, 1024), 256)
   assert.equal(connectionBound(256, 1020), 255)

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { BUSY_COLLECTIONS, BUSY_WINDOW_MS, FRUGAL_FLAGS, HeapGrowth } from '../../../../src/base/sys/heap-growth.js'
 
-describe('the growth of the heap', () => {
-  it('is permitted only while minor collections are frequent', () => {
+describe('the heap growth policy', () => {
+  it('lets the V8 heap grow only while minor garbage collections are frequent', () => {
     const areFrugal: boolean[] = []
     const growth = new HeapGrowth(flags => areFrugal.push(flags === FRUGAL_FLAGS))
     let now = 0

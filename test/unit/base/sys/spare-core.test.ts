@@ -7,14 +7,14 @@ import { runnableThreads, SpareCore } from '../../../../src/base/sys/spare-core.
 
 const line = (text: string) => new TextEncoder().encode(text)
 
-describe('a spare core', () => {
+describe('the check for an idle CPU core', () => {
   let folder = ''
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'spare-core-'))
   })
   after(() => rmSync(folder, { recursive: true, force: true }))
 
-  it('is there while no more threads want to run than there are cores', () => {
+  it('succeeds while the number of runnable threads does not exceed the number of cores', () => {
     const file = join(folder, 'loadavg')
     writeFileSync(file, '0.20 0.18 0.12 2/80 11206\n')
     const core = new SpareCore(2, file)
@@ -26,14 +26,14 @@ describe('a spare core', () => {
     assert.equal(core.isThere(2), true)
   })
 
-  it('is never there on a machine with one core, or where the system says nothing', () => {
+  it('always fails on a single-core host, or if the load average cannot be read', () => {
     const file = join(folder, 'one')
     writeFileSync(file, '0.20 0.18 0.12 1/80 11206\n')
     assert.equal(new SpareCore(1, file).isThere(0), false)
     assert.equal(new SpareCore(8, join(folder, 'absent')).isThere(0), false)
   })
 
-  it('is counted from the fourth field', () => {
+  it('reads the number of runnable threads from the fourth field of /proc/loadavg', () => {
     assert.equal(runnableThreads(line('0.20 0.18 0.12 17/80 11206\n')), 17)
     for (const other of ['', '0.20 0.18 0.12', '0.20 0.18 0.12 17'])
       assert.equal(runnableThreads(line(other)), Number.POSITIVE_INFINITY)

@@ -7,14 +7,14 @@ import { UNIX_DATAGRAM_BYTES_MAX, UnixDatagramSender } from '../../../../src/bas
 import { UnixReceiver } from '../../../support/daemon/unix-receiver.js'
 import { unless } from '../../../support/requirements.js'
 
-describe('datagrams to a local socket', { skip: unless('binding') }, () => {
+describe('a Unix datagram sender', { skip: unless('binding') }, () => {
   let folder: string
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'corosync-unix-'))
   })
   after(() => rmSync(folder, { recursive: true }))
 
-  it('arrive whole, and again after the receiver has gone and come', () => {
+  it('delivers whole datagrams, even after the receiver has closed and reopened its socket', () => {
     const path = join(folder, 'log')
     const sender = new UnixDatagramSender(path)
     assert.equal(sender.send('nobody yet'), 'failed')
@@ -28,7 +28,7 @@ describe('datagrams to a local socket', { skip: unless('binding') }, () => {
     sender.close()
   })
 
-  it('reach a name in the abstract name space', () => {
+  it('reaches a socket in the abstract namespace', () => {
     const name = `@corosync-ts-test-${process.pid}`
     const receiver = new UnixReceiver(name)
     const sender = new UnixDatagramSender(name)
@@ -38,7 +38,7 @@ describe('datagrams to a local socket', { skip: unless('binding') }, () => {
     receiver.close()
   })
 
-  it('are cut at the bound', () => {
+  it('truncates a datagram to the maximum size', () => {
     const path = join(folder, 'long')
     const receiver = new UnixReceiver(path)
     const sender = new UnixDatagramSender(path)
@@ -48,7 +48,7 @@ describe('datagrams to a local socket', { skip: unless('binding') }, () => {
     receiver.close()
   })
 
-  it('are refused, not waited for, while nobody reads', () => {
+  it('reports a full socket instead of blocking while the receiver does not read', () => {
     const path = join(folder, 'full')
     const receiver = new UnixReceiver(path)
     const sender = new UnixDatagramSender(path)
@@ -62,7 +62,7 @@ describe('datagrams to a local socket', { skip: unless('binding') }, () => {
     receiver.close()
   })
 
-  it('need a path that a socket can have', () => {
+  it('rejects a socket path that is empty or too long', () => {
     assert.throws(() => new UnixDatagramSender(''), RangeError)
     assert.throws(() => new UnixDatagramSender('x'.repeat(108)), RangeError)
     new UnixDatagramSender('x'.repeat(107)).close()

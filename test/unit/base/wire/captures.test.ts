@@ -231,9 +231,9 @@ function counts(tally: Record<string, number>): string {
     .join(', ')
 }
 
-describe('captured packets of real 3.x nodes', () => {
+describe('packets captured from corosync 3.x C nodes', () => {
   for (const { name, ...expected } of CAPTURES) {
-    it(`${name} decodes and encodes back`, () => {
+    it(`decode and re-encode to the same bytes (${name})`, () => {
       const capture = loadCapture(name)
       assert.equal(capture.incomplete, 0)
       const messages = OVER_KNET.includes(name) ? totemOverKnet(capture) : totemOverUdp(capture)

@@ -29,10 +29,10 @@ function captured(): Captured[] {
 
 const text = (bytes: Uint8Array | undefined) => Buffer.from(bytes ?? []).toString('latin1')
 
-describe('cluster messages of the configuration service', () => {
+describe('cluster messages of the cfg service', () => {
   const messages = captured()
 
-  it('of C nodes are read', () => {
+  it('are decoded from a capture of C nodes', () => {
     assert.deepEqual(
       messages.map(({ origin, fn }) => [origin, fn]),
       [
@@ -49,7 +49,7 @@ describe('cluster messages of the configuration service', () => {
     assert.equal(shutdown!.length, cfg.CFG_SHUTDOWN_LENGTH)
   })
 
-  it('are written as C nodes write them', () => {
+  it('are encoded as C nodes encode them', () => {
     const [reload, kill, shutdown] = messages.map(message => Buffer.from(message.bytes))
     const buf = Buffer.alloc(400, 0xaa)
     const source = cfg.readCfgSource(reload!, 0, reload!.length, true)!
@@ -64,7 +64,7 @@ describe('cluster messages of the configuration service', () => {
     assert.deepEqual(fields(buf.subarray(5), [0, 8]), fields(shutdown!, [0, 8]))
   })
 
-  it('come back in either byte order', () => {
+  it('survive encoding and decoding in either byte order', () => {
     const buf = Buffer.alloc(400, 0xaa)
     for (const little of [true, false]) {
       const reason = Buffer.from('because')
@@ -81,14 +81,14 @@ describe('cluster messages of the configuration service', () => {
     }
   })
 
-  it('that are too short are not read', () => {
+  it('are rejected if they are too short', () => {
     const buf = Buffer.alloc(400)
     assert.equal(cfg.readCfgKill(buf, 0, cfg.CFG_KILL_LENGTH - 1, true), undefined)
     assert.equal(cfg.readCfgSource(buf, 0, cfg.CFG_SOURCE_LENGTH - 1, true), undefined)
     assert.equal(cfg.readCfgCrypto(buf, 0, cfg.CFG_CRYPTO_LENGTH - 1, true), undefined)
   })
 
-  it('are read within themselves, whatever they say', () => {
+  it('are never read beyond their end, whatever their length field claims', () => {
     for (const length of [0, 1, 255, 256, 257, 0xffff]) {
       const bytes = Buffer.alloc(cfg.CFG_KILL_LENGTH, 'x')
       bytes.writeUInt16LE(length, 24)
@@ -98,7 +98,7 @@ describe('cluster messages of the configuration service', () => {
     }
   })
 
-  it('with a reason beyond its room end with the room', () => {
+  it('have an overlong kill reason truncated to the size of its field', () => {
     const buf = Buffer.alloc(cfg.CFG_KILL_LENGTH, 'x')
     buf.writeUInt16LE(0xffff, 24)
     assert.equal(cfg.readCfgKill(buf, 0, buf.length, true)?.reason.length, cfg.CFG_REASON_MAX)
@@ -123,11 +123,11 @@ const REFUSED_STATUS = '10000000000000002000000000000000' + '1500000000000000' +
 const STATUS_HEAD = '10000000000000006810000000000000' + '0100000000000000' + '0100000002000000' + '0100000000000000'
 const STATUS_LINK = '01010000a6050000'
 
-describe('requests and answers of the configuration service', () => {
+describe('the IPC codec of the cfg service', () => {
   const buf = Buffer.alloc(ipc.CFG_RING_STATUS_LENGTH + 8, 0xaa)
   const hex = (length: number) => buf.subarray(8, 8 + length).toString('hex')
 
-  it('KILLNODE has its reason at an odd place', () => {
+  it('reads the reason of a KILLNODE request from its unaligned offset', () => {
     const bytes = Buffer.from(KILL_REQUEST, 'hex')
     assert.equal(bytes.length, ipc.CFG_KILL_REQUEST_LENGTH)
     assert.equal(ipc.readWordRequest(bytes, 0), 77)
@@ -137,26 +137,26 @@ describe('requests and answers of the configuration service', () => {
     assert.equal(ipc.readKillReason(bytes, 0).length, 256)
   })
 
-  it('are written as the C daemon writes them', () => {
+  it('encodes responses as the C daemon does', () => {
     assert.equal(hex(ipc.writeNodeAddresses([Uint8Array.of(10, 77, 0, 3)], 1, buf, 8)), ADDRESSES_ANSWER)
     assert.equal(hex(ipc.writeWordResponse(ipc.CfgResponse.localGet, 1, 1, buf, 8)), LOCAL_ANSWER)
     assert.equal(hex(ipc.writeTestShutdown(0, 1, buf, 8)), TEST_SHUTDOWN)
     assert.equal(hex(ipc.writeNodeStatusRefused(21, buf, 8)), REFUSED_STATUS)
   })
 
-  it('no addresses and an error', () => {
+  it('encodes an error response with an empty address list', () => {
     assert.equal(ipc.writeNodeAddresses([], 12, buf, 8), 32)
     assert.equal(buf.readUInt32LE(8 + 28), 0)
   })
 
-  it('IPv6 addresses fill their places', () => {
+  it('encodes IPv6 addresses at their full length in an address list', () => {
     const address = Uint8Array.from({ length: 16 }, (_, i) => i + 1)
     assert.equal(ipc.writeNodeAddresses([address, address], 1, buf, 8), 64)
     assert.equal(buf.readUInt32LE(8 + 24), 10)
     assert.deepEqual([...buf.subarray(8 + 48, 8 + 64)], [...address])
   })
 
-  it('NODESTATUSGET as recorded from a healthy link', () => {
+  it('encodes a NODESTATUSGET response as captured for a healthy link', () => {
     const link = {
       enabled: true,
       connected: true,
@@ -177,7 +177,7 @@ describe('requests and answers of the configuration service', () => {
     assert.ok(buf.subarray(8 + 40 + 520, third).every(byte => byte === 0))
   })
 
-  it('RINGSTATUSGET as recorded, and what does not fit', () => {
+  it('encodes a RINGSTATUSGET response as captured, and rejects values that do not fit', () => {
     assert.equal(ipc.writeRingStatus([{ name: '0 10.77.0.1', status: 'n33' }], 1, buf, 8), true)
     assert.equal(hex(32), '00000000000000002028000000000000010000000000000001000000' + '00000000')
     assert.equal(text(buf.subarray(8 + 32, 8 + 44)), '0 10.77.0.1\0')

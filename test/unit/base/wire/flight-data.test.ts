@@ -21,8 +21,8 @@ function changed(change: (file: Uint8Array, view: DataView) => void): Uint8Array
   return file
 }
 
-describe('flight data of a C daemon', () => {
-  it('are read to the last record', () => {
+describe('a flight recorder file of the C daemon', () => {
+  it('is read up to its last record', () => {
     const { records, damage, words } = readFlightData(flightSample('corosync-3.1.7').file)
     assert.equal(damage, undefined)
     assert.equal(words, 0x200400)
@@ -39,14 +39,14 @@ describe('flight data of a C daemon', () => {
   })
 })
 
-describe('a file that is no flight data', () => {
+describe('a file that does not contain flight recorder data', () => {
   const refused = (file: Uint8Array, message: RegExp) =>
     assert.throws(
       () => readFlightData(file),
       (error: Error) => error instanceof FlightDataError && message.test(error.message),
     )
 
-  it('is refused for what it is', () => {
+  it('is rejected with an error that names the problem', () => {
     refused(new Uint8Array(0), /not a corosync flight data file/)
     refused(
       new TextEncoder().encode('a text that is longer than the header of flight data'),
@@ -61,10 +61,10 @@ describe('a file that is no flight data', () => {
   })
 })
 
-describe('a damaged file', () => {
+describe('a damaged flight recorder file', () => {
   const whole = readFlightData(formats).records
 
-  it('is read up to the damage, which is named', () => {
+  it('is read up to the damage, and the damage is reported', () => {
     const cut = readFlightData(formats.subarray(0, FlightHeader.bytes + 400))
     assert.match(cut.damage ?? '', /^the file is truncated \(\d+ of 1260 bytes are readable\)$/)
     assert.ok(cut.records.length >= 2)
@@ -76,7 +76,7 @@ describe('a damaged file', () => {
     assert.match(long.damage ?? '', /^a record is longer than the ring/)
   })
 
-  it('is never worse than that, whatever its bytes are', () => {
+  it('never crashes the reader or yields oversized records, whichever bytes are corrupt', () => {
     const damage = fc.array(fc.record({ at: fc.nat(1400), byte: fc.integer({ min: 0, max: 255 }) }), { maxLength: 12 })
     fc.assert(
       fc.property(damage, fc.nat(formats.length), fc.boolean(), (bytes, length, headerHolds) => {
@@ -95,25 +95,25 @@ describe('a damaged file', () => {
   })
 })
 
-describe('a stored text', () => {
+describe('a printf-style message in a flight recorder file', () => {
   const stored = (format: string, ...values: number[]) =>
     storedText(new Uint8Array([...new TextEncoder().encode(format), 0, ...values]))
 
-  it('that asks for more than it has gets zeros and nothing', () => {
+  it('shows zeros and empty strings for missing arguments', () => {
     assert.equal(stored('%d %s| %lu %f %c|', 1, 0), '0 | 0 0.000000 |')
   })
 
-  it('does not grow beyond what libqb can write', () => {
+  it('is limited to the length that libqb can write', () => {
     assert.ok(stored('%999999999d'.repeat(40)).length <= 2 * 512)
   })
 
-  it('keeps what is no format of printf', () => {
+  it('keeps unrecognised conversion specifiers as literal text', () => {
     assert.equal(stored('100%, %hd %'), '100%, %hd %')
   })
 })
 
-describe('a record', () => {
-  it('is cut to what qb-blackbox reads, between characters', () => {
+describe('a flight recorder record', () => {
+  it('is truncated at a character boundary to the length that qb-blackbox can read', () => {
     const out = new Uint8Array(1024)
     const message = `${'x'.repeat(FLIGHT_TEXT_MAX - 1)}ü`
     const length = encodeFlightRecord(out, { timeMs: 0, priority: 5, tag: 8, source: 'daemon', line: 0, message })

@@ -51,10 +51,10 @@ function readJoin(wire: WireGeneration, message: Uint8Array): Join | undefined {
   return wire.readJoin(message, 0, message.length, join) ? join : undefined
 }
 
-describe('samples of 1.4', () => {
+describe('in captured corosync 1.4 messages,', () => {
   const wire = node('1.4', 77, 77)
 
-  it('the first token of a ring', () => {
+  it('the first token of a ring decodes to the expected fields', () => {
     const sample = legacySample('1.4', 'token')
     const token = createOrfToken()
     assert.equal(wire.open(sample, 0, sample.length), MessageType.orfToken)
@@ -83,7 +83,7 @@ describe('samples of 1.4', () => {
 })
 
 for (const name of LEGACY_NAMES) {
-  describe(`a processor of ${name}`, () => {
+  describe(`a node in the wire format of corosync ${name}`, () => {
     it('is identified only by its address on ring 0', () => {
       const wire = node(name, 1, 1)
       const first = readJoin(wire, joinOf(node(name, 5, 2), 5))!.systemFrom
@@ -107,7 +107,7 @@ for (const name of LEGACY_NAMES) {
       )
     })
 
-    it('is forwarded as it described itself', () => {
+    it('is re-encoded in forwarded lists with the same bytes that it sent', () => {
       const wire = node(name, 1, 99)
       const sample = legacySample(name, 'join')
       const { systemFrom } = readJoin(wire, sample)!
@@ -134,7 +134,7 @@ for (const name of LEGACY_NAMES) {
       assert.equal(wire.nodeIdOf(member), 6)
     })
 
-    it('gets the token at its new address after it has moved', () => {
+    it('receives the token at its new address after an address change', () => {
       const wire = node(name, 1, 1)
       const [before, after] = [2, 3].map(last => readJoin(wire, joinOf(node(name, 5, last), 5))!.systemFrom)
       for (const held of [[before!], [after!, before!], [before!, after!], [after!]]) {
@@ -143,7 +143,7 @@ for (const name of LEGACY_NAMES) {
       }
     })
 
-    it('is taken from the member list until it sends a message', () => {
+    it('is identified by its entry in the configured member list until it sends a message', () => {
       const wire = node(name, 1, 1)
       wire.learn(2, [ipv4(2), ipv4(2, 1)])
       const processor = wire.processorOfNode(2)
@@ -178,7 +178,7 @@ for (const name of LEGACY_NAMES) {
     })
   })
 
-  describe(`a ring id of ${name}`, () => {
+  describe(`a ring id in the wire format of corosync ${name}`, () => {
     /** A hold cancel on the ring of `wire`. */
     function cancelOf(wire: WireGeneration, nodeId: number): Uint8Array {
       const ring = { rep: wire.repOf(self(wire, nodeId)), seq: 12 }
@@ -194,7 +194,7 @@ for (const name of LEGACY_NAMES) {
       return cancel.ring.rep
     }
 
-    it('differs if any byte differs, but keeps its representative', () => {
+    it('is distinct if any byte differs, but still maps to the same representative', () => {
       const wire = node(name, 1, 1)
       const message = cancelOf(node(name, 2, 2), 2)
       const rep = repIn(wire, message)
@@ -205,7 +205,7 @@ for (const name of LEGACY_NAMES) {
       assert.equal(wire.processorOf(repIn(wire, residue)), wire.processorOf(rep))
     })
 
-    it('keeps its number while it is in use, even in a flood of other ring ids', () => {
+    it('keeps its interned number while it is in use, even in a flood of other ring ids', () => {
       const wire = node(name, 1, 1)
       const message = cancelOf(node(name, 2, 2), 2)
       const rep = repIn(wire, message)
@@ -222,10 +222,10 @@ for (const name of LEGACY_NAMES) {
     })
   })
 
-  describe(`counts in messages of ${name}`, () => {
+  describe(`the message decoder for corosync ${name}`, () => {
     const wire = node(name, 1, 1)
 
-    it('a token holds 30 requests, a list 384 processors', () => {
+    it('accepts at most 30 retransmit requests in a token, and 384 nodes in a list', () => {
       const request = legacySample(name, 'token with request').subarray(70, 104)
       const withRequests = (count: number, places: number) => {
         const message = Uint8Array.from([
@@ -246,7 +246,7 @@ for (const name of LEGACY_NAMES) {
       assert.equal(readJoin(wire, joinOf(wire, 1, { procList: [...many, many[0]] })), undefined)
     })
 
-    it('an address of an unknown family is refused', () => {
+    it('rejects an address of an unknown family', () => {
       const message = joinOf(node(name, 2, 2), 2)
       const family = 8 + (name === '2.4' ? 1 : 0) + 4
       for (const [value, accepted] of [
@@ -261,8 +261,8 @@ for (const name of LEGACY_NAMES) {
     })
   })
 
-  describe(`a merge detection of ${name}`, () => {
-    it('names the wanted node in trailing bytes, which C nodes ignore', () => {
+  describe(`a merge detect message of corosync ${name}`, () => {
+    it('carries the target node id in trailing bytes, which C nodes ignore', () => {
       const wire = node(name, 1, 1)
       const me = self(wire, 1)
       const ring = { rep: wire.repOf(me), seq: 8 }
@@ -281,7 +281,7 @@ for (const name of LEGACY_NAMES) {
   })
 }
 
-describe('a multicast of 1.4', () => {
+describe('a multicast message in the corosync 1.4 wire format', () => {
   const wire = node('1.4', 1, 1)
   const sample = legacySample('1.4', 'mcast')
   const lengthOf = (message: Uint8Array) => {
@@ -290,12 +290,12 @@ describe('a multicast of 1.4', () => {
     return wire.mcastLength(message, 0, message.length)
   }
 
-  it('ends with its payload, even if bytes were appended in transit', () => {
+  it('is trimmed to its payload if bytes were appended in transit', () => {
     assert.equal(lengthOf(sample), sample.length)
     assert.equal(lengthOf(Uint8Array.from([...sample, ...bytes('00 1011121314')])), sample.length)
   })
 
-  it('also ends with its payload inside a recovery wrapper', () => {
+  it('is also trimmed to its payload when it is encapsulated for recovery', () => {
     const wrapper = Uint8Array.from([...sample.subarray(0, wire.mcastHeaderLength), ...sample, 7])
     wrapper[1] = 1
     assert.equal(lengthOf(wrapper), wrapper.length - 1)
@@ -307,7 +307,7 @@ describe('a multicast of 1.4', () => {
   })
 })
 
-describe('the header of 1.4 and 2.4', () => {
+describe('the Totem header of corosync 1.4 and 2.4', () => {
   const wire = node('1.4', 1, 1)
   const open = (hex: string) => {
     const message = bytes(hex)

@@ -28,8 +28,8 @@ function written(length: number, write: (buf: Uint8Array, off: number) => number
   return buf.subarray(5, 5 + length)
 }
 
-describe('3.x samples', () => {
-  it('a token with requests', () => {
+describe('the corosync 3.x codec decodes and re-encodes a sample of', () => {
+  it('a token with retransmit requests', () => {
     const token = createOrfToken()
     assert.equal(little.open(samples.TOKEN, 0, samples.TOKEN.length), MessageType.orfToken)
     assert.deepEqual(little.header, {
@@ -66,7 +66,7 @@ describe('3.x samples', () => {
     )
   })
 
-  it('a multicast', () => {
+  it('a multicast message', () => {
     const mcast = createMcastHeader()
     assert.equal(little.open(samples.MCAST, 0, samples.MCAST.length), MessageType.mcast)
     assert.equal(little.readMcast(samples.MCAST, 0, samples.MCAST.length, mcast), true)
@@ -87,7 +87,7 @@ describe('3.x samples', () => {
     )
   })
 
-  it('a merge detection', () => {
+  it('a merge detect message', () => {
     const merge = createMergeDetect()
     assert.equal(little.open(samples.MERGE_DETECT, 0, samples.MERGE_DETECT.length), MessageType.mergeDetect)
     assert.equal(little.readMergeDetect(samples.MERGE_DETECT, 0, samples.MERGE_DETECT.length, merge), true)
@@ -104,7 +104,7 @@ describe('3.x samples', () => {
     )
   })
 
-  it('a join', () => {
+  it('a join message', () => {
     const join = createJoin()
     assert.equal(little.open(samples.JOIN, 0, samples.JOIN.length), MessageType.join)
     assert.equal(little.readJoin(samples.JOIN, 0, samples.JOIN.length, join), true)
@@ -124,7 +124,7 @@ describe('3.x samples', () => {
     )
   })
 
-  it('a join of a big-endian node, and back', () => {
+  it('a join message from a big-endian node', () => {
     const join = createJoin()
     const native = createJoin()
     assert.equal(little.open(samples.JOIN_BIG_ENDIAN, 0, samples.JOIN_BIG_ENDIAN.length), MessageType.join)
@@ -142,7 +142,7 @@ describe('3.x samples', () => {
     assert.equal(big.header.foreign, false)
   })
 
-  it('a leave', () => {
+  it('a leave message', () => {
     const join = createJoin()
     assert.equal(little.open(samples.LEAVE, 0, samples.LEAVE.length), MessageType.join)
     assert.equal(little.readJoin(samples.LEAVE, 0, samples.LEAVE.length, join), true)
@@ -162,7 +162,7 @@ describe('3.x samples', () => {
     )
   })
 
-  it('a commit token on its way', () => {
+  it('a commit token that has visited only some members', () => {
     const token = createCommitToken()
     assert.equal(little.open(samples.COMMIT_TOKEN, 0, samples.COMMIT_TOKEN.length), MessageType.commitToken)
     assert.equal(little.readCommitToken(samples.COMMIT_TOKEN, 0, samples.COMMIT_TOKEN.length, token), true)
@@ -184,7 +184,7 @@ describe('3.x samples', () => {
     )
   })
 
-  it('a hold cancel', () => {
+  it('a token hold cancel message', () => {
     const cancel = createTokenHoldCancel()
     assert.equal(little.open(samples.HOLD_CANCEL, 0, samples.HOLD_CANCEL.length), MessageType.tokenHoldCancel)
     assert.equal(little.readTokenHoldCancel(samples.HOLD_CANCEL, 0, samples.HOLD_CANCEL.length, cancel), true)
@@ -196,14 +196,14 @@ describe('3.x samples', () => {
   })
 })
 
-describe('the 3.x header', () => {
+describe('the Totem header codec of corosync 3.x', () => {
   const refuse = (change: (bytes: Uint8Array) => void, length = samples.JOIN.length) => {
     const copy = Uint8Array.from(samples.JOIN)
     change(copy)
     return little.open(copy, 0, length)
   }
 
-  it('is refused when short', () => {
+  it('rejects a truncated header', () => {
     assert.equal(
       refuse(() => {}, 12),
       'short',
@@ -214,7 +214,7 @@ describe('the 3.x header', () => {
     )
   })
 
-  it('is refused with another magic, version or type', () => {
+  it('rejects an unknown magic number, version or message type', () => {
     const at = (...values: number[]) => refuse(b => b.set(values))
     for (const [first, second] of [
       [0x71, 0xc0],
@@ -233,7 +233,7 @@ describe('the 3.x header', () => {
     assert.equal(at(0xc0, 0x70, 3, 3), MessageType.join)
   })
 
-  it('guesses who sent a wrong magic', () => {
+  it("guesses the sender's protocol from an unexpected magic number", () => {
     const guess = (...first: number[]) => little.guessSender(Uint8Array.of(9, ...first, 0, 0), 1)
     assert.equal(guess(0xff, 0xff), 'Corosync 2.2')
     assert.equal(guess(0xfe, 0xfe), 'Corosync 2.3+')
@@ -244,7 +244,7 @@ describe('the 3.x header', () => {
     assert.equal(guess(0xff, 0xfe), 'encrypted Kronosnet/Corosync 2.0/2.1/1.x/OpenAIS or unknown')
   })
 
-  it('names processors by node id, ordered without sign', () => {
+  it('identifies nodes by node id, and orders the ids as unsigned integers', () => {
     const ids = [0xffff_fffe, 3, 0x8000_0000, 0x7fff_ffff]
     assert.deepEqual(ids.toSorted(little.compare), [3, 0x7fff_ffff, 0x8000_0000, 0xffff_fffe])
     for (const id of ids) {
@@ -271,7 +271,7 @@ function roomy(sample: Uint8Array, fixed: number, length: number): Uint8Array {
   return copy
 }
 
-describe('counts in 3.x messages', () => {
+describe('the corosync 3.x message decoder', () => {
   const readToken = (b: Uint8Array) => {
     assert.equal(little.open(b, 0, b.length), MessageType.orfToken)
     return little.readToken(b, 0, b.length, createOrfToken())
@@ -285,7 +285,7 @@ describe('counts in 3.x messages', () => {
     return little.readCommitToken(b, 0, b.length, createCommitToken())
   }
 
-  it('a token holds 30 requests, not 31, not -1', () => {
+  it('accepts a token with 30 retransmit requests, and rejects a count of 31 or -1', () => {
     assert.equal(little.maxTokenLength, 57 + 16 * RETRANSMIT_ENTRIES_MAX)
     assert.equal(readToken(patched(samples.TOKEN, 53, 30, 57 + 16 * 30)), true)
     assert.equal(readToken(patched(samples.TOKEN, 53, 30, 57 + 16 * 30 - 1)), false)
@@ -293,7 +293,7 @@ describe('counts in 3.x messages', () => {
     assert.equal(readToken(patched(samples.TOKEN, 53, 0xffffffff, 2000)), false)
   })
 
-  it('a join holds lists of 384, not 385', () => {
+  it('accepts a join message with lists of 384 nodes, and rejects 385', () => {
     const lists = roomy(samples.JOIN, 33, little.joinLength(385, 385))
     const counted = (procs: number, failed: number) => {
       const b = patched(patched(lists, 17, procs), 21, failed)
@@ -306,7 +306,7 @@ describe('counts in 3.x messages', () => {
     assert.equal(counted(2, 0xffffffff), false)
   })
 
-  it('a commit token holds 384 members, not 385, and its index is one of them or their number', () => {
+  it('rejects a commit token with more than 384 members, or with an index above its member count', () => {
     const lists = roomy(samples.COMMIT_TOKEN, 41, little.commitTokenLength(385))
     // Ring sequences of the entries must be small numbers.
     lists.fill(0, 41 + 4 * 385)
@@ -319,20 +319,20 @@ describe('counts in 3.x messages', () => {
     assert.equal(readCommit(patched(samples.COMMIT_TOKEN, 33, 0xffffffff)), false)
   })
 
-  it('a short commit token is refused', () => {
+  it('rejects a truncated commit token', () => {
     for (let length = 13; length < samples.COMMIT_TOKEN.length; length++) {
       assert.equal(readCommit(samples.COMMIT_TOKEN.subarray(0, length)), false)
     }
   })
 
-  it('bytes behind the end are ignored', () => {
+  it('ignores trailing bytes after a message', () => {
     const longer = (sample: Uint8Array) => Uint8Array.from([...sample, 1, 2, 3])
     assert.equal(readToken(longer(samples.TOKEN)), true)
     assert.equal(readJoin(longer(samples.JOIN)), true)
     assert.equal(readCommit(longer(samples.COMMIT_TOKEN)), true)
   })
 
-  it('ring sequences reach 2^53 - 1', () => {
+  it('accepts ring sequence numbers up to 2^53 - 1', () => {
     const join = createJoin()
     const most = patched(patched(samples.JOIN, 25, 0xffffffff), 29, 0x1fffff)
     assert.equal(little.open(most, 0, most.length), MessageType.join)
@@ -345,7 +345,7 @@ describe('counts in 3.x messages', () => {
     assert.equal(readCommit(patched(samples.COMMIT_TOKEN, 61, 0x200000)), false)
   })
 
-  it('nobody sends nothing and is in no list', () => {
+  it('rejects node id 0 as a sender and in member lists', () => {
     assert.equal(readJoin(patched(samples.JOIN, 13, 0)), false)
     assert.equal(readJoin(patched(samples.JOIN, 41, 0)), false)
     assert.equal(readJoin(patched(samples.LEAVE, 41, 0)), false)
@@ -366,7 +366,7 @@ function record<T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<
   return fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>
 }
 
-describe('3.x records survive encoding and decoding', () => {
+describe('the corosync 3.x codec round-trips random', () => {
   const u32 = fc.integer({ min: 0, max: 0xffffffff })
   const s32 = fc.integer({ min: -0x80000000, max: 0x7fffffff })
   const node = fc.integer({ min: 1, max: 0xffffffff })
@@ -445,7 +445,7 @@ describe('3.x records survive encoding and decoding', () => {
     )
   })
 
-  it('merge detections', () => {
+  it('merge detect messages', () => {
     const probe = fc.constantFrom(undefined, ...Object.values(Probe))
     const values = fc.option(fc.array(node, { minLength: 1 }), { nil: undefined })
     fc.assert(
@@ -472,7 +472,7 @@ describe('3.x records survive encoding and decoding', () => {
     )
   })
 
-  it('joins and leaves', () => {
+  it('join and leave messages', () => {
     const list = fc.array(node, { maxLength: PROCESSOR_COUNT_MAX })
     const join = record({
       ...sender,
@@ -517,7 +517,7 @@ describe('3.x records survive encoding and decoding', () => {
     )
   })
 
-  it('hold cancels', () => {
+  it('token hold cancel messages', () => {
     fc.assert(
       fc.property(record({ ...sender, ring }), off, wire, (c, at, w) => {
         const write = (buf: Uint8Array, o: number) => w.writeTokenHoldCancel(c, buf, o)
@@ -527,8 +527,8 @@ describe('3.x records survive encoding and decoding', () => {
   })
 })
 
-describe('a record that is filled again', () => {
-  it('keeps nothing of a longer list', () => {
+describe('a message object that the 3.x decoder reuses', () => {
+  it('keeps no entries from an earlier, longer list', () => {
     const join = createJoin()
     const token = createCommitToken()
     const long = roomy(samples.COMMIT_TOKEN, 41, little.commitTokenLength(3))
@@ -551,8 +551,8 @@ describe('a record that is filled again', () => {
   })
 })
 
-describe('a probe about another node', () => {
-  it('announces its sender', () => {
+describe('a probe message about another node', () => {
+  it('is attributed to the node that sent it, not to the node that it describes', () => {
     const bytes = new Uint8Array(100)
     const probe = { ...createMergeDetect(), nodeId: 2, systemFrom: 3, probe: Probe.probationPassed }
     for (const wire of wires) assert.equal(announcerOf(bytes, 0, wire.writeMergeDetect(probe, bytes, 0)), 2)

@@ -24,13 +24,13 @@ function guesses(name: string): Record<string, (string | undefined)[]> {
   return Object.fromEntries([...found].map(([from, generations]) => [from, [...generations]]))
 }
 
-describe('the generation of a foreign datagram', () => {
-  it('is 3 by its magic, in either byte order', () => {
+describe('protocol version detection for an incompatible datagram', () => {
+  it('recognises corosync 3 by its magic number, in either byte order', () => {
     assert.equal(guess([0x70, 0xc0, 3, 0]), '3')
     assert.equal(guess([0xc0, 0x70, 3, 0]), '3')
   })
 
-  it('is told by the crypto header of 2.x', () => {
+  it('recognises corosync 2.x by its crypto header', () => {
     assert.equal(guess([0xfe, 0xfe, 0, 0]), '2.4')
     assert.equal(guess([0xff, 0xff, 0, 0]), '2.2')
     for (const cipher of [0, 4]) for (const hash of [0, 5]) assert.equal(guess([cipher, hash, 0, 0]), '2.0')
@@ -38,7 +38,7 @@ describe('the generation of a foreign datagram', () => {
     assert.equal(guess([0, 6, 0, 0]), SEALED)
   })
 
-  it('is 1.4 by its endian detector, in either byte order', () => {
+  it('recognises corosync 1.4 by its endian detector field, in either byte order', () => {
     for (const type of [0, 7]) {
       for (const encapsulated of [0, 2]) {
         assert.equal(guess([type, encapsulated, 0x22, 0xff]), '1.4')
@@ -49,7 +49,7 @@ describe('the generation of a foreign datagram', () => {
     assert.equal(guess([2, 3, 0x22, 0xff]), SEALED)
   })
 
-  it('is knet by all six bytes of its header', () => {
+  it('recognises knet only if all six header bytes match', () => {
     for (const type of [0, 1, 0x81, 0x84]) {
       for (const highest of [0, 1]) assert.equal(guess([1, type, 0, 2, highest, 0]), '3 (knet)')
     }
@@ -61,14 +61,14 @@ describe('the generation of a foreign datagram', () => {
     assert.equal(guess([1, 0x81, 0, 2, 1, 1]), SEALED)
   })
 
-  it('stays open where nothing is in the clear, and for noise', () => {
+  it('names no version for encrypted packets or random noise', () => {
     const random = [0xd8, 0x41, 0xe2, 0x27]
     assert.equal(guess(random, 37), SEALED)
     assert.equal(guess(random, 36), undefined)
     for (let length = 0; length < 4; length++) assert.equal(guess([0xfe, 0xfe, 0, 0], length), undefined)
   })
 
-  it('is right for real daemons on one network', () => {
+  it('identifies captured packets of C daemons of different versions on one network', () => {
     assert.deepEqual(guesses('legacy14-mixed-with-24-and-31'), {
       '10.78.0.1': ['1.4'],
       '10.78.0.2': ['2.4'],

@@ -13,8 +13,8 @@ function key(n: number): Uint8Array {
   return Uint8Array.of(n >>> 8, n)
 }
 
-describe('a table of byte strings', () => {
-  it('gives equal strings one number, and others another', () => {
+describe('the intern table for byte strings', () => {
+  it('gives equal strings the same id, and different strings different ids', () => {
     const names = table()
     const ids = [1, 2, 1, 256, 2].map(n => names.intern(key(n))!.id)
     assert.equal(ids[0], ids[2])
@@ -31,7 +31,7 @@ describe('a table of byte strings', () => {
     assert.deepEqual(names.get(id)?.key, key(5))
   })
 
-  it('forgets the oldest when it is full, but none that is held, and gives no number twice', () => {
+  it('evicts the oldest unpinned entry when it is full, and never reuses an id', () => {
     const names = table()
     const kept = names.intern(key(1))!
     const lost = names.intern(key(2))!
@@ -48,7 +48,7 @@ describe('a table of byte strings', () => {
     assert.notEqual(names.intern(key(2))!.id, lost.id)
   })
 
-  it('has no place for another when all are held', () => {
+  it('rejects a new string when it is full and all entries are pinned', () => {
     const names = table()
     const ids = Array.from({ length: CAPACITY }, (_, n) => names.intern(key(n))!.id)
     names.hold(ids)
@@ -59,7 +59,7 @@ describe('a table of byte strings', () => {
     assert.equal(names.get(ids[0]!), undefined)
   })
 
-  it('forgets nothing that the present message names, whether it was known before or not', () => {
+  it('never evicts an entry that the current message refers to', () => {
     const names = table()
     for (let n = 0; n < CAPACITY; n++) names.intern(key(n))
     names.beginMessage()

@@ -276,12 +276,12 @@ function* numbers(): Generator<number, never, undefined> {
 }
 
 for (const { name, written: sample, read, value } of READERS) {
-  describe(`what programs read: ${name}`, () => {
-    it('is what was written', () => {
+  describe(`the client-side IPC decoder for ${name}`, () => {
+    it('returns the value that was encoded', () => {
       assert.deepEqual(read(sample, 0, sample.length), value)
     })
 
-    it('does not depend on what stands around it', () => {
+    it('is unaffected by bytes outside the message', () => {
       const step = Math.max(1, Math.floor(sample.length / CUTS_MAX))
       for (let length = 0; length <= sample.length; length += step) {
         const found = [0, 0x41, 0xff].map(filler => {
@@ -294,7 +294,7 @@ for (const { name, written: sample, read, value } of READERS) {
       }
     })
 
-    it('does not throw, whatever stands in it', () => {
+    it('does not throw on corrupt bytes', () => {
       const random = numbers()
       for (let n = 0; n < BREAKS; n++) {
         const broken = sample.slice()

@@ -14,14 +14,14 @@ function hex(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text.replaceAll(' ', ''), 'hex'))
 }
 
-describe('the first words of a program', () => {
+describe("a client's IPC connection request", () => {
   const words = hex('ffffffff 00000000 18000000 00000000 00001000 00000000')
 
-  it('say how large its messages may be', () => {
+  it("carries the client's maximum message size", () => {
     assert.equal(decodeConnectionRequest(words, 24), 1 << 20)
   })
 
-  it('are nothing else', () => {
+  it('is rejected if its length or message id is wrong', () => {
     assert.equal(decodeConnectionRequest(words, 23), undefined)
     assert.equal(decodeConnectionRequest(hex(`00${Buffer.from(words).toString('hex').slice(2)}`), 24), undefined)
     assert.equal(decodeConnectionRequest(words, 0), undefined)
@@ -29,8 +29,8 @@ describe('the first words of a program', () => {
   })
 })
 
-describe('the answer', () => {
-  it('names the rings', () => {
+describe('the response to an IPC connection request', () => {
+  it('names the shared memory files of the three ring buffers', () => {
     const out = new Uint8Array(ConnectionResponse.bytes).fill(0xee)
     const base = '/dev/shm/qb-16020-16219-18-cr6Eba/qb'
     encodeConnectionResponse(out, {
@@ -52,7 +52,7 @@ describe('the answer', () => {
     assert.equal(out[12327], 0)
   })
 
-  it('says why not', () => {
+  it('carries the error code if the connection is refused', () => {
     const out = new Uint8Array(ConnectionResponse.bytes).fill(0xee)
     encodeConnectionResponse(out, { error: -13 })
     assert.deepEqual(out.subarray(0, 24), hex('ffffffff 00000000 28300000 00000000 f3ffffff 00000000'))
@@ -60,8 +60,8 @@ describe('the answer', () => {
   })
 })
 
-describe('the size of a ring', () => {
-  it('is that of libqb', () => {
+describe('the size of an IPC ring buffer', () => {
+  it('is rounded up to whole pages, as in libqb', () => {
     assert.equal(ringDataBytes(1_048_576, 4096), 1_052_672)
     assert.equal(ringDataBytes(4096 - 13, 4096), 4096)
     assert.equal(ringDataBytes(4096 - 12, 4096), 8192)

@@ -37,35 +37,35 @@ function read(bytes: Uint8Array) {
   return join
 }
 
-describe('notes in a join', () => {
-  it('are read as they were written, in either byte order', () => {
+describe('the extension fields of a join message', () => {
+  it('survive encoding and decoding in either byte order', () => {
     for (const little of [true, false]) assert.deepEqual(read(written(NOTES, little)), { ...JOIN, notes: NOTES })
   })
 
-  it('tell a node that hears everybody from one that does not say', () => {
+  it('distinguish an empty list of unreachable nodes from an absent list', () => {
     const { unheard: _, ...early } = NOTES
     assert.deepEqual(read(written(early)).notes, early)
     assert.deepEqual(read(written({ ...NOTES, unheard: [] })).notes?.unheard, [])
   })
 
-  it('take four bytes when they are empty, and still differ from no notes', () => {
+  it('take four bytes when empty, and remain distinct from absent fields', () => {
     assert.equal(written(EMPTY_NOTES).length, written(undefined).length + 4)
     assert.deepEqual(read(written(EMPTY_NOTES)).notes, EMPTY_NOTES)
   })
 
-  it('have the hash of the death notice behind the bytes that an older release reads', () => {
+  it('place the death notice hash after the bytes that an older release reads', () => {
     const notes = { ...NOTES, deathNotice: { hash: Uint8Array.from({ length: 16 }, (_, i) => i), isNotified: true } }
     assert.deepEqual(read(written(notes)).notes, notes)
     assert.deepEqual(written(notes).subarray(0, -17), written(NOTES))
     assert.deepEqual(read(written(notes).subarray(0, -1)).notes, NOTES)
   })
 
-  it('stand behind the bytes that a C daemon reads', () => {
+  it('follow the bytes that a C daemon reads', () => {
     const plain = written(undefined)
     assert.deepEqual(written(NOTES).subarray(0, plain.length), plain)
   })
 
-  it('are left out when they are cut short, and the join counts', () => {
+  it('are dropped if truncated, while the join itself is still accepted', () => {
     const bytes = written(NOTES)
     for (let length = written(undefined).length; length < bytes.length; length++) {
       const notes = length === written(EMPTY_NOTES).length ? EMPTY_NOTES : undefined
@@ -74,7 +74,7 @@ describe('notes in a join', () => {
   })
 })
 
-describe('a probe', () => {
+describe('a probe message', () => {
   it('differs from a merge detect message in one byte that a C daemon does not read', () => {
     const wire = createGeneration3()
     const message = { ...createMergeDetect(), nodeId: 1, systemFrom: 1, ring: { rep: 1, seq: 8 } }

@@ -104,9 +104,9 @@ function encode(wire: WireGeneration, bytes: Uint8Array, out: Uint8Array, counts
   }
 }
 
-describe('captured datagrams of real 1.4 and 2.4 nodes', () => {
+describe('datagrams captured from corosync 1.4 and 2.4 C nodes', () => {
   for (const [name, expected] of Object.entries(CAPTURES)) {
-    it(`${name} decodes and encodes back`, () => {
+    it(`decode and re-encode to the same bytes (${name})`, () => {
       const { generation, messages } = messagesOf(name)
       const wire = listener(generation)
       const counts = expected.map(() => 0)
@@ -125,7 +125,7 @@ describe('captured datagrams of real 1.4 and 2.4 nodes', () => {
     })
   }
 
-  it('two frames of 1.4 are two bytes longer than the packets in them, and no others', () => {
+  it('include exactly two 1.4 multicasts with two surplus trailing bytes', () => {
     const longer: string[] = []
     for (const name of Object.keys(CAPTURES).filter(each => each.startsWith('legacy14'))) {
       const wire = listener('1.4')
@@ -138,7 +138,7 @@ describe('captured datagrams of real 1.4 and 2.4 nodes', () => {
     assert.deepEqual(longer, ['legacy14-recovery-encap-3n #731: 2', 'legacy14-recovery-encap-3n #739: 2'])
   })
 
-  it('a node of 1.4 refuses those of other generations', () => {
+  it('are rejected by the 1.4 decoder if they use another protocol version', () => {
     const wire = listener('1.4')
     const { messages } = messagesOf('legacy14-mixed-with-24-and-31')
     const answers = messages.map(bytes => wire.open(bytes, 0, bytes.length))
@@ -147,7 +147,7 @@ describe('captured datagrams of real 1.4 and 2.4 nodes', () => {
   })
 })
 
-describe('a ring of node 9 at address .1 and node 1 at .2', () => {
+describe('a captured legacy ring in which node 9 has a lower address than node 1', () => {
   for (const name of ['legacy14-nodeid-order-2n', 'legacy24-nodeid-order-2n']) {
     it(`has node 9 as its representative (${name})`, () => {
       const { generation, messages } = messagesOf(name)

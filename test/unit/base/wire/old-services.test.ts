@@ -115,7 +115,7 @@ function check({ group, bytes }: Received, wire: ServiceWire, generation: OldGen
   return undefined
 }
 
-describe('captured messages of services and synchronisations', () => {
+describe('service and sync messages of corosync 1.4 and 2.4 decode and re-encode in the capture', () => {
   for (const [generation, names] of Object.entries(CAPTURES) as [OldGeneration, readonly string[]][]) {
     const wire = serviceWireOf(generation)
     for (const name of names) {

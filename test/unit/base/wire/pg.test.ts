@@ -5,8 +5,8 @@ import * as pg from '../../../../src/base/wire/pg.js'
 import { bytes, MCAST, MCAST_HEADER_LENGTH } from '../../../support/captures/wire-samples.js'
 import { fc } from '../../../support/properties.js'
 
-describe('a process-group packet', () => {
-  it('reads as captured', () => {
+describe('a packet of the Totem process group layer', () => {
+  it('is decoded correctly from a capture', () => {
     const packet = MCAST.subarray(MCAST_HEADER_LENGTH)
     assert.equal(pg.checkPacket(packet, 0, packet.length, true), 1)
     assert.equal(pg.packetFragmented(packet, 0), 0)
@@ -15,7 +15,7 @@ describe('a process-group packet', () => {
     assert.equal(pg.packetDataOffset(1), 10)
   })
 
-  it('has lengths that add up, and at least one piece', () => {
+  it('is rejected unless it has at least one fragment and its lengths add up', () => {
     const check = (hex: string, little = true) => pg.checkPacket(bytes(hex), 0, bytes(hex).length, little)
     assert.equal(check('00000000 00 00 0200 0100 0200 aabbcc'), 2)
     assert.equal(check('00000000 00 00 0002 0001 0002 aabbcc', false), 2)
@@ -28,7 +28,7 @@ describe('a process-group packet', () => {
     assert.equal(check('00000000 00 00 01'), -1)
   })
 
-  it('reads as written, in both byte orders', () => {
+  it('survives encoding and decoding in both byte orders', () => {
     const lengths = fc.array(fc.oneof(fc.nat(3000), fc.constant(pg.PG_PIECE_MAX)), { minLength: 1, maxLength: 200 })
     fc.assert(
       fc.property(lengths, fc.nat(255), fc.nat(255), fc.boolean(), fc.nat(9), (pieces, f, c, little, off) => {
@@ -51,10 +51,10 @@ describe('a process-group packet', () => {
   })
 })
 
-describe('a group header', () => {
+describe('the group header of a Totem message', () => {
   const ANY = bytes('0300 0100 0400 0000 61 73796e63 ffff')
 
-  it('names its groups', () => {
+  it('matches exactly the groups that it lists', () => {
     assert.equal(pg.checkGroupHeader(ANY, 0, ANY.length, true), 13)
     assert.equal(pg.addressesGroup(ANY, 0, pg.GROUP_SERVICES, true), true)
     assert.equal(pg.addressesGroup(ANY, 0, pg.GROUP_SYNC, true), true)
@@ -63,13 +63,13 @@ describe('a group header', () => {
     assert.equal(pg.addressesGroup(ANY, 0, bytes('73796e64'), true), false)
   })
 
-  it('ends within the message', () => {
+  it('is rejected if it extends beyond the message', () => {
     for (let length = 0; length < 13; length++) assert.equal(pg.checkGroupHeader(ANY, 0, length, true), -1)
     assert.equal(pg.checkGroupHeader(ANY, 0, 13, true), 13)
     assert.equal(pg.checkGroupHeader(bytes('0000'), 0, 2, true), 2)
   })
 
-  it('names at most 32 groups', () => {
+  it('lists at most 32 groups', () => {
     const named = (count: number) => {
       const header = new Uint8Array(200)
       header[0] = count
@@ -80,7 +80,7 @@ describe('a group header', () => {
     assert.equal(named(pg.PG_GROUPS_MAX + 1), -1)
   })
 
-  it('reads as written, in both byte orders', () => {
+  it('survives encoding and decoding in both byte orders', () => {
     const name = fc.uint8Array({ maxLength: 300 })
     fc.assert(
       fc.property(name, name, fc.boolean(), fc.nat(9), (group, other, little, off) => {
@@ -94,7 +94,7 @@ describe('a group header', () => {
     )
   })
 
-  it('is written as captured', () => {
+  it('is encoded to the same bytes as in a capture', () => {
     const buf = new Uint8Array(20)
     assert.equal(pg.writeGroupHeader(pg.GROUP_SYNC, buf, 0, true), 8)
     assert.deepEqual(buf.subarray(0, 8), bytes('0100 0400 73796e63'))

@@ -25,15 +25,15 @@ const ERRORS = {
   unknown_service: 'there is no service ',
 }
 
-describe('the sentences of errors', () => {
-  it('are those that released clients compare', () => {
+describe('error messages that earlier releases parse', () => {
+  it('keep the exact text that released clients compare', () => {
     assert.deepEqual(released.ERROR_SENTENCES, ERRORS)
     assert.equal(new NoQuorumError(0, 0, 'x').message, 'no quorum: x; the command was not applied')
     assert.equal(unknownWithoutQuorum('x').message, 'no quorum: x; the command may have been applied')
   })
 
   for (const [condition, sentence] of Object.entries(ERRORS)) {
-    it(`become the condition ${condition} in both protocols`, () => {
+    it(`are mapped to the error condition ${condition} in both client protocols`, () => {
       const message = `${sentence}...`
       assert.equal(conditionOf(errorOfCallFailure({ name: 'ClusterError', number: 6, message })), condition)
       const frame = decodeFrame(encodeFrame({ kind: 'failed', number: 1, error: new Error(message) }).subarray(4))
@@ -41,18 +41,18 @@ describe('the sentences of errors', () => {
     })
   }
 
-  it('give the reason for a missing quorum of a released server', () => {
+  it('yield the reason for a missing quorum when they come from an older server', () => {
     const message = 'no quorum: x; the command may have been applied'
     assert.equal(quorumFailureOf(errorOfCallFailure({ name: 'ResultUnknownError', number: 16, message })), 'x')
   })
 
-  it('are not needed if the server sends a condition', () => {
+  it('are not needed if the server sends an explicit condition code', () => {
     const error = new WriteSkippedError('wait')
     assert.equal(conditionOf(errorOfCallFailure(callFailureOf(error))), undefined)
     assert.equal(conditionOf(errorOfCallFailure(callFailureOf(withCondition(error, 'grants_paused')))), 'grants_paused')
   })
 
-  it('include the phrases that released tools look for in a reason', () => {
+  it('keep the phrases that released tools search for in a reason for blocking', () => {
     const phrases = ['--force-recovery', 'may be frozen', 'has not been read', 'in another folder']
     assert.deepEqual(Object.values(released.BLOCKING_PHRASES), phrases)
     assert.equal(released.blockingCodeOf('node 2 has a state directory that has not been read: start it'), 'unread')
@@ -60,14 +60,14 @@ describe('the sentences of errors', () => {
   })
 })
 
-describe('the sentences of the availability manager', () => {
-  it('are the evidence that snapshots of level 6 store', () => {
+describe('availability manager messages that earlier releases parse', () => {
+  it('map to the evidence codes for snapshots of feature level 6', () => {
     assert.equal(released.evidenceCodeOf('the node was fenced or confirmed down'), 'node_down')
     assert.equal(released.evidenceCodeOf('its agent has reported a possible copy'), 'reported_copy')
     assert.equal(released.evidenceCodeOf('its monitor succeeds'), undefined)
   })
 
-  it('announce a kill in the history exactly if the error has the flag', () => {
+  it('announce a pending SIGKILL exactly if the error has the corresponding flag', () => {
     const notice = 'x; its processes still run, and get SIGKILL unless the cleanup stops them first'
     for (const [error, message, isKillDue] of [
       [withKillNotice(new Error('x')), notice, true],
@@ -80,7 +80,7 @@ describe('the sentences of the availability manager', () => {
       )
   })
 
-  it('report a taken address', () => {
+  it('are recognised when they report that an IP address is already in use', () => {
     const sentence =
       'its host has the address 192.0.2.1, which the manager has not added. No node adds the address until you remove it there, or load a free one'
     assert.ok(released.reportsTaken(sentence, '192.0.2.1'))
@@ -88,8 +88,8 @@ describe('the sentences of the availability manager', () => {
   })
 })
 
-describe('the sentences of flight data', () => {
-  it('mark a dump and a clean exit', () => {
+describe('flight recorder messages that earlier releases wrote', () => {
+  it('are recognised as the markers of a dump and of a clean exit', () => {
     assert.equal(released.flightCodeOf('Writing flight data to /var/lib/corosync/fdata-1'), 'dump')
     assert.equal(released.flightCodeOf('Corosync Cluster Engine exiting normally'), 'clean_exit')
   })

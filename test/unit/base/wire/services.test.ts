@@ -34,17 +34,17 @@ function written(length: number, write: (buf: Uint8Array, off: number) => number
   return buf.subarray(7, 7 + length)
 }
 
-describe('the header of service messages', () => {
+describe('the header of a service message', () => {
   const check = (b: Uint8Array, len = b.length) => service.checkServiceMessage(b, 0, len, true)
 
-  it('carries service and function', () => {
+  it('carries the service id and the function id', () => {
     const id = check(samples.CPG_DOWN_LIST)
     assert.equal(id, service.messageId(service.ServiceId.cpg, cpg.CpgFunction.downList))
     assert.equal(service.serviceOf(id), 2)
     assert.equal(service.functionOf(id), 5)
   })
 
-  it('fits its message', () => {
+  it('is rejected if its size field does not fit the message', () => {
     assert.equal(check(BARRIER, 31), -1)
     assert.equal(check(BARRIER, 15), -1)
     assert.equal(check(copyOf(BARRIER, 8, 15)), -1)
@@ -52,13 +52,13 @@ describe('the header of service messages', () => {
     assert.equal(check(copyOf(BARRIER, 8, 0xffffffff)), -1)
   })
 
-  it('names a service below 64', () => {
+  it('is rejected unless its service id is below 64', () => {
     assert.equal(check(copyOf(BARRIER, 0, (63 << 16) | 0xffff)), (63 << 16) | 0xffff)
     assert.equal(check(copyOf(BARRIER, 0, 64 << 16)), -1)
     assert.equal(check(copyOf(BARRIER, 0, 0xffffffff)), -1)
   })
 
-  it('of a response holds an error as well', () => {
+  it('also carries an error code in a response', () => {
     for (const little of [true, false]) {
       const header = written(24, (buf, off) => {
         service.writeResponseHeader(buf, off, 7, 24, 6, little)
@@ -70,8 +70,8 @@ describe('the header of service messages', () => {
   })
 })
 
-describe('the barrier of the synchronisation', () => {
-  it('reads and is written as captured', () => {
+describe('the codec for service synchronisation messages', () => {
+  it('decodes and encodes a barrier as captured', () => {
     const barrier = sync.createBarrier()
     assert.equal(sync.readBarrier(BARRIER, 0, BARRIER.length, true, barrier), true)
     assert.deepEqual(barrier, { ring: { rep: 1, seq: 5 } })
@@ -81,7 +81,7 @@ describe('the barrier of the synchronisation', () => {
     )
   })
 
-  it('is no service build, and has its length', () => {
+  it('rejects a message of the wrong type or length', () => {
     assert.equal(sync.readServiceBuild(BARRIER, 0, BARRIER.length, true, sync.createServiceBuild()), false)
     const short = copyOf(BARRIER, 8, 16, 31)
     assert.equal(sync.checkSyncMessage(short, 0, short.length, true), -1)
@@ -89,7 +89,7 @@ describe('the barrier of the synchronisation', () => {
     assert.equal(sync.readBarrier(copyOf(BARRIER, 24, 0x200000), 0, 32, true, sync.createBarrier()), false)
   })
 
-  it('announces services as captured', () => {
+  it('decodes and encodes a service list as captured', () => {
     const build = sync.createServiceBuild()
     assert.equal(sync.readServiceBuild(samples.SERVICE_BUILD, 0, samples.SERVICE_BUILD.length, true, build), true)
     assert.deepEqual(build, { ring: { rep: 1, seq: 5 }, services: [0, 2, 3, 5], longLists: false })
@@ -99,7 +99,7 @@ describe('the barrier of the synchronisation', () => {
     )
   })
 
-  it('announces at most 128 services, each below 64', () => {
+  it('accepts at most 128 services in a list, each with an id below 64', () => {
     const read = (b: Uint8Array) => sync.readServiceBuild(b, 0, b.length, true, sync.createServiceBuild())
     assert.equal(read(copyOf(samples.SERVICE_BUILD, 32, sync.SERVICE_BUILD_ENTRIES_MAX)), true)
     assert.equal(read(copyOf(samples.SERVICE_BUILD, 32, sync.SERVICE_BUILD_ENTRIES_MAX + 1)), false)
@@ -109,7 +109,7 @@ describe('the barrier of the synchronisation', () => {
     assert.equal(read(copyOf(samples.SERVICE_BUILD, 40, 0xffffffff)), false)
   })
 
-  it('survives encoding and decoding in both byte orders', () => {
+  it('round-trips random messages in both byte orders', () => {
     const services = fc.array(fc.nat(service.SERVICE_COUNT_MAX - 1), { maxLength: sync.SERVICE_BUILD_ENTRIES_MAX })
     fc.assert(
       fc.property(u32, fc.oneof(fc.maxSafeNat(), fc.constant(0)), services, fc.boolean(), (rep, seq, list, little) => {
@@ -130,10 +130,10 @@ describe('the barrier of the synchronisation', () => {
   })
 })
 
-describe('cpg messages', () => {
+describe('the codec for CPG cluster messages', () => {
   const view = (b: Uint8Array) => Uint8Array.from(b)
 
-  it('join and leave', () => {
+  it('decodes and re-encodes a captured join message', () => {
     const message = cpg.readCpgProc(samples.CPG_PROC_JOIN, 0, samples.CPG_PROC_JOIN.length, true)
     assert.deepEqual(message && { ...message, group: view(message.group) }, { group: GRP, pid: 0x5143, reason: 1 })
     assert.deepEqual(
@@ -142,7 +142,7 @@ describe('cpg messages', () => {
     )
   })
 
-  it('list of processes', () => {
+  it('decodes and re-encodes a captured list of joined processes', () => {
     const list = cpg.readCpgJoinList(samples.CPG_JOIN_LIST, 0, samples.CPG_JOIN_LIST.length, true)
     assert.deepEqual(
       list?.map(({ group, pid }) => ({ group: view(group), pid })),
@@ -154,14 +154,14 @@ describe('cpg messages', () => {
     )
   })
 
-  it('list of processes that ends within an entry', () => {
+  it('rejects a list of joined processes that ends within an entry', () => {
     const read = (length: number) => cpg.readCpgJoinList(samples.CPG_JOIN_LIST, 0, length, true)
     assert.deepEqual(read(24), [])
     assert.equal(read(167), undefined)
     assert.equal(read(23), undefined)
   })
 
-  it('multicast', () => {
+  it('decodes and re-encodes a captured multicast', () => {
     const m = cpg.createCpgMulticast()
     assert.equal(cpg.readCpgMcast(samples.CPG_MCAST, 0, samples.CPG_MCAST.length, true, m), true)
     assert.deepEqual(m, {
@@ -182,7 +182,7 @@ describe('cpg messages', () => {
     )
   })
 
-  it('piece of a multicast', () => {
+  it('decodes and re-encodes a captured multicast fragment', () => {
     const m = cpg.createCpgMulticast()
     assert.equal(cpg.readCpgPartialMcast(samples.CPG_PARTIAL_MCAST, 0, samples.CPG_PARTIAL_MCAST.length, true, m), true)
     assert.deepEqual(m, {
@@ -203,7 +203,7 @@ describe('cpg messages', () => {
     )
   })
 
-  it('lists of nodes that have gone', () => {
+  it('decodes and re-encodes captured lists of departed nodes', () => {
     const list = cpg.readCpgDownList(samples.CPG_DOWN_LIST, 0, samples.CPG_DOWN_LIST.length, true)
     assert.deepEqual(list, { oldMembers: 3, left: [3] })
     assert.deepEqual(
@@ -218,7 +218,7 @@ describe('cpg messages', () => {
     )
   })
 
-  it('hold names of 128 bytes, not 129', () => {
+  it('accepts group names of 128 bytes, and rejects 129', () => {
     const proc = (length: number) => cpg.readCpgProc(copyOf(samples.CPG_PROC_JOIN, 16, length), 0, 168, true)
     assert.equal(proc(128)?.group.length, 128)
     assert.equal(proc(129), undefined)
@@ -234,7 +234,7 @@ describe('cpg messages', () => {
     assert.equal(entry(129), undefined)
   })
 
-  it('hold no more data than there is', () => {
+  it('rejects a data length that exceeds the message', () => {
     const m = cpg.createCpgMulticast()
     const mcast = (length: number) => cpg.readCpgMcast(copyOf(samples.CPG_MCAST, 152, length), 0, 194, true, m)
     assert.deepEqual([mcast(9), mcast(10), mcast(11), mcast(0xffffffff)], [true, true, false, false])
@@ -246,7 +246,7 @@ describe('cpg messages', () => {
     assert.deepEqual([piece(176, 1), piece(176, 3), piece(176, 0), piece(176, 4)], [true, true, false, false])
   })
 
-  it('hold lists of 384 nodes, not 385', () => {
+  it('accepts lists of 384 nodes, and rejects 385', () => {
     const down = (left: number) => cpg.readCpgDownList(copyOf(samples.CPG_DOWN_LIST, 24, left), 0, 1568, true)
     assert.equal(down(PROCESSOR_COUNT_MAX)?.left.length, PROCESSOR_COUNT_MAX)
     assert.equal(down(PROCESSOR_COUNT_MAX + 1), undefined)
@@ -255,7 +255,7 @@ describe('cpg messages', () => {
     assert.equal(old(PROCESSOR_COUNT_MAX + 1), undefined)
   })
 
-  it('survive encoding and decoding in both byte orders', () => {
+  it('round-trips random messages in both byte orders', () => {
     const name = fc.uint8Array({ maxLength: cpg.CPG_NAME_MAX })
     const processes = fc.array(fc.tuple(name, u32), { maxLength: 20 })
     const nodes = fc.array(u32, { maxLength: PROCESSOR_COUNT_MAX })
@@ -299,10 +299,10 @@ describe('cpg messages', () => {
   })
 })
 
-describe('the message of the configuration map', () => {
+describe('the cmap cluster message', () => {
   const read = (b: Uint8Array, little = true) => readCmapMcast(b, 0, b.length, little)
 
-  it('reads and is written as captured', () => {
+  it('is decoded and encoded as captured', () => {
     assert.deepEqual(read(samples.CMAP_MCAST), { reason: CmapReason.sync, configVersion: 7n })
     assert.deepEqual(
       written(336, (buf, off) => writeCmapMcast({ reason: 0, configVersion: 7n }, buf, off, true)),
@@ -310,7 +310,7 @@ describe('the message of the configuration map', () => {
     )
   })
 
-  it('carries a host report in a second item, and drops one that could forge the line of another node', () => {
+  it("carries a host report as a second item, and drops a report that could forge another node's entry", () => {
     for (const little of [true, false]) {
       const through = (hostReport: string) => {
         const message = { reason: 0, configVersion: 7n, hostReport }
@@ -326,19 +326,19 @@ describe('the message of the configuration map', () => {
     }
   })
 
-  it('is 328 bytes long without a version', () => {
+  it('is 328 bytes long if it has no configuration version', () => {
     const none = written(328, (buf, off) => writeCmapMcast({ reason: 1, configVersion: undefined }, buf, off, true))
     assert.deepEqual(read(none), { reason: CmapReason.newConfigVersion, configVersion: undefined })
   })
 
-  it('counts a version of another type as none', () => {
+  it('is treated as having no configuration version if the item has the wrong type or name', () => {
     assert.equal(read(copyOf(samples.CMAP_MCAST, 48 + 264, 6))?.configVersion, undefined)
     assert.equal(read(copyOf(samples.CMAP_MCAST, 48 + 272, 4))?.configVersion, undefined)
     assert.equal(read(copyOf(samples.CMAP_MCAST, 48 + 8, 0x6f746f74))?.configVersion, undefined)
     assert.equal(read(copyOf(samples.CMAP_MCAST, 48, 19))?.configVersion, undefined)
   })
 
-  it('holds at most 32 items, none longer than the message', () => {
+  it('is rejected if it has more than 32 items, or an item that exceeds the message', () => {
     const items = new Uint8Array(48 + 33 * 280)
     items.set(samples.CMAP_MCAST.subarray(0, 48))
     const counted = (count: number) => read(copyOf(items, 24, count))

@@ -6,8 +6,8 @@ import { anyCharacter } from '../../../support/unicode.js'
 
 const read = (...bytes: number[]) => readText(Uint8Array.from(bytes), 0, bytes.length)
 
-describe('text of any bytes', () => {
-  it('comes back out byte for byte', () => {
+describe('the lossless conversion between bytes and strings', () => {
+  it('round-trips arbitrary bytes exactly', () => {
     const piece = fc.oneof(
       fc.uint8Array({ maxLength: 6 }),
       fc.string({ unit: anyCharacter }).map(text => Buffer.from(text)),
@@ -22,7 +22,7 @@ describe('text of any bytes', () => {
     )
   })
 
-  it('is what UTF-8 says where that is what it is', () => {
+  it('agrees with standard UTF-8 for valid input', () => {
     fc.assert(
       fc.property(fc.string({ unit: anyCharacter }), text => {
         assert.equal(readText(textBytes(text), 0, textLength(text)), text)
@@ -31,7 +31,7 @@ describe('text of any bytes', () => {
     )
   })
 
-  it('shows each byte that is none as one sign', () => {
+  it('decodes each invalid UTF-8 byte to one escape code unit', () => {
     assert.equal(read(0x61, 0xff, 0x62), 'a\udcffb')
     assert.equal(read(0xc3, 0xa9, 0xc3), 'é\udcc3')
     // A form that is too long, a surrogate, one beyond the last character.
@@ -40,7 +40,7 @@ describe('text of any bytes', () => {
     assert.equal(read(0xf4, 0x90, 0x80, 0x80), '\udcf4\udc90\udc80\udc80')
   })
 
-  it('keeps a byte order mark', () => {
+  it('preserves a byte order mark', () => {
     assert.equal(read(0xef, 0xbb, 0xbf, 0x61), '\ufeffa')
   })
 })

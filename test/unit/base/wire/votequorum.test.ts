@@ -21,11 +21,11 @@ function written(length: number, write: (buf: Uint8Array, off: number) => number
   return buf.subarray(7, 7 + length)
 }
 
-describe('nodeinfo', () => {
+describe('the votequorum nodeinfo message', () => {
   const SAMPLE = hex('00 00 05 00 .. .. .. .. 20 00 00 00 .. .. .. .. 02 00 00 00 01 00 00 00 04 00 00 00 71 00 00 00')
   const RECORD = { nodeId: 2, votes: 1, expected: 4, flags: 0x71 }
 
-  it('is read and written as recorded', () => {
+  it('is decoded and encoded as captured', () => {
     const info = votequorum.createNodeInfo()
     assert.ok(votequorum.readNodeInfo(SAMPLE, 0, SAMPLE.length, true, info))
     assert.deepEqual(info, RECORD)
@@ -47,16 +47,16 @@ describe('nodeinfo', () => {
     )
   })
 
-  it('is not read when it is short', () => {
+  it('is rejected if it is truncated', () => {
     assert.ok(!votequorum.readNodeInfo(SAMPLE, 0, 31, true, votequorum.createNodeInfo()))
   })
 })
 
-describe('reconfigure', () => {
+describe('the votequorum reconfigure message', () => {
   const SAMPLE = hex('01 00 05 00 .. .. .. .. 20 00 00 00 .. .. .. .. 02 00 00 00 03 00 00 00 01 .. .. .. .. .. .. ..')
   const RECORD = { nodeId: 2, value: 3, param: votequorum.ReconfigureParam.EXPECTED_VOTES }
 
-  it('is read and written as recorded', () => {
+  it('is decoded and encoded as captured', () => {
     assert.deepEqual(votequorum.readReconfigure(SAMPLE, 0, SAMPLE.length, true), RECORD)
     assert.deepEqual(
       written(32, (buf, off) => votequorum.writeReconfigure(RECORD, buf, off, true)),
@@ -77,8 +77,8 @@ describe('reconfigure', () => {
   })
 })
 
-describe('messages about devices', () => {
-  it('keep operation and names in either byte order', () => {
+describe('votequorum messages about quorum devices', () => {
+  it('keep their operation and device names in either byte order', () => {
     fc.assert(
       fc.property(name, name, fc.boolean(), fc.boolean(), (one, other, register, little) => {
         const reg = written(280, (buf, off) => votequorum.writeQdeviceReg({ register, name: one }, buf, off, little))
@@ -90,7 +90,7 @@ describe('messages about devices', () => {
     )
   })
 
-  it('are read up to the end of a name, whatever stands behind it', () => {
+  it('ignore the bytes after the terminator of a device name', () => {
     const bytes = written(280, (buf, off) => votequorum.writeQdeviceReg({ register: true, name: 'QD' }, buf, off, true))
     bytes.fill(0x5a, 23, 275)
     assert.equal(votequorum.readQdeviceReg(bytes, 0, bytes.length, true)?.name, 'QD')
@@ -98,7 +98,7 @@ describe('messages about devices', () => {
     assert.equal(votequorum.readQdeviceReg(bytes, 0, bytes.length, true)?.name, 'Z'.repeat(255))
   })
 
-  it('are refused when short, or with an operation that nobody knows', () => {
+  it('are rejected if they are truncated or have an unknown operation', () => {
     const bytes = written(280, (buf, off) => votequorum.writeQdeviceReg({ register: true, name: 'QD' }, buf, off, true))
     assert.equal(votequorum.readQdeviceReg(bytes, 0, 279, true), undefined)
     bytes[16] = 2
@@ -107,8 +107,8 @@ describe('messages about devices', () => {
   })
 })
 
-describe('requests of programs', () => {
-  it('are read as they are written', () => {
+describe('votequorum client requests', () => {
+  it('survive encoding and decoding', () => {
     const poll = ipc.writeVotequorumRequest(ipc.VotequorumRequest.qdevicePoll, {
       name: 'QD',
       value: 1,
@@ -134,18 +134,18 @@ describe('requests of programs', () => {
     assert.throws(() => ipc.writeVotequorumRequest(10, {}), RangeError)
   })
 
-  it('have the lengths of the C structures', () => {
+  it('have the same lengths as the C structures', () => {
     for (const [id, length] of ipc.VOTEQUORUM_REQUEST_LENGTHS.entries()) {
       assert.equal(ipc.writeVotequorumRequest(id, {}).length, length)
     }
   })
 })
 
-describe('events with lists', () => {
+describe('IPC notifications with node lists', () => {
   const ids = [1, 2, 3]
   const ring = { nodeId: 1, seq: 9 }
 
-  it('of quorum end behind the list, with bytes that say nothing', () => {
+  it('end with zero padding after the list in the quorum service', () => {
     const buf = new Uint8Array(quorumIpc.QUORUM_MESSAGE_MAX).fill(0xaa)
     const view = { quorate: true, ring, members: ids }
     assert.equal(quorumIpc.writeQuorumNotification(view, 1, buf), 48 + 12)
@@ -158,7 +158,7 @@ describe('events with lists', () => {
     assert.equal(words.getUint32(84, true), 0)
   })
 
-  it('of votequorum end with it', () => {
+  it('end directly after the list in the votequorum service', () => {
     const buf = new Uint8Array(ipc.VOTEQUORUM_IPC_MAX).fill(0xaa)
     const context = { low: 1, high: 2 }
     assert.equal(ipc.writeVotequorumNodeList(ring, ids, context, 1, buf), 56 + 12)
@@ -167,7 +167,7 @@ describe('events with lists', () => {
     assert.equal(ipc.writeVotequorumExpected(7, context, 1, buf), 40)
   })
 
-  it('have room for all nodes that there can be', () => {
+  it('fit their buffer with the maximum number of nodes', () => {
     const all = Array.from({ length: 384 }, (_, i) => i + 1)
     const buf = new Uint8Array(quorumIpc.QUORUM_MESSAGE_MAX)
     const list = { ring, members: all, joined: all, left: all }

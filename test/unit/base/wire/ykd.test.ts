@@ -19,7 +19,7 @@ const state = fc.record(
   { noNullPrototype: true },
 )
 
-describe('a state', () => {
+describe('a state message of dynamic linear voting (YKD)', () => {
   it('keeps all fields in either byte order', () => {
     fc.assert(
       fc.property(state, fc.boolean(), (before, little) => {
@@ -30,7 +30,7 @@ describe('a state', () => {
     )
   })
 
-  it('is refused when short, or with more members or sessions than it can hold', () => {
+  it('is rejected if it is truncated, or lists too many members or sessions', () => {
     const buf = new Uint8Array(ykd.YKD_STATE_LENGTH)
     const empty = { members: [], id: 0 }
     ykd.writeYkdState({ lastPrimary: empty, ambiguous: [empty], sessionId: 0 }, buf, 0, true)
@@ -50,8 +50,8 @@ describe('a state', () => {
   })
 })
 
-describe('an attempt', () => {
-  it('is four bytes', () => {
+describe('an attempt message of dynamic linear voting (YKD)', () => {
+  it('is encoded in four bytes', () => {
     for (const little of [true, false]) {
       const buf = new Uint8Array(8).fill(0xaa)
       assert.equal(ykd.writeYkdAttempt(buf, 2, little), 4)

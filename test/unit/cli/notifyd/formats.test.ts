@@ -28,7 +28,7 @@ const link = (number: number, state: 'operational' | 'disconnected'): ClusterEve
 })
 const program: ClusterEvent = { type: 'program', node, program: '0x1.7.cpgtool', state: 'connected' }
 
-describe('an event as a line and as a signal', () => {
+describe('corosync-notifyd formats an event as a log line and a D-Bus signal:', () => {
   const forms: readonly [ClusterEvent, string, string, readonly (string | number)[]][] = [
     [member('left'), 'node2b[2] ip:10.71.0.2 left', 'NodeStateChange', ['node2b', 2, '10.71.0.2', 'left']],
     [quorum('quorate'), 'node1[1] is now quorate', 'QuorumStateChange', ['node1', 1, 'quorate']],
@@ -82,7 +82,7 @@ function comparable(datagram: Buffer): string[] {
   return [head, rest.replace(/4304.{8}/, 'time')]
 }
 
-describe('traps', () => {
+describe('the SNMP traps of corosync-notifyd', () => {
   let manager: Socket
   const received: Buffer[] = []
   const complaints: string[] = []
@@ -108,7 +108,7 @@ describe('traps', () => {
   })
   after(() => manager.close())
 
-  it('are those of the C program, byte for byte, in the order of the events', async () => {
+  it('match those of the C program byte for byte, in event order', async () => {
     const path = fileURLToPath(new URL('../../../../../test/data/tools/16-notifyd-snmp.pcap', import.meta.url))
     const recorded = readCapture(path).datagrams.map(({ payload }) => comparable(payload))
     await traps('mycomm', '127.0.0.1', RECORDED)
@@ -117,19 +117,19 @@ describe('traps', () => {
     assert.deepEqual(received.map(comparable), recorded)
   })
 
-  it('have an empty community when none is given, and are not sent for programs', async () => {
+  it('have an empty community by default, and are not sent for client connection events', async () => {
     await traps('', 'localhost', [program, quorum('quorate')], 1)
     assert.equal(comparable(received[0]!)[0], '0201010400a7')
   })
 
-  it('that cannot be sent are logged, each', async () => {
+  it('are each logged as an error if they cannot be sent', async () => {
     await traps('', 'nobody.invalid', [quorum('quorate'), member('left')])
     assert.equal(complaints.length, 2)
     for (const line of complaints) assert.match(line, /^\[error\] Could not send SNMP trap to nobody\.invalid: /)
   })
 })
 
-describe('the manager of traps', () => {
+describe('the SNMP manager address of corosync-notifyd', () => {
   const forms: readonly [string, string, number][] = [
     ['10.0.0.1', '10.0.0.1', 162],
     ['manager.example', 'manager.example', 162],

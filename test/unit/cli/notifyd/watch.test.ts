@@ -79,8 +79,8 @@ class Fixture {
   }
 }
 
-describe('a watch of the cluster', () => {
-  it('tells of quorum when it changes, and begins without it', async () => {
+describe('the cluster watcher of corosync-notifyd', () => {
+  it('reports each change of quorum, and assumes no quorum at the start', async () => {
     const fixture = new Fixture()
     await fixture.watch.start()
     for (const quorate of [false, true, true, false]) fixture.quorate(quorate)
@@ -88,7 +88,7 @@ describe('a watch of the cluster', () => {
     assert.deepEqual(fixture.lines, ['here[1] is now quorate', 'here[1] has lost quorum'])
   })
 
-  it('names members by the address of their last link, those that it knew and those that are new', async () => {
+  it('names both known and new members by the address of their last link', async () => {
     const fixture = new Fixture()
     await fixture.watch.start()
     fixture.member(2, 'status', 'left')
@@ -99,7 +99,7 @@ describe('a watch of the cluster', () => {
     assert.deepEqual(fixture.lines, ['name-of-10.0.1.2[2] ip:10.0.1.2 left', 'name-of-fd00::3[3] ip:fd00::3 joined'])
   })
 
-  it('tells of nodes while the names of others are looked up, and of each in order', async () => {
+  it("reports each node's events in order, without waiting for the name lookups of other nodes", async () => {
     const fixture = new Fixture()
     const late: ((name: string) => void)[] = []
     fixture.nameOf = address =>
@@ -116,7 +116,7 @@ describe('a watch of the cluster', () => {
     assert.deepEqual(fixture.lines.slice(1), ['two[2] ip:10.0.1.2 left', 'two[2] ip:10.0.1.2 joined'])
   })
 
-  it('tells of programs by the names of their connections', async () => {
+  it('reports client connections and disconnections by connection name', async () => {
     const fixture = new Fixture()
     await fixture.watch.start()
     const key = 'stats.ipcs.service2.77.0xab.procname'
@@ -130,7 +130,7 @@ describe('a watch of the cluster', () => {
     ])
   })
 
-  it('follows links as they come and go', async () => {
+  it('tracks links as they are added and removed', async () => {
     const fixture = new Fixture()
     await fixture.watch.start()
     assert.deepEqual([...fixture.stats.tracked.keys()], ['stats.ipcs.', 'stats.knet.', LINK])
@@ -147,7 +147,7 @@ describe('a watch of the cluster', () => {
     ])
   })
 
-  it('tells everything that came before the daemon went', async () => {
+  it('reports all events that arrived before the connection to the daemon was lost', async () => {
     const fixture = new Fixture()
     await fixture.watch.start()
     for (let i = 0; i < 1000; i++) fixture.member(2, 'status', i % 2 === 0 ? 'left' : 'joined')
@@ -161,7 +161,7 @@ describe('a watch of the cluster', () => {
     assert.ok(fixture.lines.includes('here[1] is now quorate'))
   })
 
-  it('says which step failed, and how', async () => {
+  it('reports which startup step failed, with the error code', async () => {
     const fixture = new Fixture()
     fixture.stats.connect = () => Promise.reject(new ConnectionError(Errno.EACCES, 'not for you'))
     await assert.rejects(fixture.watch.start(), new WatchError('Failed to initialize the cmap stats API. Error 11'))

@@ -17,8 +17,8 @@ const read = () => JSON.parse(readFileSync(app, 'utf8'))
 createSecrets(folder, [{ host: 'old', port: 5410 }])
 after(() => rmSync(folder, { recursive: true }))
 
-describe('credential update', () => {
-  it('replaces the servers, and keeps the other fields and the mode', async () => {
+describe('corosync-services credential update', () => {
+  it('replaces the server list, and keeps the other fields and the file mode', async () => {
     const before = { ...read(), comment: 'shop' }
     writeFileSync(app, JSON.stringify(before))
     const { mode } = statSync(app)
@@ -27,7 +27,7 @@ describe('credential update', () => {
     assert.equal(statSync(app).mode, mode)
   })
 
-  it('replaces the certificates, and copies no private key', async () => {
+  it('replaces the CA certificates, and copies no private key', async () => {
     const before = read()
     const { certificate, key } = createAuthority()
     writeFileSync(bundle, before.ca + key + certificate)
@@ -35,7 +35,7 @@ describe('credential update', () => {
     assert.deepEqual(read(), { ...before, ca: before.ca + certificate })
   })
 
-  it('changes nothing after a mistake', async () => {
+  it('leaves the file unchanged if an argument is invalid', async () => {
     const before = read()
     for (const [args, message] of [
       [[app], /needs --hosts or --ca-file/],

@@ -21,19 +21,19 @@ const CAUSES: readonly [Partial<CommandOutcome>, string][] = [
   [{ loss: 'no quorum' }, 'no quorum'],
 ]
 
-describe('detached processes', () => {
-  it('continue after a command under a lock or with a job has exited with any code', () => {
+describe('processes that detach from a command run by corosync-services', () => {
+  it('keep running after a lock or job command exits by itself, with any exit code', () => {
     for (const outcome of FINISHED) assert.equal(reasonToStopDetached(outcome), undefined)
   })
 
-  it('are stopped only by the forwarded signals that terminate a process by default', () => {
+  it('are stopped after a forwarded signal only if that signal terminates a process by default', () => {
     const reasonAfter = (...forwarded: NodeJS.Signals[]) => reasonToStopDetached({ ...FINISHED[0]!, forwarded })
     assert.equal(reasonAfter('SIGWINCH', 'SIGSTOP', 'SIGCONT'), undefined)
     for (const signal of ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2'] as const)
       assert.equal(reasonAfter(signal), `${signal} was forwarded`)
   })
 
-  it('are stopped for every combination of causes, of which the first is named', () => {
+  it('are stopped for any combination of causes, and the first cause is reported', () => {
     for (let bits = 1; bits < 1 << CAUSES.length; bits++) {
       const causes = CAUSES.filter((_, i) => bits & (1 << i))
       const changes = Object.assign({}, ...causes.map(([change]) => change))

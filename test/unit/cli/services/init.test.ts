@@ -40,7 +40,7 @@ describe('corosync-services init', () => {
     assert.deepEqual(readdirSync(folder), [])
   })
 
-  it('creates private files once, and renews the certificate with further hosts', () => {
+  it('creates owner-only files once, and adds further hosts to the certificate with --renew', () => {
     init(folder, '--host', 'a.example,10.0.0.2:6000', '--host', 'fd00::3')
     for (const name of readdirSync(folder, { recursive: true }))
       assert.equal(statSync(join(folder, `${name}`)).mode & 0o77, 0)
@@ -57,7 +57,7 @@ describe('corosync-services init', () => {
     for (const address of ['10.0.0.2', 'fd00::3', '::1']) assert(certificate.checkIP(address), address)
   })
 
-  it('adds new hosts to the credential files that list servers on the network', () => {
+  it('adds new hosts to the credential files that list network servers', () => {
     const own = join(folder, 'hosts')
     init(own, '--host', 'a.example:6000,fd00::3')
     const before = JSON.parse(read('hosts/app.json'))
@@ -81,7 +81,7 @@ describe('corosync-services init', () => {
     for (const [name, file] of Object.entries(kept)) assert.deepEqual(JSON.parse(read(`hosts/${name}.json`)), file)
   })
 
-  it('warns of a CA that expires before a new certificate would, and refuses one that has expired', t => {
+  it('warns if the CA expires before a new certificate would, and refuses an expired CA', t => {
     const old = join(folder, 'old')
     init(old, '--host', 'a.example')
     const { validTo } = new X509Certificate(read('old/ca.crt'))
@@ -97,7 +97,7 @@ describe('corosync-services init', () => {
     assert.equal(read('old/node/server.crt'), renewed)
   })
 
-  it('certifies wildcards and each form of an address, and keeps them at a renewal', () => {
+  it('puts wildcards and every IP address form in the certificate, and keeps them on renewal', () => {
     const addresses = [
       '64:ff9b::192.0.2.33',
       '::ffff:10.0.0.9',
@@ -115,8 +115,8 @@ describe('corosync-services init', () => {
   })
 })
 
-describe('the flags of a listener', () => {
-  it('are refused if they would have no effect, or send tokens unencrypted', () => {
+describe('the listener flags of corosync-services serve', () => {
+  it('are refused if they would have no effect, or would send tokens unencrypted', () => {
     const problem = (line: string): string => serveOptionsProblem(line.split(' ')) ?? ''
     assert.equal(problem('--listen [::]:5410 --secrets-dir d --max-lease 60'), '')
     assert.match(problem('--secrets-dir d'), /--secrets-dir needs --listen/)

@@ -38,7 +38,7 @@ async function threeHosts(t: TestContext, ...services: readonly string[]) {
 }
 
 describe('the overview of the coordination services', { timeout: 300_000 }, () => {
-  it('lists the locks, channels and queues of the SA Forum', async t => {
+  it('lists SA Forum locks, event channels and message queues', async t => {
     const { cpg, list, program, run } = await threeHosts(t, 'sa locks', 'sa events', 'sa messages')
     const ok = async <Result extends { rc: number }>(call: Promise<Result>): Promise<Result> => {
       const result = await run(call)
@@ -156,7 +156,7 @@ describe('the overview of the coordination services', { timeout: 300_000 }, () =
     await run(a.close())
   })
 
-  it('is abbreviated by default, but complete as data and for a single name', () => {
+  it('is abbreviated by default, but is complete in structured output and for a single name', () => {
     const nothing = { elections: [], queues: [], maps: [], channels: [], checkpoints: [], uncertain: [] }
     const nothingSa = { lockResources: [], eventChannels: [], messageQueues: [], messageGroups: [] }
     const since = new Date(0)

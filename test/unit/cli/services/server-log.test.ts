@@ -8,7 +8,7 @@ import { it } from 'node:test'
 import { ServerLog } from '../../../../src/cli/services/server-log.js'
 import { until, WAIT_MS } from '../../../support/processes/eventually.js'
 
-it('gives each SA Forum service the level and the file of its section', async t => {
+it('the coordination server logs each SA Forum service with the level and file of its logger_subsys', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-server-log-'))
   t.after(() => rmSync(folder, { recursive: true }))
   const logfile = join(folder, 'ckpt.log')
@@ -38,7 +38,7 @@ it('gives each SA Forum service the level and the file of its section', async t 
   await until('both lines', WAIT_MS, () => /Initialize.*\n.*\[CKPT *\] saCkptFinalize/.exec(written()) ?? undefined)
 })
 
-it('traces the start and the end of SA Forum calls with the tags enter and leave', () => {
+it('the coordination server traces entry to and exit from SA Forum calls with the tags enter and leave', () => {
   const lines: string[] = []
   const log = new ServerLog(line => lines.push(line.replace(/.*debug: /, '')), false)
   const keys = {

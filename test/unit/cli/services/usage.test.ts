@@ -15,18 +15,18 @@ function commandsIn(help: string): readonly string[] {
   return [...new Set(help.match(/(?<=^(usage:| {6}) corosync-services )[a-z-]+/gm))]
 }
 
-describe('the help of a command', () => {
-  it('names no other command', async () => {
+describe('the help of a corosync-services command', () => {
+  it('mentions no other command', async () => {
     const commands = commandsIn(await helpOf())
     assert.ok(['node', 'backup', 'lock', '--ready'].every(command => commands.includes(command)))
     for (const command of commands) assert.deepEqual(commandsIn(await helpOf(command)), [command])
   })
 
-  it('lists all commands of its group', async () => {
+  it('lists all subcommands of a command group', async () => {
     assert.deepEqual((await helpOf('node')).match(/(?<=services node )\S+/g), ['list', 'add', 'remove', 'set-address'])
   })
 
-  it('lists only options that the command takes', async () => {
+  it('lists only options that the command accepts', async () => {
     for (const command of [
       'backup',
       'restore',
@@ -52,7 +52,7 @@ describe('the help of a command', () => {
     assert.match(await helpOf('set', 'map'), /--ttl SECONDS +the entry/)
   })
 
-  it('follows a mistake in that command', async () => {
+  it('is printed after a usage error in that command', async () => {
     for (const args of [['backup'], ['restore', '--wrong'], ['serve', '--wrong'], ['--ready', '--wrong']])
       assert.deepEqual(commandsIn((await runTool(servicesTool, args)).stderr), [args[0]])
   })
