@@ -25,7 +25,7 @@ const MUTANT_CPU_SECONDS = 300
 const code = await loadCode()
 
 for (const [name, mode] of Object.entries(MODES)) {
-  describe(`replicas in the mode '${name}' are safe and become ready`, () => {
+  describe(`leader election among replicas in the mode '${name}' is safe and completes`, () => {
     const starting = mode.hasDisks ? 'restarted' : 'new'
     const searches = [
       ['after any one fault', 'running', { faults: 1 }],
@@ -46,8 +46,8 @@ for (const [name, mode] of Object.entries(MODES)) {
   })
 }
 
-describe('replicas with direct reports are safe and become ready', () => {
-  it('after any one fault of a report, or the loss of a node or a ring, during a write', () => {
+describe('replicas that send storage acknowledgements directly to each other stay safe and become ready', () => {
+  it('after one faulty acknowledgement, or the loss of a node or the ring, during a write', () => {
     const mode = { ...MODES['direct-maps'], faults: /^direct|power 1|123 lost/ }
     const { violation, isComplete, messages } = search(new Setup(mode, [code], true), 'running', {
       faults: 1,
@@ -58,15 +58,15 @@ describe('replicas with direct reports are safe and become ready', () => {
   })
 })
 
-describe('with disks from two random runs', () => {
-  it('the majority continues, and the others halt and keep their state', () => {
+describe('when replicas start with disks from two unrelated random histories,', () => {
+  it('the majority continues, and the other replicas halt and keep their state', () => {
     for (const mode of [MODES.durable, MODES['c-daemon'], onFiveNodes(MODES.maps)])
       for (let seed = 1; seed <= 20; seed++) playMixedDisks(code, mode, seed)
   })
 })
 
-describe('if any replica may open a term', () => {
-  it('the search finds a second opening with two stalls and two timeouts, and can replay it', async () => {
+describe('for a mutant in which any replica may open an election term,', () => {
+  it('the state search finds a term that is opened twice, and can replay the schedule', async () => {
     const mode = MODES.durable!
     const mutant = await loadCode(undefined, mutate(ANY_REPLICA_OPENS))
     const { violation } = search(new Setup(mode, [mutant], true), 'restarted', { stalls: 2, timeouts: 2 })
@@ -76,7 +76,7 @@ describe('if any replica may open a term', () => {
   })
 })
 
-describe('the search alone finds a mutant without the rule', () => {
+describe('the election state search detects a mutant that lacks the rule', () => {
   for (const rule of [
     'commit-only-safe',
     'commit-waits-for-disks',
@@ -87,7 +87,7 @@ describe('the search alone finds a mutant without the rule', () => {
     it(rule, async () => assert.ok(await searchMutants([rule], MUTANT_CPU_SECONDS, () => {})))
 })
 
-describe('a history detects a mutant in which', () => {
+describe('a scripted replication history detects a mutant in which', () => {
   for (const { words, history, change } of BROKEN_JOINING_RULES) {
     it(words, async () => {
       const mutant = await loadCode(undefined, mutate(change))

@@ -95,10 +95,10 @@ function run(scenario: Scenario): Outcome {
 
 /** The two loads take turns, and clusters of five take every fourth pattern, unless CUT_SEEDS asks for more. */
 const CLUSTERS: readonly (readonly [nodes: number, load: string, gapMs: number, stride: number, first: number])[] = [
-  [3, 'hardly any messages', 5000, 2, 0],
-  [3, 'messages all the time', 400, 2, 1],
-  [5, 'hardly any messages', 5000, 8, 0],
-  [5, 'messages all the time', 400, 8, 4],
+  [3, 'light traffic', 5000, 2, 0],
+  [3, 'continuous traffic', 400, 2, 1],
+  [5, 'light traffic', 5000, 8, 0],
+  [5, 'continuous traffic', 400, 8, 4],
 ]
 
 for (const [nodes, load, gapMs, stride, first] of CLUSTERS)

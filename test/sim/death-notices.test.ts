@@ -12,7 +12,7 @@ import { eventsOf, type Seen, type Setting, watchCluster } from '../support/sim/
 const LONG = 1e6
 const NETWORKS: readonly (readonly [string, Partial<Setting>])[] = [
   ['udpu', {}],
-  ['two links of knet', { links: 2 }],
+  ['knet with two links', { links: 2 }],
 ]
 
 function watch(setting: Setting, faults: readonly (Fault | ScheduledFault)[], watchMs: number): Seen {
@@ -204,7 +204,7 @@ describe('a partial network partition among nodes with unequal votes', () => {
   ]
 
   for (const [name, setting, faults, wanted] of CASES) {
-    it(`keeps ${name}`, () => {
+    it(`leaves ${name} in the surviving ring`, () => {
       for (const [seed, network] of [1, 2, 3].flatMap(seed => NETWORKS.map(([, each]) => [seed, each] as const))) {
         const seen = watch({ ...setting, seed, ...network }, faults, 60_000)
         assertRing(seen, wanted, 30_000)

@@ -51,7 +51,7 @@ after(() => {
   else process.env.COROSYNC_IPC_PREFIX = given
 })
 
-describe('without a daemon, among the legacy and benchmark tools,', () => {
+describe('with no daemon running,', () => {
   const recorded = [...blocksOf('legacy-1.4-usage'), ...blocksOf('20-test-programs')]
   for (const command of ['corosync-objctl -h', 'corosync-objctl -a', 'cpgverify -i 5', 'cpgbench']) {
     it(command, async () => {
@@ -72,7 +72,7 @@ describe('without a daemon, among the legacy and benchmark tools,', () => {
     assert.match(stderr, /^cannot connect to .*\n$/)
   })
 
-  it('the CPG programs print their usage', async () => {
+  it('cpgbench, cpgverify, evsbench and testcpg print their usage for -h and --help', async () => {
     for (const [name, program] of Object.entries({ cpgbench, cpgverify, evsbench, testcpg })) {
       for (const option of ['-h', '--help']) {
         const { exit, stdout } = await runTool(program, [option])
@@ -81,7 +81,7 @@ describe('without a daemon, among the legacy and benchmark tools,', () => {
     }
   })
 
-  it('invalid durations, counts and options are rejected', async () => {
+  it('the benchmark tools and objctl reject invalid durations, counts and options', async () => {
     assert.deepEqual(await runTool(cpgbench, ['-t', '0']), {
       exit: '1',
       stdout: '',
@@ -121,7 +121,7 @@ describe('the test messages of cpgverify', () => {
   })
 })
 
-describe('the result line of a benchmark round', () => {
+describe('the result line of a cpgbench or evsbench round', () => {
   const rounds = [...blocksOf('20-test-programs'), ...blocksOf('legacy-1.4-evsbench')].flatMap(({ stdout }) => [
     ...stdout.matchAll(/^ *(\d+) (Writes|messages received) +(\d+) .* runtime +([\d.]+) TP.*$/gm),
   ])

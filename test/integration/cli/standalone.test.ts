@@ -115,7 +115,7 @@ describe('corosync-node', () => {
     ['COROSYNC_NODE_ENGINE', 'dgram'],
     ['COROSYNC_ENGINE', 'portable'],
   ] as const) {
-    it(`reports to systemd with ${variable}=${engine}`, async t => {
+    it(`sends status notifications to systemd when it runs with ${variable}=${engine}`, async t => {
       const site = new StandaloneSite()
       const [NOTIFY_SOCKET, log] = [`${site.home}/notify`, `${site.home}/notified`]
       const receiver = new UnixReceiver(NOTIFY_SOCKET)

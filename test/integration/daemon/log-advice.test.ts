@@ -43,7 +43,7 @@ describe('packets of another protocol version', { skip }, () => {
     ['knet', 'transport: knet', 'legacy24-udpu-member-2n', '2.4'],
     ['wire 1.4', 'wire: 1.4\nsecauth: off', 'legacy24-udpu-member-2n', '2.4'],
   ] as const) {
-    it(`make a node with ${title} suggest wire: ${wire}`, async t => {
+    it(`make a node that uses ${title} log the advice to set wire: ${wire}`, async t => {
       const { folder, child } = await started(t, {
         totem,
         node: 'name: seven\n}\nnode {\nnodeid: 8\nname: eight\nring0_addr: 127.0.0.8',

@@ -76,7 +76,7 @@ describe('the daemon on the portable (pure JavaScript) engine', { concurrency: 2
     assert.equal((await site.check({ COROSYNC_ENGINE: 'native' })).code, 15)
   })
 
-  it('names the settings that have no effect', async t => {
+  it('warns of settings that have no effect on this engine', async t => {
     const site = await createSite(t)
     const more = 'amf {\nmode: disabled\n}\naisexec {\nuser: root\n}\nservice {\nname: pacemaker\nver: 0\n}'
     const pipelining = '\nevent {\npipelining: yes\n}\ncheckpoint {\npipelining: yes\n}'
@@ -135,7 +135,7 @@ describe('the daemon on the portable (pure JavaScript) engine', { concurrency: 2
     assert.match(daemon.stderr, /cannot open 127.0.0.1 port \d+ \(udpu\): bind: address already in use/)
   })
 
-  it('starts in the background, and logs to syslog until its last line', async t => {
+  it('starts in the background, and sends every log line to syslog, including the last', async t => {
     const site = await createSite(t)
     const syslog = join(site.folder, 'syslog')
     writeFileSync(syslog, '')

@@ -29,7 +29,7 @@ describe('openais-instantiate', () => {
     [['/dev/null/x'], '20', /Not a directory/],
     [[], '1', /^usage/],
   ] as const) {
-    it(`exits with ${status} for '${args.join(' ')}'`, async () => {
+    it(`exits with status ${status} for the arguments '${args.join(' ')}'`, async () => {
       const { exit, stderr } = await runTool(
         (given, terminal) => openaisInstantiate(given, terminal, 600_000),
         [...args],

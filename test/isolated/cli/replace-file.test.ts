@@ -71,7 +71,7 @@ const WRITERS: readonly (readonly [name: string, write: (path: string) => unknow
 describe('on a full disk', () => {
   for (const [name, write] of WRITERS)
     for (const room of [0, 3])
-      it(`${name} keeps the old file, with room for ${room} bytes`, async t => {
+      it(`${name} keeps the old file if only ${room} bytes can be written`, async t => {
         writeFileSync(file, 'the old contents')
         fillDisk(t, room)
         try {
@@ -155,8 +155,8 @@ describe('a file that a command-line tool replaces', () => {
   })
 
   for (const [why, call, code] of [
-    ['is a mount of its own', 'renameSync', 'EBUSY'],
-    ['is in a folder that the user must not change', 'openSync', 'EACCES'],
+    ['is a mount point', 'renameSync', 'EBUSY'],
+    ['is in a directory that is not writable', 'openSync', 'EACCES'],
   ] as const)
     it(`is overwritten in place when it ${why}`, t => {
       writeFileSync(file, 'the old contents')

@@ -130,7 +130,7 @@ describe('a command-line tool whose output cannot be written', () => {
 })
 
 describe('corosync-notifyd', () => {
-  it('rejects an invalid SNMP manager', async () => {
+  it('rejects an invalid SNMP manager address', async () => {
     const { exit, stderr } = await runTool(notifyd, ['-f', '-o', '-m', 'tcp:10.0.0.1'])
     const reason = '[error] -m needs an address or a name, optionally with :PORT: tcp:10.0.0.1\n'
     assert.deepEqual([exit, stderr], ['1', reason])

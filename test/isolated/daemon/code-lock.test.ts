@@ -36,7 +36,9 @@ describe("locking the daemon's code in memory", () => {
     )
   })
 
-  it('covers unused pages, and libraries that are loaded later', { skip: unless('locked memory', 'libbz2') }, t => {
+  it('covers pages that have not been touched yet, and libraries that are loaded later', {
+    skip: unless('locked memory', 'libbz2'),
+  }, t => {
     t.mock.timers.enable({ apis: ['setInterval'] })
     const levels: string[] = []
     new CodeLock(level => levels.push(level)).start()

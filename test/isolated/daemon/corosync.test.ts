@@ -75,7 +75,7 @@ ring0_addr: 127.0.0.1
     return child
   }
 
-  it('forms a ring, logs it as the C daemon does, and leaves it on request', async () => {
+  it('forms a ring, logs the membership as the C daemon does, and leaves the ring on request', async () => {
     const daemon = run(corosync, ['-f', '-c', configuration()])
     await daemon.until(READY)
     daemon.kill('SIGTERM')

@@ -19,7 +19,7 @@ afterEach(() => rmSync(folder, { recursive: true }))
 
 const unlocked = () => true
 
-describe('the pid file', () => {
+describe("the daemon's pid file", () => {
   it('contains only the process id, whatever it contained before, and is removed at exit', async () => {
     writeFileSync(path, 'something longer\n')
     const result = await PidFile.acquire(path, 42, unlocked)
@@ -37,7 +37,7 @@ describe('the pid file', () => {
     assert.deepEqual(await PidFile.acquire(path, 42, () => false), { kind: 'taken' })
     assert.equal(readFileSync(path, 'utf8'), '7\n')
   })
-  it('reports the reason if it cannot be created', async () => {
+  it('causes an error with the reason if it cannot be created', async () => {
     assert.deepEqual(await PidFile.acquire(join(folder, 'missing', 'x'), 42, unlocked), {
       kind: 'failed',
       reason: 'No such file or directory',

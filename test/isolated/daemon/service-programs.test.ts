@@ -71,7 +71,7 @@ function create(
 
 const story = () => readFileSync(join(folder, 'story'), 'utf8')
 
-describe('a program such as pacemakerd that a service section configures', () => {
+describe('a program that the daemon starts for a service section, such as pacemakerd,', () => {
   it('is started once, and stopped with the daemon', async () => {
     install(OBEDIENT)
     const started = create([['pacemaker', 0]])
@@ -145,7 +145,7 @@ describe('a program such as pacemakerd that a service section configures', () =>
   })
 })
 
-describe('under systemd, a program such as pacemakerd that a service section configures', () => {
+describe('under systemd, a program for a service section, such as pacemakerd,', () => {
   function start(systemctl: string, unit = 'corosync.service'): ServicePrograms {
     install(OBEDIENT)
     install(`echo $1 >> story\n${systemctl}`, 'systemctl')
@@ -170,7 +170,7 @@ describe('under systemd, a program such as pacemakerd that a service section con
     await assert.rejects(new ProgramUnit('pacemaker.service', folder).stop(), { message: 'no bus' })
   })
 
-  it('does not count as stopped when systemctl fails, and is retried until the time limit', async t => {
+  it('is not considered stopped while systemctl fails, and the stop is retried until a timeout', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const start = t.mock.method(ProgramUnit.prototype, 'start', async () => {})
     const stop = t.mock.method(ProgramUnit.prototype, 'stop', () => Promise.reject(new Error('no bus')))

@@ -48,10 +48,10 @@ function describeFindings(findings: readonly MutantFinding[]): string {
 /** Seeds that were run, per scenario: the unbroken engine has to be clean on them. */
 const used = new Map<Mutation['on'], number>()
 
-describe('a mutated node is detected:', { concurrency: 2 }, () => {
+describe('the simulator detects a deliberately broken engine', { concurrency: 2 }, () => {
   for (const mutation of TABLE) {
     const { property, words, on, within, change } = mutation
-    it(`${property}: ${words}`, async () => {
+    it(`that violates ${property}: ${words}`, async () => {
       const until = { property, seeds: Math.min(SEEDS_CAUGHT, within) }
       const task = { mutation: mutate(change), scenarios: scenariosOf(mutation), until }
       const findings = await runMutant(task, CPU_LIMIT_MS)
@@ -62,7 +62,7 @@ describe('a mutated node is detected:', { concurrency: 2 }, () => {
   }
 })
 
-describe('a correct node passes', { concurrency: 2 }, () => {
+describe('the simulator finds no violation in a correct engine', { concurrency: 2 }, () => {
   it('after a source change that preserves its behaviour', async () => {
     const task = { mutation: mutate(SAME_ENGINE.change), scenarios: scenariosOf(SAME_ENGINE) }
     const findings = await runMutant(task, CPU_LIMIT_MS)
@@ -73,7 +73,7 @@ describe('a correct node passes', { concurrency: 2 }, () => {
   })
 
   for (const on of Object.keys(SCENARIOS) as Mutation['on'][]) {
-    it(`on the seeds of ${on} that detected the mutants`, async () => {
+    it(`on the seeds of the scenario ${on} that detected the broken engines`, async () => {
       const last = used.get(on) ?? 0
       assert.ok(last > 0, 'no mutant has run on it')
       const seeds = Array.from({ length: last }, (_, index) => SCENARIOS[on](index + 1))
@@ -87,8 +87,8 @@ describe('a correct node passes', { concurrency: 2 }, () => {
   }
 })
 
-describe('the table of mutations', () => {
-  it('covers exactly the checked properties', () => {
+describe('the table of engine mutations', () => {
+  it('covers exactly the properties that the simulator checks', () => {
     assert.deepEqual([...new Set(TABLE.map(({ property }) => property))].sort(), [...PROPERTIES].sort())
   })
 

@@ -98,7 +98,7 @@ describe('the verdict of the benchmark against the C daemon', () => {
     ['longestWaitMs', 1000, 2500, 2501],
   ]
   for (const [key, ofC, atMargin, beyond] of margins) {
-    it(`accepts ${key} of ${atMargin} where C has ${ofC}, and rejects ${beyond}`, () => {
+    it(`accepts a ${key} of ${atMargin} when the C daemon has ${ofC}, but rejects ${beyond}`, () => {
       assert.deepEqual(worse([{ [key]: atMargin }], { [key]: ofC }), [])
       assert.deepEqual(worse([{ [key]: beyond }], { [key]: ofC }), [key])
     })

@@ -18,11 +18,11 @@ describe('a newly measured benchmark table', () => {
   })
 
   for (const [what, page] of [
-    ['without its place', '# Title\n'],
-    ['without the end of its place', '<!-- bench:one -->\n| 1 |\n'],
-    ['with the end before the beginning', '<!-- /bench:one -->\n<!-- bench:one -->\n'],
+    ['without its placeholder', '# Title\n'],
+    ['without its end marker', '<!-- bench:one -->\n| 1 |\n'],
+    ['whose end marker precedes its start marker', '<!-- /bench:one -->\n<!-- bench:one -->\n'],
   ] as const)
-    it(`is refused by a page ${what}`, () => {
+    it(`cannot be written to a page ${what}`, () => {
       assert.throws(() => withMeasured(page, 'one', '| new |'), /no place <!-- bench:one -->/)
     })
 })

@@ -54,7 +54,7 @@ describe('the targets of the sick-node benchmark', () => {
     ['ours', 'freeze', 'longestMs', 10_000],
   ]
   for (const [system, fault, key, limit] of limits)
-    it(`allow ${key} of at most ${limit} for ${system} in ${fault}`, () => {
+    it(`allow a ${key} of at most ${limit} for ${system} under the fault ${fault}`, () => {
       assert.deepEqual(misses(result(system, fault, { [key]: limit }), ofC), [])
       assert.equal(misses(result(system, fault, { [key]: limit + 1 }), ofC).length, 1)
     })

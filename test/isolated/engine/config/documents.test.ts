@@ -26,8 +26,8 @@ function example(name: string): Configuration {
   return result.configuration
 }
 
-describe('conf/corosync.conf', () => {
-  it('starts on any host without a key, and only on loopback', () => {
+describe('the shipped conf/corosync.conf', () => {
+  it('starts on any host without an encryption key, and binds only to loopback', () => {
     const result = loadConfiguration(optionsFor(join(ROOT, 'conf/corosync.conf'), fakeHost({ hostname: 'other' })))
     assert.ok(result.ok)
     assert.deepEqual([result.configuration.refusals, result.configuration.warnings], [[], []])
@@ -35,8 +35,8 @@ describe('conf/corosync.conf', () => {
   })
 })
 
-describe('the example files', () => {
-  it('match the expected list', () => {
+describe('the example configuration files', () => {
+  it('match the expected list of file names', () => {
     const names = readdirSync(join(ROOT, 'conf')).filter(name => name.startsWith(PREFIX))
     assert.deepEqual(names.map(name => name.slice(PREFIX.length)).sort(), [
       'knet',
@@ -51,7 +51,7 @@ describe('the example files', () => {
   })
 
   for (const name of ['udpu', 'udp', 'udp-broadcast', 'udpu-ipv6']) {
-    it(`${name} can be started, without a warning`, () => {
+    it(`include ${name}, which starts without a warning`, () => {
       const configuration = example(name)
       assert.deepEqual(configuration.refusals, [])
       assert.deepEqual(configuration.warnings, [])
@@ -60,13 +60,13 @@ describe('the example files', () => {
     })
   }
 
-  it('configure what their names describe', () => {
+  it('select the multicast, broadcast or IPv6 setup that their file names describe', () => {
     assert.equal(example('udp').mcastAddress, '239.255.1.1')
     assert.equal(example('udp-broadcast').broadcast, true)
     assert.equal(example('udpu-ipv6').family, 6)
   })
 
-  it('in the legacy format can be started', () => {
+  it('include a legacy-format file that can be started', () => {
     const configuration = example('legacy-udpu')
     assert.equal(configuration.legacy, true)
     assert.deepEqual(configuration.refusals, [])
@@ -76,12 +76,12 @@ describe('the example files', () => {
     )
   })
 
-  it('for multicast without a list has a primary component', () => {
+  it('include a multicast file without a member list that selects a primary component', () => {
     const configuration = example('legacy-multicast')
     assert.deepEqual([configuration.refusals, hasPrimaryComponent(sharedStateSetup(configuration))], [[], true])
   })
 
-  it('for knet has two links and security', () => {
+  it('include a knet file with two links and encryption', () => {
     const { refusals, warnings, links, crypto } = example('knet')
     assert.deepEqual([refusals, warnings], [[], []])
     assert.deepEqual(

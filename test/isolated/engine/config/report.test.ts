@@ -37,7 +37,7 @@ function failure(text: string): string {
     .join('\n')
 }
 
-describe('the report for an invalid file', () => {
+describe('the corosync -t report for an invalid file', () => {
   it('starts with the message of the C parser, and adds the column and a correction', () => {
     assert.equal(
       failure(GOOD.replace('1000', '1s')),
@@ -46,7 +46,7 @@ describe('the report for an invalid file', () => {
     )
   })
 
-  it('has the log line of the C daemon, then the location, then the help', () => {
+  it("shows the C daemon's log line, then the location, then the help text", () => {
     assert.equal(
       failure(GOOD.replace('1000', '125')),
       '<error> parse error in config: Not appropriate token or token_retransmits_before_loss_const value set\n' +
@@ -68,10 +68,10 @@ describe('the report for an invalid file', () => {
   })
 })
 
-describe('the report for a valid file', () => {
+describe('the corosync -t report for a valid file', () => {
   const said = (text: string) => successLines(configured(text)).map(({ level, text: line }) => `${level} ${line}`)
 
-  it('states that the engine exits normally', () => {
+  it('ends with the message that the engine is exiting normally', () => {
     assert.deepEqual(said(GOOD), ['notice Corosync Cluster Engine exiting normally'])
   })
 
@@ -101,7 +101,7 @@ describe('the report for a valid file', () => {
   })
 })
 
-describe('the table of effective values', () => {
+describe('the table of effective configuration values', () => {
   const table = effectiveTable(configured(GOOD))
   const row = (key: string) => table.split('\n').find(line => line.trim().startsWith(`${key} `)) ?? ''
 
@@ -161,7 +161,7 @@ describe('the table of effective values', () => {
   })
 })
 
-describe('the test option', () => {
+describe('corosync -t', () => {
   let folder = ''
   let back = ''
   before(() => {
@@ -203,7 +203,7 @@ describe('the test option', () => {
     assert.ok(stderr.includes(`The key file ${key} exists but is not used`), stderr)
   })
 
-  it('shows only the quorum keys that a ring of 1.4 has', () => {
+  it('shows only the quorum keys that apply to a 1.4 ring', () => {
     const totem = 'totem {\nversion: 2\nsecauth: off\ninterface {\nbindnetaddr: 127.0.0.1\nmcastaddr: 239.5.0.1\n}\n}\n'
     const quorum = 'quorum {\nprovider: corosync_votequorum\nexpected_votes: 2\ntwo_node: 1\nlast_man_standing: 1\n}\n'
     const { stdout } = check(totem + quorum, true)
@@ -212,7 +212,7 @@ describe('the test option', () => {
     assert.equal(stdout.match(/last_man_standing|auto_tie_breaker/g)?.length, 1)
   })
 
-  it('prints in the configured format of log lines', { skip: unless('binding') }, () => {
+  it('prints its messages in the configured log format', { skip: unless('binding') }, () => {
     assert.deepEqual(check(GOOD), {
       status: 0,
       stdout: '',
@@ -222,7 +222,7 @@ describe('the test option', () => {
     assert.equal(off.stderr, 'notice  [MAIN  ] Corosync Cluster Engine exiting normally\n')
   })
 
-  it('prints the table with -v', () => {
+  it('prints the table of effective values with -v', () => {
     assert.match(check(GOOD, true).stdout, /totem\.token_retransmit +238 ms +derived/)
   })
 
@@ -245,14 +245,14 @@ describe('the test option', () => {
       assert.equal(votes(PROVIDER, 'expected_votes: 5').expected_votes, '5, corosync.conf:22')
     })
 
-    it('when settings conflict', () => {
+    it('even when quorum settings conflict', () => {
       const shown = votes(PROVIDER, 'two_node: 1', 'auto_tie_breaker: 1')
       assert.equal(shown.two_node, '0, derived: quorum.auto_tie_breaker')
       const refused = votes(PROVIDER, 'two_node: 1', 'device {', 'model: net', '}')
       assert.match(refused.votes ?? '', /^none, derived: configuration error: two_node and quorum device/)
     })
 
-    it('only if votes are counted', () => {
+    it('only if votequorum is in use', () => {
       assert.deepEqual(votes('two_node: 1'), {
         provider: '(none, votes are not counted), default',
         two_node: '1, corosync.conf:21, no effect: needs quorum.provider corosync_votequorum',
@@ -260,7 +260,7 @@ describe('the test option', () => {
     })
   })
 
-  it('exits with the status of the error', () => {
+  it('exits with the status code of the configuration error', () => {
     assert.equal(check(GOOD.replace('1000', 'x')).status, 8)
     assert.equal(check(`${GOOD}logging {\ndebug: x\n}\n`).status, 7)
     const lost = check(GOOD, false, { STATE_DIRECTORY: join(folder, 'missing') })
@@ -290,7 +290,7 @@ describe('the test option', () => {
       check(`${GOOD}quorum {\nprovider: corosync_votequorum\n${lines.join('\n')}\n}\n`)
     const DEVICE = ['device {', 'model: net', '}']
 
-    it('if it would not start, with a correction that works', () => {
+    it('if votequorum would not start, with a correction that works', () => {
       const cases: readonly (readonly [wrong: string[], key: string, corrected: string[]])[] = [
         [['two_node: 1', ...DEVICE], 'quorum.two_node', DEVICE],
         [['last_man_standing: 1', ...DEVICE], 'quorum.last_man_standing', DEVICE],
@@ -321,7 +321,7 @@ describe('the test option', () => {
     })
   })
 
-  it('creates the log file', () => {
+  it('creates the configured log file', () => {
     const log = join(folder, 'new.log')
     assert.equal(check(`${GOOD}logging {\nlogfile: ${log}\n}\n`).status, 0)
     rmSync(log)

@@ -6,8 +6,8 @@ import { MemberRecords } from '../../../../src/engine/services/cpg/records.js'
 
 const name = (text: string) => Buffer.from(text, 'latin1')
 
-describe('the table of groups', () => {
-  it('finds a group by bytes anywhere in a buffer', () => {
+describe('the table of CPG groups', () => {
+  it('finds a group by a name at any offset in a buffer', () => {
     const table = new GroupTable()
     const group = table.obtain(name('orders'))
     const buffer = name('xxordersyy')
@@ -16,7 +16,7 @@ describe('the table of groups', () => {
     assert.equal(table.obtain(name('orders')), group)
   })
 
-  it('keeps its own copy of the name', () => {
+  it('keeps its own copy of each group name', () => {
     const table = new GroupTable()
     const bytes = name('orders')
     const group = table.obtain(bytes)
@@ -42,7 +42,7 @@ describe('the table of groups', () => {
     }
   })
 
-  it('forgets a group only when nothing refers to it', () => {
+  it('removes a group only when nothing refers to it', () => {
     const table = new GroupTable()
     const records = new MemberRecords()
     const group = table.obtain(name('g'))
@@ -60,8 +60,8 @@ describe('the table of groups', () => {
   })
 })
 
-describe('names of groups', () => {
-  it('are ordered by bytes, the shorter first', () => {
+describe('CPG group names', () => {
+  it('are ordered bytewise, with the shorter name first', () => {
     const sorted = ['b', '\xff', 'a', '', 'aa', 'a\0', 'B'].map(name).sort(compareNames)
     assert.deepEqual(
       sorted.map(bytes => bytes.toString('latin1')),
@@ -70,8 +70,8 @@ describe('names of groups', () => {
   })
 })
 
-describe('member records', () => {
-  it('are sorted by node, then by process, then by arrival', () => {
+describe('CPG member records', () => {
+  it('are sorted by node id, then by process id, then by join order', () => {
     const table = new GroupTable()
     const records = new MemberRecords()
     const [g, h] = [table.obtain(name('g')), table.obtain(name('h'))]
@@ -102,7 +102,7 @@ describe('member records', () => {
   })
 })
 
-describe('the listing of members', () => {
+describe('the listing of CPG members', () => {
   const entry = (group: string, nodeId: number, pid: number) => ({ group: name(group), nodeId, pid })
   const records = [entry('alpha', 1, 2), entry('alpha', 1, 3), entry('beta', 1, 4), entry('alpha', 2, 1)]
   const list = (type: 1 | 2 | 3, group?: string) =>
@@ -110,11 +110,11 @@ describe('the listing of members', () => {
       ({ group, nodeId, pid }) => `${Buffer.from(group)} ${nodeId}:${pid}`,
     )
 
-  it('has the newest group first, and in each its first member, then the others backwards', () => {
+  it('puts the newest group first, and in each group the first member, then the rest in reverse order', () => {
     assert.deepEqual(list(CpgIteration.ALL), ['beta 1:4', 'alpha 1:2', 'alpha 2:1', 'alpha 1:3'])
   })
 
-  it('can be limited to names, or to one group', () => {
+  it('can be limited to group names, or to one group', () => {
     assert.deepEqual(list(CpgIteration.NAME_ONLY), ['beta 0:0', 'alpha 0:0'])
     assert.deepEqual(list(CpgIteration.ONE_GROUP, 'beta'), ['beta 1:4'])
     assert.deepEqual(list(CpgIteration.ONE_GROUP), [])

@@ -47,7 +47,7 @@ function timeUntilUsed(net: KnetNet, link: number, isRepeat = false): number {
 const logged = (net: KnetNet, text: string) => net.log.filter(line => line.startsWith('1 ') && line.includes(text))
 const pings = (net: KnetNet) => net.sent.filter(({ from, bytes }) => from === 1 && bytes[1] === KnetType.ping).length
 
-describe('the only link to a peer', () => {
+describe('the only knet link to a peer', () => {
   it('stays up and keeps its MTU with 40 % loss in each direction', () => {
     const net = connected(1)
     lose(net, () => 0.4)
@@ -55,7 +55,7 @@ describe('the only link to a peer', () => {
     assert.deepEqual(net.log, [])
   })
 
-  it('goes down at both ends after a one-way cut, and then gets only routine pings', () => {
+  it('goes down at both ends after a one-way failure, and then gets only routine pings', () => {
     const net = connected(1)
     net.pass = ({ from }) => from === 1
     net.run(TIMERS.pingTimeoutMs)
@@ -67,7 +67,7 @@ describe('the only link to a peer', () => {
   })
 })
 
-describe('clean links', () => {
+describe('knet links without packet loss', () => {
   it('get only routine pings, even if one is much slower', () => {
     const net = connected(2)
     net.delayMs = ({ link }) => 40 * link
@@ -84,7 +84,7 @@ describe('clean links', () => {
     assert.deepEqual(net.lengthsAt(2), [70, 70])
   })
 
-  it('are not avoided when the peer pauses', () => {
+  it('are not marked as degraded when the peer pauses', () => {
     const net = connected(2)
     net.delayMs = ({ to, link }) => (to === 2 ? Math.max(0, 800 - link - (net.now % 1000)) : 0)
     for (let i = 0; i < 200; i++) {
@@ -95,7 +95,7 @@ describe('clean links', () => {
   })
 })
 
-describe('a lossy link', () => {
+describe('a lossy knet link', () => {
   for (const mode of ['passive', 'rr'] as const) {
     for (const rate of [0.02, 0.05, 0.3]) {
       it(`is left within seconds: ${mode}, ${100 * rate} % in one direction`, () => {
@@ -135,7 +135,7 @@ describe('a lossy link', () => {
   })
 
   for (const rate of [0.3, 1]) {
-    it(`is used again if the other link loses ${100 * rate} %`, () => {
+    it(`is used again if the other link loses ${100 * rate} % of its packets`, () => {
       const net = connected(2)
       lose(net, ({ link }) => (link === 0 ? 0.03 : 0))
       timeUntilUsed(net, 1, true)
@@ -155,7 +155,7 @@ describe('a lossy link', () => {
   })
 })
 
-describe('a link that stops answering', () => {
+describe('a knet link that stops answering pings', () => {
   function cut(): KnetNet {
     const net = connected(2)
     net.pass = ({ link, from }) => link !== 0 || from !== 1
@@ -179,7 +179,7 @@ describe('a link that stops answering', () => {
   })
 })
 
-describe('a link with bulk traffic', () => {
+describe('a knet link with bulk traffic', () => {
   /** Node 1 floods node 2. `loss` and `queueMs` apply to whichever link carries the flood. */
   function flood(net: KnetNet, ms: number, loss: number, queueMs: number, cableLoss = 0): void {
     let loaded = 0
@@ -213,14 +213,14 @@ describe('a link with bulk traffic', () => {
     )
   })
 
-  it('is left if its cable loses packets', () => {
+  it('is avoided if it loses packets without congestion', () => {
     const net = connected(2)
     flood(net, 10_000, 0, 0, 0.05)
     assert.deepEqual(linksUsed(net), [1])
   })
 })
 
-describe('a failed peer beside a libknet node', () => {
+describe('a restarted knet peer in a cluster with a libknet node', () => {
   it('is reached no sooner than by libknet, whatever it sends', () => {
     const net = connected(1, 'passive', 3)
     net.pass = ({ from, to, bytes }) => {
@@ -244,7 +244,7 @@ describe('a failed peer beside a libknet node', () => {
   })
 })
 
-describe('a peer in a crash loop', () => {
+describe('a knet peer in a crash loop', () => {
   /** Restarts node 2, and returns whether it exchanges data with nodes 1 and 3 after `ms`. */
   function reconnects(earlier: number, ms: number, before?: (net: KnetNet) => void): boolean[] {
     const net = connected(1, 'passive', 3)
@@ -281,7 +281,7 @@ describe('a peer in a crash loop', () => {
     assert.ok(reconnects(2, 500, net => net.restart(3).setPeers(net.now, []))[0])
   })
 
-  it('would be reached by libknet two rounded intervals after its first pong', () => {
+  it('is predicted to be up for libknet two rounded ping intervals after its first pong', () => {
     const net = connected(2)
     net.stop(2)
     net.run(5000)

@@ -65,7 +65,7 @@ describe('the detected memory limit under cgroup v1', () => {
     assert.equal(limitOf('5:pids:/x\n4:cpu,memory:/a/b\n0::/x', v1() + v2('/', `${TOP}/unified`), files), 600)
   })
 
-  it('is read at the mount point of a container, and includes its hidden ancestors', () => {
+  it("is read at a container's mount point, and includes limits of ancestors outside the container", () => {
     const files = { 'memory/memory.limit_in_bytes': 600, 'memory/docker/memory.limit_in_bytes': 1 }
     assert.equal(limitOf('4:memory:/docker/c1', v1('/docker/c1'), files), 600)
     const stat = { 'memory/memory.stat': 'rss 4\nhierarchical_memory_limit 500\nhierarchical_memsw_limit 900' }

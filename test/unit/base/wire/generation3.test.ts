@@ -366,7 +366,7 @@ function record<T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<
   return fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>
 }
 
-describe('the corosync 3.x codec round-trips random', () => {
+describe('the corosync 3.x codec', () => {
   const u32 = fc.integer({ min: 0, max: 0xffffffff })
   const s32 = fc.integer({ min: -0x80000000, max: 0x7fffffff })
   const node = fc.integer({ min: 1, max: 0xffffffff })
@@ -399,7 +399,7 @@ describe('the corosync 3.x codec round-trips random', () => {
     }
   }
 
-  it('tokens', () => {
+  it('round-trips random tokens', () => {
     const requests = fc.array(record({ ring, seq: u32 }), { maxLength: RETRANSMIT_ENTRIES_MAX })
     const fields = record({
       ...sender,
@@ -426,7 +426,7 @@ describe('the corosync 3.x codec round-trips random', () => {
     )
   })
 
-  it('multicast headers', () => {
+  it('round-trips random multicast headers', () => {
     const mcast = record({
       encapsulated: fc.constantFrom(1, 2),
       ...sender,
@@ -445,7 +445,7 @@ describe('the corosync 3.x codec round-trips random', () => {
     )
   })
 
-  it('merge detect messages', () => {
+  it('round-trips random merge detect messages', () => {
     const probe = fc.constantFrom(undefined, ...Object.values(Probe))
     const values = fc.option(fc.array(node, { minLength: 1 }), { nil: undefined })
     fc.assert(
@@ -472,7 +472,7 @@ describe('the corosync 3.x codec round-trips random', () => {
     )
   })
 
-  it('join and leave messages', () => {
+  it('round-trips random join and leave messages', () => {
     const list = fc.array(node, { maxLength: PROCESSOR_COUNT_MAX })
     const join = record({
       ...sender,
@@ -492,7 +492,7 @@ describe('the corosync 3.x codec round-trips random', () => {
     )
   })
 
-  it('commit tokens', () => {
+  it('round-trips random commit tokens', () => {
     const entry = record({ ring, aru: u32, highDelivered: u32, receivedFlag: u32 })
     const token = record({
       ...sender,
@@ -517,7 +517,7 @@ describe('the corosync 3.x codec round-trips random', () => {
     )
   })
 
-  it('token hold cancel messages', () => {
+  it('round-trips random token hold cancel messages', () => {
     fc.assert(
       fc.property(record({ ...sender, ring }), off, wire, (c, at, w) => {
         const write = (buf: Uint8Array, o: number) => w.writeTokenHoldCancel(c, buf, o)

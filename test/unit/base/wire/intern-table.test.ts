@@ -23,7 +23,7 @@ describe('the intern table for byte strings', () => {
     assert.deepEqual(names.get(ids[3]!)?.key, key(256))
   })
 
-  it('keeps a copy of the bytes', () => {
+  it("stores its own copy of the caller's bytes", () => {
     const names = table()
     const bytes = key(5)
     const { id } = names.intern(bytes)!

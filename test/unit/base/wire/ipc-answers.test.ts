@@ -98,7 +98,7 @@ function answer(read: (buf: Uint8Array) => unknown): Reader['read'] {
 
 const READERS: readonly Reader[] = [
   {
-    name: 'members of a group',
+    name: 'a CPG membership response',
     written: written(cpg.MEMBERSHIP_LENGTH, buf => {
       cpg.writeMembership(members, buf)
       return undefined
@@ -107,7 +107,7 @@ const READERS: readonly Reader[] = [
     value: members,
   },
   {
-    name: 'a step of an iteration over groups',
+    name: 'a CPG iteration entry',
     written: written(cpg.NEXT_LENGTH, buf => {
       cpg.writeIterationEntry({ group, nodeId: 5, pid: 50 }, buf)
       return undefined
@@ -116,31 +116,31 @@ const READERS: readonly Reader[] = [
     value: { group, nodeId: 5, pid: 50 },
   },
   {
-    name: 'a change of a group',
+    name: 'a CPG membership event',
     written: cpg.membershipEvent(group, members, left, joined),
     read: cpg.readMembershipEvent,
     value: { group, members, left, joined },
   },
   {
-    name: 'a ring under groups',
+    name: 'a CPG ring event',
     written: cpg.ringEvent(ring.nodeId, ring.seq, [1, 2, 3]),
     read: cpg.readRingEvent,
     value: { ring, members: [1, 2, 3] },
   },
   {
-    name: 'a message',
+    name: 'a CPG message',
     written: deliver(),
     read: (buf, off, len) => readDelivery(buf, off, len, false),
     value: { nodeId: 7, pid: 70, type: 0, total: 3, data: [9, 8, 7] },
   },
   {
-    name: 'a piece of a message',
+    name: 'a CPG message fragment',
     written: partial(),
     read: (buf, off, len) => readDelivery(buf, off, len, true),
     value: { nodeId: 7, pid: 70, type: 1, total: 1000, data: [9, 8] },
   },
   {
-    name: 'a value of the map',
+    name: 'a cmap value',
     written: written(cmap.CMAP_GET_VALUE + 4, buf => {
       const length = cmap.writeCmapGetAnswer(buf, 0, OK, cmap.CmapType.u32, 4, 4)
       buf.set([1, 0, 0, 0], cmap.CMAP_GET_VALUE)
@@ -150,19 +150,19 @@ const READERS: readonly Reader[] = [
     value: { type: 6, length: 4, bytes: Uint8Array.of(1, 0, 0, 0) },
   },
   {
-    name: 'a handle of the map',
+    name: 'a cmap handle',
     written: written(100, buf => cmap.writeCmapHandleAnswer(buf, 0, cmap.CmapRequest.trackAdd, OK, 0x0102)),
     read: answer(cmap.readCmapHandleAnswer),
     value: Uint8Array.of(2, 1, 0, 0, 0, 0, 0, 0),
   },
   {
-    name: 'a step of an iteration over the map',
+    name: 'a cmap iteration entry',
     written: written(500, buf => cmap.writeCmapIterNextAnswer(buf, 0, OK, 'totem.token', cmap.CmapType.u32, 4)),
     read: answer(cmap.readCmapIterNextAnswer),
     value: { key: 'totem.token', type: 6, length: 4 },
   },
   {
-    name: 'a change in the map',
+    name: 'a cmap change event',
     written: written(500, buf => {
       cmap.writeCmapNotify(buf, 0, instance, 'totem.token', 2, cmap.CmapType.u16, 2, cmap.CmapType.u8, 1)
       buf.set([7, 0, 6], cmap.CMAP_NOTIFY_LENGTH)
@@ -178,19 +178,19 @@ const READERS: readonly Reader[] = [
     },
   },
   {
-    name: 'a decision about quorum, model 0',
+    name: 'a quorum notification, model 0',
     written: written(500, buf => quorum.writeQuorumNotification({ quorate: true, ring, members: [1, 2] }, OK, buf)),
     read: quorum.readQuorumNotification,
     value: { quorate: true, ring: { ...ring, nodeId: 0 }, members: [1, 2] },
   },
   {
-    name: 'a decision about quorum',
+    name: 'a quorum notification',
     written: written(500, buf => quorum.writeQuorumV1Quorum({ quorate: false, ring, members: [1, 2] }, OK, buf)),
     read: quorum.readQuorumV1Quorum,
     value: { quorate: false, ring, members: [1, 2] },
   },
   {
-    name: 'a membership',
+    name: 'a quorum node list notification',
     written: written(500, buf =>
       quorum.writeQuorumV1NodeList({ ring, members: [1, 2], joined: [2], left: [3, 4] }, OK, buf),
     ),
@@ -198,13 +198,13 @@ const READERS: readonly Reader[] = [
     value: { ring, members: [1, 2], joined: [2], left: [3, 4] },
   },
   {
-    name: 'votes of a node',
+    name: 'the votes of a node',
     written: written(500, buf => votequorum.writeVotequorumInfo(OK, info, buf)),
     read: answer(votequorum.readVotequorumInfo),
     value: info,
   },
   {
-    name: 'a decision about votes',
+    name: 'a votequorum quorum notification',
     written: written(500, buf =>
       votequorum.writeVotequorumQuorum(
         true,
@@ -227,19 +227,19 @@ const READERS: readonly Reader[] = [
     },
   },
   {
-    name: 'expected votes',
+    name: 'an expected votes notification',
     written: written(500, buf => votequorum.writeVotequorumExpected(9, context, OK, buf)),
     read: votequorum.readVotequorumExpected,
     value: 9,
   },
   {
-    name: 'voters',
+    name: 'a votequorum node list notification',
     written: written(500, buf => votequorum.writeVotequorumNodeList(ring, [1, 2, 3], context, OK, buf)),
     read: votequorum.readVotequorumNodeList,
     value: { ring, members: [1, 2, 3] },
   },
   {
-    name: 'the state of links',
+    name: 'a ring status response',
     written: written(cfg.CFG_RING_STATUS_LENGTH, buf => {
       cfg.writeRingStatus([{ name: '0 10.0.0.1', status: 'n33' }], OK, buf, 0)
       return undefined
@@ -248,7 +248,7 @@ const READERS: readonly Reader[] = [
     value: [{ name: '0 10.0.0.1', status: 'n33' }],
   },
   {
-    name: 'addresses of a node',
+    name: 'a node address response',
     written: written(cfg.CFG_ADDRESSES_LENGTH_MAX, buf =>
       cfg.writeNodeAddresses([Uint8Array.of(10, 0, 0, 1), Uint8Array.of(10, 0, 1, 1)], OK, buf, 0),
     ),
@@ -256,7 +256,7 @@ const READERS: readonly Reader[] = [
     value: [Uint8Array.of(10, 0, 0, 1), Uint8Array.of(10, 0, 1, 1)],
   },
   {
-    name: 'the state of a node',
+    name: 'a node status response',
     written: written(cfg.CFG_NODE_STATUS_LENGTH, buf => cfg.writeNodeStatus(2, nodeStatus, OK, buf, 0)),
     read: answer(cfg.readNodeStatus),
     value: nodeStatus,

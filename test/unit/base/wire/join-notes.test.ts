@@ -74,7 +74,7 @@ describe('the extension fields of a join message', () => {
   })
 })
 
-describe('a probe message', () => {
+describe('a membership probe message', () => {
   it('differs from a merge detect message in one byte that a C daemon does not read', () => {
     const wire = createGeneration3()
     const message = { ...createMergeDetect(), nodeId: 1, systemFrom: 1, ring: { rep: 1, seq: 8 } }

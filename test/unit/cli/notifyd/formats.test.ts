@@ -141,6 +141,6 @@ describe('the SNMP manager address of corosync-notifyd', () => {
   for (const [text, host, port] of forms) it(text, () => assert.deepEqual(readManager(text), { host, port }))
 
   for (const text of ['', 'two words', 'tcp:10.0.0.1', '10.0.0.1:0', '10.0.0.1:65536', '10.0.0.1:snmp']) {
-    it(`cannot be '${text}'`, () => assert.equal(readManager(text), undefined))
+    it(`is rejected if it is '${text}'`, () => assert.equal(readManager(text), undefined))
   }
 })

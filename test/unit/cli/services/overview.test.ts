@@ -114,7 +114,7 @@ describe('the overview of the coordination services', { timeout: 300_000 }, () =
     await run(a.close())
   })
 
-  it('does not start an unused service', async t => {
+  it('does not start an unused service just to list it', async t => {
     const { list, program } = await threeHosts(t)
     const cluster = program(1)
     const { mock } = t.mock.method(cluster.context, 'feature')

@@ -22,13 +22,13 @@ function history(lists: readonly (readonly HostInterface[])[], choice = new Addr
   })
 }
 
-describe('the address of a running ring', () => {
-  it('stays while the host has it, even if a better match appears', () => {
+describe('the local address that a running ring binds to', () => {
+  it('is kept while the host has it, even if a better match appears', () => {
     const lists = [[at(2)], [at(1), lease(3), at(5), at(2)]]
     assert.deepEqual(history(lists, new AddressChoice('10.0.0.5')), ['2', '2'])
   })
 
-  it('is replaced by one that comes after it has gone, or at the same time', () => {
+  it('is replaced by an address that is added after, or at the same time as, its removal', () => {
     assert.deepEqual(history([[at(2)], [], [at(2)], [], [at(12)], [at(2)]]), ['2', '', '2', '', '12', '2'])
     assert.deepEqual(history([[alias(2), other('10.9.0.1')], [alias(12)]]), ['2', '12'])
   })
@@ -38,7 +38,7 @@ describe('the address of a running ring', () => {
     assert.deepEqual(history(lists), ['2', 'additional', '', 'additional', '12'])
   })
 
-  it('is not one that came just before it went, between two lists', () => {
+  it('never moves to an address that was added just before the old one was removed', () => {
     const choice = new AddressChoice('10.0.0.0')
     choice.update([at(2)])
     choice.changed('10.0.0.100', true)
@@ -47,7 +47,7 @@ describe('the address of a running ring', () => {
     assert.deepEqual(history([[at(100), at(12)]], choice), ['12'])
   })
 
-  it('is never a /32, an alias, or an address of another interface', () => {
+  it('never moves to a /32, an alias, or an address of another interface', () => {
     const floating = [at(100, { prefix: 32 }), alias(101), at(102, { name: 'vrrp.51' })]
     assert.deepEqual(history([[at(2)], floating]), ['2', 'label,interface'])
   })
@@ -59,39 +59,39 @@ describe('the address of a running ring', () => {
     assert.deepEqual(history([[at(2)], [managed(100)], [at(100)]]), ['2', 'short-lived', 'additional'])
   })
 
-  it('is a lease after a lease, even if the two overlap', () => {
+  it('moves from a DHCP lease only to another lease, even if the two overlap', () => {
     const lists = [[lease(2)], [managed(2), lease(12)], [lease(12)], [at(100)], [at(100), lease(13)]]
     assert.deepEqual(history(lists), ['2', '2', '12', 'no lease', '13'])
   })
 
-  it('is in the member list with udpu', () => {
+  it('moves only to an address in the member list with udpu', () => {
     const choice = new AddressChoice('10.0.0.0')
     choice.members = ['10.0.0.2', '10.0.0.3']
     assert.deepEqual(history([[at(2)], [at(12)], [at(12), at(3)]], choice), ['2', 'unlisted', '3'])
   })
 
-  it('is only the configured one with IPv6', () => {
+  it('is always exactly the configured address with IPv6', () => {
     const v6 = (address: string) => at(0, { family: 6, address, prefix: 64, lifetimeSeconds: 3600 })
     const lists = [[v6('fd00::9')], [v6('fd00::9'), v6('fd00::2')], [v6('fd00::9')]]
     assert.deepEqual(history(lists, new AddressChoice('fd00::2')), ['', 'fd00::2', ''])
   })
 })
 
-describe('the first address of a ring', () => {
+describe('the local address that a ring first binds to', () => {
   const afterUseOf2 = () => new AddressChoice('10.0.0.0', address => address === '10.0.0.2')
 
-  it('is not a floating one that came earlier', () => {
+  it('is not a floating address, even if that address appeared first', () => {
     const lists = [[], [alias(100), managed(101), other('169.254.3.3')], [at(101)], [alias(100), at(101), at(2)]]
     assert.deepEqual(history(lists), ['', 'label,short-lived', 'short-lived', '2'])
   })
 
-  it('is an alias that is configured, was used before, or adds a network to its interface', () => {
+  it('may be an alias that is configured, was used before, or adds a network to its interface', () => {
     assert.deepEqual(history([[at(1), alias(2)]], new AddressChoice('10.0.0.2')), ['2'])
     assert.deepEqual(history([[other('10.9.0.1'), alias(2)]]), ['2'])
     assert.deepEqual(history([[alias(100), alias(2)]], afterUseOf2()), ['2'])
   })
 
-  it('is the one that was used before, even behind another', () => {
+  it('is the previously used address, even if another address is listed first', () => {
     assert.deepEqual(history([[at(100), at(2)]], afterUseOf2()), ['2'])
   })
 })

@@ -30,7 +30,7 @@ function valid(text: string) {
   return result.configuration
 }
 
-describe('a file of corosync 2.x', () => {
+describe('the advice to add "wire: 2.4" to a corosync 2.x configuration', () => {
   const twoRings = node(1, 'ring1_addr: 10.5.1.1\n') + node(2, 'ring1_addr: 10.5.1.2\n')
   const files: [setting: string, isAccepted: boolean, text: string][] = [
     ['rrp_mode', true, listed('transport: udpu\nrrp_mode: none')],
@@ -49,7 +49,7 @@ describe('a file of corosync 2.x', () => {
     ['nodes without nodeid', false, listed('', '', 'node {\nring0_addr: 10.5.0.1\n}\n')],
   ]
   for (const [setting, isAccepted, text] of files) {
-    it(`with ${setting} is ${isAccepted ? 'accepted' : 'refused'} with advice that works`, () => {
+    it(`is shown for a file with ${setting}, which is ${isAccepted ? 'accepted' : 'refused'}, and fixes it`, () => {
       assert.equal(load(text).ok, isAccepted)
       const lead = isAccepted ? ' If' : '\n    help: if'
       const advice = `1.x or 2.x (${setting}).${lead} the other nodes run corosync 2, add "wire: 2.4"`
@@ -60,7 +60,7 @@ describe('a file of corosync 2.x', () => {
     })
   }
 
-  it('gets the advice at every stage that refuses it', () => {
+  it('is shown whichever validation stage rejects the file', () => {
     for (const text of [
       listed('crypto_cipher: 3des\ncrypto_hash: md5'),
       listed('threads: 0\ntoken: soon'),
@@ -72,22 +72,22 @@ describe('a file of corosync 2.x', () => {
     }
   })
 
-  it('is not assumed if the file names knet or its protocol, or has no old setting', () => {
+  it('is omitted if the file sets knet or wire explicitly, or has no legacy setting', () => {
     for (const totem of ['', 'transport: udpu\nsecauth: off', 'transport: knet\nthreads: 0', 'wire: 3\nthreads: 0']) {
       assert.deepEqual(valid(listed(totem)).warnings, [])
     }
   })
 
-  it('keeps the help of an error that the protocol does not cause', () => {
+  it('does not replace the help text of an unrelated error', () => {
     assert.match(output(listed('threads: 0\ntoken: soon')), /note: .*"wire: 2\.4".*\n +help: use a whole number/)
   })
 
-  it('leads with the protocol even if the key file is missing', () => {
+  it('comes first even if the key file is missing too', () => {
     const result = loadText(listed('transport: udpu\nsecauth: on'), host)
     assert.match(result.ok ? '' : result.problems[0]!.help, /^if the other nodes run corosync 2, add "wire: 2\.4"/)
   })
 
-  it('is not assumed for a forgotten or misspelled nodeid, or another word for off', () => {
+  it('is not triggered by a missing or misspelled nodeid, or by "secauth: false"', () => {
     const without = 'node {\nring0_addr: 10.5.0.1\n}\n'
     for (const text of [
       listed('', '', node(1).replace('nodeid', 'node_id')),
@@ -99,7 +99,7 @@ describe('a file of corosync 2.x', () => {
     }
   })
 
-  it('has rings by ringnumber beside a nodelist, and a multicast ring needs no listed addresses', () => {
+  it('works for multicast rings that are numbered by ringnumber and have no addresses in the nodelist', () => {
     const ring = (n: number, network: string) =>
       `interface {\nringnumber: ${n}\nbindnetaddr: ${network}\nmcastaddr: 239.5.${n}.1\nmcastport: 600${n}\n}\n`
     const file = (network: string) => listed(`wire: 2.4\nrrp_mode: passive\n${ring(0, '10.5.0.0')}${ring(1, network)}`)
@@ -116,16 +116,16 @@ describe('a file of corosync 2.x', () => {
   })
 })
 
-describe('a key that is unknown in its section', () => {
+describe('a corosync.conf key that is unknown in its section', () => {
   const warnings = (text: string) => valid(text).warnings.map(({ message }) => message)
 
-  it('keeps the number of its link in the suggestion', () => {
+  it('gets a spelling suggestion that keeps its link number', () => {
     for (const [key, link] of Object.entries({ ring1_adr: 1, ring_1_addr: 1, ring2addr: 2, ring_addr: 0 })) {
       assert.ok(output(listed('', '', node(1, `${key}: 10.5.1.1\n`))).includes(`nodelist.node.ring${link}_addr?`), key)
     }
   })
 
-  it('is accepted with a warning that names the right section', () => {
+  it('is accepted with a warning that names the section where it belongs', () => {
     const cases: [text: string, warning: string][] = [
       [listed('two_node: 1'), 'totem.two_node is ignored: two_node belongs in the quorum section.'],
       [listed('wait_for_all: 1'), 'in the quorum section'],
@@ -145,7 +145,7 @@ describe('a key that is unknown in its section', () => {
   })
 })
 
-describe('an address with extra text', () => {
+describe('a configured address with extra text, such as a port or prefix length,', () => {
   const places: [name: string, file: (address: string) => string][] = [
     ['ring0_addr of this node', address => listed('', '', `node {\nring0_addr: ${address}\nnodeid: 1\n}\n`)],
     ['ring1_addr of another node', address => listed('', '', node(1) + node(2, `ring1_addr: ${address}\n`))],
@@ -168,7 +168,7 @@ describe('an address with extra text', () => {
     ['fd05:0:0:0:0:0:0:1:5405', 'remove the port ":5405", and write fd05:0:0:0:0:0:0:1'],
   ] as const
   for (const [name, file] of places) {
-    it(`is corrected in ${name}`, () => {
+    it(`gets a suggested correction in ${name}`, () => {
       for (const [address, correction] of corrections) {
         assert.ok(output(file(address)).includes(correction), output(file(address)))
       }
@@ -185,7 +185,7 @@ describe('an address with extra text', () => {
   })
 })
 
-describe('the table of -t -v', () => {
+describe('the table of effective settings from corosync -t -v', () => {
   const rows = (text: string, key: string) =>
     effectiveTable(valid(text))
       .split('\n')
@@ -235,7 +235,7 @@ describe('the table of -t -v', () => {
     ],
   ]
   for (const [key, reason, without, withEffect] of cases) {
-    it(`says once that ${key} has no effect: ${reason}`, () => {
+    it(`notes once that ${key} has no effect: ${reason}`, () => {
       const [row, ...others] = rows(without, key)
       assert.match(row ?? '', new RegExp(`corosync\\.conf:\\d+, no effect: ${reason}$`))
       assert.deepEqual(others, [])
@@ -243,25 +243,25 @@ describe('the table of -t -v', () => {
     })
   }
 
-  it('shows an ignored bindnetaddr as it is written, and never an unused key', () => {
+  it('shows an ignored bindnetaddr as written, and never reveals an unused encryption key', () => {
     const table = effectiveTable(valid(listed('key: open sesame\ninterface {\nbindnetaddr: 10.5.0.0\n}')))
     assert.match(table, /bindnetaddr +10\.5\.0\.0 .*no effect: the nodelist is used/)
     assert.match(table, /totem\.key +\(not shown\) .*no effect/)
   })
 
-  it('does not mark keys that other programs read', () => {
+  it('does not mark keys that other programs read as having no effect', () => {
     const text = listed('', 'logging {\nlogging_daemon {\nname: qdevice\ndebug: on\n}\n}', node(1, 'rack: 4\n'))
     assert.doesNotMatch(effectiveTable(valid(text)), /no effect/)
   })
 
-  it('has amf.mode once', () => {
+  it('lists amf.mode exactly once', () => {
     for (const mode of ['enabled', 'disabled']) {
       assert.equal(rows(listed('', `amf {\nmode: ${mode}\n}`), 'amf.mode').length, 1)
     }
   })
 })
 
-it('says which failures a multicast file survives, and names vsftype', () => {
+it('corosync -t explains how a multicast cluster behaves in a partition, and suggests vsftype', () => {
   assert.match(output(unlisted(MULTICAST)), /both sides of a partition can continue.*set "vsftype: ykd"/)
   assert.match(output(unlisted(MULTICAST, 'vsftype: ykd')), /only in the primary component. It survives a partition/)
   assert.doesNotMatch(output(unlisted(MULTICAST, 'vsftype: ykd')), /both sides/)

@@ -46,8 +46,8 @@ function load(text: string, files: Readonly<Record<string, string | Uint8Array>>
   return { availability, warnings: warnings.map(({ message }) => message) }
 }
 
-describe('the availability manager in corosync.conf', () => {
-  it('is off unless the file enables it', () => {
+describe("loading the availability manager's configuration", () => {
+  it('leaves the manager off unless corosync.conf enables it', () => {
     assert.equal(load(MAIN, {}).availability, undefined)
     assert.equal(load(`${MAIN}amf {\nmode: disabled\n}\n`, {}).availability, undefined)
     const { availability, warnings } = load(`${MAIN}amf {\nmode: on\n}\n`, {})
@@ -55,7 +55,7 @@ describe('the availability manager in corosync.conf', () => {
     assert.match(warnings.join(), /amf\.mode: "on" is ignored, because only enabled and disabled are recognised/)
   })
 
-  it('finds its applications where a variable says, or in the usual places', () => {
+  it('finds amf.conf through an environment variable, or at the default paths', () => {
     const path = (environment: Record<string, string>, there = '') =>
       amfFilePath({
         environment,
@@ -70,7 +70,7 @@ describe('the availability manager in corosync.conf', () => {
     assert.equal(path({}), '/etc/corosync/amf.conf')
   })
 
-  it('says what happens when one of two nodes is lost', () => {
+  it('warns what happens when one node of a two-node cluster fails', () => {
     const told = (quorum: string, more = '') => {
       const two = ENABLED.replace(/node {\nring0_addr: 203.0.113.3[^}]*}\n/, '')
       const service = `service = s {\nnodes = alpha beta\ncomponent = c {\nrun = /a\n}\n}\n${more}`
@@ -106,7 +106,7 @@ describe('the availability manager in corosync.conf', () => {
     assert.equal(advice('', MAIN), undefined)
   })
 
-  it('reads that file as editors save it', () => {
+  it('accepts an amf.conf with a byte order mark, other line endings or UTF-16', () => {
     const saved = [
       MODEL,
       MODEL.trimEnd(),
@@ -121,7 +121,7 @@ describe('the availability manager in corosync.conf', () => {
     }
   })
 
-  it('says where that file is wrong, and starts the node all the same', () => {
+  it('reports the location of an error in amf.conf, and still lets the node start', () => {
     const { availability } = load(ENABLED, { '/etc/corosync/amf.conf': MODEL.replace('ClmNode', 'ClNode') })
     assert.deepEqual(
       amfProblemLines(availability).map(({ text }) => text),
@@ -136,13 +136,13 @@ describe('the availability manager in corosync.conf', () => {
     assert.match(amfProblemLines(missing.availability)[0]!.text, /Can't read file \/x\/amf\.conf: No such file/)
   })
 
-  it('takes the applications of others, if it has none', () => {
+  it('notes that a node without amf.conf runs the applications that other nodes define', () => {
     const { availability, warnings } = load(ENABLED, {})
     assert.deepEqual(availability?.problems, [])
     assert.match(warnings.join(), /has no \/etc\/corosync\/amf\.conf: it runs the applications that other nodes define/)
   })
 
-  it('warns of nodes that the nodelist does not have', () => {
+  it('warns if amf.conf names a node that is not in the nodelist', () => {
     const { warnings } = load(ENABLED, { '/etc/corosync/amf.conf': MODEL.replace('alpha', 'delta') })
     assert.match(
       warnings.join(),

@@ -61,7 +61,7 @@ const OWN_WORDING: Readonly<Record<string, string>> = {
     'Value of key "totem.config_version" is expected to be unsigned integer, but "1a" was given',
 }
 
-describe('the cases of corosync 3.1.7', () => {
+describe('the configuration parser matches the recorded result of corosync 3.1.7 for the case', () => {
   for (const expected of readJson<Case>('expected.json')) {
     it(expected.id, () => {
       const path = join(DATA, 'cases', expected.id, 'corosync.conf')
@@ -93,7 +93,7 @@ const LEGACY_WORDING: Readonly<Record<string, string>> = {
   'l-brace-next-line': 'Line is not opening or closing section or key value',
 }
 
-describe('the cases of corosync 1.4.10', () => {
+describe('for the recorded configuration cases of corosync 1.4.10, the parser', () => {
   for (const expected of readJson<LegacyCase>('expected-legacy.json')) {
     it(expected.id, () => {
       const path = join(DATA, 'legacy-cases', expected.id, 'corosync.conf')
@@ -115,7 +115,7 @@ describe('the cases of corosync 1.4.10', () => {
     })
   }
 
-  it('names secauth where the key is missing', () => {
+  it('names totem.secauth in the error if the key file is missing', () => {
     const result = load(join(DATA, 'legacy-cases', 'l-secauth-no-key', 'corosync.conf'), {
       COROSYNC_TOTEM_AUTHKEY_FILE: '/nonexistent/authkey',
     })
@@ -132,7 +132,7 @@ const OF_SERVICES =
 /** Keys that exist only since corosync 3.1.10. */
 const OF_LATER_RELEASES = /^runtime\.config\.totem\.interface\.\d\.mcastport /
 
-describe('the maps of a running corosync 3.1.7', () => {
+describe('the loaded configuration matches the cmap dump of a running corosync 3.1.7 for the case', () => {
   for (const id of readdirSync(join(DATA, 'dumps'))) {
     it(id, () => {
       const result = load(join(DATA, 'dumps', id, 'corosync.conf'))

@@ -14,23 +14,23 @@ function reader(files: Record<string, Uint8Array | string>) {
   }
 }
 
-describe('the main file', () => {
+describe('the main configuration file', () => {
   const [usual, old, content] = ['/etc/corosync/corosync.conf', '/etc/ais/corosync.conf', new Uint8Array()]
 
-  it('is in /etc/ais only if it exists nowhere else', () => {
+  it('is taken from /etc/ais only if it does not exist in /etc/corosync', () => {
     assert.equal(mainFilePath(undefined, {}, reader({ [old]: content })), old)
     assert.equal(mainFilePath(undefined, {}, reader({ [old]: content, [usual]: content })), usual)
     assert.equal(mainFilePath(undefined, {}, reader({ [old]: content, [usual]: 'EACCES' })), usual)
     assert.equal(mainFilePath(undefined, {}, reader({})), usual)
   })
 
-  it('is the named one, even if that is missing', () => {
+  it('is taken from an explicitly given path, even if no file exists there', () => {
     assert.equal(mainFilePath(usual, {}, reader({ [old]: content })), usual)
     assert.equal(mainFilePath(undefined, { COROSYNC_MAIN_CONFIG_FILE: '/a' }, reader({ [old]: content })), '/a')
   })
 })
 
-describe('unused configuration', () => {
+describe('unused legacy configuration', () => {
   const warnings = (identities: Record<string, string>, more = '') => {
     const text = `totem {\nversion: 2\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\n${more}`
     const result = loadText(text, fakeHost(), { identityOf: file => identities[file] })
@@ -38,18 +38,18 @@ describe('unused configuration', () => {
     return result.configuration.warnings.map(({ message }) => message).join('\n')
   }
 
-  it('causes a warning for each file in /etc/ais, except a link to the one in use', () => {
+  it('causes a warning for each file in /etc/ais, except a link to the file in use', () => {
     for (const name of ['corosync.conf', 'openais.conf', 'authkey', 'amf.conf', 'uidgid.d', 'service.d'])
       assert.match(warnings({ [`/etc/ais/${name}`]: 'a' }), new RegExp(`/etc/ais/${name} exists but is not used`))
     assert.doesNotMatch(warnings({ '/etc/ais/corosync.conf': 'a', 'corosync.conf': 'a' }), /not used/)
   })
 
-  it('causes a warning for the timeout section', () => {
+  it('causes a warning for a timeout section in corosync.conf', () => {
     assert.match(warnings({}, 'timeout {\ntoken: 200\n}\n'), /The timeout section is ignored/)
   })
 })
 
-describe('/etc/corosync/uidgid.d', () => {
+describe('the directory /etc/corosync/uidgid.d', () => {
   const load = (path: string, identityOf = (_: string): string | undefined => undefined, others = {}) => {
     const files = {
       [path]: Buffer.from('totem {\nversion: 2\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\n'),
@@ -65,13 +65,13 @@ describe('/etc/corosync/uidgid.d', () => {
     return [users, warnings.flatMap(({ message }) => /(?<=admits ).*(?=\.)|app is ignored/.exec(message)?.[0] ?? [])]
   }
 
-  it('is read with a main file at either default path, and with no other', () => {
+  it('is read only if the main configuration file is at one of the two default paths', () => {
     assert.deepEqual(load('/etc/ais/corosync.conf'), [[7, 9], ['uid 7, gid 8']])
     assert.deepEqual(load('/etc/corosync/corosync.conf'), [[7], []])
     assert.deepEqual(load('/srv/corosync.conf'), [[], []])
   })
 
-  it('admits no user from an invalid or unreadable file, and does not prevent the start', () => {
+  it('grants no access from an invalid or unreadable file, which does not prevent startup', () => {
     for (const file of ['EACCES', Buffer.from('uidgid {\nuid: 7\nuid: unknown\n}\n')])
       assert.deepEqual(load('/etc/ais/corosync.conf', undefined, { '/etc/corosync/uidgid.d/app': file }), [
         [9],
@@ -79,7 +79,7 @@ describe('/etc/corosync/uidgid.d', () => {
       ])
   })
 
-  it('is not read again through a link', () => {
+  it('is not read twice if /etc/ais/uidgid.d is a link to it', () => {
     assert.deepEqual(
       load('/etc/ais/corosync.conf', () => 'same'),
       [[9], []],
@@ -87,7 +87,7 @@ describe('/etc/corosync/uidgid.d', () => {
   })
 })
 
-describe('the key', () => {
+describe('the encryption key file', () => {
   const [usual, old] = ['/etc/corosync/authkey', '/etc/ais/authkey']
   const key = (factor: number) => Uint8Array.from({ length: 128 }, (_, i) => (i * i * factor + i) % 251)
   const load = (files: Record<string, Uint8Array | string>, totem = '') => {
@@ -98,12 +98,12 @@ describe('the key', () => {
     return [effective.find(row => row.key === 'totem.keyfile')?.value, crypto?.key]
   }
 
-  it('is in /etc/ais only if it exists nowhere else', () => {
+  it('is taken from /etc/ais only if it does not exist in /etc/corosync', () => {
     assert.deepEqual(load({ [old]: key(3) }), [old, key(3)])
     assert.deepEqual(load({ [old]: key(3), [usual]: key(7) }), [usual, key(7)])
   })
 
-  it('is reported with the path that failed', () => {
+  it('is named by its actual path in the error if it cannot be opened', () => {
     assert.equal(load({ [old]: key(3), [usual]: 'EACCES' }), `Could not open ${usual}: Permission denied`)
     assert.equal(load({ [old]: 'EACCES' }), `Could not open ${old}: Permission denied`)
     assert.equal(load({}), `Could not open ${usual}: No such file or directory`)

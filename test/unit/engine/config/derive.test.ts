@@ -19,8 +19,8 @@ function message(totem: string): string {
   return firstProblem(file(totem)).message.replace('parse error in config: ', '')
 }
 
-describe('timers', () => {
-  it('parks the token unless more idle rotations are configured, or the key says otherwise', () => {
+describe('the Totem parameters derived from corosync.conf', () => {
+  it('park the token of an idle ring early, unless seqno_unchanged_const is raised or token_parking is no', () => {
     const rotations = 'seqno_unchanged_const: 5'
     const texts = ['', 'seqno_unchanged_const: 4', rotations, `${rotations}\ntoken_parking: yes`, 'token_parking: no']
     assert.deepEqual(
@@ -29,7 +29,7 @@ describe('timers', () => {
     )
   })
 
-  it('use the fast path only on request', () => {
+  it('enable the fast path only with fast_path: yes', () => {
     const texts = ['', 'fast_path: no', 'fast_path: yes']
     assert.deepEqual(
       texts.map(text => parameters(text, 2).usesFastPath),
@@ -50,7 +50,7 @@ describe('timers', () => {
     })
   })
 
-  it('allow forwarding only on request, and with auto only if the file does not set the window', () => {
+  it('enable ring_forwarding only on request, and with auto only if max_messages is not set', () => {
     const lines = [
       '',
       'ring_forwarding: no',
@@ -64,7 +64,7 @@ describe('timers', () => {
     )
   })
 
-  it('remove failed nodes early as configured', () => {
+  it('follow the settings remove_dead_daemons and remove_silent_hosts', () => {
     const { usesDeathNotices, removesDeadDaemons, removesSilentHosts } = parameters(
       'remove_dead_daemons: no\nremove_silent_hosts: yes',
       2,
@@ -78,7 +78,7 @@ describe('timers', () => {
     assert.equal(configured(file('transport: knet', 2)).totem.netMtu, 65536)
   })
 
-  it('offer a larger window only where the file sets none and packets are small', () => {
+  it('offer a larger flow control window only if none is configured and packets are small', () => {
     for (const totem of ['window_size: 50', 'max_messages: 17', 'netmtu: 32000', 'transport: knet']) {
       assert.equal(parameters(totem, 2).windowOffer, 0, totem)
     }
@@ -86,7 +86,7 @@ describe('timers', () => {
     assert.equal(parameters('netmtu: 8982', 2).windowOffer, 150)
   })
 
-  it('are derived from the token timeout and the number of nodes', () => {
+  it('scale the timeouts with the token timeout and the number of nodes', () => {
     const five = parameters('token: 5000\ntoken_coefficient: 500', 5)
     assert.deepEqual(
       [five.tokenTimeoutMs, five.tokenRetransmitMs, five.holdMs, five.consensusMs, five.tokenWarningMs],
@@ -100,7 +100,7 @@ describe('timers', () => {
     assert.equal(parameters('token: 1000\ntoken_coefficient: 0', 5).tokenTimeoutMs, 1000)
   })
 
-  it('can be set explicitly, with 0 for the default', () => {
+  it('can be set explicitly, where 0 selects the default', () => {
     const given = parameters('token_retransmit: 100\nhold: 50\nconsensus: 40\njoin: 40\nmerge: 0\nsend_join: 0')
     assert.deepEqual(
       [given.tokenRetransmitMs, given.holdMs, given.consensusMs, given.joinMs, given.mergeMs, given.sendJoinMs],
@@ -108,7 +108,7 @@ describe('timers', () => {
     )
   })
 
-  it('must not be below their minimum', () => {
+  it('are rejected if a timeout is below its minimum', () => {
     const minimum: Record<string, [number, string]> = {
       max_network_delay: [30, 'max_network_delay'],
       token: [30, 'token timeout'],
@@ -129,14 +129,14 @@ describe('timers', () => {
     }
   })
 
-  it('cannot be derived from a token timeout that is too short', () => {
+  it('are rejected if the token timeout is too short to derive the other timeouts', () => {
     assert.ok(loadText(file('token: 126')).ok)
     assert.equal(message('token: 125'), 'Not appropriate token or token_retransmits_before_loss_const value set')
     assert.match(firstProblem(file('token: 125')).help, /raise token to 126/)
     assert.ok(loadText(file('token: 125\ntoken_retransmit: 40')).ok)
   })
 
-  it('are checked against each other', () => {
+  it('are rejected if they are inconsistent, such as a consensus timeout below the join timeout', () => {
     assert.equal(
       message('join: 5000'),
       'The consensus timeout parameter (3600 ms) may not be less than join timeout (5000 ms).',
@@ -173,13 +173,13 @@ describe('timers', () => {
   })
 })
 
-describe('heartbeats', () => {
-  it('are off by default and on when they are faster than the token', () => {
+describe('Totem heartbeats', () => {
+  it('are off by default, and can be enabled with a timeout below the token timeout', () => {
     assert.equal(parameters('').heartbeatMs, 0)
     assert.equal(parameters('heartbeat_failures_allowed: 3').heartbeatMs, 2192)
   })
 
-  it('stay off, with a log message, if they would be slower than the token', () => {
+  it('stay off, with a warning, if their timeout would not be below the token timeout', () => {
     const { totem, warnings } = configured(file('heartbeat_failures_allowed: 100'))
     assert.equal(totem.heartbeatMs, 0)
     assert.match(
@@ -189,7 +189,7 @@ describe('heartbeats', () => {
   })
 })
 
-describe('boolean options', () => {
+describe('boolean options in corosync.conf', () => {
   it('accept yes and no, and use the default for any other value', () => {
     const configuration = configured(file('block_unlisted_ips: no\ncancel_token_hold_on_retransmit: yes'))
     assert.equal(configuration.blockUnlistedIps, false)
@@ -199,15 +199,15 @@ describe('boolean options', () => {
     assert.equal(other.totem.cancelTokenHoldOnRetransmit, false)
   })
 
-  it('include the extensions udp_offload and wire', () => {
+  it('include system.udp_offload, which is on by default and can be turned off', () => {
     assert.equal(configured(file('')).udpOffload, true)
     assert.equal(configured(`${file('')}system {\nudp_offload: no\n}\n`).udpOffload, false)
     assert.equal(configured(file('wire: 3')).wire, '3')
   })
 })
 
-describe('the rest of the file', () => {
-  it('is mapped to the settings that the daemon reads', () => {
+describe('the configuration loader', () => {
+  it("maps general totem, quorum, system and qb keys to the daemon's settings", () => {
     const configuration = configured(
       `${file('config_version: 12345678901234567890\ncluster_name: demo\nip_dscp: ef\nnetmtu: 1400')}
 quorum {
@@ -235,7 +235,7 @@ ipc_type: socket
     assert.deepEqual(configuration.scheduling, { roundRobin: false, priority: 'min', moveToRootCgroup: 'no' })
   })
 
-  it('takes the prefix of socket names from the file, else from the environment', () => {
+  it('takes the IPC name prefix from the file, or else from the environment', () => {
     const prefix = (text: string, environment: Record<string, string>) => {
       const result = loadText(file('') + text, undefined, { environment })
       return result.ok ? result.configuration.ipcPrefix : result.problems[0]?.message
@@ -259,7 +259,7 @@ ipc_type: socket
     assert.equal(directory({ COROSYNC_RUN_DIR: '/run/c', STATE_DIRECTORY: '/state' }), '/state')
   })
 
-  it('may contain errors that are rejected only at startup', () => {
+  it('defers some errors, such as an unknown quorum provider, until the daemon starts', () => {
     const refusals = (text: string) =>
       configured(`${file('')}${text}`).refusals.map(({ key, exitCode }) => [key, exitCode])
     assert.deepEqual(refusals('system {\npriority: high\n}\n'), [['system.priority', 8]])
@@ -268,7 +268,7 @@ ipc_type: socket
     assert.deepEqual(refusals('quorum {\nprovider: corosync_ykd\n}\n'), [])
   })
 
-  it('warns of configuration plug-ins in the environment', () => {
+  it('warns of configuration plug-ins that are named in the environment', () => {
     const warned = (iface: string) => {
       const result = loadText(file(''), undefined, { environment: { COROSYNC_DEFAULT_CONFIG_IFACE: iface } })
       return result.ok && result.configuration.warnings.length
@@ -277,7 +277,7 @@ ipc_type: socket
     assert.equal(warned('xmlconfig:corosync_parser'), 1)
   })
 
-  it('warns of 1.x keys without effect', () => {
+  it('warns of corosync 1.x keys that have no effect', () => {
     const messages = configured(
       `${file('crypto_type: nss\ncrypto_accept: new\nvsftype: other\nvsftype: odd')}aisexec {\ndefaultservices: no\n}\n`,
     ).warnings.map(warning => warning.message)
@@ -292,7 +292,7 @@ ipc_type: socket
   })
 })
 
-describe('the part of the netmtu that frames may use', () => {
+describe('the frame size derived from netmtu', () => {
   it('leaves room for the IPv6 headers, and is the whole netmtu on IPv4', () => {
     for (const transport of ['udp', 'udpu'] as const) {
       assert.equal(frameMtu(1500, transport, 4), 1500)

@@ -23,8 +23,8 @@ function items(text: string | Uint8Array): string[] {
   return parse(text).events.flatMap(event => (event.kind === 'item' ? [`${event.key}=${event.value}`] : []))
 }
 
-describe('a line of the file', () => {
-  it('has at most 510 bytes, whatever it is', () => {
+describe('a line of corosync.conf', () => {
+  it('may have at most 510 bytes, even if it is a comment', () => {
     const value = (bytes: number) => `key: ${'x'.repeat(bytes - 5)}`
     assert.equal(verdict(`${value(FILE_LINE_BYTES_MAX)}\n`), 'good')
     assert.equal(verdict(`${value(FILE_LINE_BYTES_MAX + 1)}\n`), '1:511 Line too long')
@@ -32,23 +32,23 @@ describe('a line of the file', () => {
     assert.equal(verdict(`\n#${'x'.repeat(FILE_LINE_BYTES_MAX)}\n`), '2:511 Line too long')
   })
 
-  it('has the same bound at the end of the file without a newline', () => {
+  it('has the same length limit if it is the last line and lacks a newline', () => {
     assert.equal(verdict(`#${'x'.repeat(FILE_LINE_BYTES_MAX - 1)}`), 'good')
     assert.equal(verdict(`#${'x'.repeat(FILE_LINE_BYTES_MAX)}`), '1:511 Line too long')
   })
 
-  it('counts bytes, the carriage return among them, not characters', () => {
+  it('is measured in bytes, including a carriage return, not in characters', () => {
     assert.equal(verdict(`#${'ü'.repeat(254)}x\n`), 'good')
     assert.equal(verdict(`#${'ü'.repeat(255)}\n`), '1:511 Line too long')
     assert.equal(verdict(`#${'x'.repeat(FILE_LINE_BYTES_MAX - 1)}\r\n`), '1:511 Line too long')
   })
 
-  it('may end as DOS lines do, with one carriage return only', () => {
+  it('may end in CRLF, of which only one carriage return is stripped', () => {
     assert.deepEqual(items('key: value\r\nother: 1\r'), ['key=value', 'other=1'])
     assert.deepEqual(items('key: value\r\r\n'), ['key=value\r'])
   })
 
-  it('is cut at a NUL byte and then lacks its newline', () => {
+  it('is cut at a NUL byte, and is then rejected as too long unless it is the last line', () => {
     assert.equal(verdict('key: a\0b\nother: 1\n'), '1:7 Line too long')
     assert.deepEqual(items('key: a\0b'), ['key=a'])
   })
@@ -57,29 +57,29 @@ describe('a line of the file', () => {
     assert.deepEqual(items('# a: b\n \t# {\nkey: a # b\n'), ['key=a # b'])
   })
 
-  it('loses spaces and tabs at both ends, nothing else', () => {
+  it('is trimmed of spaces and tabs only, not of other white space', () => {
     assert.deepEqual(items(' \tkey \t: \t a b \t\n'), ['key=a b'])
     assert.deepEqual(items('key: \fvalue\v\n'), ['key=\fvalue\v'])
   })
 
-  it('keeps colons, brackets and emptiness of a value', () => {
+  it('may have a value that is empty, or that contains colons and closing braces', () => {
     assert.deepEqual(items('key: a:b}#\nversion:: 2\nempty:\n'), ['key=a:b}#', 'version=: 2', 'empty='])
   })
 
-  it('is refused with its place when it is nothing of the three', () => {
+  it('is rejected with its position unless it opens a section, closes one, or sets a key', () => {
     assert.equal(verdict('\n  junk\n'), '2:3 Line is not opening or closing section or key value')
     assert.equal(verdict(': x\n'), "1:1 Key name can't be empty")
   })
 })
 
-describe('a section', () => {
-  it('opens with its name and a bracket on one line', () => {
+describe('a section of corosync.conf', () => {
+  it('opens with its name and a brace on one line', () => {
     const text = 'totem {\n}\n\tnodelist\t{\t\n}\nlogging: {\n}\na: b {\n}\ntotem{\n}\n'
     const names = parse(text).events.flatMap(event => (event.kind === 'open' ? [event.name] : []))
     assert.deepEqual(names, ['totem', 'nodelist', 'logging', 'a: b', 'totem'])
   })
 
-  it('is refused for what stands around its brackets', () => {
+  it('is rejected if its name is missing, or if extra text surrounds its braces', () => {
     assert.equal(verdict('{\n'), "1:1 Missing section name before opening bracket '{'")
     assert.equal(verdict('totem { x\n'), "1:8 Extra characters after opening bracket '{'")
     assert.equal(verdict('totem {{\n'), "1:8 Extra characters after opening bracket '{'")
@@ -88,13 +88,13 @@ describe('a section', () => {
     assert.equal(verdict('}\n'), '1:1 Unexpected closing brace')
   })
 
-  it('is missed at the end of the file, on the last line read', () => {
+  it('without a closing brace is reported at the last line of the file', () => {
     assert.equal(verdict('totem {\n\n\n'), '3:1 Missing closing brace')
     assert.equal(verdict('totem {'), '1:1 Missing closing brace')
     assert.match(parse('a {\nb {\n}\n').error?.help ?? '', /"a", opened in line 1/)
   })
 
-  it('keeps the path below 255 characters', () => {
+  it('is rejected if it makes a key path 255 characters or longer', () => {
     const name = (length: number) => 'k'.repeat(length)
     const room = PATH_LENGTH_LIMIT - 'totem'.length - 2
     assert.equal(verdict(`totem {\n${name(room)}: 1\n}\n`), 'good')
@@ -103,21 +103,21 @@ describe('a section', () => {
     assert.equal(verdict(`totem {\n${name(room + 1)} {\n`), '2:1 Start of section makes total cmap path too long')
   })
 
-  it('gives its part of the path back when it closes', () => {
+  it('no longer counts towards the key path length once it is closed', () => {
     const section = `${'a'.repeat(200)} {\n}\n`
     assert.equal(verdict(`totem {\n${section.repeat(5)}}\n${section}`), 'good')
   })
 })
 
-describe('positions', () => {
-  it('are those of the key and of the value', () => {
+describe('the corosync.conf parser', () => {
+  it('records the line and the columns of each key and value', () => {
     const [, item] = parse('totem {\n  token:  3000\n}\n').events
     assert.deepEqual(item, { kind: 'item', key: 'token', value: '3000', line: 2, column: 3, valueColumn: 11 })
   })
 })
 
-describe('a file that is not UTF-8', () => {
-  it('keeps its bytes, and is read as UTF-8 where it is that', () => {
+describe('a corosync.conf that is not valid UTF-8', () => {
+  it('keeps its invalid bytes, and has its valid sequences decoded as UTF-8', () => {
     const line = Buffer.concat([Buffer.from('key: ü'), Buffer.from('a\xfcb\n', 'latin1')])
     const parsed = parse(line)
     assert.equal(parsed.utf8, false)
@@ -149,7 +149,7 @@ const fileLike = fc
   )
   .map(lines => Buffer.from(lines.join('\n')))
 
-describe('any bytes', () => {
+describe('the configuration loader never throws on', () => {
   const noThrow = (bytes: Uint8Array) => {
     const parsed = parseText(bytes)
     const opened = parsed.events.filter(event => event.kind === 'open').length
@@ -167,15 +167,15 @@ describe('any bytes', () => {
     assert.ok(result.ok || result.problems.every(problem => problem.message !== '' && problem.help !== ''))
   }
 
-  it('are parsed, resolved and judged without an exception', () => {
+  it('random bytes', () => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 2000 }), noThrow), { numRuns: 500 })
   })
 
-  it('so are bytes that look like a file', () => {
+  it('random text that resembles a configuration file', () => {
     fc.assert(fc.property(fileLike, noThrow), { numRuns: 1000 })
   })
 
-  it('so is every prefix of a good file', () => {
+  it('any truncation of a valid file', () => {
     const file = 'totem {\n version: 2\n transport: udpu\n}\nnodelist {\n node {\n ring0_addr: 127.0.0.1\n }\n}\n'
     for (let length = 0; length <= file.length; length++) noThrow(Buffer.from(file.slice(0, length)))
   })

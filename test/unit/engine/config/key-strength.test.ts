@@ -12,7 +12,7 @@ function random(seed: number, length: number): Buffer {
 
 const text = (words: string) => Buffer.from(words)
 
-describe('a key that can be guessed', () => {
+describe('a guessable encryption key', () => {
   for (const [key, weakness] of [
     [Buffer.alloc(256), 'all its bytes are equal'],
     [Buffer.alloc(128, 'a'), 'all its bytes are equal'],
@@ -28,14 +28,14 @@ describe('a key that can be guessed', () => {
       'it is plain text',
     ],
   ] as const) {
-    it(`is named: ${weakness}`, () => {
+    it(`is reported with its weakness: ${weakness}`, () => {
       assert.equal(weaknessOfKey(key), weakness)
     })
   }
 })
 
-describe('a key that was made by chance', () => {
-  it('is good, whatever it is written in', () => {
+describe('a randomly generated encryption key', () => {
+  it('is not reported as weak, whether it is binary, hex, base64 or decimal digits', () => {
     for (let seed = 0; seed < 500; seed++) {
       const key = random(seed, 128)
       assert.equal(weaknessOfKey(key), undefined)

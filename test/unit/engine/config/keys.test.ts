@@ -17,20 +17,20 @@ function converted(path: string, text: string): unknown {
   return result.ok ? result.value.value : result.reason
 }
 
-describe('numbers in the file', () => {
-  it('are decimal, with white space in front and a sign', () => {
+describe('numbers in corosync.conf', () => {
+  it('are decimal, with optional leading white space and a sign', () => {
     for (const [text, value] of Object.entries({ '3000': 3000, '+3000': 3000, '03000': 3000, '\v\f12': 12, '-0': 0 })) {
       assert.equal(converted('totem.token', text), value, JSON.stringify(text))
     }
   })
 
-  it('are nothing else', () => {
+  it('are rejected in other forms, such as hex, fractions or with units', () => {
     for (const text of ['', '0x10', '1.5', '3 000', '3s', '1e3', '--1', '+', ' ', '１']) {
       assert.equal(integer(text, 0, 0xffffffff), undefined, JSON.stringify(text))
     }
   })
 
-  it('keep to the range of their key', () => {
+  it('must be within the range of their key', () => {
     assert.equal(converted('totem.token', '4294967295'), 4294967295)
     assert.equal(
       converted('totem.token', '4294967296'),
@@ -45,7 +45,7 @@ describe('numbers in the file', () => {
     assert.match(String(converted('totem.token', '9'.repeat(400))), /in range/)
   })
 
-  it('wrap around below zero where they have 64 bits', () => {
+  it('wrap around if they are negative and the key is an unsigned 64-bit integer', () => {
     assert.equal(unsigned64('-1'), 2n ** 64n - 1n)
     assert.equal(unsigned64('18446744073709551615'), 2n ** 64n - 1n)
     assert.equal(unsigned64('18446744073709551616'), undefined)
@@ -55,7 +55,7 @@ describe('numbers in the file', () => {
     )
   })
 
-  it('may be names for ip_dscp', () => {
+  it('may be replaced by DSCP class names for ip_dscp', () => {
     const values = { '0': 0, '63': 63, '0x2e': 46, '056': 46, ef: 46, cs0: 0, cs7: 56, af11: 10, af43: 38 }
     for (const [text, value] of Object.entries(values)) assert.equal(converted('totem.ip_dscp', text), value, text)
     for (const text of ['64', 'af14', 'cs8', 'EF', '', '0x40', '-1']) {
@@ -64,8 +64,8 @@ describe('numbers in the file', () => {
   })
 })
 
-describe('words in the file', () => {
-  it('are checked by the parser where the reference does so', () => {
+describe('keyword values in corosync.conf', () => {
+  it('are validated during parsing where the C daemon validates them', () => {
     assert.equal(converted('totem.crypto_model', 'gcrypt'), 'Invalid crypto model. Should be nss or openssl')
     assert.equal(converted('totem.ip_version', 'IPv4'), 'Invalid ip_version type')
     assert.equal(
@@ -77,15 +77,15 @@ describe('words in the file', () => {
     assert.equal(converted('system.udp_offload', 'on'), 'Invalid system.udp_offload')
   })
 
-  it('are left to later checks otherwise', () => {
+  it('are left to later checks where the C parser does not validate them', () => {
     assert.equal(converted('totem.transport', 'iba'), 'iba')
     assert.equal(converted('logging.timestamp', 'yes'), 'yes')
     assert.equal(converted('totem.secauth', 'yes'), 'yes')
   })
 })
 
-describe('the table of keys', () => {
-  it('finds keys with a number or a name in them', () => {
+describe('the schema of configuration keys', () => {
+  it('matches keys whose path contains a variable number or name', () => {
     assert.equal(findKey('nodelist.node.ring3_addr')?.path, 'nodelist.node.ring*_addr')
     assert.equal(findKey('nodelist.node.nodeid')?.type, 'u32')
     assert.equal(findKey('nodelist.node.rack')?.path, 'nodelist.node.**')
@@ -94,7 +94,7 @@ describe('the table of keys', () => {
     assert.equal(findKey('totemXtoken'), undefined)
   })
 
-  it('has every key once, with a line of documentation and a usable default', () => {
+  it('lists every key once, with a line of documentation and a valid default', () => {
     assert.equal(new Set(SCHEMA.map(schema => schema.path)).size, SCHEMA.length)
     for (const schema of SCHEMA) {
       assert.match(schema.doc, /\.$/, schema.path)
@@ -110,7 +110,7 @@ describe('the table of keys', () => {
     }
   })
 
-  it('gives each generation its own default, and the newest where it has none', () => {
+  it('has a default for each corosync version, and falls back to that of the newest version', () => {
     assert.equal(defaultOf(schemaOf('totem.token'), '1.4'), '1000')
     assert.equal(defaultOf(schemaOf('totem.token'), '3'), '3000')
     assert.equal(defaultOf(schemaOf('totem.secauth'), '1.4'), 'on')
@@ -119,7 +119,7 @@ describe('the table of keys', () => {
     assert.equal(defaultOf(schemaOf('system.udp_offload'), '1.4'), 'yes')
   })
 
-  it('knows what clients of the map may not write', () => {
+  it('marks the keys that cmap clients may not write', () => {
     const readOnly = 'crypto_cipher crypto_hash crypto_model keyfile key secauth ip_version rrp_mode transport'
       .split(' ')
       .concat('cluster_name netmtu threads version nodeid clear_node_high_bit'.split(' '))

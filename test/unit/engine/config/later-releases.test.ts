@@ -18,8 +18,8 @@ function load(text: string): Configuration {
 
 const messages = ({ warnings }: Configuration) => warnings.map(({ message }) => message).join('\n')
 
-describe('the ciphers of newer releases', () => {
-  it('have the names of OpenSSL, which older C nodes refuse', () => {
+describe('the cipher settings of corosync releases after 3.1.7', () => {
+  it('accept OpenSSL cipher names, with a warning that older C nodes refuse them', () => {
     for (const bits of [128, 192, 256]) {
       const configuration = load(file(`crypto_cipher: aes-${bits}-cbc\ncrypto_hash: sha1`))
       assert.equal(configuration.crypto?.cipher, `aes${bits}`)
@@ -27,13 +27,13 @@ describe('the ciphers of newer releases', () => {
     }
   })
 
-  it('are refused in counter mode', () => {
+  it('refuse ciphers in counter mode', () => {
     for (const name of ['aes192-ctr', 'aes-256-ctr']) {
       assert.match(firstProblem(file(`crypto_cipher: ${name}`)).help, /counter mode is not supported/)
     }
   })
 
-  it('get sha256, unless the file switches the hash off', () => {
+  it('default the hash to sha256, and are refused if the file turns the hash off', () => {
     const configuration = load(file('crypto_cipher: aes192'))
     assert.deepEqual([configuration.crypto?.cipher, configuration.crypto?.hash], ['aes192', 'sha256'])
     assert.match(messages(configuration), /add "crypto_hash: sha256"/)
@@ -43,7 +43,7 @@ describe('the ciphers of newer releases', () => {
   })
 })
 
-describe('a key file', () => {
+describe('an encryption key file', () => {
   const warning = (totem: string, existing: string, environment: Record<string, string> = {}) =>
     unusedKeyWarnings(load(file(totem)), {
       read: () => KEY,
@@ -51,7 +51,7 @@ describe('a key file', () => {
       environment,
     })[0]?.message
 
-  it('that exists without encryption is named, with the steps for this file', () => {
+  it('causes a warning with the steps to enable encryption if it exists but is unused', () => {
     const path = '/etc/corosync/authkey'
     assert.match(
       warning('', path) ?? '',
@@ -64,7 +64,7 @@ describe('a key file', () => {
     assert.match(warning('', '/e', { COROSYNC_TOTEM_AUTHKEY_FILE: '/e' }) ?? '', /file \/e exists/)
   })
 
-  it('is not mentioned if it is used or missing', () => {
+  it('causes no warning if it is in use or does not exist', () => {
     for (const totem of ['secauth: on', 'crypto_hash: sha1', 'wire: 2.4\ncluster_name: a']) {
       assert.equal(warning(totem, '/etc/corosync/authkey'), undefined)
     }
@@ -72,26 +72,26 @@ describe('a key file', () => {
   })
 })
 
-describe('a ping timeout below 200 ms', () => {
+describe('the warning about a knet ping timeout below 200 ms', () => {
   const timeout = (ms: number) => `interface {\nknet_ping_interval: 60\nknet_ping_timeout: ${ms}\n}`
 
-  it('gets a warning, whether it is set or derived', () => {
+  it('is shown whether the timeout is configured or derived', () => {
     assert.match(messages(load(file(timeout(199)))), /knet_ping_timeout of 199 ms\. C nodes since corosync 3\.1\.8/)
     assert.match(messages(load(file('token: 398'))), /199 ms \(token timeout \/ knet_pong_count\).*raise totem\.token/)
   })
 
-  it('is the only case', () => {
+  it('is not shown for 200 ms or more, or for transports other than knet', () => {
     for (const totem of [timeout(200), 'token: 400', 'token: 300\ntransport: udpu']) {
       assert.equal(messages(load(file(totem))), '')
     }
   })
 })
 
-describe('the port of a link', () => {
+describe('the port of each knet link', () => {
   const port = ({ map }: Configuration, link: number) =>
     map.getNumber(`runtime.config.totem.interface.${link}.mcastport`, 'u16')
 
-  it('is in the map for each link of knet', () => {
+  it('is published in cmap, including default ports', () => {
     const more = 'ring2_addr: 127.0.0.2\nring3_addr: 127.0.0.3\n'
     const configuration = load(file('interface {\nlinknumber: 3\nmcastport: 7000\n}', more))
     assert.deepEqual(

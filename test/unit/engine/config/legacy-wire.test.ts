@@ -43,7 +43,7 @@ const ring = (number: number, more = '') =>
 const old = (totem = '', rest = '') => `totem {\nversion: 2\n${totem}${ring(0)}}\n${rest}`
 const two = (totem: string) => `totem {\nversion: 2\n${totem}${ring(0)}${ring(1)}}\n`
 
-describe('the generation of a file', () => {
+describe('the protocol version that corosync.conf selects', () => {
   it('is 1.4 without a nodelist, and 3 with one', () => {
     assert.equal(good(old('secauth: off\n')).wire, '1.4')
     const text = 'totem {\nversion: 2\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 10.78.0.1\n}\n}\n'
@@ -52,7 +52,7 @@ describe('the generation of a file', () => {
     assert.equal(good(text).map.has('runtime.totem.wire'), false)
   })
 
-  it('is in the map and in the table of values, for people and tools', () => {
+  it('is shown in cmap and in the table of effective settings', () => {
     const { map, effective } = good(two('rrp_mode: passive\n'))
     assert.equal(map.getString('runtime.totem.wire'), '1.4')
     const table = Object.fromEntries(effective.map(({ key, value }) => [key, value]))
@@ -62,12 +62,12 @@ describe('the generation of a file', () => {
     assert.equal(table.compatibility, 'whitetank')
   })
 
-  it('is 2.4 only by name', () => {
+  it('is 2.4 only if the file sets "wire: 2.4"', () => {
     assert.equal(good(old('wire: 2.4\n')).wire, '2.4')
     assert.match(problem(old('crypto_cipher: aes256\n')).help, /add "wire: 2\.4"/)
   })
 
-  it('stays 3 where the node ran so before, and the log has the line to add', () => {
+  it('stays 3 if the node has run with 3 before, with a warning to add "wire: 3"', () => {
     const id = 0x01004e0a
     const files = [`ringid_${id}`]
     const { wire, warnings, legacyWire } = good(old('secauth: off\n'), { files })
@@ -84,19 +84,19 @@ describe('the generation of a file', () => {
     assert.equal(good(old('secauth: off\n'), { files: ['ringid_10.78.0.1'] }).wire, '1.4')
   })
 
-  it('decides about the name of the ring id file', () => {
+  it('determines the name of the ring id file', () => {
     assert.equal(good(old('secauth: off\n')).legacyWire?.ringIdFile, 'ringid_10.78.0.1')
   })
 })
 
-describe('the files of recorded rings', () => {
+describe('the configuration files of captured legacy clusters', () => {
   const path = new URL('../../../../../test/data/captures/legacy-configs.txt', import.meta.url)
   for (const each of readFileSync(path, 'utf8').split(/^### /m).slice(1)) {
     const [name = '', ...lines] = each.split('\n')
     if (name.includes('3.1.7')) continue
     const wires = ['1.4', '2.4'].filter(wire => name.includes(`legacy${wire.replace('.', '')}`))
     for (const wire of name.includes('legacy24-udp-plain') ? ['2.4'] : wires) {
-      it(`work: ${wire}, ${name}`, () => {
+      it(`load correctly (${wire}, ${name})`, () => {
         const text = lines
           .join('\n')
           .replaceAll(/(::|nodeid: |10\.78\.0\.)i$/gm, '$11')
@@ -115,22 +115,22 @@ describe('the files of recorded rings', () => {
   }
 })
 
-describe('the node id', () => {
-  it('is the address as a little-endian number in 1.4, and a big-endian one in 2.4', () => {
+describe('node ids with the legacy protocols', () => {
+  it('default to the IP address, read as little-endian in 1.4 and as big-endian in 2.4', () => {
     assert.equal(good(old('secauth: off\n')).nodeId, 16797194)
     assert.equal(good(old('secauth: off\nwire: 2.4\n')).nodeId, 172883969)
     const high = fakeHost({ interfaces: ['10.78.0.200/24'] })
     assert.equal(good(old('secauth: off\nclear_node_high_bit: yes\n'), { on: high }).nodeId, 0x48004e0a)
   })
 
-  it('is needed with IPv6', () => {
+  it('must be configured explicitly with IPv6', () => {
     const text = (nodeid: string) =>
       `totem {\nversion: 2\nsecauth: off\n${nodeid}interface {\nbindnetaddr: fd78::1\nmcastaddr: ff15::7801\n}\n}\n`
     assert.match(problem(text('')).message, /An IPV6 network requires that a node ID be specified/)
     assert.equal(good(text('nodeid: 3\n')).legacyWire?.ringIdFile, 'ringid_fd78::1')
   })
 
-  it('of other nodes may be unknown', () => {
+  it('of other members are unknown at startup if the local nodeid is configured explicitly', () => {
     const member = (i: number) => `member {\nmemberaddr: 10.78.0.${i}\n}\n`
     const text = (totem: string) =>
       `totem {\nversion: 2\nsecauth: off\ntransport: udpu\n${totem}interface {\nbindnetaddr: 10.78.0.1\n${member(1)}${member(2)}}\n}\n`
@@ -143,8 +143,8 @@ describe('the node id', () => {
   })
 })
 
-describe('timers', () => {
-  it('have the defaults of the generation', () => {
+describe('Totem timeouts with the legacy protocols', () => {
+  it('have the defaults of corosync 1.4 and 2.4', () => {
     for (const wire of ['1.4', '2.4']) {
       const { totem } = good(old(`secauth: off\nwire: ${wire}\n`))
       const { tokenTimeoutMs, tokenRetransmitMs, holdMs, consensusMs, downcheckMs } = totem
@@ -155,14 +155,14 @@ describe('timers', () => {
     }
   })
 
-  it('of 2.4 grow with the nodelist', () => {
+  it('grow with the size of the nodelist in 2.4', () => {
     const nodes = [1, 2, 3].map(i => `node {\nring0_addr: 10.78.0.${i}\n}\n`).join('')
     const text = `totem {\nversion: 2\nwire: 2.4\ntransport: udpu\nsecauth: off\n}\nnodelist {\n${nodes}}\n`
     const { totem, nodeId, members } = good(text)
     assert.deepEqual([totem.tokenTimeoutMs, nodeId, members.length], [1650, 172883969, 3])
   })
 
-  it('of 2.4 grow with the member list of ring 0, whatever the transport, repeated entries included', () => {
+  it('grow with the member list of ring 0 in 2.4, on any transport and counting duplicates', () => {
     const members = (...hosts: number[]) => hosts.map(host => `member {\nmemberaddr: 10.78.0.${host}\n}\n`).join('')
     const token = (first: string, totem = 'wire: 2.4\n') => {
       const text = `totem {\nversion: 2\nrrp_mode: active\n${totem}${ring(0, first)}${ring(1, members(1, 2, 3))}}\n`
@@ -179,7 +179,7 @@ describe('timers', () => {
     assert.equal(token(members(1, 2, 3), ''), 1000)
   })
 
-  it('watch for heartbeats that are missed', () => {
+  it('include a heartbeat timeout if heartbeat_failures_allowed is set', () => {
     assert.equal(
       good(old('secauth: off\nheartbeat_failures_allowed: 2\nmax_network_delay: 60\n')).totem.heartbeatMs,
       536,
@@ -187,14 +187,14 @@ describe('timers', () => {
   })
 })
 
-describe('the room of a frame', () => {
+describe('the payload size of a frame with the legacy protocols', () => {
   /** The payload size after the multicast headers, as real daemons fill it. */
   const body = (text: string) => {
     const { totem, wire } = good(text)
     return totem.netMtu - (wire === '1.4' ? 98 : 2 * 99)
   }
 
-  it('is that of real daemons', () => {
+  it('matches that of the C daemons for each cipher and hash', () => {
     assert.equal(body(old('secauth: off\n')), 1374)
     assert.equal(body(old()), 1338)
     const of24 = (cipher: string, hash: string) =>
@@ -205,12 +205,12 @@ describe('the room of a frame', () => {
     assert.equal(of24('none', 'sha384'), 1222)
   })
 
-  it('gives way to the headers of both rings', () => {
+  it('is reduced by the extra header bytes of a second ring', () => {
     assert.equal(body(two('secauth: off\nrrp_mode: active\n')), 1374 - 28)
   })
 })
 
-describe('packet security of 1.4', () => {
+describe('packet encryption with the 1.4 protocol', () => {
   const security = (totem = '', extra?: Extra) => good(old(totem), extra).legacyWire?.security
 
   it('is on by default, with SOBER-128', () => {
@@ -225,7 +225,7 @@ describe('packet security of 1.4', () => {
     assert.equal(security('secauth: off\n'), undefined)
   })
 
-  it('sends nss only if it accepts nss', () => {
+  it('sends in the nss format only if crypto_accept is new', () => {
     const sent = (totem: string) => {
       const found = security(totem)
       return found?.wire === '1.4' ? found.cipher : undefined
@@ -255,7 +255,7 @@ describe('packet security of 1.4', () => {
   })
 })
 
-describe('packet security of 2.4', () => {
+describe('packet encryption with the 2.4 protocol', () => {
   const security = (totem: string) => {
     const found = good(old(`wire: 2.4\n${totem}`)).legacyWire?.security
     return found?.wire === '2.4' ? [found.cipher, found.hash, found.key.length] : undefined
@@ -269,7 +269,7 @@ describe('packet security of 2.4', () => {
     assert.deepEqual(security('crypto_cipher: none\ncrypto_hash: sha384\n'), ['none', 'sha384', 128])
   })
 
-  it('refuses what it does not know', () => {
+  it('refuses unsupported ciphers, and a cipher without a hash', () => {
     assert.match(problem(old('wire: 2.4\ncrypto_hash: none\n')).message, /^crypto_cipher requires crypto_hash/)
     assert.match(problem(old('wire: 2.4\ncrypto_type: sober\n')).message, /^Invalid cipher type/)
     assert.match(problem(old('wire: 2.4\ncrypto_accept: new\n')).help, /set "wire: 1\.4"/)
@@ -278,8 +278,8 @@ describe('packet security of 2.4', () => {
   })
 })
 
-describe('redundant rings', () => {
-  it('have the parameters of the file, and the defaults of both generations', () => {
+describe('the configuration of redundant rings (RRP)', () => {
+  it('uses the parameters in the file, and otherwise the defaults of 1.4 and 2.4', () => {
     const { legacyWire, links } = good(two('secauth: off\nrrp_mode: passive\nrrp_problem_count_threshold: 3\n'))
     assert.deepEqual(legacyWire?.rings, {
       mode: 'passive',
@@ -302,7 +302,7 @@ describe('redundant rings', () => {
     assert.equal(off?.parameters.autorecoveryCheckTimeoutMs, 1000)
   })
 
-  it('are two at most, need a mode, and thresholds that make sense', () => {
+  it('is rejected with more than two rings, without rrp_mode, or with thresholds that are too low', () => {
     assert.match(problem(two('secauth: off\n')).help, /set "rrp_mode: passive" or "rrp_mode: active"/)
     assert.match(problem(two('secauth: off\nrrp_mode: x\n')).message, /RRP mode "x" specified is invalid/)
     assert.match(
@@ -317,7 +317,7 @@ describe('redundant rings', () => {
     assert.match(problem(third).message, /ring number 2 is bigger than allowed maximum 1/)
   })
 
-  it('are in a nodelist of 2.4 as well, without names', () => {
+  it('can come from a 2.4 nodelist whose nodes have no names', () => {
     const nodes = [1, 2].map(i => `node {\nring0_addr: 10.78.0.${i}\nring1_addr: 10.78.1.${i}\n}\n`).join('')
     const text = (mode: string) =>
       `totem {\nversion: 2\nwire: 2.4\ntransport: udpu\nsecauth: off\n${mode}}\nnodelist {\n${nodes}}\n`
@@ -335,18 +335,18 @@ describe('redundant rings', () => {
   })
 })
 
-describe('an old file', () => {
-  it('says how its services synchronise', () => {
+describe('a corosync 1.x or 2.x configuration file', () => {
+  it('selects the service synchronisation protocol with the compatibility key', () => {
     assert.equal(good(old('secauth: off\n')).legacyWire?.compatibility, 'whitetank')
     assert.equal(good(old('secauth: off\n', 'compatibility: none\n')).legacyWire?.compatibility, 'none')
   })
 
-  it('may ask for the quorum of 1.x', () => {
+  it('may select the YKD quorum provider of 1.x', () => {
     const provider = 'quorum {\nprovider: corosync_quorum_ykd\n}\n'
     assert.equal(good(old('secauth: off\n', provider)).quorumProvider, 'corosync_quorum_ykd')
   })
 
-  it('needs no key with transport iba, and is warned that there is no security', () => {
+  it('needs no key with transport iba, and causes a warning that packets are unencrypted', () => {
     for (const more of ['', 'secauth: off\nnodeid: 1\n', 'wire: 2.4\ncrypto_cipher: none\ncrypto_hash: sha1\n']) {
       const { transport, legacyWire, warnings } = good(old(`transport: iba\n${more}`), {
         key: new Uint8Array(),
@@ -365,14 +365,14 @@ describe('an old file', () => {
     assert.match(refusal('bindnetaddr: 10.78.0.0\nmcastaddr: 239.1.1.1\nttl: 2'), /Can only set ttl/)
   })
 
-  it('is refused with transports that its generation does not have', () => {
+  it('is refused with a transport that its protocol version does not have', () => {
     assert.match(problem(old('wire: 3\ntransport: iba\n')).message, /Invalid transport type/)
     for (const wire of ['1.4', '2.4']) {
       assert.match(problem(old(`wire: ${wire}\ntransport: knet\n`)).message, /does not have the transport knet/)
     }
   })
 
-  it('has a warning for a parser that does not exist here', () => {
+  it('loads with a warning if the environment selects an unsupported configuration parser', () => {
     const result = loadText(old('secauth: off\n'), host, {
       environment: { COROSYNC_DEFAULT_CONFIG_IFACE: 'xmlconfig' },
     })
@@ -382,7 +382,7 @@ describe('an old file', () => {
   })
 })
 
-describe('an old Pacemaker file with two members', () => {
+describe('a legacy two-node configuration that starts Pacemaker', () => {
   const members = [1, 2].map(n => `member {\nmemberaddr: 10.78.0.${n}\n}\n`).join('')
   const votes = (quorum: string, service = 'pacemaker') => {
     const rest = `service {\nname: ${service}\n}\nquorum {\n${quorum}\n}\n`
@@ -390,14 +390,14 @@ describe('an old Pacemaker file with two members', () => {
     return ['wait_for_all', 'expected_votes'].map(name => map.get(`quorum.${name}`)?.value)
   }
 
-  it('waits for more votes than its own', () => {
+  it('enables wait_for_all, and expects more votes than one node has', () => {
     assert.deepEqual(votes(''), [1, 2])
     assert.deepEqual(votes('two_node: 1\nexpected_votes: 1'), [1, 2])
     assert.deepEqual(votes('votes: 2'), [1, 3])
     assert.deepEqual(votes('provider: corosync_votequorum\nexpected_votes: 2\ntwo_node: 1'), [1, 2])
   })
 
-  it('does not wait if the file says so, or without Pacemaker', () => {
+  it('leaves wait_for_all off if the file turns it or two_node off, or once it has no Pacemaker service', () => {
     assert.deepEqual(votes('wait_for_all: 0'), [0, 2])
     assert.deepEqual(votes('two_node: 0'), [undefined, 2])
     assert.deepEqual(votes('provider: corosync_votequorum\ntwo_node: 1', 'corosync_cpg'), [undefined, undefined])

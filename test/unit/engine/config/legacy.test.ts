@@ -25,8 +25,8 @@ const SEED = file(
   'service {\n  name: pacemaker\n  ver: 0\n}\n',
 )
 
-describe('the old two-node file', () => {
-  it('can be started: peers from the member list, ids as 1.x makes them, defaults of 1.x', () => {
+describe('a two-node configuration file of corosync 1.x', () => {
+  it('loads with peers from its member list, and with the node ids and defaults of 1.x', () => {
     const configuration = configured(SEED, host)
     assert.equal(configuration.legacy, true)
     assert.equal(configuration.wire, '1.4')
@@ -56,14 +56,14 @@ describe('the old two-node file', () => {
     assert.equal(listing(385).split('\n')[line - 1], 'memberaddr: 10.70.3.1')
   })
 
-  it('says once that it is old', () => {
+  it('causes a single warning that it selects the 1.4 protocol', () => {
     const messages = configured(SEED, host).warnings.map(warning => warning.message)
     assert.equal(messages.length, 2)
     assert.match(messages[0] ?? '', /no nodelist, .* uses the protocol of corosync 1\.4\. .* add "wire: 2\.4"/)
     assert.match(messages[1] ?? '', /^Pacemaker needs quorum/)
   })
 
-  it('has the votes counted, which pacemaker did itself in 1.x', () => {
+  it('gets votequorum enabled for Pacemaker, which counted votes itself in 1.x', () => {
     const quorum = (text: string) => {
       const { map, quorumProvider } = configured(text, host)
       const value = (name: string) => map.get(`quorum.${name}`)?.value
@@ -81,17 +81,17 @@ describe('the old two-node file', () => {
     assert.deepEqual(quorum(file(multicast)), [undefined, undefined, undefined])
   })
 
-  it('leaves pacemaker to the system with ver 1, also with a comment behind it', () => {
+  it('leaves starting Pacemaker to the init system with "ver: 1", even with a trailing comment', () => {
     const version = (ver: string) => configured(SEED.replace(/ver: .*/, `ver: ${ver}`), host).services[0]?.version
     assert.deepEqual(['0', '1', '1 # by systemd', 'x'].map(version), [0, 1, 1, 0])
   })
 
-  it('says that other services have to be started otherwise', () => {
+  it('causes a warning that a configured openais service shares no state with openais nodes', () => {
     const { warnings } = configured(SEED.replace('name: pacemaker', 'name: openais_ckpt'), host)
     assert.match(warnings.at(-1)?.message ?? '', /^service openais_ckpt: .* shares no state with openais nodes/)
   })
 
-  it('has members without duplicates, in the order of the file, this node among them', () => {
+  it('yields a member list in file order, without duplicates, that includes the local node', () => {
     const configuration = configured(
       file(
         `secauth: off\ntransport: udpu\ninterface {\nbindnetaddr: 10.70.0.1\n${members('10.70.0.3', '10.70.0.2', '10.70.0.3')}}`,
@@ -105,18 +105,18 @@ describe('the old two-node file', () => {
     assert.ok(configuration.warnings.some(({ message }) => /10\.70\.0\.1, .* is not in the member list/.test(message)))
   })
 
-  it('may leave bindnetaddr out when a member is this host', () => {
+  it('may omit bindnetaddr if a member address belongs to this host', () => {
     const text = file(`secauth: off\ntransport: udpu\ninterface {\n${members('10.70.0.2', '10.70.0.1')}}`)
     assert.equal(configured(text, host).localAddress, '10.70.0.1')
     const foreign = file(`secauth: off\ntransport: udpu\ninterface {\n${members('10.70.0.2')}}`)
     assert.match(firstProblem(foreign, host).message, /No bind network specified/)
   })
 
-  it('may call its section network', () => {
+  it('may name its totem section "network"', () => {
     assert.equal(configured(SEED.replace('totem {', 'network {'), host).nodeId, 0x0100460a)
   })
 
-  it('reads clear_node_high_bit', () => {
+  it('honours clear_node_high_bit', () => {
     const text = file(
       `secauth: off\ntransport: udpu\nclear_node_high_bit: yes\ninterface {\nbindnetaddr: 10.70.0.1\n${members('10.70.0.1', '10.70.0.200')}}`,
     )
@@ -124,11 +124,11 @@ describe('the old two-node file', () => {
   })
 })
 
-describe('an old multicast file', () => {
+describe('a multicast configuration file of corosync 1.x', () => {
   const udp = (more: string, totem = '') =>
     file(`secauth: off\n${totem}\ninterface {\nbindnetaddr: 10.70.0.0\n${more}\n}`)
 
-  it('is udp by default and has an open membership', () => {
+  it('defaults to the udp transport, with no fixed member list', () => {
     const configuration = configured(udp('mcastaddr: 226.94.1.1\nmcastport: 5407\nttl: 3'), host)
     assert.equal(configuration.transport, 'udp')
     assert.deepEqual(configuration.members, [])
@@ -139,11 +139,11 @@ describe('an old multicast file', () => {
     assert.deepEqual(configuration.refusals, [])
   })
 
-  it('takes an own id', () => {
+  it('may set an explicit node id', () => {
     assert.equal(configured(udp('mcastaddr: 226.94.1.1', 'nodeid: 7'), host).nodeId, 7)
   })
 
-  it('needs a full address of this host with IPv6, and says so', () => {
+  it('needs a full host address as bindnetaddr with IPv6, and the error suggests one', () => {
     const own = fakeHost({ interfaces: ['127.0.0.1/8', 'fd00:1::1/64'] })
     const text = (address: string) =>
       file(`secauth: off\nnodeid: 1\ninterface {\nbindnetaddr: ${address}\nmcastaddr: ff05::1\n}`)
@@ -154,14 +154,14 @@ describe('an old multicast file', () => {
     assert.deepEqual(configured(text('fd00:1::1'), own).refusals, [])
   })
 
-  it('needs an interface of this host', () => {
+  it('is rejected if no interface of this host matches bindnetaddr', () => {
     const problem = firstProblem(udp('mcastaddr: 226.94.1.1').replace('10.70.0.0', '192.0.2.0'), host)
     assert.match(problem.message, /No interface of this host matches bindnetaddr 192\.0\.2\.0/)
     assert.match(problem.help, /10\.70\.0\.1\/24/)
     assert.equal(problem.line, 6)
   })
 
-  it('needs different groups or ports for two rings, which the protocol of corosync 3 does not have', () => {
+  it('needs different multicast groups or ports for two rings, and cannot have two with "wire: 3"', () => {
     const ring = (number: number, port: number) =>
       `interface {\nringnumber: ${number}\nbindnetaddr: 10.70.0.0\nmcastaddr: 226.94.1.1\nmcastport: ${port}\n}\n`
     const text = (port: number, wire = '') =>
@@ -179,7 +179,7 @@ describe('an old multicast file', () => {
   })
 })
 
-describe('an old file with security, which is its default, on the wire of corosync 3', () => {
+describe('a corosync 1.x file with "wire: 3" and secauth on by default', () => {
   const text = file('wire: 3\ninterface {\nbindnetaddr: 10.70.0.0\nmcastaddr: 226.94.1.1\n}')
   const withKey = (key: Uint8Array) =>
     loadText('', host, {
@@ -187,7 +187,7 @@ describe('an old file with security, which is its default, on the wire of corosy
       environment: { COROSYNC_TOTEM_AUTHKEY_FILE: '/key' },
     })
 
-  it('is accepted with its key and refused at start, naming secauth', () => {
+  it('loads if its key exists, but is refused at startup with an error that names secauth', () => {
     const result = withKey(new Uint8Array(128))
     assert.ok(result.ok)
     const [refusal] = result.configuration.refusals
@@ -196,7 +196,7 @@ describe('an old file with security, which is its default, on the wire of corosy
     assert.match(refusal?.help ?? '', /secauth: off/)
   })
 
-  it('is an error without its key, and says how to do without', () => {
+  it('is rejected if its key is missing, with advice to set "secauth: off"', () => {
     const problem = firstProblem(text, host)
     assert.equal(problem.message, 'Could not open /etc/corosync/authkey: No such file or directory')
     assert.equal(problem.key, 'totem.secauth')
@@ -204,8 +204,8 @@ describe('an old file with security, which is its default, on the wire of corosy
   })
 })
 
-describe('an old file that cannot be run on the wire of corosync 3', () => {
-  it('is one whose nodes have ids that it does not tell', () => {
+describe('a corosync 1.x file cannot run on the corosync 3 protocol', () => {
+  it('if it sets a local nodeid, which leaves the ids of the other members unknown', () => {
     const text = file(
       `secauth: off\nwire: 3\ntransport: udpu\nnodeid: 5\ninterface {\nbindnetaddr: 10.70.0.1\n${members('10.70.0.1', '10.70.0.2')}}`,
     )
@@ -215,14 +215,14 @@ describe('an old file that cannot be run on the wire of corosync 3', () => {
     )
   })
 
-  it('is one for knet', () => {
+  it('if it selects knet without a nodelist', () => {
     const text = file('secauth: off\ntransport: knet\ninterface {\nbindnetaddr: 10.70.0.1\n}')
     assert.match(firstProblem(text, host).message, /No valid name found for local host/)
   })
 })
 
-describe('an interface section beside a nodelist', () => {
-  it('is no old file', () => {
+describe('a configuration file with both an interface section and a nodelist', () => {
+  it('is not treated as a legacy file', () => {
     const text = `${file('transport: udpu\ninterface {\nbindnetaddr: 10.70.0.0\n}')}nodelist {\nnode {\nring0_addr: 10.70.0.1\n}\n}\n`
     const configuration = configured(text, host)
     assert.equal(configuration.legacy, false)
@@ -230,8 +230,8 @@ describe('an interface section beside a nodelist', () => {
   })
 })
 
-describe('the service directory of 1.x', () => {
-  it('is read, too', () => {
+describe('the service.d directory of corosync 1.x', () => {
+  it('is read in addition to the main configuration file', () => {
     const text = file('secauth: off\ninterface {\nbindnetaddr: 10.70.0.0\nmcastaddr: 226.94.1.1\n}')
     const result = loadText('', host, {
       list: directory => (directory === 'service.d' ? ['pcmk'] : []),

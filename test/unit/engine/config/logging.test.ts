@@ -14,8 +14,8 @@ function message(text: string): string {
   return problem.message.replace('parse error in config: ', '')
 }
 
-describe('logging', () => {
-  it('selects trace tags only where debug is on, and lets sections inherit them', () => {
+describe('the logging section of corosync.conf', () => {
+  it('enables trace tags only where debug is on, and passes them on to subsystems', () => {
     const sections = ['CPG\ndebug: on', 'CFG', 'TOTEM\ndebug: trace\ntags: trace2', 'CMAP\ndebug: on\ntags:']
     const text = sections.map(section => `logger_subsys {\nsubsys: ${section}\n}`).join('\n')
     const { global, subsystems } = logging(`tags: Trace1 | enter||enter\n${text}`)
@@ -30,7 +30,7 @@ describe('logging', () => {
     assert.match(JSON.stringify(warnings), /logging.tags: ignoring trace9; use enter, leave and trace1 to trace8/)
   })
 
-  it('has the defaults of 3.x', () => {
+  it('has the same defaults as in corosync 3.x', () => {
     const { global, subsystems, ...rest } = logging('')
     assert.deepEqual(rest, {
       timestamp: 'hires',
@@ -45,7 +45,7 @@ describe('logging', () => {
     assert.equal(subsystems.size, 0)
   })
 
-  it('takes priorities in any case and the old names, with a warning', () => {
+  it('accepts priorities in any letter case, and deprecated key names with a warning', () => {
     const { global } = logging('syslog_priority: WARNING\nlogfile_priority: Err')
     assert.deepEqual([global.syslogLevel, global.fileLevel], ['warning', 'error'])
     const { warnings, logging: old } = configured(`${GOOD}logging {\nsyslog_level: crit\nto_file: yes\n}\n`)
@@ -53,12 +53,12 @@ describe('logging', () => {
     assert.equal(warnings.length, 2)
   })
 
-  it('goes down to debug or trace everywhere with debug', () => {
+  it('lowers the level of every destination to debug or trace when debug is set', () => {
     assert.equal(logging('debug: on').global.fileLevel, 'debug')
     assert.equal(logging('debug: trace\nsyslog_priority: crit').global.syslogLevel, 'trace')
   })
 
-  it('is inherited by subsystems, except for debug', () => {
+  it('is inherited by subsystems, except for the debug setting', () => {
     const { subsystems } = logging(
       'debug: on\nto_logfile: yes\nlogfile: /a\nlogfile_priority: notice\nlogger_subsys {\nsubsys: TOTEM\n}\nlogger_subsys {\nsubsys: CPG\ndebug: trace\nlogfile: /b\n}',
     )
@@ -78,18 +78,18 @@ describe('logging', () => {
     })
   })
 
-  it('has one facility, which every section without it sets back', () => {
+  it('has one syslog facility, which a subsystem section without that key resets to the default', () => {
     assert.equal(logging('syslog_facility: local5').syslogFacility, 'local5')
     const section = (more: string) => `syslog_facility: local5\nlogger_subsys {\nsubsys: TOTEM\n${more}}`
     assert.equal(logging(section('')).syslogFacility, 'daemon')
     assert.equal(logging(section('syslog_facility: local2\n')).syslogFacility, 'local2')
   })
 
-  it('keeps its global switches whatever a section says', () => {
+  it('does not let a subsystem section override global options such as to_stderr', () => {
     assert.equal(logging('to_stderr: no\nlogger_subsys {\nsubsys: TOTEM\nto_stderr: yes\n}').toStderr, false)
   })
 
-  it('tells the first bad word in the order of reading, and ends with 7', () => {
+  it('is rejected with the first invalid value in evaluation order', () => {
     assert.equal(message('timestamp: yes'), 'unknown value for timestamp.')
     assert.equal(message('timestamp: yes\nfileline: yes'), 'unknown value for fileline.')
     assert.equal(message('debug: yes\nto_stderr: x'), 'unknown value for to_stderr.')
@@ -99,13 +99,13 @@ describe('logging', () => {
     assert.equal(message('logger_subsys {\nsubsys: A\nsyslog_priority: x\n}'), 'unknown syslog priority specified.')
   })
 
-  it('has subsystem names of at most 63 characters', () => {
+  it('allows subsystem names of at most 63 characters', () => {
     const section = (length: number) => `logger_subsys {\nsubsys: ${'k'.repeat(length)}\ndebug: on\n}`
     assert.equal(logging(section(63)).subsystems.size, 1)
     assert.equal(message(section(64)), 'unable to create new logging subsystem.')
   })
 
-  it('opens log files even when nothing goes there, and tells which one fails', () => {
+  it('has its log file opened even with to_logfile: no, and a failure names the file', () => {
     const opened: string[] = []
     const openLogFile = (path: string) => {
       opened.push(path)

@@ -12,8 +12,8 @@ import { fc } from '../../../support/properties.js'
 const u32 = (value: number): MapValue => ({ type: 'u32', value })
 const str = (value: string): MapValue => ({ type: 'str', value })
 
-describe('the keys of the map', () => {
-  it('are iterated in byte order, whatever the order of writing', () => {
+describe('the keys of the configuration map', () => {
+  it('are iterated in byte order, whatever the insertion order', () => {
     const map = new ConfigMap()
     for (const key of ['a.b', 'a:b', 'a-b', 'a_b', 'aZb', 'a/b', 'a1b', 'abb', 'a.10', 'a.2', 'a.b.c'])
       map.set(key, u32(1))
@@ -22,7 +22,7 @@ describe('the keys of the map', () => {
     assert.deepEqual(map.keys('zz'), [])
   })
 
-  it('have 3 to 255 characters out of a few', () => {
+  it('must have 3 to 255 characters from a restricted set', () => {
     const map = new ConfigMap()
     assert.equal(map.set('ab', u32(1)), 'bad name')
     assert.equal(map.set('abc', u32(1)), 'created')
@@ -32,7 +32,7 @@ describe('the keys of the map', () => {
     assert.equal(map.size, 2)
   })
 
-  it('are walked by one who keeps only the last key, while others come and go', () => {
+  it('can be iterated from the last key seen while other keys are added and deleted', () => {
     const map = new ConfigMap()
     for (const key of ['x.a', 'x.c', 'x.e', 'y.a']) map.set(key, u32(1))
     assert.equal(map.nextKey('x.'), 'x.a')
@@ -65,8 +65,8 @@ describe('the keys of the map', () => {
   })
 })
 
-describe('a value of the map', () => {
-  it('tells whether it changed, type included', () => {
+describe('a value in the configuration map', () => {
+  it('is reported as changed by a write only if its content or type differs', () => {
     const map = new ConfigMap()
     assert.equal(map.set('key', u32(1)), 'created')
     assert.equal(map.set('key', u32(1)), 'unchanged')
@@ -75,7 +75,7 @@ describe('a value of the map', () => {
     assert.deepEqual(map.get('key'), str('1'))
   })
 
-  it('keeps to the range of its type', () => {
+  it('must be within the range of its type', () => {
     const map = new ConfigMap()
     const bounds: [MapValue['type'], number, number][] = [
       ['i8', -128, 127],
@@ -96,7 +96,7 @@ describe('a value of the map', () => {
     assert.equal(map.set('key', { type: 'i64', value: -(2n ** 63n) - 1n }), 'bad value')
   })
 
-  it('has at most 16384 bytes, the terminator of a string not counted', () => {
+  it("may have at most 16384 bytes, not counting a string's terminator", () => {
     const map = new ConfigMap()
     assert.equal(map.set('key', str('x'.repeat(VALUE_LENGTH_MAX))), 'created')
     assert.equal(map.set('key', str('x'.repeat(VALUE_LENGTH_MAX + 1))), 'bad value')
@@ -107,7 +107,7 @@ describe('a value of the map', () => {
     assert.equal(map.set('key', { type: 'bin', value: new Uint8Array(VALUE_LENGTH_MAX + 1) }), 'bad value')
   })
 
-  it('is read as its own type only', () => {
+  it('can be read only as its own type', () => {
     const map = new ConfigMap()
     map.set('number', u32(7))
     map.set('text', str('7'))
@@ -118,7 +118,7 @@ describe('a value of the map', () => {
     assert.equal(map.getString('text'), '7')
   })
 
-  it('is copied when it is bytes', () => {
+  it('is copied on write if it is binary', () => {
     const map = new ConfigMap()
     const bytes = Uint8Array.of(1, 2)
     map.set('key', { type: 'bin', value: bytes })
@@ -128,8 +128,8 @@ describe('a value of the map', () => {
   })
 })
 
-describe('sorted keys', () => {
-  it('are in order after few and after many additions', () => {
+describe('the sorted key list of the configuration map', () => {
+  it('stays in order after both small and large batches of additions', () => {
     const keys = new SortedKeys()
     const expected: string[] = []
     for (const count of [1, 256, 257, 2]) {

@@ -13,7 +13,7 @@ const addresses = (text: string, names: Record<string, string[]>) =>
   configured(text, host(names)).members.map(member => member.addresses[0])
 const OWN = { a: ['10.0.0.1'] }
 
-describe('the name of a peer', () => {
+describe('the host name of a peer in the nodelist', () => {
   it('must resolve by default, as in the C daemon', () => {
     assert.equal(firstProblem(file(''), host(OWN)).message, "failed to parse node address 'b'")
   })
@@ -22,7 +22,7 @@ describe('the name of a peer', () => {
     assert.deepEqual(addresses(file(LIVE), OWN), ['10.0.0.1', ''])
   })
 
-  it('need not resolve for an embedded node, unless the file says once', () => {
+  it('need not resolve for an embedded node, unless name_lookup is once', () => {
     const embedded = { prefersLiveNames: true }
     assert.equal(loadText(file(''), host(OWN), embedded).ok, true)
     assert.equal(loadText(file('name_lookup: once'), host(OWN), embedded).ok, false)
@@ -35,19 +35,19 @@ describe('the name of a peer', () => {
     assert.deepEqual(addresses(file(LIVE), { a: ['fd00::1'], b: ['10.0.0.2'] }), ['fd00::1', ''])
   })
 
-  it('is still an error if it is a mistyped address', () => {
+  it('is rejected even with name_lookup: live if it looks like a mistyped IP address', () => {
     for (const text of ['10.0.0.256', '10.0.0.2/24', 'b:5405', '10.0.0']) {
       assert.equal(firstProblem(file(LIVE, text), host(OWN)).message, `failed to parse node address '${text}'`)
     }
   })
 
-  it('must differ from the other names, which is only a warning without live names', () => {
+  it('must be unique with name_lookup: live, and otherwise a duplicate only causes a warning', () => {
     const message = /Nodes 1 and 2 have the same ring0_addr, 'a'/
     assert.match(firstProblem(file(LIVE, 'a'), host(OWN)).message, message)
     assert.ok(configured(file('', 'a'), host(OWN)).warnings.some(each => message.test(each.message)))
   })
 
-  it('is not live over multicast, which a warning says', () => {
+  it('is resolved only once on multicast, with a warning that name_lookup: live is ignored', () => {
     const configuration = configured(
       file(`${LIVE}\ntransport: udp\ncluster_name: c`),
       host({ ...OWN, b: ['10.0.0.2'] }),
@@ -57,12 +57,12 @@ describe('the name of a peer', () => {
   })
 })
 
-describe('the name of this node', () => {
-  it('may have addresses of other hosts too', () => {
+describe('the host name of the local node in the nodelist', () => {
+  it('may also resolve to addresses of other hosts', () => {
     assert.deepEqual(addresses(file(LIVE), { a: ['10.0.0.9', '10.0.0.1'] }), ['10.0.0.1', ''])
   })
 
-  it('is waited for while it is missing or has its previous address', async () => {
+  it('delays startup while it does not resolve, or still resolves to a previous address', async () => {
     const hosts = [host({}, 'other'), host({ a: ['10.0.0.9'] }), host(OWN)]
     const warnings: string[] = []
     const result = await loadWithOwnAddress(
@@ -74,7 +74,7 @@ describe('the name of this node', () => {
     assert.match(warnings[0]!, /Waiting up to 60 s/)
   })
 
-  it('is an error after the wait', async () => {
+  it('causes an error if it resolves to no local address before the timeout', async () => {
     const result = await loadWithOwnAddress(
       async () => loadText(file(LIVE), host({ a: ['10.0.0.9'] })),
       () => {},
@@ -86,7 +86,7 @@ describe('the name of this node', () => {
     )
   })
 
-  it('is not waited for without live names', async () => {
+  it('causes an immediate error if it does not resolve and name_lookup is not live', async () => {
     const result = await loadWithOwnAddress(async () => loadText(file(''), host({})), assert.fail)
     assert.equal(!result.ok && result.problems[0]?.message, "failed to parse bindnet address 'a'")
   })

@@ -14,8 +14,8 @@ const changed = (quorum: string, nodes: Parameters<typeof nodeListEntries>[1]) =
 }
 const list = (...ids: number[]) => ids.map(nodeId => ({ nodeId, address: `h${nodeId}` }))
 
-describe('a new nodelist', () => {
-  it('keeps the further links and votes of nodes that stay, and the address of the local node', () => {
+describe('replacing the nodelist of a running node', () => {
+  it('keeps the extra links and votes of the remaining nodes, and the address of the local node', () => {
     assert.deepEqual(changed('', [...list(3, 2), { nodeId: 1, address: 'other', name: 'one' }]), {
       'nodelist.local_node_pos': 2,
       'nodelist.node.0.nodeid': 3,
@@ -31,17 +31,17 @@ describe('a new nodelist', () => {
     })
   })
 
-  it('moves an explicit expected_votes by the votes that come and go', () => {
+  it('adjusts an explicit expected_votes by the votes of the added and removed nodes', () => {
     assert.equal(changed('expected_votes: 5', list(1, 2, 3))['quorum.expected_votes'], 6)
     assert.equal(changed('expected_votes: 5', list(1))['quorum.expected_votes'], 3)
   })
 
-  it('switches two_node off when it has a third node', () => {
+  it('turns two_node off when a third node is added', () => {
     assert.equal(changed('two_node: 1', list(1, 2, 3))['quorum.two_node'], 0)
     assert.equal(changed('two_node: 1', list(1, 3))['quorum.two_node'], undefined)
   })
 
-  it('is refused beyond the limits of the ring and of knet', () => {
+  it("is refused if the list exceeds the ring's node limit or knet's node id range", () => {
     const facts = { transport: 'knet', family: 4, netMtu: 1500, defaults: '3', legacy: false } as const
     const upTo = (count: number) => list(...Array.from({ length: count }, (_, i) => i + 1))
     assert.equal(nodeListProblem(upTo(PROCESSOR_COUNT_MAX), 1, facts), undefined)

@@ -18,8 +18,8 @@ function file(totem: string, ...nodes: readonly Node[]): string {
 const ONE = { ring0_addr: '127.0.0.1' }
 const TWO = { ring0_addr: '203.0.113.2' }
 
-describe('a udpu file', () => {
-  it('gives members with generated ids, the network byte order of their address', () => {
+describe('a nodelist with the udpu transport', () => {
+  it('generates node ids from the IPv4 addresses in network byte order', () => {
     const configuration = configured(file('transport: udpu', ONE, { ...TWO, name: 'beta' }))
     assert.equal(configuration.nodeId, 2130706433)
     assert.equal(configuration.localNodePosition, 0)
@@ -32,7 +32,7 @@ describe('a udpu file', () => {
     assert.deepEqual(configuration.refusals, [])
   })
 
-  it('clears the high bit of generated ids when asked', () => {
+  it('clears the high bit of generated ids with clear_node_high_bit', () => {
     const { members } = configured(file('transport: udpu\nclear_node_high_bit: yes', ONE, TWO))
     assert.deepEqual(
       members.map(member => member.nodeId),
@@ -40,7 +40,7 @@ describe('a udpu file', () => {
     )
   })
 
-  it('keeps members in the order of the map from eleven nodes on', () => {
+  it('orders members by their cmap keys, so that position 10 comes before position 2', () => {
     const nodes = Array.from({ length: 11 }, (_, i) => ({ ring0_addr: `127.0.0.${i + 1}`, nodeid: i + 1 }))
     const { members } = configured(file('transport: udpu', ...nodes))
     assert.deepEqual(
@@ -49,7 +49,7 @@ describe('a udpu file', () => {
     )
   })
 
-  it('has 384 nodes at most, as a ring has', () => {
+  it('may have at most 384 nodes, the limit of a ring', () => {
     const nodes = (count: number) =>
       Array.from({ length: count }, (_, i) => ({ ring0_addr: `127.0.${i >> 7}.${(i & 127) + 1}`, nodeid: i + 1 }))
     assert.equal(configured(file('transport: udpu', ...nodes(384))).members.length, 384)
@@ -58,7 +58,7 @@ describe('a udpu file', () => {
     assert.equal(key, 'nodelist.node.384.ring0_addr')
   })
 
-  it('runs on IPv6 with explicit ids, and with frames that fit a packet', () => {
+  it('works on IPv6 with explicit node ids, and reduces the frame size to fit a packet', () => {
     const configuration = configured(
       file('transport: udpu', { ring0_addr: '::1', nodeid: 1 }, { ring0_addr: '2001:DB8:0::2', nodeid: 2 }),
     )
@@ -68,14 +68,14 @@ describe('a udpu file', () => {
     assert.equal(configuration.totem.netMtu, 1452)
   })
 
-  it('leaves out nodes without an address', () => {
+  it('skips a node without an address, with a warning', () => {
     const configuration = configured(file('transport: udpu', ONE, { nodeid: 9 }))
     assert.equal(configuration.members.length, 1)
     assert.match(configuration.warnings[0]?.message ?? '', /node 9 of the nodelist has no ring0_addr/)
   })
 })
 
-describe('shared_state', () => {
+describe('the shared_state key of a node in the nodelist', () => {
   const load = (...shared: readonly (string | undefined)[]) =>
     configured(file('transport: udpu', ...nodesWith(...shared)))
   const nodesWith = (...shared: readonly (string | undefined)[]) =>
@@ -87,19 +87,19 @@ describe('shared_state', () => {
   const warnings = (...shared: readonly (string | undefined)[]) =>
     load(...shared).warnings.map(({ message }) => message)
 
-  it('is in the map as C daemons store it', () => {
+  it('is stored in cmap as a string, as C daemons store it', () => {
     const { map } = load(undefined, 'yes', undefined, 'no')
     assert.equal(map.getString('nodelist.node.3.shared_state'), 'no')
     assert.deepEqual(warnings(undefined, 'yes', undefined, 'no'), [])
   })
 
-  it('is yes or no', () => {
+  it('is ignored with a warning unless it is yes or no', () => {
     assert.deepEqual(warnings(undefined, 'No'), [
       'nodelist.node.1.shared_state: "No" is ignored, because only yes and no are recognised.',
     ])
   })
 
-  it('needs a node that keeps it, and advises three', () => {
+  it('must leave at least one node with a replica, and fewer than three can cause a warning', () => {
     const problem = firstProblem(file('transport: udpu', ...nodesWith('no', 'no', 'no')))
     assert.equal(
       problem.message,
@@ -115,10 +115,10 @@ describe('shared_state', () => {
   })
 })
 
-describe('a udp file', () => {
+describe('a configuration with the udp multicast transport', () => {
   const udp = (more: string, ...nodes: readonly Node[]) => configured(file(`transport: udp\n${more}`, ...nodes))
 
-  it('makes its group of the cluster name, the last part modulo 255', () => {
+  it('derives its multicast address from the cluster name, with the last byte modulo 255', () => {
     const groups = { demo: '239.192.5.3', tools: '239.192.13.204', old: '239.192.2.250', tatest: '239.192.27.57' }
     for (const [name, group] of Object.entries(groups)) {
       const configuration = udp(`cluster_name: ${name}`, ONE)
@@ -129,11 +129,11 @@ describe('a udp file', () => {
     assert.equal(ipv6.mcastAddress, 'ff15::5fd')
   })
 
-  it('takes bytes of the name as signed', () => {
+  it('treats the bytes of the cluster name as signed when it derives the multicast address', () => {
     assert.equal(udp('cluster_name: ü', ONE).mcastAddress, '239.192.255.66')
   })
 
-  it('takes address, port and ttl from the interface section, or broadcasts', () => {
+  it('takes the address, port and ttl from the interface section, or uses broadcast', () => {
     const configuration = udp('interface {\nmcastaddr: 239.1.2.3\nmcastport: 6000\nttl: 4\n}', ONE)
     assert.deepEqual(
       [configuration.mcastAddress, configuration.mcastPort, configuration.ttl, configuration.broadcast],
@@ -143,7 +143,7 @@ describe('a udp file', () => {
     assert.deepEqual([broadcast.mcastAddress, broadcast.broadcast], ['255.255.255.255', true])
   })
 
-  it('refuses what is no group of its family', () => {
+  it("is rejected without a valid multicast address of the node's address family", () => {
     const message = (more: string, node: Node = ONE) => firstProblem(file(`transport: udp\n${more}`, node)).message
     assert.match(message(''), /No multicast address specified for interface 0$/)
     assert.match(message('interface {\nmcastaddr: 10.0.0.1\n}'), /not a correct multicast address for interface 0$/)
@@ -152,10 +152,10 @@ describe('a udp file', () => {
   })
 })
 
-describe('names', () => {
+describe('host names in the nodelist', () => {
   const names = { here: ['127.0.0.1', '::1'], there: ['2001:db8::2', '203.0.113.2'] }
 
-  it('become addresses of the preferred family, else of the other one', () => {
+  it('resolve to the preferred address family, or else to the other family', () => {
     const families = (version: string) =>
       configured(
         file(`transport: udpu\n${version}`, { ring0_addr: 'here', nodeid: 1 }, { ring0_addr: 'there', nodeid: 2 }),
@@ -166,7 +166,7 @@ describe('names', () => {
     assert.deepEqual(families('ip_version: ipv6'), ['::1', '2001:db8::2'])
   })
 
-  it('have to resolve', () => {
+  it('cause an error if they do not resolve', () => {
     const host = fakeHost({ names })
     const message = (...nodes: readonly Node[]) => firstProblem(file('transport: udpu', ...nodes), host).message
     assert.equal(
@@ -177,13 +177,13 @@ describe('names', () => {
   })
 })
 
-describe('a knet file', () => {
+describe('a configuration with the knet transport', () => {
   const ends = [
     { ring0_addr: '127.0.0.1', ring1_addr: '127.0.0.1', nodeid: 1, name: 'a' },
     { ring0_addr: '203.0.113.2', ring1_addr: '198.51.100.2', nodeid: 2, name: 'b' },
   ]
 
-  it('has links with values of their own', () => {
+  it('may have separate settings for each link', () => {
     const text = file('link_mode: active\ninterface {\nlinknumber: 1\nknet_pong_count: 3\nmcastport: 7000\n}', ...ends)
     const { links, members, netMtu, knet } = configured(text)
     assert.equal(netMtu, 65536)
@@ -198,14 +198,14 @@ describe('a knet file', () => {
     assert.deepEqual(knet, { linkMode: 'active', pmtudIntervalMs: 30_000, mtu: 0 })
   })
 
-  it('has no section for a link that no node has', () => {
+  it('is rejected if it has an interface section for a link that no node has', () => {
     const only = ends.map(({ ring1_addr, nodeid }) => ({ ring1_addr, nodeid, name: nodeid === 1 ? 'testhost' : 'b' }))
     const { message, help } = firstProblem(file('interface {\nlinknumber: 0\nknet_link_priority: 5\n}', ...only))
     assert.match(message, /Not all nodes have the same number of links/)
     assert.equal(help, 'remove the interface section of link 0: no node has an address on that link')
   })
 
-  it('lacks its links over sctp, and says so', () => {
+  it('drops its SCTP links with a warning', () => {
     const { links, members, warnings } = configured(
       file('interface {\nlinknumber: 0\nknet_transport: sctp\n}', ...ends),
     )
@@ -217,12 +217,12 @@ describe('a knet file', () => {
     assert.match(warnings[0]?.message ?? '', /^knet_link_set_config failed: Protocol not supported \(93\)\. Link 0 /)
   })
 
-  it('cannot be run when no link is left', () => {
+  it('is refused at startup if all its links use SCTP', () => {
     const text = file('interface {\nlinknumber: 0\nknet_transport: sctp\n}', { ...ONE, nodeid: 1 })
     assert.equal(configured(text).refusals.at(-1)?.key, 'totem.interface.0.knet_transport')
   })
 
-  it('says which packets are compressed', () => {
+  it('may set the compression model, threshold and level', () => {
     const compression = (...lines: readonly string[]) =>
       configured(file(`knet_compression_model: zlib\n${lines.join('\n')}`, ...ends)).knet?.compression
     assert.deepEqual(compression(), { model: 'zlib', threshold: 0, level: 0 })
@@ -233,7 +233,7 @@ describe('a knet file', () => {
     })
   })
 
-  it('is run without the values that knet does not take, in the words of the reference', () => {
+  it("ignores values that knet rejects, and warns with the C daemon's messages", () => {
     const said = (totem: string) => {
       const { knet, links, warnings } = configured(file(totem, ...ends))
       return { knet, links, message: warnings.map(({ message }) => message.split('.')[0]).join() }
@@ -257,12 +257,12 @@ describe('a knet file', () => {
     assert.deepEqual([hasty.links[0]?.knet.pingIntervalMs, hasty.links[0]?.knet.pingTimeoutMs], [1000, 2000])
   })
 
-  it('that pings a link less often than it waits for answers gets a warning', () => {
+  it("causes a warning if a link's ping interval exceeds its ping timeout", () => {
     const { warnings } = configured(file('interface {\nlinknumber: 1\nknet_ping_interval: 2000\n}', ...ends))
     assert.match(warnings.map(({ message }) => message).join(), /^Link 1 will rarely come up/)
   })
 
-  it('has ports two apart from a link with broadcast on, as the reference', () => {
+  it('spaces the default link ports by two if a link has broadcast on, as the C daemon does', () => {
     const ports = (link: number) =>
       configured(file(`interface {\nlinknumber: ${link}\nbroadcast: yes\n}`, ...ends)).links.map(
         ({ mcastPort }) => mcastPort,
@@ -271,19 +271,19 @@ describe('a knet file', () => {
     assert.deepEqual(ports(1), [5405, 5407])
   })
 
-  it('may have lost its link 0', () => {
+  it('may have no link 0', () => {
     const nodes = ends.map(({ ring0_addr, ...rest }, i) => (i === 0 ? { ...rest, name: 'testhost' } : rest))
     const { links, legacy } = configured(file('interface {\nlinknumber: 1\nbindnetaddr: 127.0.0.0\n}', ...nodes))
     assert.deepEqual([legacy, links.map(({ number }) => number)], [false, [1]])
   })
 
-  it('takes netmtu only where packets of the ring fit', () => {
+  it('accepts netmtu only from 576 to 65536', () => {
     for (const netMtu of [575, 65537])
       assert.match(firstProblem(file(`netmtu: ${netMtu}`, ...ends)).message, /must be from 576 to 65536/)
     assert.equal(configured(file('netmtu: 576', ...ends)).netMtu, 576)
   })
 
-  it('needs explicit ids below 65536', () => {
+  it('needs explicit node ids below 65536', () => {
     assert.equal(firstProblem(file('', ONE)).message, 'Knet requires an explicit nodeid for the local node')
     assert.match(
       firstProblem(file('', { ...ONE, nodeid: 65536 })).message,
@@ -293,35 +293,35 @@ describe('a knet file', () => {
   })
 })
 
-describe('what nodes have to agree on', () => {
+describe('a nodelist is rejected', () => {
   const message = (...nodes: readonly Node[]) => firstProblem(file('transport: udpu', ...nodes)).message
 
-  it('is the family of their addresses', () => {
+  it('if the nodes of one link have different address families', () => {
     assert.equal(
       message(ONE, { ring0_addr: '2001:db8::1', nodeid: 4 }),
       'parse error in config: Nodes for link 0 have different IP families (compared 2001:db8::1 with 127.0.0.1)',
     )
   })
 
-  it('is not their id, given or generated', () => {
+  it('if two nodes have the same id, whether configured or generated', () => {
     assert.equal(message(ONE, { ...TWO, nodeid: 2130706433 }), 'Nodeid 2130706433 appears twice in corosync.conf')
     assert.equal(message(ONE, ONE), 'Nodeid 2130706433 appears twice in corosync.conf')
   })
 
-  it('is one link outside knet', () => {
+  it('if it has more than one link on a transport other than knet', () => {
     assert.equal(
       message({ ...ONE, ring1_addr: '127.0.0.2', name: 'a' }),
       'parse error in config: 2 is too many configured interfaces for non-Knet transport.',
     )
   })
 
-  it('is that every one has every link', () => {
+  it('if only some of its nodes have a second link', () => {
     assert.match(message(ONE, { ...TWO, ring1_addr: '198.51.100.2' }), /No multicast port specified for interface 1$/)
   })
 })
 
-describe('addresses that no id can be made of', () => {
-  it('are IPv6 and the broadcast address', () => {
+describe('an explicit node id is required', () => {
+  it('for an IPv6 address and for the broadcast address', () => {
     const message = (...nodes: readonly Node[]) => firstProblem(file('transport: udpu', ...nodes)).message
     assert.equal(message({ ring0_addr: '::1' }), 'An IPV6 network requires that a node ID be specified')
     assert.equal(
@@ -331,7 +331,7 @@ describe('addresses that no id can be made of', () => {
   })
 })
 
-describe('security', () => {
+describe('the encryption settings of a file with a nodelist', () => {
   const read = (key: Uint8Array) => (name: string) => {
     if (name === 'corosync.conf') return Buffer.from(file('transport: udpu\nsecauth: on\nkeyfile: /k', ONE))
     assert.equal(name, '/k')
@@ -339,7 +339,7 @@ describe('security', () => {
   }
   const text = (totem: string) => file(totem, { ...ONE, nodeid: 1 })
 
-  it('needs a key of 128 bytes, read before anything else is said about it', () => {
+  it('need a key of at least 128 bytes, which is checked before the transport', () => {
     const short = firstProblem('', fakeHost(), { read: read(new Uint8Array(127)) })
     assert.equal(short.message, 'Could only read 1016 bits of minimum 1024 bits from /k.')
     const udpu = firstProblem('', fakeHost(), { read: read(new Uint8Array(128)) })
@@ -349,14 +349,14 @@ describe('security', () => {
     assert.equal(missing.key, 'totem.secauth')
   })
 
-  it('counts the terminator of an inline key, as the reference does', () => {
+  it('count the string terminator in the length of an inline key, as the C daemon does', () => {
     assert.equal(firstProblem(text(`secauth: on\nkey: ${'k'.repeat(126)}`)).message, 'key is too short')
     const { crypto } = configured(text(`secauth: on\nkey: ${'k'.repeat(127)}`))
     assert.deepEqual([crypto?.cipher, crypto?.hash, crypto?.key.length], ['aes256', 'sha256', 128])
     assert.equal(crypto?.key[127], 0)
   })
 
-  it('warns of a key that others can read or guess', () => {
+  it('cause a warning if the key is weak or readable by other users', () => {
     const warnings = (key: Uint8Array, mode: number) => {
       const result = loadText(file('secauth: on\nkeyfile: /k', { ...ONE, nodeid: 1 }), fakeHost(), {
         read: name => (name === '/k' ? key : Buffer.from(file('secauth: on\nkeyfile: /k', { ...ONE, nodeid: 1 }))),
@@ -377,7 +377,7 @@ describe('security', () => {
     )
   })
 
-  it('looks at the file itself when the key stands there', () => {
+  it('cause warnings about corosync.conf itself if its inline key is weak or readable', () => {
     const inline = text(`secauth: on\nkey: ${'k'.repeat(127)}`)
     const result = loadText(inline, fakeHost(), { modeOf: () => 0o644 })
     assert.ok(result.ok)
@@ -386,7 +386,7 @@ describe('security', () => {
     assert.match(open?.message ?? '', /^The encryption key in corosync\.conf is readable/)
   })
 
-  it('is off unless secauth is exactly "on" or a cipher or hash is named', () => {
+  it('are off unless secauth is exactly "on", or a cipher or hash is set', () => {
     assert.equal(configured(text('secauth: yes')).crypto, undefined)
     assert.equal(configured(text('secauth: on\ncrypto_cipher: none\ncrypto_hash: none')).crypto, undefined)
     const hash = configured(text(`crypto_hash: md5\nkey: ${'k'.repeat(128)}`))
@@ -394,8 +394,8 @@ describe('security', () => {
   })
 })
 
-describe('a file that asks for another wire', () => {
-  it('is accepted, and has that generation’s defaults', () => {
+describe('a file with a nodelist and "wire: 2.4"', () => {
+  it('is accepted, and gets the defaults of corosync 2.4', () => {
     const configuration = configured(
       file('transport: udpu\nwire: 2.4\nsecauth: off\ncrypto_cipher: none\ncrypto_hash: none', ONE),
     )

@@ -27,8 +27,8 @@ function problem(text: string): string {
   return first === undefined ? 'good' : `${first.line}:${first.column} ${first.message}`
 }
 
-describe('nodes', () => {
-  it('get their position in the nodelist', () => {
+describe('node sections in corosync.conf', () => {
+  it('are stored in cmap under their position in the nodelist', () => {
     const text = 'nodelist {\nnode {\nnodeid: 7\n}\nnode {\nnodeid: 8\nrack: r1\n}\n}\n'
     assert.deepEqual(lines(text), [
       'nodelist.node.0.nodeid (u32) = 7',
@@ -37,7 +37,7 @@ describe('nodes', () => {
     ])
   })
 
-  it('are overwritten from the first one on by a second nodelist', () => {
+  it('are overwritten from position 0 onwards by a second nodelist section', () => {
     const first = 'nodelist {\nnode {\nnodeid: 7\nname: a\n}\nnode {\nnodeid: 8\n}\n}\n'
     assert.deepEqual(lines(`${first}nodelist {\nnode {\nnodeid: 9\n}\n}\n`), [
       'nodelist.node.0.name (str) = a',
@@ -46,29 +46,29 @@ describe('nodes', () => {
     ])
   })
 
-  it('may have sections, which do not end them', () => {
+  it('may contain subsections, and continue after them', () => {
     const text = 'nodelist {\nnode {\nextra {\nkey: 1\n}\nnodeid: 7\n}\n}\n'
     assert.deepEqual(lines(text), ['nodelist.node.0.nodeid (u32) = 7', 'nodelist.node.extra.key (str) = 1'])
   })
 
-  it('are named with their position in messages', () => {
+  it('are identified by their position in error messages', () => {
     const text = 'nodelist {\nnode {\n}\nnode {\n  nodeid: x\n}\n}\n'
     assert.match(problem(text), /^5:11 Value of key "nodelist\.node\.1\.nodeid" is expected/)
   })
 })
 
-describe('interfaces', () => {
-  it('are stored under their link number, wherever in the section it stands', () => {
+describe('interface sections in corosync.conf', () => {
+  it('are stored under their link number, wherever linknumber appears in the section', () => {
     const text = 'totem {\ninterface {\nmcastport: 1\nlinknumber: 3\nttl: 2\n}\n}\n'
     assert.deepEqual(lines(text), ['totem.interface.3.mcastport (u16) = 1', 'totem.interface.3.ttl (u8) = 2'])
   })
 
-  it('are merged when they describe the same link, the later one winning', () => {
+  it('are merged if they describe the same link, and the later value wins', () => {
     const text = 'totem {\ninterface {\nmcastport: 1\nttl: 2\n}\ninterface {\nmcastport: 5\n}\n}\n'
     assert.deepEqual(lines(text), ['totem.interface.0.mcastport (u16) = 5', 'totem.interface.0.ttl (u8) = 2'])
   })
 
-  it('take the ring number of old files for the link, unless there is a link number', () => {
+  it('use the legacy ringnumber as the link number, unless linknumber is set', () => {
     const text =
       'totem {\ninterface {\nringnumber: 1\nbindnetaddr: 10.0.0.0\nttl: 2\n}\ninterface {\nringnumber: 1\nlinknumber: 2\nttl: 3\n}\n}\n'
     assert.deepEqual(lines(text, 'totem.interface.'), [
@@ -82,7 +82,7 @@ describe('interfaces', () => {
     assert.ok(bad.map.has('totem.interface.0.ttl'))
   })
 
-  it('are about link 0 whatever their ring number beside a nodelist, as for corosync 3', () => {
+  it('ignore ringnumber and configure link 0 if there is a nodelist, as in corosync 3', () => {
     const text =
       'totem {\ninterface {\nringnumber: 1\nmcastport: 5060\n}\n}\nnodelist {\nnode {\nring1_addr: 10.0.0.1\n}\n}\n'
     const { map, warnings } = read(text)
@@ -90,11 +90,11 @@ describe('interfaces', () => {
     assert.match(warnings[0]?.message ?? '', /^ringnumber 1 is ignored/)
   })
 
-  it('keep keys that nobody knows without a number', () => {
+  it('store unknown keys without a link number in their path', () => {
     assert.deepEqual(lines('totem {\ninterface {\nfoo: 1\n}\n}\n'), ['totem.interface.foo (str) = 1'])
   })
 
-  it('number their members backwards', () => {
+  it('number their members in reverse file order', () => {
     const member = (address: string) => `member {\nmemberaddr: ${address}\n}\n`
     const text = `totem {\ninterface {\n${member('10.0.0.1')}${member('10.0.0.2')}${member('10.0.0.3')}}\n}\n`
     assert.deepEqual(lines(text), [
@@ -104,7 +104,7 @@ describe('interfaces', () => {
     ])
   })
 
-  it('hold only memberaddr in a member section', () => {
+  it('allow only memberaddr in a member section', () => {
     assert.equal(
       problem('totem {\ninterface {\nmember {\nttl: 1\n}\n}\n}\n'),
       '4:1 Only memberaddr is allowed in member section',
@@ -116,7 +116,7 @@ describe('interfaces', () => {
   })
 })
 
-describe('logging sections', () => {
+describe('logging subsections in corosync.conf', () => {
   it('are stored under the name of their subsystem', () => {
     assert.deepEqual(lines('logging {\nlogger_subsys {\ndebug: on\nsubsys: TOTEM\n}\n}\n'), [
       'logging.logger_subsys.TOTEM.debug (str) = on',
@@ -124,7 +124,7 @@ describe('logging sections', () => {
     ])
   })
 
-  it('are those of other programs under their names, and our own for corosync', () => {
+  it('are stored under the name of their logging_daemon, or as global settings if that is corosync', () => {
     const daemon = (text: string) => lines(`logging {\nlogging_daemon {\n${text}}\n}\n`)
     assert.deepEqual(daemon('name: qnetd\ndebug: on\n'), [
       'logging.logging_daemon.qnetd.debug (str) = on',
@@ -142,7 +142,7 @@ describe('logging sections', () => {
     ])
   })
 
-  it('need their name, which is missed where they end', () => {
+  it('are rejected at their closing brace if the subsys or name key is missing', () => {
     assert.equal(problem('logging {\nlogger_subsys {\n}\n}\n'), '3:1 No subsys key in logger_subsys directive')
     assert.equal(
       problem('logging {\nlogging_daemon {\nsubsys: X\n}\n}\n'),
@@ -151,8 +151,8 @@ describe('logging sections', () => {
   })
 })
 
-describe('users and groups', () => {
-  it('add up over all sections, by name and by number', () => {
+describe('uidgid sections in corosync.conf', () => {
+  it('accumulate users and groups, given by name or by number', () => {
     assert.deepEqual(lines('uidgid {\nuid: root\ngid: haclient\n}\nuidgid {\nuid: +12\nuid: 4294967294\n}\n'), [
       'uidgid.config.gid.189 (u8) = 1',
       'uidgid.config.uid.0 (u8) = 1',
@@ -161,7 +161,7 @@ describe('users and groups', () => {
     ])
   })
 
-  it('have to exist', () => {
+  it('are rejected if a user or group does not exist', () => {
     for (const name of ['nobody1', '-1', '', '4294967295', '4294967296']) {
       assert.equal(
         problem(`uidgid {\nuid:${name}\n}\n`).replace(/^2:\d+ /, ''),
@@ -171,7 +171,7 @@ describe('users and groups', () => {
     assert.match(problem('uidgid {\ngid: x\n}\n'), /^2:6 The 'x' group is not found in \/etc\/group/)
   })
 
-  it('are the only thing in their sections and files', () => {
+  it('allow only uid and gid keys, and are the only sections allowed in uidgid.d', () => {
     assert.equal(problem('uidgid {\nfoo: 1\n}\n'), '2:1 uidgid: Only uid and gid are allowed items')
     const inDirectory = (text: string) => {
       const state = createReadState()
@@ -187,8 +187,8 @@ describe('users and groups', () => {
   })
 })
 
-describe('everything else', () => {
-  it('is stored under its path, known or not, the last value winning', () => {
+describe('an ordinary key in corosync.conf', () => {
+  it('is stored under its path even if it is unknown, and the last value wins', () => {
     assert.deepEqual(lines('a {\nb {\nc: 1\nc: 2\n}\n}\ncompatibility: whitetank\nTOTEM {\nversion: x\n}\n'), [
       'TOTEM.version (str) = x',
       'a.b.c (str) = 2',
@@ -196,7 +196,7 @@ describe('everything else', () => {
     ])
   })
 
-  it('has a name that the map can hold', () => {
+  it('is rejected if its path is not a valid cmap key name', () => {
     assert.equal(
       problem('totem {\n  my option: 1\n}\n'),
       '2:3 Can\'t store key "totem.my option" into icmap, returned error is CS_ERR_NAME_TOO_LONG',
@@ -204,15 +204,15 @@ describe('everything else', () => {
     assert.match(problem('ab: 1\n'), /Can't store key "ab"/)
   })
 
-  it('remembers where it was written', () => {
+  it('is recorded with its file, line and column', () => {
     const { origins } = read('totem {\n  token: 5\n  interface {\n    ttl: 3\n  }\n}\n')
     assert.deepEqual(origins.get('totem.token'), { file: 'c.conf', line: 2, column: 10 })
     assert.deepEqual(origins.get('totem.interface.0.ttl'), { file: 'c.conf', line: 4, column: 10 })
   })
 })
 
-describe('several mistakes', () => {
-  it('are all told, in the order of the file', () => {
+describe('several errors in one corosync.conf', () => {
+  it('are all reported, in file order', () => {
     const { problems } = read('totem {\ntoken: x\njoin: y\n}\nlogging {\nlogger_subsys {\n}\njunk\n')
     assert.deepEqual(
       problems.map(({ line }) => line),
@@ -221,8 +221,8 @@ describe('several mistakes', () => {
   })
 })
 
-describe('services of old files', () => {
-  it('are all remembered, with the built-in ones', () => {
+describe('service sections in a legacy corosync.conf', () => {
+  it('are all recorded, including those that name built-in services', () => {
     const { services } = read(
       'service {\nname: pacemaker\nver: 0\n}\nservice {\nver: 1\nname: corosync_cpg\n}\nservice {\n}\n',
     )

@@ -48,8 +48,8 @@ function bad(text: string, start?: Configuration) {
 const shown = (entries: readonly (readonly [string, MapValue])[]) =>
   Object.fromEntries(entries.map(([key, value]) => [key, value.value]))
 
-describe('a reloaded file', () => {
-  it('yields its own values and the derived ones', () => {
+describe('a reloaded configuration file', () => {
+  it('yields both the values in the file and the values derived from them', () => {
     const { file: said, derived, configuration } = good(file('token: 2000\n'))
     assert.deepEqual(shown(said), {
       'nodelist.node.0.nodeid': 1,
@@ -73,7 +73,7 @@ describe('a reloaded file', () => {
     assert.ok(!('totem.interface.0.bindnetaddr' in shown(good(file()).derived)))
   })
 
-  it('is validated with the running values of keys that cannot change', () => {
+  it('is validated with the running values of keys that cannot change at run time', () => {
     const changed = file()
       .replace('transport: udpu', 'transport: knet')
       .replace('cluster_name: one', 'cluster_name: two')
@@ -87,7 +87,7 @@ describe('a reloaded file', () => {
     assert.equal(good(file('netmtu: 9000\n')).configuration.totem.netMtu, START.totem.netMtu)
   })
 
-  it('generates the same node ids as at startup', () => {
+  it('yields the same generated node ids as at startup', () => {
     const list = 'node {\nring0_addr: 127.0.0.1\nnodeid: 1\n}\nnode {\nring0_addr: 127.0.0.9\n}\n'
     assert.equal(shown(good(file('', list)).derived)['nodelist.node.1.nodeid'], 0x7f000009)
   })
@@ -101,7 +101,7 @@ describe('a reloaded file', () => {
     )
   })
 
-  it('reports the location of a syntax error', () => {
+  it('is rejected with the location of a syntax error', () => {
     assert.deepEqual(bad(file('token: 2s\n')), {
       ok: false,
       readable: false,
@@ -111,7 +111,7 @@ describe('a reloaded file', () => {
     assert.match(bad(`${file()}x {\n`).problem, /^parser error: corosync\.conf:\d+: Missing closing brace$/)
   })
 
-  it('is reported if it is missing', () => {
+  it('is rejected with an error if it no longer exists', () => {
     assert.deepEqual(bad(''), {
       ok: false,
       readable: false,
@@ -135,7 +135,7 @@ describe('a reloaded file', () => {
     )
   })
 
-  it('reports the line and the correction of a wrong address', () => {
+  it('is rejected with the line and a correction if an address is invalid', () => {
     const { problem } = bad(file('', node(1) + node(2).replace(/ring0_addr: \S+/, '$&/24')))
     assert.match(problem, /corosync\.conf:\d+: remove the prefix length "\/24"/)
   })
@@ -152,7 +152,7 @@ describe('a reloaded file', () => {
   })
 })
 
-describe('a reloaded knet file', () => {
+describe('a reloaded knet configuration', () => {
   const text = (totem: string, links = [0, 1]) => {
     const node = (id: number) =>
       `node {\nnodeid: ${id}\nname: n${id}\n${links.map(link => `ring${link}_addr: 127.0.${link}.${id}\n`).join('')}}\n`
@@ -174,19 +174,19 @@ describe('a reloaded knet file', () => {
     )
   })
 
-  it('reports an unusable key as the cause', () => {
+  it('is rejected with the key as the cause if the encryption key is unusable', () => {
     const result = again(text('crypto_hash: sha256\nkey: short\n'), text(''))
     assert.equal(result.ok ? '' : result.problem, 'Crypto configuration is not valid: key is too short')
   })
 })
 
-describe('keys that cannot change', () => {
-  it('match the table of keys', () => {
+describe('the configuration keys that cannot change at run time', () => {
+  it('match those marked in the schema of configuration keys', () => {
     const refused = SCHEMA.filter(schema => schema.reload === 'refused').map(schema => schema.path)
     assert.deepEqual([...unchangeableKeys()].sort(), refused.sort())
   })
 
-  it('are reported in the same order as by the C daemon', () => {
+  it('are reported, if a reload changes them, in the same order as by the C daemon', () => {
     const spoken = ['totem.netmtu', 'totem.transport', 'totem.cluster_name']
     assert.deepEqual(
       unchangeableKeys().filter(key => spoken.includes(key)),
@@ -197,14 +197,14 @@ describe('keys that cannot change', () => {
 
 const FACTS: TuningFacts = { transport: 'udpu', family: 4, netMtu: 1500, defaults: '3', legacy: false }
 
-describe('timers in cmap', () => {
+describe('Totem timeouts read from cmap at run time', () => {
   const mapOf = (values: Readonly<Record<string, MapValue>>) => {
     const map = new ConfigMap()
     for (const [key, value] of Object.entries(values)) map.set(key, value)
     return map
   }
 
-  it('match those of an equivalent file', () => {
+  it('match those of an equivalent configuration file', () => {
     const tuned = tune(START.map, { ...FACTS, netMtu: START.netMtu })
     assert.ok(tuned.ok)
     assert.deepEqual(tuned.totem, START.totem)
@@ -249,7 +249,7 @@ describe('timers in cmap', () => {
   })
 })
 
-describe('knet settings in cmap', () => {
+describe('knet settings read from cmap at run time', () => {
   const node = (id: number) =>
     `node {\nnodeid: ${id}\nname: n${id}\nring0_addr: 127.0.0.${id}\nring2_addr: 127.0.2.${id}\n}\n`
   const start = configured(
@@ -258,7 +258,7 @@ describe('knet settings in cmap', () => {
   )
   const facts: TuningFacts = { ...FACTS, transport: 'knet', netMtu: 65536 }
 
-  it('match those of an equivalent file', () => {
+  it('match those of an equivalent configuration file', () => {
     const tuned = tune(start.map, facts)
     assert.ok(tuned.ok && tuned.knet !== undefined)
     const { links, ports, warnings, ...rest } = tuned.knet
@@ -283,10 +283,10 @@ describe('knet settings in cmap', () => {
   })
 })
 
-describe('log settings in cmap', () => {
+describe('log settings read from cmap at run time', () => {
   const text = (value: string): MapValue => ({ type: 'str', value })
 
-  it('match those of an equivalent file', () => {
+  it('match those of an equivalent configuration file', () => {
     const tuned = tuneLogging([['logging.debug', text('on')]], '3', () => {})
     assert.ok(tuned.ok)
     assert.deepEqual(tuned.logging, configured(file('', undefined, 'logging {\ndebug: on\n}\n')).logging)
@@ -309,7 +309,7 @@ describe('log settings in cmap', () => {
 })
 
 describe('a reload of a legacy file that starts Pacemaker', () => {
-  it('keeps the votes that the start has derived', () => {
+  it('keeps the votequorum settings that were derived at startup', () => {
     const members = [1, 2].map(i => `member {\nmemberaddr: 127.0.0.${i}\n}\n`).join('')
     const totem = `version: 2\nsecauth: off\ntransport: udpu\ninterface {\nbindnetaddr: 127.0.0.1\nmcastport: 5405\n${members}}`
     const text = `totem {\n${totem}\n}\nservice {\nname: pacemaker\nver: 1\n}\n`

@@ -66,7 +66,7 @@ const SAVED: Readonly<Record<string, (text: string) => Uint8Array>> = {
   'the end-of-file character of DOS': text => plain(`${text}\u001a`),
 }
 
-describe('a file is read like the clean one with', () => {
+describe('a configuration file yields the same values when it is saved with', () => {
   const clean = values(plain(CLEAN))
   const ids = 'uidgid {\n uid: root\n}\n'
   const cleanIds = values(plain(CLEAN), plain(ids))
@@ -80,8 +80,8 @@ describe('a file is read like the clean one with', () => {
   }
 })
 
-describe('a value that the C daemon accepts', () => {
-  it('keeps its bytes, and a warning names what is invisible', () => {
+describe('a configuration value with an invisible character', () => {
+  it('is kept with a warning that names the character, if the C daemon would accept the file', () => {
     const { clusterName, warnings } = configured(
       CLEAN.replace('office', `office${NO_BREAK}`).replace('node-1', '127.0.0.1'),
     )
@@ -92,15 +92,15 @@ describe('a value that the C daemon accepts', () => {
     )
   })
 
-  it('loses them where the C daemon refuses the file for others', () => {
+  it('is cleaned if such characters elsewhere would make the C daemon reject the file', () => {
     const result = load(plain(indented.replace('office', `office${NO_BREAK}`)))
     assert.ok(result.ok)
     assert.equal(result.configuration.clusterName, 'office')
   })
 })
 
-describe('a file with no-break spaces', () => {
-  it('has the state directory and the log file of the accepted reading only', () => {
+describe('a configuration file with no-break spaces', () => {
+  it('opens only the state directory and log file from its cleaned-up text', () => {
     const used: string[] = []
     const text = `${indented}system {\n state_dir:${NO_BREAK}state\n}\nlogging {\n logfile:${NO_BREAK}log\n}\n`
     const result = load(plain(text), undefined, {
@@ -111,19 +111,19 @@ describe('a file with no-break spaces', () => {
     assert.deepEqual(used, ['log', 'state'])
   })
 
-  it('is refused for its own mistakes, in their place', () => {
+  it('is rejected for an unrelated error with the correct line number', () => {
     const { message, line } = firstProblem(indented.replace('5000', '5 s'))
     assert.match(message, /"totem\.token" is expected to be integer/)
     assert.equal(line, 5)
   })
 })
 
-describe('what belongs to a value although it looks like syntax', () => {
+describe('a trailing comment, quotes or a semicolon in a configuration value', () => {
   const text = CLEAN.replace('node-1', '127.0.0.1')
   const warned = (from: string, to: string) => configured(text.replace(from, to)).warnings.map(({ message }) => message)
   const help = (from: string, to: string) => firstProblem(text.replace(from, to)).help
 
-  it('is named where it is accepted', () => {
+  it('causes a warning if the value is accepted', () => {
     assert.deepEqual(warned('office', 'office # head office'), [
       'totem.cluster_name is "office # head office": the comment is part of the value: put it on a line of its own.',
     ])
@@ -134,7 +134,7 @@ describe('what belongs to a value although it looks like syntax', () => {
       assert.deepEqual(warned('office', name), [], name)
   })
 
-  it('is named where it is refused', () => {
+  it('is pointed out in the help text if the value is rejected', () => {
     assert.match(help('5000', '5000 # ms'), /^the comment is part of the value: .*; use a whole number/)
     assert.match(help('5000', '"5000"'), /^the quotes are part/)
     assert.match(help('127.0.0.1', '127.0.0.1 // first'), /^the comment is part/)
@@ -145,7 +145,7 @@ describe('what belongs to a value although it looks like syntax', () => {
     assert.match(firstProblem(`${text}uidgid {\nuid: root # admin\n}\n`).help, /^the comment is part/)
   })
 
-  it('is left alone in commands, secrets and keys of other programs', () => {
+  it('causes no warning in commands, secrets and keys of other programs', () => {
     const quiet = `${text}quorum {\ndevice {\nheuristics {\nexec_ping: "/bin/ping" # x\n}\n}\n}\nmystuff {\na: b # c\n}\n`
     assert.deepEqual(configured(quiet).warnings, [])
     const key = `key: "${Array.from({ length: 64 }, (_, i) => ((i * 37 + 11) % 256) + 256).join('')}" # x\nsecauth: on`
@@ -154,9 +154,9 @@ describe('what belongs to a value although it looks like syntax', () => {
   })
 })
 
-describe('a switch with a word that does not count', () => {
+describe('a boolean option with an unrecognised value', () => {
   const text = (totem: string) => CLEAN.replace('node-1', '127.0.0.1').replace('version: 2', `version: 2\n${totem}`)
-  it('keeps its default, and the warning has the words', () => {
+  it('keeps its default, with a warning that only yes and no are recognised', () => {
     for (const [line, key] of [
       ['block_unlisted_ips: off', 'totem.block_unlisted_ips'],
       ['cancel_token_hold_on_retransmit: on', 'totem.cancel_token_hold_on_retransmit'],
@@ -174,12 +174,12 @@ describe('a switch with a word that does not count', () => {
   })
 })
 
-describe('a section that is misspelt', () => {
+describe('the warning about a misspelt configuration section', () => {
   const warned = (from: string, to: string) => {
     const result = load(plain(CLEAN.replace(from, to)))
     return (result.ok ? result.configuration.warnings : result.warnings).map(({ message }) => message)
   }
-  it('is missed', () => {
+  it('suggests the intended section name', () => {
     for (const [from, to, meant] of [
       ['nodelist {', 'nodes {', 'nodelist'],
       ['nodelist {', 'Nodelist {', 'nodelist'],
@@ -195,18 +195,18 @@ describe('a section that is misspelt', () => {
     assert.match(warned('ring0_addr', 'ring_addr')[0] ?? '', /Did you mean nodelist\.node\.ring0_addr\?/)
   })
 
-  it('is not what other programs keep in the file', () => {
+  it('is not shown for sections that other programs keep in the file', () => {
     for (const name of ['mystuff', 'pcs', 'x', 'cluster']) {
       assert.deepEqual(warned('# A', `${name} {\nnodes {\na: b\n}\n}\n# A`), [], name)
     }
   })
 })
 
-describe('the correction of a refused file', () => {
+describe('the correction suggested for a rejected configuration file', () => {
   const text = CLEAN.replace('node-1', '127.0.0.1')
   const help = (totem: string) => firstProblem(text.replace('version: 2', `version: 2\n${totem}`)).help
 
-  it('does not lead to the next mistake', () => {
+  it('does not lead to another error', () => {
     const twoLinks = text.replace('name: n1', 'ring1_addr: 127.0.0.2').replace('token', 'transport: udpu\ntoken')
     assert.match(firstProblem(twoLinks).help, /otherwise: udpu has one link: remove the other addresses/)
     assert.match(firstProblem(twoLinks.replace('udpu', 'knet')).help, /^add "name: /)
@@ -216,8 +216,8 @@ describe('the correction of a refused file', () => {
   })
 })
 
-describe('a service section beside a nodelist', () => {
-  it('is ignored with a warning, as C does', () => {
+describe('a service section in a file with a nodelist', () => {
+  it('is ignored, as by the C daemon, and causes a warning', () => {
     const service = 'service {\nname: pacemaker\nver: 0\n}\n'
     const { services, warnings } = configured(CLEAN.replace('node-1', '127.0.0.1') + service)
     assert.deepEqual(services, [])

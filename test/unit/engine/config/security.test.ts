@@ -18,7 +18,7 @@ function security(...totem: string[]) {
 }
 
 describe('secauth in a file with a nodelist', () => {
-  it('is on only as the word on, as in C, and says so for every other word that asks for it', () => {
+  it('enables encryption only with the exact value "on", and warns about values such as "yes"', () => {
     for (const word of ['yes', 'On', 'ON', 'true', '1', '"on"', 'on;', 'on   # comment', 'on\u00a0', 'enabled']) {
       const { crypto, said } = security(`secauth: ${word}`)
       assert.equal(crypto, 'none', word)
@@ -28,32 +28,32 @@ describe('secauth in a file with a nodelist', () => {
     assert.deepEqual(security('secauth: on', KEY), { crypto: 'aes256/sha256', said: undefined })
   })
 
-  it('is off in silence where the file says that', () => {
+  it('causes no warning if it is absent, or has a value such as "off" or "no"', () => {
     for (const word of ['off', 'no', 'OFF', 'false', '0', '']) {
       assert.deepEqual(security(`secauth: ${word}`), { crypto: 'none', said: undefined }, word)
     }
     assert.deepEqual(security(), { crypto: 'none', said: undefined })
   })
 
-  it('does not matter where the cipher is chosen', () => {
+  it('is irrelevant if crypto_cipher and crypto_hash are set', () => {
     const chosen = ['crypto_cipher: aes128', 'crypto_hash: sha1', KEY]
     assert.deepEqual(security('secauth: yes', ...chosen), { crypto: 'aes128/sha1', said: undefined })
   })
 
-  it('is told apart from packets that are only authenticated', () => {
+  it('causes a specific warning if it is "yes" and packets are authenticated but not encrypted', () => {
     assert.match(security('secauth: yes', 'crypto_hash: sha1', KEY).said ?? '', /authenticated, but not encrypted/)
     assert.equal(security('crypto_hash: sha1', KEY).said, undefined)
   })
 
-  it('is contradicted by a cipher and a hash of none', () => {
+  it('is overridden, with a warning, if the cipher and the hash are both none', () => {
     const { crypto, said } = security('secauth: on', 'crypto_cipher: none', 'crypto_hash: none')
     assert.equal(crypto, 'none')
     assert.match(said ?? '', /secauth is on, but crypto_cipher and crypto_hash are none/)
   })
 })
 
-describe('the other keys of encryption', () => {
-  it('have no effect alone, and say so', () => {
+describe('encryption settings other than secauth', () => {
+  it('cause a warning if only a key, keyfile or crypto_model is set', () => {
     for (const line of [KEY, 'keyfile: /etc/corosync/authkey', 'crypto_model: openssl']) {
       assert.match(security(line).said ?? '', /is set, but secauth is not/, line)
       assert.equal(security(line, 'secauth: off').said, undefined)
@@ -61,7 +61,7 @@ describe('the other keys of encryption', () => {
     }
   })
 
-  it('are missed where they are misspelt or in the wrong section', () => {
+  it('get a suggested correction if they are misspelt or in the wrong section', () => {
     const warned = (text: string) => configured(text).warnings.map(({ message }) => message)
     for (const [line, meant] of [
       ['SECAUTH: on', 'totem.secauth'],
@@ -76,15 +76,15 @@ describe('the other keys of encryption', () => {
     assert.match(warned(file('interface {\nsecauth: on\n}'))[0] ?? '', /interface\.secauth .* totem\.secauth\?/)
   })
 
-  it('are refused in other spellings', () => {
+  it('are rejected if a value has a non-standard spelling, such as AES256', () => {
     assert.match(firstProblem(file('crypto_cipher: AES256')).message, /Invalid cipher type/)
     assert.match(firstProblem(file('crypto_hash: SHA-256')).message, /Invalid hash type/)
     assert.match(firstProblem(file('crypto_model: OpenSSL')).message, /Invalid crypto model/)
   })
 })
 
-describe('encryption with udpu', () => {
-  it('is refused with the key that asks for it, and with corrections that work', () => {
+describe('encryption with the udpu transport', () => {
+  it('is refused with an error that names the setting, and with corrections that work', () => {
     const nodes = (...totem: string[]) => file(KEY, ...totem)
     const chosen = ['secauth: off', 'crypto_cipher: aes256', 'crypto_hash: sha1']
     const problem = firstProblem(nodes('transport: udpu', ...chosen))
@@ -107,7 +107,7 @@ describe('secauth in a file without a nodelist', () => {
       fakeHost(),
     )
 
-  it('is on unless it is off, as in 1.x and 2.x', () => {
+  it('enables encryption unless it is exactly "off", as in 1.x and 2.x', () => {
     for (const line of ['secauth: yes', 'secauth: no', 'secauth: Off', 'secauth: off # for now', 'secauth: on', '']) {
       const result = old(line)
       assert.ok(result.ok, result.ok ? '' : result.problems[0]?.message)
@@ -118,7 +118,7 @@ describe('secauth in a file without a nodelist', () => {
     assert.equal(off.configuration.legacyWire?.security, undefined)
   })
 
-  it('does not work with the protocol of corosync 3', () => {
+  it('is refused if it is on and the file selects the corosync 3 protocol', () => {
     const result = old('secauth: on\nwire: 3')
     assert.ok(result.ok)
     assert.deepEqual(
@@ -128,8 +128,8 @@ describe('secauth in a file without a nodelist', () => {
   })
 })
 
-describe('a program that embeds the engine', () => {
-  it('may not ask for encryption with another word', async () => {
+describe('an embedded node', () => {
+  it('refuses to start if secauth is "true", "yes" or "On" instead of "on"', async () => {
     for (const secauth of ['true', 'yes', 'On']) {
       const config = {
         nodeId: 1,
@@ -141,8 +141,8 @@ describe('a program that embeds the engine', () => {
   })
 })
 
-describe('the reason for packets in the clear', () => {
-  it('is the same for the map of a running daemon', () => {
+describe('the explanation of why packets are unencrypted', () => {
+  it('can also be derived from the cmap of a running daemon', () => {
     const map = new Map([['secauth', 'yes']])
     assert.match(whyClearText(name => map.get(name)) ?? '', /sent unencrypted/)
     map.set('secauth', 'on')

@@ -27,7 +27,7 @@ function oldFile(members: number, quorum = ''): string {
   return `totem {\n${totem}interface {\nbindnetaddr: 127.0.0.1\n${list}}\n}\nquorum {\n${quorum}}\n${QUIET}`
 }
 
-describe('the commit rule', () => {
+describe('the commit rule of each replicated service', () => {
   // biome-ignore format: a table
   const CASES: readonly (readonly [string, string, string])[] = [
     // The rules are for maps, SA Forum data, SA Forum locks and the availability manager.
@@ -45,7 +45,7 @@ describe('the commit rule', () => {
     ['multicast and follow', oldFile(0, FOLLOW), 'quorum quorum quorum quorum'],
   ]
   for (const [name, text, rules] of CASES) {
-    it(`with ${name}`, () => {
+    it(`is derived correctly for a configuration with ${name}`, () => {
       const setup = sharedStateSetup(configured(text))
       const kinds = ['coordination', 'sa data', 'sa locks', 'availability'] as const
       assert.equal(kinds.map(kind => commitRule(setup, kind) ?? 'refused').join(' '), rules)
@@ -53,18 +53,18 @@ describe('the commit rule', () => {
   }
 })
 
-describe('corosync -t', () => {
+describe('the advice of corosync -t about quorum.shared_state', () => {
   const said = (text: string) =>
     successLines(configured(text))
       .map(line => `${line.level} ${line.text}`)
       .join('\n')
 
-  it('says nothing where the key would not help', () => {
+  it('is omitted where the setting would not help', () => {
     for (const text of [nodelist(1, VOTES), nodelist(2), nodelist(3, VOTES), oldFile(3)]) assert.equal(said(text), '')
     assert.doesNotMatch(said(nodelist(2, VOTES)), /shared_state/)
   })
 
-  it('suggests the key, without a warning, until the file has it', () => {
+  it('suggests "follow" in a notice, not a warning, until the file sets a value', () => {
     for (const text of [nodelist(2, DEVICE), nodelist(2, TWO_NODE), oldFile(0), oldFile(2)]) {
       assert.match(said(text), /^notice .*"shared_state: follow" in the quorum section/m)
       assert.doesNotMatch(said(text), /^warning/m)
@@ -72,7 +72,7 @@ describe('corosync -t', () => {
     assert.equal(said(nodelist(2, `${TWO_NODE}shared_state: majority\n`)), '')
   })
 
-  it('says what each set-up can lose', () => {
+  it('explains what "follow" can lose in a partition with each quorum setup', () => {
     assert.match(
       said(nodelist(2, DEVICE + FOLLOW)),
       /^notice Locks, .* Only one side of a partition is quorate\. [^\n]*$/,
@@ -87,7 +87,7 @@ describe('corosync -t', () => {
     }
   })
 
-  it('rejects a misspelt value, and a majority of no list', () => {
+  it('rejects a misspelt value, and "majority" without a list of nodes', () => {
     assert.match(firstProblem(nodelist(2, 'shared_state: folow\n')).help, /use one of: auto, majority, follow/)
     assert.match(firstProblem(oldFile(0, 'shared_state: majority\n')).message, /needs a list of the nodes/)
   })
@@ -97,7 +97,7 @@ describe('corosync -t', () => {
     assert.match(said(nodelist(3).replace('version: 2\n', `$&${FOLLOW}`)), /^warning .* belongs in the quorum or/)
   })
 
-  it('warns that the availability manager needs a fence for a takeover without a list', () => {
+  it('warns that the availability manager cannot fail over without fencing if there is no node list', () => {
     assert.match(
       said(`${oldFile(0)}amf {\nmode: enabled\n}\n`),
       /^warning amf\.mode .* both sides of a partition can be quorate, so no node takes over/m,
@@ -109,7 +109,7 @@ describe('the member list in the configuration map', () => {
   const entries = (text: string) =>
     memberListEntries(configured(text, fakeHost({ names: { beta: ['127.0.0.2'] } }))).map(([, { value }]) => value)
 
-  it('has resolved addresses, and only the node ids that the file determines', () => {
+  it('has resolved addresses, and only those node ids that can be derived from the file', () => {
     const text = oldFile(2).replace('127.0.0.2', 'beta')
     assert.deepEqual(entries(text), ['127.0.0.1', 0x0100007f, '127.0.0.2', 0x0200007f])
     assert.deepEqual(entries(text.replace('version: 2\n', '$&nodeid: 7\n')), ['127.0.0.1', 7, '127.0.0.2'])

@@ -18,12 +18,12 @@ function load(system: string) {
   return { statusListen, warnings: warnings.map(({ message }) => message).filter(text => text.includes('status')) }
 }
 
-describe('the address of the status server', () => {
+describe("the status server's listen address", () => {
   it('needs no credentials on loopback', () => {
     assert.deepEqual(load('status_listen: [::1]:9644'), { statusListen: { address: '::1', port: 9644 }, warnings: [] })
   })
 
-  it('needs a token or client certificates elsewhere, even with HTTPS', () => {
+  it('needs a token or client certificates on other addresses than loopback, even with HTTPS', () => {
     for (const more of ['', TLS]) {
       assert.match(
         load(`status_listen: 0.0.0.0:9644\n${more}`).problem!,
@@ -54,7 +54,7 @@ describe('the credentials of the status server', () => {
     assert.match(load('status_token_file: /token').warnings!.join(), /has no effect without system.status_listen/)
   })
 
-  it('are refused if incomplete or relative', () => {
+  it('are refused if they are incomplete or given as relative paths', () => {
     const problem = (keys: string) => load(`status_listen: 127.0.0.1:9644\n${keys}`).problem!
     assert.match(problem('status_cert_file: /cert'), /status_cert_file needs system.status_key_file;/)
     assert.match(problem('status_client_ca_file: /ca'), /needs system.status_cert_file and system.status_key_file/)

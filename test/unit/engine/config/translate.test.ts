@@ -63,7 +63,7 @@ function assertAccepted(old: string): void {
   assert.equal(translated(result.text).text, result.text)
 }
 
-describe('what an old daemon accepted is accepted after the translation', () => {
+describe('corosync --translate produces a valid corosync 3 file from the legacy file', () => {
   const { cases } = JSON.parse(readFileSync(join(DATA, 'expected-legacy.json'), 'utf8')) as {
     cases: { id: string; started: boolean }[]
   }
@@ -84,13 +84,14 @@ describe('what an old daemon accepted is accepted after the translation', () => 
         ['aes128', 'sha512'],
         ['none', 'sha384'],
       ])
-        it(`${name}: ${cipher}, ${hash}`, () => assertAccepted(text.replace('CIPHER', cipher!).replace('HASH', hash!)))
+        it(`${name} with ${cipher} and ${hash}`, () =>
+          assertAccepted(text.replace('CIPHER', cipher!).replace('HASH', hash!)))
   }
 })
 
-describe('a file of corosync 3', () => {
+describe('translating a file that is already valid for corosync 3', () => {
   for (const id of readdirSync(join(DATA, 'cases')).filter(name => name.startsWith('ok-'))) {
-    it(`stays as it is: ${id}`, () => {
+    it(`leaves it unchanged (${id})`, () => {
       const old = readFileSync(join(DATA, 'cases', id, 'corosync.conf'), 'utf8')
       const local = fakeHost()
       const result = translated(old, local)
@@ -173,14 +174,14 @@ logging {
 }
 `
 
-describe('the two-node file of the manuals', () => {
-  it('keeps what it can, its comments too', () => {
+describe('translating the classic two-node 1.x configuration to corosync 3', () => {
+  it('keeps the comments and all settings that still apply', () => {
     const result = translated(MANUAL)
     assert.equal(result.text, TRANSLATED)
     assert.equal(result.status, 0)
   })
 
-  it('comes with what changes, what is left out, and the order of the change', () => {
+  it('reports the changed settings, the dropped settings and the upgrade steps', () => {
     const { said } = translated(MANUAL)
     assert.match(said, /^Old and new nodes cannot talk to each other\. Stop the cluster on all nodes/)
     assert.doesNotMatch(said, /Still to do/)
@@ -189,7 +190,7 @@ describe('the two-node file of the manuals', () => {
     assert.match(said, /- line 32, service pacemaker\. .*systemctl enable pacemaker/)
   })
 
-  it('is the same on the other host', () => {
+  it('produces the same file on both hosts', () => {
     const other = fakeHost({
       hostname: 'n2',
       interfaces: ['10.78.0.2/24'],
@@ -204,8 +205,8 @@ const multicast = (totem = '', rest = '', more = '') =>
 const SECOND =
   ' interface {\n  ringnumber: 1\n  bindnetaddr: 10.78.1.0\n  mcastaddr: 226.94.1.2\n  mcastport: 5405\n }\n'
 
-describe('a multicast file', () => {
-  it('has this node alone, and the notes ask for the others', () => {
+describe('translating a legacy multicast configuration to corosync 3', () => {
+  it('lists only the local node, with a note to add the others', () => {
     const result = translated(multicast(' secauth: off\n'))
     const { members } = configurationOf(result)
     assert.deepEqual(members, [{ nodeId: 1, name: 'n1', addresses: ['10.78.0.1'], family: 4 }])
@@ -213,7 +214,7 @@ describe('a multicast file', () => {
     assert.match(result.text, /# Every other node of the cluster needs a section like this:\n\t# node \{/)
   })
 
-  it('gives every host an id of its own', () => {
+  it('gives each host a distinct node id', () => {
     const at = (address: string) => {
       const on = fakeHost({ interfaces: [`${address}/24`] })
       return configurationOf(translated(multicast(' secauth: off\n'), on), on).nodeId
@@ -221,17 +222,17 @@ describe('a multicast file', () => {
     assert.deepEqual(['10.78.0.1', '10.78.0.17', '10.78.0.254'].map(at), [1, 17, 254])
   })
 
-  it('keeps a node id that knet can have', () => {
+  it("keeps the node id if it is within knet's range", () => {
     const id = (nodeid: string) => configurationOf(translated(multicast(` nodeid: ${nodeid}\n`))).nodeId
     assert.deepEqual([id('9'), id('65535'), id('65536')], [9, 65535, 1])
   })
 
-  it('keeps the port', () => {
+  it('keeps the configured port', () => {
     const result = translated(multicast().replace('5405', '5410'))
     assert.equal(configurationOf(result).mcastPort, 5410)
   })
 
-  it('moves the votes of this node to its section', () => {
+  it("moves quorum.votes to the local node's section", () => {
     const result = translated(
       multicast('', 'quorum {\n provider: corosync_votequorum\n expected_votes: 5\n votes: 2\n quorumdev_poll: 1\n}\n'),
     )
@@ -243,8 +244,8 @@ describe('a multicast file', () => {
   })
 })
 
-describe('two rings', () => {
-  it('become two links, in the mode of the rings', () => {
+describe('translating two redundant rings to corosync 3', () => {
+  it('yields two knet links whose link mode is the former rrp_mode', () => {
     for (const mode of ['passive', 'active']) {
       const { knet, links } = configurationOf(translated(multicast(` rrp_mode: ${mode}\n`, '', SECOND)))
       assert.equal(knet?.linkMode, mode)
@@ -262,7 +263,7 @@ describe('two rings', () => {
   const rings = (first: string, second: string) =>
     `totem {\nversion: 2\nsecauth: off\nrrp_mode: active\ntransport: udpu\ninterface {\n${first}}\ninterface {\nringnumber: 1\n${second}}\n}\n`
 
-  it('have the addresses of a node on both where the lists are in the same order', () => {
+  it("pairs each node's addresses if both member lists are in the same order", () => {
     const result = translated(rings(members('10.78.0.3', '10.78.0.1'), members('10.78.1.3', '10.78.1.1')))
     const { members: nodes } = configurationOf(result)
     assert.deepEqual(
@@ -275,15 +276,15 @@ describe('two rings', () => {
     assert.match(result.said, /Node 10\.78\.0\.3: replace name-of-node-3 by its host name/)
   })
 
-  it('leave the rest to the administrator where they are not', () => {
+  it('leaves the pairing of addresses to the administrator if the member lists differ in order', () => {
     const result = translated(rings(members('10.78.0.3', '10.78.0.1'), members('10.78.1.1', '10.78.1.3')))
     assert.equal(configurationOf(result).members.length, 1)
     assert.match(result.said, /Node 10\.78\.0\.3: complete ring1_addr in its node section/)
   })
 })
 
-describe('a token timeout that was chosen', () => {
-  it('stays, and grows with the nodes where it did so before', () => {
+describe('translating an explicit token timeout to corosync 3', () => {
+  it('preserves the effective timeout, including the growth with the node count in 2.4', () => {
     const members = [1, 2, 3].map(i => `member {\nmemberaddr: 10.78.0.${i}\n}\n`).join('')
     const timeouts = (wire: string) => {
       const text = `totem {\nversion: 2\nsecauth: off\ntransport: udpu\ntoken: 2000\nwire: ${wire}\ninterface {\n${members}}\n}\n`
@@ -296,20 +297,20 @@ describe('a token timeout that was chosen', () => {
   })
 })
 
-describe('security', () => {
+describe('translating legacy encryption settings to corosync 3', () => {
   const security = (totem: string) => {
     const { crypto } = configurationOf(translated(multicast(totem)))
     return crypto === undefined ? 'none' : `${crypto.cipher} ${crypto.hash}`
   }
 
-  it('is on unless the old file says off', () => {
+  it('enables encryption unless the old file has "secauth: off"', () => {
     assert.equal(security(''), 'aes256 sha256')
     assert.equal(security(' secauth: yes\n'), 'aes256 sha256')
     assert.equal(security(' secauth: on\n crypto_type: nss\n crypto_accept: new\n'), 'aes256 sha256')
     assert.equal(security(' secauth: off\n'), 'none')
   })
 
-  it('has the cipher and hash of 2.x, where corosync 3 has them', () => {
+  it('keeps the cipher and hash of 2.x if corosync 3 supports them', () => {
     assert.equal(security(' crypto_cipher: aes128\n crypto_hash: sha512\n'), 'aes128 sha512')
     assert.equal(security(' crypto_cipher: 3des\n'), 'aes256 sha256')
     assert.equal(security(' crypto_hash: sha1\n'), 'aes256 sha1')
@@ -317,9 +318,9 @@ describe('security', () => {
   })
 })
 
-describe('a nodelist of 2.x', () => {
+describe('translating a 2.x nodelist to corosync 3', () => {
   const node = (i: number, more = '') => `node {\n ring0_addr: 10.78.0.${i}\n${more}}\n`
-  it('gets the ids and names that knet needs', () => {
+  it('adds the node ids and names that knet needs', () => {
     const text = `totem {\nversion: 2\ntransport: udpu\nsecauth: on\nrrp_mode: passive\n}\nnodelist {\n${node(1, ' ring1_addr: 10.78.1.1\n')}${node(2, ' ring1_addr: 10.78.1.2\n nodeid: 172883970\n')}}\n`
     const { members, knet, crypto } = configurationOf(translated(text))
     assert.deepEqual(
@@ -333,22 +334,22 @@ describe('a nodelist of 2.x', () => {
   })
 })
 
-describe('a ring of 2.4 with a nodelist', () => {
-  it('has its default security', () => {
+describe('translating a "wire: 2.4" file with a nodelist to corosync 3', () => {
+  it('keeps encryption on, as it is by default in 2.4', () => {
     const text = `totem {\nversion: 2\nwire: 2.4\n}\nnodelist {\nnode {\nring0_addr: 10.78.0.1\n}\n}\n`
     const { wire, crypto, nodeId, transport } = configurationOf(translated(text))
     assert.deepEqual([wire, crypto?.cipher, nodeId, transport], ['3', 'aes256', 1, 'knet'])
   })
 })
 
-describe('services', () => {
-  it('that manage applications stay if they are enabled', () => {
+describe('translating legacy service settings to corosync 3', () => {
+  it('keeps the amf section only if it is enabled', () => {
     const section = (mode: string) => `amf {\n\tmode: ${mode}\n}\n`
     assert.ok(translated(`${MANUAL}${section('enabled')}`).text.includes(section('enabled')))
     assert.ok(!translated(`${MANUAL}${section('disabled')}`).text.includes('amf'))
   })
 
-  it('of the service directory are named as well', () => {
+  it('also reports the services in the service.d directory', () => {
     const files = { '/etc/corosync/service.d/pcmk': 'service {\n name: pacemaker\n ver: 1\n}\n' }
     const result = translated(multicast(), host, files)
     assert.match(result.said, /- service pacemaker\. /)
@@ -357,14 +358,14 @@ describe('services', () => {
   })
 })
 
-describe('a file that cannot be translated', () => {
-  it('is one with a syntax error', () => {
+describe('corosync --translate exits with status 8', () => {
+  it('and prints no file if the input has a syntax error', () => {
     const { status, text, said } = translated(multicast().slice(0, -2))
     assert.deepEqual([status, text], [8, ''])
     assert.match(said, /Missing closing brace/)
   })
 
-  it('and one from another host is, but the new file is refused here', () => {
+  it('but still prints the translation if the input belongs to another host', () => {
     const { status, text, said } = translated(MANUAL, fakeHost({ hostname: 'laptop' }))
     assert.equal(status, 8)
     assert.match(text, /ring0_addr: 10\.78\.0\.2/)

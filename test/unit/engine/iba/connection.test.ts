@@ -69,7 +69,7 @@ function up() {
   return script
 }
 
-describe('the multicast group', () => {
+describe('the multicast group of the InfiniBand transport', () => {
   it('is joined again after an error, with the same queue pairs', () => {
     const script = up()
     assert.equal(script.events('group', 'MULTICAST_ERROR'), 'leaveGroup')
@@ -81,7 +81,7 @@ describe('the multicast group', () => {
     assert.equal(script.connection.nextCheck(), Number.POSITIVE_INFINITY)
   })
 
-  it('does not block the start if it cannot be joined', () => {
+  it('does not block startup if it cannot be joined', () => {
     const script = new Script()
     script.after(0)
     assert.equal(script.after(IBA_ANSWER_MS), 'close started')
@@ -92,8 +92,8 @@ describe('the multicast group', () => {
   })
 })
 
-describe('a lookup', () => {
-  it('holds the latest token, and no ring test', () => {
+describe('the InfiniBand address lookup of the next node in the ring', () => {
+  it('queues only the latest token while it is pending, and drops ring test messages', () => {
     const script = up()
     assert.equal(script.commit(), 'startLookup')
     assert.equal(script.send(1) + script.send(2) + script.send(3, 6), '')
@@ -101,7 +101,7 @@ describe('a lookup', () => {
     assert.equal(script.send(4, 6), 'send:4')
   })
 
-  it('outlasts a late UNREACHABLE, but not its membership', () => {
+  it('survives a late UNREACHABLE event, but is redone after a membership change', () => {
     const script = up()
     script.commit()
     script.events('lookup', ...ANSWER)
@@ -109,7 +109,7 @@ describe('a lookup', () => {
     assert.equal(script.commit() + script.send(2), 'endLookup startLookup')
   })
 
-  it('is repeated after any failure, until GATHER', () => {
+  it('is retried after any failure, until the node enters GATHER', () => {
     const script = up()
     script.commit()
     for (const kind of ['ADDR_ERROR', 'ROUTE_ERROR', 'UNREACHABLE'] as const) {
@@ -125,9 +125,9 @@ describe('a lookup', () => {
   })
 })
 
-describe('a link that has failed', () => {
+describe('a failed InfiniBand link', () => {
   for (const kind of ['DEVICE_REMOVAL', 'ADDR_CHANGE'] as const) {
-    it(`with ${kind} is reopened, however long that takes`, () => {
+    it(`is reopened after ${kind}, however many attempts that takes`, () => {
       const script = up()
       script.commit()
       assert.equal(script.events('other', kind), 'endLookup close down')
@@ -141,7 +141,7 @@ describe('a link that has failed', () => {
     })
   }
 
-  it('waits longer while it keeps failing', () => {
+  it('is reopened with exponential backoff while it keeps failing', () => {
     const script = up()
     for (const ms of [1000, 2000, 4000, 8000, 16_000, IBA_BACKOFF_MAX_MS, IBA_BACKOFF_MAX_MS]) {
       script.fail()

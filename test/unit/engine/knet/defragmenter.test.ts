@@ -27,8 +27,8 @@ function add(into: Defragmenter, { number, of, index, bytes }: Fragment): boolea
 
 const packet = (length: number, seed: number) => Uint8Array.from({ length }, (_, i) => (i * 7 + seed) & 0xff)
 
-describe('fragments', () => {
-  it('make their packets in any order, mixed with those of others, however often they come', () => {
+describe('the knet defragmenter', () => {
+  it('reassembles packets from reordered, interleaved and duplicated fragments', () => {
     const packets = fc.array(fc.tuple(fc.integer({ min: 2, max: 4000 }), fc.integer({ min: 100, max: 900 })), {
       minLength: 1,
       maxLength: PACKETS_AT_ONCE,
@@ -59,7 +59,7 @@ describe('fragments', () => {
     )
   })
 
-  it('of other sizes than the rest are left out', () => {
+  it('drops a fragment whose size or count is inconsistent with the rest of its packet', () => {
     const into = new Defragmenter()
     const [first, second, last] = cut(1, packet(2500, 0), 1000)
     add(into, first!)
@@ -71,7 +71,7 @@ describe('fragments', () => {
     assert.equal(into.length, 2500)
   })
 
-  it('never make more than a packet may have', () => {
+  it('never assembles more than the maximum packet size', () => {
     const into = new Defragmenter()
     const size = 60_000
     for (const order of [
@@ -90,7 +90,7 @@ describe('fragments', () => {
     assert.equal(into.length, KNET_PACKET_MAX)
   })
 
-  it('of a packet that stays incomplete make room for newer ones', () => {
+  it('evicts the oldest incomplete packet to make room for newer ones', () => {
     const into = new Defragmenter()
     for (let number = 1; number <= PACKETS_AT_ONCE + 1; number++) add(into, cut(number, packet(200, 0), 100)[0]!)
     assert.equal(into.has(1), false)

@@ -4,8 +4,8 @@ import { writeTarget } from '../../../../src/base/wire/generation3.js'
 import { createPacketSecurity } from '../../../../src/runtime/crypto/packet-security.js'
 import { KnetNet, LINK, message, settings } from '../../../support/engine/knet-net.js'
 
-describe('two endpoints', () => {
-  it('see each other after three answers, and measure the path', () => {
+describe('two knet endpoints', () => {
+  it('bring their link up after three pongs, and discover the path MTU', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.run(150)
     assert.deepEqual(net.linksUp(1, 2), [false])
@@ -16,7 +16,7 @@ describe('two endpoints', () => {
     assert.ok(net.log.includes('1 info KNET rx: host: 2 link: 0 is up'))
   })
 
-  it('carry packets of every size, cut and whole, in order and once', () => {
+  it('deliver packets of every size, fragmented or not, in order and exactly once', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.run(300)
     const packets = [20, 1446, 1447, 5000, 65_491].map((length, i) => message(length, i + 3))
@@ -28,7 +28,7 @@ describe('two endpoints', () => {
     )
   })
 
-  it('lose nothing when fragments come in any order and twice', () => {
+  it('deliver a packet once when its fragments are reordered and duplicated', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.run(300)
     const held: (typeof net.sent)[number][] = []
@@ -43,7 +43,7 @@ describe('two endpoints', () => {
     assert.deepEqual(net.lengthsAt(2), [6000])
   })
 
-  it('begin anew when one of them does', () => {
+  it('resume delivery after one of them restarts', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.run(300)
     for (let i = 0; i < 10; i++) net.multicast(1, message(100))
@@ -55,7 +55,7 @@ describe('two endpoints', () => {
     assert.deepEqual(net.lengthsAt(2).slice(10), [77])
   })
 
-  it('begin anew when one of them did while the other heard nothing of it', () => {
+  it('resume delivery after one of them restarts unnoticed during a short outage', () => {
     const net = new KnetNet({ nodes: 3, links: 2 })
     net.run(300)
     for (let i = 0; i < 100; i++) net.multicast(1, message(100))
@@ -76,7 +76,7 @@ describe('two endpoints', () => {
   })
 
   for (const packets of [100, 5000, 40_000]) {
-    it(`are not misled by a session that is sent again, ${packets} packets later`, () => {
+    it(`ignore a replay of earlier traffic ${packets} packets later`, () => {
       const net = new KnetNet({ nodes: 2, links: 1 })
       net.run(1000)
       for (let i = 0; i < 50; i++) net.multicast(1, message(1000))
@@ -98,7 +98,7 @@ describe('two endpoints', () => {
     })
   }
 
-  it('go on after thousands of packets that were lost', () => {
+  it('resume delivery after thousands of lost packets', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.run(1000)
     net.multicast(1, message(20))
@@ -115,7 +115,7 @@ describe('two endpoints', () => {
   })
 
   for (const pingIntervalMs of [100, 60_000]) {
-    it(`hear a node that spoke to another for long, with pings every ${pingIntervalMs} ms`, () => {
+    it(`accept a multicast after long unicast traffic to a third node, with pings every ${pingIntervalMs} ms`, () => {
       const parameters = { ...LINK, pingIntervalMs, pingTimeoutMs: 2 * pingIntervalMs }
       const net = new KnetNet({ nodes: 3, links: 1, settings: { links: [parameters] } })
       net.run(4 * pingIntervalMs)
@@ -134,7 +134,7 @@ describe('two endpoints', () => {
     })
   }
 
-  it('still know their path when one of them stood still', () => {
+  it('keep their path MTU after one of them was unresponsive for some seconds', () => {
     const parameters = { ...LINK, pingIntervalMs: 750, pingTimeoutMs: 1500 }
     const net = new KnetNet({ nodes: 2, links: 1, settings: { links: [parameters] } })
     // Up since 1.5 s; the path is looked at again after four pings.
@@ -148,7 +148,7 @@ describe('two endpoints', () => {
     assert.ok(net.endpoint(1).dataMtu > 1400, `${net.endpoint(1).dataMtu}`)
   })
 
-  it('count round 65535 packets', () => {
+  it('keep delivering when the 16-bit sequence number wraps around', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.run(300)
     for (let i = 0; i < 66_000; i++) {
@@ -161,8 +161,8 @@ describe('two endpoints', () => {
   })
 })
 
-describe('a packet for one node', () => {
-  it('goes to nobody else and carries its name', () => {
+describe('a knet unicast packet', () => {
+  it("goes only to its target, and carries the target's node id", () => {
     const net = new KnetNet({ nodes: 3, links: 1 })
     net.run(300)
     const token = message(70)
@@ -176,7 +176,7 @@ describe('a packet for one node', () => {
     assert.deepEqual([...token.subarray(9, 13)], [0, 0, 0, 0])
   })
 
-  it('is dropped by another that gets it all the same', () => {
+  it('is dropped by another node that receives it by mistake', () => {
     const net = new KnetNet({ nodes: 3, links: 1 })
     net.run(300)
     const token = message(70)
@@ -190,14 +190,14 @@ describe('a packet for one node', () => {
     )
   })
 
-  it('is refused while the node cannot be reached', () => {
+  it('is refused while its target is unreachable', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     assert.equal(net.endpoint(1).unicast(net.now, 2, message(70), 0, 70), false)
     assert.equal(net.endpoint(1).unicast(net.now, 9, message(70), 0, 70), false)
   })
 })
 
-describe('a packet of a type that there is not', () => {
+describe('a knet packet of an unknown type', () => {
   it('is ignored', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.run(300)
@@ -217,10 +217,10 @@ describe('a packet of a type that there is not', () => {
   })
 })
 
-describe('two links', () => {
+describe('two knet links to one peer', () => {
   const dataLinks = (net: KnetNet) => net.sent.filter(({ bytes }) => bytes[1] === 0).map(({ link }) => link)
 
-  it('carry data on the best one, and on the other while that is cut', () => {
+  it('carry data on the best link, and fail over to the other while the best is down', () => {
     const net = new KnetNet({ nodes: 2, links: 2 })
     net.run(300)
     net.multicast(1, message(100))
@@ -234,7 +234,7 @@ describe('two links', () => {
     assert.deepEqual(dataLinks(net), [0, 1, 0])
   })
 
-  it('follow priorities', () => {
+  it('are chosen by their configured priorities', () => {
     const net = new KnetNet({ nodes: 2, links: 2 })
     net.run(300)
     const { links, ...rest } = settings(2)
@@ -243,7 +243,7 @@ describe('two links', () => {
     assert.deepEqual(dataLinks(net), [1])
   })
 
-  it('carry every packet when both are active, and it comes once', () => {
+  it('both carry every packet in active mode, and the packet is delivered once', () => {
     const net = new KnetNet({ nodes: 2, links: 2, mode: 'active' })
     net.run(300)
     for (let i = 0; i < 3; i++) net.multicast(1, message(3000))
@@ -252,7 +252,7 @@ describe('two links', () => {
     assert.deepEqual(net.lengthsAt(2), [3000, 3000, 3000])
   })
 
-  it('take turns packet by packet with rr', () => {
+  it('alternate packet by packet in round-robin mode', () => {
     const net = new KnetNet({ nodes: 2, links: 2, mode: 'rr' })
     net.run(300)
     for (let i = 0; i < 4; i++) net.multicast(1, message(2000))
@@ -262,8 +262,8 @@ describe('two links', () => {
   })
 })
 
-describe('timers that become shorter', () => {
-  it('take no link down', () => {
+describe('shortening the knet ping interval and timeout at run time', () => {
+  it('takes no link down', () => {
     const slow = { ...LINK, pingIntervalMs: 4000, pingTimeoutMs: 8000 }
     const net = new KnetNet({ nodes: 3, links: 2, settings: { links: [slow, slow] } })
     net.run(30_000)
@@ -281,8 +281,8 @@ describe('timers that become shorter', () => {
   })
 })
 
-describe('a path', () => {
-  it('that comes back is told with its size once that is known, and only if it is another', () => {
+describe('knet path MTU discovery', () => {
+  it('logs the MTU of a recovered link only once it is measured, and only if it has changed', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     const told = () => net.log.filter(line => line.startsWith('1 ') && line.includes('Global data MTU'))
     net.run(1000)
@@ -301,7 +301,7 @@ describe('a path', () => {
     ])
   })
 
-  it('that swallows large packets is measured by halving', () => {
+  it('uses binary search on a path that silently drops large packets', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.pass = ({ bytes }) => bytes.length + 28 <= 1304
     net.run(300)
@@ -310,7 +310,7 @@ describe('a path', () => {
     assert.equal(net.endpoint(1).dataMtu, 1250)
   })
 
-  it('that shrinks is noticed between two measurements', () => {
+  it('notices a reduced MTU between two scheduled measurements', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.run(300)
     net.pass = ({ bytes }) => bytes.length + 28 <= 1300
@@ -318,7 +318,7 @@ describe('a path', () => {
     assert.equal(net.endpoint(1).dataMtu, 1246)
   })
 
-  it('is measured more often as soon as that is wanted', () => {
+  it('applies a shorter measurement interval immediately', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.mtu = 1300
     net.run(1000)
@@ -329,7 +329,7 @@ describe('a path', () => {
     assert.equal(net.endpoint(1).dataMtu, 1446)
   })
 
-  it('of a size set by hand is not measured', () => {
+  it('sends no probes if the MTU is set manually', () => {
     const net = new KnetNet({ nodes: 2, links: 1, settings: { manualMtu: 1400 } })
     net.run(1000)
     assert.equal(net.endpoint(1).dataMtu, 1346)
@@ -339,7 +339,7 @@ describe('a path', () => {
     assert.ok(net.log.includes('1 info KNET pmtud: MTU manually set to: 1300'))
   })
 
-  it('keeps a size that is set by hand while it is being measured', () => {
+  it('keeps an MTU that is set manually during a measurement', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.pass = ({ bytes }) => bytes[1] !== 0x84
     net.run(300)
@@ -350,15 +350,15 @@ describe('a path', () => {
   })
 })
 
-describe('a link that nobody answers on', () => {
-  it('goes down at once when the kernel says that nobody listens', () => {
+describe('a knet link without ping replies', () => {
+  it("goes down at once when the kernel reports that the peer's port is unreachable", () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.run(300)
     net.endpoint(1).pathRefused(net.now, 16)
     assert.deepEqual(net.linksUp(1, 2), [false])
   })
 
-  describe('is said to be down because', () => {
+  describe('is reported as down with the reason', () => {
     /** Passes `ms` while the kernel refuses what is sent to the other node, if it does. */
     const pass = (net: KnetNet, ms: number, refusal?: 'unreachable' | 'no-route') => {
       for (let i = 0; i < ms / LINK.pingIntervalMs; i++) {
@@ -374,7 +374,7 @@ describe('a link that nobody answers on', () => {
       return net
     }
 
-    it('nobody listens there, for as long as that is so', () => {
+    it("'unreachable' only for as long as the peer's port is closed", () => {
       const net = connected()
       net.stop(2)
       pass(net, 500, 'unreachable')
@@ -387,21 +387,21 @@ describe('a link that nobody answers on', () => {
       assert.equal(down(net), undefined)
     })
 
-    it('nobody listens there any more, though it was heard a moment ago', () => {
+    it("'unreachable' if the peer's port has closed, even just after its last packet", () => {
       const net = connected()
       net.stop(2)
       pass(net, LINK.pingIntervalMs, 'unreachable')
       assert.equal(down(net), 'unreachable')
     })
 
-    it('no answers come, where it is heard and a firewall refuses', () => {
+    it("'no-answer' if the peer's packets still arrive but a firewall rejects ours", () => {
       const net = connected()
       net.pass = ({ to }) => to !== 2
       pass(net, 5000, 'unreachable')
       assert.equal(down(net), 'no-answer')
     })
 
-    it('no way leads there, for as long as that is so', () => {
+    it("'no-route' only for as long as the kernel has no route", () => {
       const net = connected()
       net.pass = () => false
       pass(net, 500, 'no-route')
@@ -411,7 +411,7 @@ describe('a link that nobody answers on', () => {
     })
   })
 
-  it('is not judged by the time that this endpoint stood still', () => {
+  it('does not time out because of a stall of the local process', () => {
     const net = new KnetNet({ nodes: 2, links: 2 })
     net.run(300)
     net.now += 5000
@@ -419,7 +419,7 @@ describe('a link that nobody answers on', () => {
     assert.deepEqual(net.linksUp(1, 2), [true, true])
   })
 
-  it('is noticed as soon after a standstill as at other times, though an answer was waiting', () => {
+  it('is detected as quickly as usual after a local stall, even if an old pong was queued', () => {
     const net = new KnetNet({ nodes: 2, links: 2 })
     // The last pings have arrived, and their replies are in flight.
     net.run(300.3)
@@ -430,7 +430,7 @@ describe('a link that nobody answers on', () => {
   })
 })
 
-describe('a node that does not encrypt, among others that do', () => {
+describe('knet diagnostics for packets with mismatched encryption', () => {
   const sealed = (first: number, cipher = 'aes256') =>
     createPacketSecurity({ model: 'nss', cipher, hash: 'sha256', key: new Uint8Array(128).fill(first) })
   const warnings = (net: KnetNet, nodeId: number) =>
@@ -438,7 +438,7 @@ describe('a node that does not encrypt, among others that do', () => {
   const refusals = (net: KnetNet, nodeId: number) =>
     net.endpoint(nodeId).refusals.list.map(({ cause, from, nodeId: claimed }) => [cause, from, claimed])
 
-  it('is named by them, and names them', () => {
+  it('name the peer on both sides if only one node does not encrypt', () => {
     const net = new KnetNet({ nodes: 3, links: 1, security: nodeId => (nodeId === 3 ? undefined : sealed(1)) })
     net.run(900)
     for (const nodeId of [1, 2]) {
@@ -458,7 +458,7 @@ describe('a node that does not encrypt, among others that do', () => {
     assert.deepEqual(more, [])
   })
 
-  it('is not taken for one that signs with another key', () => {
+  it('distinguish a peer that signs with another key from one that does not encrypt', () => {
     const net = new KnetNet({ nodes: 2, links: 1, security: nodeId => sealed(nodeId, 'none') })
     net.run(900)
     assert.deepEqual(refusals(net, 1), [['key', '10.0.0.2', 0]])
@@ -468,7 +468,7 @@ describe('a node that does not encrypt, among others that do', () => {
     )
   })
 
-  it('says nothing aloud about packets of strangers', () => {
+  it('use only the debug level for packets from unknown senders', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.inject({ from: 9, to: 1, link: 0, bytes: new Uint8Array(100).fill(7) })
     net.run(10)
@@ -476,11 +476,11 @@ describe('a node that does not encrypt, among others that do', () => {
   })
 })
 
-describe('a peer that comes back, where pings are rare', () => {
+describe('a knet peer with a long ping interval', () => {
   const slow = { links: [{ ...LINK, pingIntervalMs: 5000, pingTimeoutMs: 10_000 }] }
   const [PONG, TIMED] = [0x82, 25]
 
-  it('is reached within a second', () => {
+  it('is reconnected within a second after it restarts', () => {
     const net = new KnetNet({ nodes: 3, links: 1, settings: slow })
     net.stop(3)
     net.run(1000)
@@ -490,7 +490,7 @@ describe('a peer that comes back, where pings are rare', () => {
     assert.deepEqual([net.linksUp(1, 3), net.linksUp(3, 1)], [[true], [true]])
   })
 
-  it('keeps the pace of libknet while a node of that answers, so that its links come up together', () => {
+  it("connects at libknet's pace while a libknet node responds, so that all links come up together", () => {
     const net = new KnetNet({ nodes: 3, links: 1, settings: slow })
     net.pass = ({ from, bytes }) => {
       if (from === 2 && bytes[1] === PONG) bytes[TIMED] = 1

@@ -5,8 +5,8 @@ import { attackKnet, FORGERIES } from '../../../support/engine/knet-forger.js'
 
 const PACKETS = 20_000
 
-describe(`${PACKETS} forged packets`, () => {
-  it('have no effect on nodes whose key their sender lacks', () => {
+describe(`${PACKETS} forged knet packets`, () => {
+  it("have no effect if the sender lacks the cluster's key", () => {
     const { packets, byForgery } = attackKnet(1, PACKETS)
     assert.equal(packets, PACKETS)
     for (const forgery of FORGERIES) assert.ok(byForgery[forgery] > PACKETS / 20, `${forgery}: ${byForgery[forgery]}`)

@@ -79,8 +79,8 @@ function complete(came: readonly Fragment[]): Set<number> {
   return whole
 }
 
-describe('the packets of one peer', () => {
-  it('come once, whole, and all that can, whatever happens to their fragments', () => {
+describe('knet packets whose fragments are lost, duplicated and reordered', () => {
+  it('are delivered intact and at most once, and are delivered if all their fragments arrive in time', () => {
     const weather = fc.record({
       seed: fc.nat(),
       first: fc.integer({ min: 1, max: NUMBERS }),
@@ -116,8 +116,8 @@ describe('the packets of one peer', () => {
   })
 })
 
-describe('a packet on a slow link', () => {
-  it('is reassembled although hundreds have overtaken it on another', () => {
+describe('a fragmented knet packet on a slow link', () => {
+  it('is reassembled even after hundreds of packets have overtaken it on another link', () => {
     const host = new KnetHost(1, 'rr', new BulkTraffic(), () => {})
     const add = (number: number, fragment: number) =>
       host.isNew(number) && host.addFragment(number, 2, fragment, new Uint8Array(8), 0, 8)

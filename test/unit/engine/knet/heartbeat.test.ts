@@ -19,8 +19,8 @@ function answer(beat: Heartbeat, count: number, latency = 1, from = 0): number {
   return now
 }
 
-describe('a link', () => {
-  it('is up with the third answer', () => {
+describe('a knet link', () => {
+  it('comes up with the third pong', () => {
     const { beat, stats } = heartbeat()
     answer(beat, 2)
     assert.equal(beat.connected, false)
@@ -29,7 +29,7 @@ describe('a link', () => {
     assert.equal(stats.up_count, 1)
   })
 
-  it('is down after the ping timeout where another can take over, and later where none can', () => {
+  it('goes down after the ping timeout if another link can take over, and later if none can', () => {
     const { beat } = heartbeat()
     const last = answer(beat, 4)
     assert.equal(Math.round(beat.deadline(last, false)), last + 1 + LINK.pingTimeoutMs + 2)
@@ -37,7 +37,7 @@ describe('a link', () => {
     assert.equal(Math.round(beat.deadline(60_000, true)), last + 1 + LINK.pingTimeoutMs + 2)
   })
 
-  it('begins to count again when answers stay out on the way up', () => {
+  it('restarts its pong count if pongs stop while it is coming up', () => {
     const { beat } = heartbeat()
     answer(beat, 2)
     beat.expire(1000)
@@ -45,7 +45,7 @@ describe('a link', () => {
     assert.equal(beat.connected, false)
   })
 
-  it('is not judged by a shorter timeout before pings leave as often as that wants', () => {
+  it('applies a shortened ping timeout only after it has pinged at the new interval', () => {
     const { beat } = heartbeat()
     const last = answer(beat, 4)
     const now = last + 0.9 * LINK.pingIntervalMs
@@ -56,30 +56,30 @@ describe('a link', () => {
   })
 })
 
-describe('an answer', () => {
-  it('counts once', () => {
+describe('a knet pong', () => {
+  it('counts only once if it is duplicated', () => {
     const { beat } = heartbeat()
     const stamp = beat.pinged(0, 'timed')
     for (let i = 0; i < 5; i++) beat.ponged(1, stamp)
     assert.equal(beat.connected, false)
   })
 
-  it('to a ping that was never sent counts for nothing', () => {
+  it('is ignored if it matches no ping that was sent', () => {
     const { beat, stats } = heartbeat()
     beat.pinged(0, 'timed')
     for (const stamp of [5000, 17, -1, Number.NaN, Number.POSITIVE_INFINITY]) beat.ponged(10, stamp)
     assert.equal(stats.latency_samples, 0)
   })
 
-  it('that comes too late says nothing about the latency', () => {
+  it('is not used as a latency sample if it arrives after the ping timeout', () => {
     const { beat, stats } = heartbeat()
     beat.ponged(LINK.pingTimeoutMs + 1, beat.pinged(0, 'timed'))
     assert.equal(stats.latency_samples, 0)
   })
 })
 
-describe('what is measured', () => {
-  it('is latency in microseconds, how much it varies, and how many answers stay out', () => {
+describe('the statistics of a knet link', () => {
+  it('report latency in microseconds, jitter and ping loss', () => {
     const { beat, stats } = heartbeat()
     for (let i = 0; i <= 100; i++) {
       const now = i * LINK.pingIntervalMs
@@ -93,7 +93,7 @@ describe('what is measured', () => {
     assert.deepEqual([stats.loss, stats.loss_between_outages], [250, 250])
   })
 
-  it('is a loss of everything while the link is down', () => {
+  it('report 100 % loss while the link is down', () => {
     const { beat, stats } = heartbeat()
     beat.expire(0)
     assert.equal(stats.loss, 1000)
@@ -106,7 +106,7 @@ describe('what is measured', () => {
     assert.deepEqual([stats.loss, stats.loss_between_outages], [1000, 0])
   })
 
-  it('tells outages, when nobody was there to answer, from other losses', () => {
+  it('do not count a complete outage as packet loss afterwards', () => {
     const { beat, stats } = heartbeat()
     for (let i = 0; i < 30; i++) {
       const now = i * LINK.pingIntervalMs

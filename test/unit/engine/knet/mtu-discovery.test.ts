@@ -43,18 +43,18 @@ function discover(path: Path, begin: (discovery: MtuDiscovery) => void, discover
   return { size: discovery.size, sizes, now }
 }
 
-describe('measuring a path', () => {
-  it('takes one probe where the kernel knows', () => {
+describe('knet path MTU discovery', () => {
+  it('needs one probe if the kernel knows the MTU', () => {
     const { size, sizes } = discover({ kernel: 1500, tells: true, carries: 1500 }, it => it.measure(PING, exactly))
     assert.deepEqual([size, sizes], [1500, [1500]])
   })
 
-  it('is not led astray by lost probes', () => {
+  it('finds the correct MTU despite lost probes', () => {
     const path = { kernel: 1500, tells: true, carries: 1500, lost: first(25) }
     assert.equal(discover(path, it => it.measure(PING, exactly)).size, 1500)
   })
 
-  it('learns nothing from a peer that does not answer pings either', () => {
+  it('does not lower the MTU while the peer does not answer pings either', () => {
     const discovery = new MtuDiscovery()
     discovery.confirm(1500, PING, exactly)
     let now = 0
@@ -69,7 +69,7 @@ describe('measuring a path', () => {
     assert.deepEqual([discovery.state, discovery.size], ['done', 1500])
   })
 
-  it('finds every edge, whatever the kernel says', () => {
+  it('finds the exact MTU of any path, whatever the kernel reports', () => {
     const edge = fc.integer({ min: 100, max: 65_535 })
     const block = fc.constantFrom(1, 16)
     fc.assert(
@@ -81,15 +81,15 @@ describe('measuring a path', () => {
     )
   })
 
-  it('takes seconds, not minutes, where large packets vanish', () => {
+  it('takes seconds, not minutes, on a path that silently drops large packets', () => {
     const { size, now } = discover({ kernel: 1500, tells: true, carries: 1304 }, it => it.measure(PING, exactly))
     assert.equal(size, 1304)
     assert.ok(now < 6000, `${now} ms`)
   })
 })
 
-describe('looking whether a size still works', () => {
-  it('takes one probe', () => {
+describe('revalidating a known path MTU', () => {
+  it('needs one probe if the MTU is unchanged', () => {
     const path = { kernel: 1500, tells: true, carries: 1500 }
     assert.deepEqual(
       discover(path, it => it.confirm(1500, PING, exactly)),
@@ -97,14 +97,14 @@ describe('looking whether a size still works', () => {
     )
   })
 
-  it('finds the new edge where it does not', () => {
+  it('finds the new MTU if it has shrunk', () => {
     const path = { kernel: 1500, tells: true, carries: 1300 }
     assert.equal(discover(path, it => it.confirm(1500, PING, exactly)).size, 1300)
   })
 })
 
-describe('an answer', () => {
-  it('of another size means nothing', () => {
+describe('a reply to an MTU probe', () => {
+  it('is ignored if its size differs from that of the current probe', () => {
     const discovery = new MtuDiscovery()
     discovery.measure(PING, exactly)
     discovery.sent(0, 1500, 1)
@@ -114,7 +114,7 @@ describe('an answer', () => {
   })
 })
 
-describe('a black hole', () => {
+describe('a path MTU black hole', () => {
   /** The discovery's result after each of these measurements of one path. */
   function blackHoles(...paths: Partial<Path>[]): number[] {
     const discovery = new MtuDiscovery()
@@ -124,12 +124,12 @@ describe('a black hole', () => {
     })
   }
 
-  it('is known until it is repaired, or the interface has its MTU', () => {
+  it('is reported until it is repaired, or the interface MTU is lowered to match', () => {
     assert.deepEqual(blackHoles({ carries: 1420 }, {}), [1420, 0])
     assert.deepEqual(blackHoles({ carries: 1420 }, { carries: 1420, kernel: 1420 }), [1420, 0])
   })
 
-  it('takes a second measurement if only one size was unanswered', () => {
+  it('is reported only after a second measurement if just one probe size went unanswered', () => {
     assert.deepEqual(blackHoles({ carries: 1499 }, { carries: 1499 }), [0, 1499])
     assert.deepEqual(blackHoles({ lost: first(26) }, {}), [0, 0])
   })

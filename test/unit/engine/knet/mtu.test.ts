@@ -23,10 +23,10 @@ const TABLE = `
   aes  sha384 1381 1349 8869 405 453 1141
   aes  sha512 1365 1333 8853 389 437 1125`
 
-describe('how much of a packet a fragment holds', () => {
+describe('the payload size of a knet fragment', () => {
   for (const line of TABLE.trim().split('\n')) {
     const [cipher, hash, ...numbers] = line.trim().split(/\s+/)
-    it(`with ${cipher} and ${hash}`, () => {
+    it(`has the expected values for the cipher ${cipher} and the hash ${hash}`, () => {
       const security = overheads(cipher === 'aes', hash!)
       assert.deepEqual(
         [
@@ -43,8 +43,8 @@ describe('how much of a packet a fragment holds', () => {
   }
 })
 
-describe('a probe', () => {
-  it('has the very size that is asked for in the clear, and ends on a block with a cipher', () => {
+describe('a knet MTU probe', () => {
+  it('has exactly the requested size if unencrypted, and is rounded down to a cipher block otherwise', () => {
     assert.equal(probeMtu(1500, 4, undefined), 1500)
     assert.equal(probeMtu(1500, 4, overheads(true, 'sha1')), 1488)
     assert.equal(probeMtu(1500, 4, overheads(true, 'sha256')), 1500)

@@ -39,11 +39,11 @@ function opened(slots: SecuritySlots, cipher: string, now = 0): number {
   return count
 }
 
-describe('a change of the cipher alone', () => {
+describe('a change of the knet cipher without a new key', () => {
   for (const from of CIPHERS) {
     for (const to of CIPHERS) {
       if (from === to) continue
-      it(`from ${from} to ${to} leaves both kinds of packets readable until it is over`, () => {
+      it(`keeps packets of both ciphers readable until the change from ${from} to ${to} completes`, () => {
         const slots = new SecuritySlots(security(from), () => {})
         slots.load(security(to))
         assert.equal(opened(slots, from), PACKETS)
@@ -61,8 +61,8 @@ describe('a change of the cipher alone', () => {
   }
 })
 
-describe('a peer with another key', () => {
-  it('is told from one that does not seal, also while packets in the clear still count', () => {
+describe('a knet peer with a different key', () => {
+  it('is reported as a key mismatch, even while unencrypted packets are still accepted', () => {
     const lines: string[] = []
     const slots = new SecuritySlots(undefined, (_level, _subsystem, text) => lines.push(text))
     slots.load(security('aes256'))
@@ -76,13 +76,13 @@ describe('a peer with another key', () => {
   })
 })
 
-describe('a peer that does not know yet that keys have changed', () => {
+describe('a knet peer that still uses the previous encryption settings', () => {
   const keys = { sealed: security('aes256'), clear: undefined }
   for (const [from, to] of [
     ['clear', 'sealed'],
     ['sealed', 'clear'],
   ] as const) {
-    it(`is heard for some seconds after a change from ${from} to ${to}, and no longer`, () => {
+    it(`is accepted for only a few seconds after a change from ${from} to ${to}`, () => {
       const slots = new SecuritySlots(keys[from], () => {})
       slots.load(keys[to])
       slots.activate()

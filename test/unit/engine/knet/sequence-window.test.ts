@@ -13,8 +13,8 @@ function take(window: SequenceWindow, number: number): boolean {
 /** Sequence numbers wrap around, skipping 0. */
 const after = (number: number, steps: number) => ((number - 1 + steps) % 65_535) + 1
 
-describe('numbers of packets', () => {
-  it('are new once, however they are mixed up among the last thousands', () => {
+describe('the knet duplicate detection window', () => {
+  it('accepts each sequence number once, in any order within the last few thousand', () => {
     const start = fc.integer({ min: 1, max: 65_535 })
     fc.assert(
       fc.property(start, fc.array(fc.integer({ min: 0, max: 3000 }), { maxLength: 400 }), (first, steps) => {
@@ -31,12 +31,12 @@ describe('numbers of packets', () => {
     )
   })
 
-  it('are new again a whole round later', () => {
+  it('accepts a sequence number again after a full wraparound', () => {
     const window = new SequenceWindow()
     for (let i = 0; i < 140_000; i++) assert.equal(take(window, after(1, i)), true)
   })
 
-  it('far from the last ones are not new until the window is moved there', () => {
+  it('rejects sequence numbers far outside the window until it is moved there', () => {
     const window = new SequenceWindow()
     for (let i = 20_000; i < 20_100; i++) take(window, i)
     assert.equal(take(window, 3), false)
@@ -47,7 +47,7 @@ describe('numbers of packets', () => {
     assert.equal(take(window, 20_050), false)
   })
 
-  it('are all new after a new beginning', () => {
+  it('accepts all sequence numbers again after a reset', () => {
     const window = new SequenceWindow()
     take(window, 1)
     window.clear()

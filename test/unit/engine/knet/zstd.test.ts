@@ -18,8 +18,8 @@ function modelsSent(net: KnetNet): number[] {
   return data.map(({ bytes }) => bytes[MODEL_AT]!)
 }
 
-describe('packets compressed with zstd', { skip: unless('libzstd') }, () => {
-  it('go to nodes that say they read them, and to all when all do', () => {
+describe('knet packets compressed with zstd', { skip: unless('libzstd') }, () => {
+  it('are multicast when all peers advertise zstd support', () => {
     const net = new KnetNet({ nodes: 3, links: 1, compression: node => (node === 1 ? writer() : reader()) })
     net.run(300)
     net.multicast(1, message(1000, 0))
@@ -29,7 +29,7 @@ describe('packets compressed with zstd', { skip: unless('libzstd') }, () => {
     assert.deepEqual(net.lengthsAt(3), [1000])
   })
 
-  it('never go to a node that does not say so, as nodes of libknet', () => {
+  it('are never sent to a peer that does not advertise zstd support, such as a libknet node', () => {
     const net = new KnetNet({
       nodes: 3,
       links: 1,
@@ -51,7 +51,7 @@ describe('packets compressed with zstd', { skip: unless('libzstd') }, () => {
     assert.deepEqual(modelsSent(net), [ZSTD], 'it has gone')
   })
 
-  it('do not reach a node of libknet that takes the place of one that read them', () => {
+  it('are not sent to a libknet node that replaces a peer with zstd support', () => {
     let replaced = false
     const net = new KnetNet({
       nodes: 2,

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Loopback } from '../../../../src/engine/node/loopback.js'
 
-describe('what a node sends to itself', () => {
-  it('comes in the order in which it was sent, bytes copied', () => {
+describe("the loopback queue for a node's packets to itself", () => {
+  it('delivers copies of the packets in the order in which they were sent', () => {
     const loopback = new Loopback()
     const bytes = new Uint8Array(3)
     for (let i = 0; i < 10; i++) {
@@ -19,7 +19,7 @@ describe('what a node sends to itself', () => {
     assert.equal(loopback.pending, false)
   })
 
-  it('waits for the next round when it is sent during one', () => {
+  it('defers a packet that is sent during a drain to the next drain', () => {
     const loopback = new Loopback()
     loopback.push(Uint8Array.of(1), 0, 1)
     const got: number[] = []
@@ -35,7 +35,7 @@ describe('what a node sends to itself', () => {
     assert.equal(loopback.pending, false)
   })
 
-  it('takes no more memory however long a token goes round without a pause', () => {
+  it('does not grow while a token circulates continuously', () => {
     const loopback = new Loopback()
     const token = new Uint8Array(57)
     const receive = () => loopback.push(token, 0, token.length)
@@ -46,7 +46,7 @@ describe('what a node sends to itself', () => {
     assert.equal(loopback.places, places)
   })
 
-  it('is forgotten on demand, and counted', () => {
+  it('can be cleared, and returns the number of dropped packets', () => {
     const loopback = new Loopback()
     for (let i = 0; i < 3; i++) loopback.push(Uint8Array.of(i), 0, 1)
     assert.equal(loopback.clear(), 3)

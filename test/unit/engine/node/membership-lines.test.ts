@@ -14,7 +14,7 @@ function linesOf(events: readonly TotemEvent[], addresses: Record<number, string
   return lines
 }
 
-describe('retransmit lists', () => {
+describe('Totem retransmit lists', () => {
   it('are logged once per second, with the number of omitted lines', () => {
     const lines: string[] = []
     const log = new TotemLog((level, _subsystem, line) => lines.push(`${level} ${line}`))
@@ -23,8 +23,8 @@ describe('retransmit lists', () => {
   })
 })
 
-describe('the lines of a membership change', () => {
-  it('name the address of a generated node id, in any byte order, and not that of a configured one', () => {
+describe('the log lines of a membership change', () => {
+  it('show the address for a generated node id in either byte order, but not for a configured id', () => {
     const addresses = {
       167772161: '10.0.0.1',
       33554442: '10.0.0.2',
@@ -46,7 +46,7 @@ describe('the lines of a membership change', () => {
     ])
   })
 
-  it('say which timer has expired', () => {
+  it('state whether the token timeout or the heartbeat timeout expired', () => {
     for (const [heartbeatMs, wanted] of [
       [0, /token timed out \(400ms\)/],
       [150, /heartbeat timed out \(150ms\)/],

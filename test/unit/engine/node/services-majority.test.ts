@@ -19,15 +19,15 @@ function majorityOf(replicas: readonly number[], quorum: Record<string, string> 
   return new ServicesMajority({ members }, map)
 }
 
-describe('the majority of the services', () => {
-  it('counts only voters with a replica, if there is any', () => {
+describe('the check whether the coordination services keep a majority', () => {
+  it('counts only voters that hold a replica, and passes if no node holds one', () => {
     assert.equal(majorityOf([]).remainsWith([4]), true)
     assert.equal(majorityOf([1, 2, 3, 4]).remainsWith([1, 2]), true)
     assert.equal(majorityOf([1, 2, 3, 4]).remainsWith([1, 4]), false)
     assert.equal(majorityOf([1, 1, 3]).remainsWith([1, 2, 4]), false)
   })
 
-  it('counts an absent node as it was, until it returns', () => {
+  it('uses the last known replica status of an absent node until it rejoins', () => {
     const replicas = [1, 3]
     const majority = majorityOf(replicas)
     majority.ringChanged([1, 2])

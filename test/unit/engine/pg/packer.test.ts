@@ -50,8 +50,8 @@ function shapes(queue: FakeQueue): Shape[] {
   return list
 }
 
-describe('packing small messages', () => {
-  it('puts as many whole ones into a packet as fit', () => {
+describe('the Totem packer, given small messages,', () => {
+  it('puts as many whole messages into a packet as fit', () => {
     const packets = pack(new Array(12).fill(64))
     assert.deepEqual(
       packets.map(packet => packet.pieces.length),
@@ -66,7 +66,7 @@ describe('packing small messages', () => {
     assert.deepEqual(packets, [{ fragmented: 0, continuation: 0, pieces: [289, rest], length: PACKET_SIZE }])
   })
 
-  it('does not cut a message that fits the next packet whole', () => {
+  it('does not fragment a message that fits whole into the next packet', () => {
     const packets = pack([1000, 1000])
     assert.deepEqual(
       packets.map(packet => packet.pieces),
@@ -74,7 +74,7 @@ describe('packing small messages', () => {
     )
   })
 
-  it('makes room for more lengths than the first message let expect', () => {
+  it('grows the length table if more messages fit than the first one suggested', () => {
     const packets = pack([600, ...new Array(8).fill(0)])
     assert.deepEqual(
       packets.map(packet => packet.pieces.length),
@@ -82,11 +82,11 @@ describe('packing small messages', () => {
     )
   })
 
-  it('gives back the room for lengths that were not needed', () => {
+  it('sends no unused slots of the length table', () => {
     assert.deepEqual(pack([0, 0], [1]), [{ fragmented: 0, continuation: 0, pieces: [189, 189], length: 390 }])
   })
 
-  it('takes a bigger message into the room that was kept for lengths', () => {
+  it('uses space reserved for the length table to fit a larger message', () => {
     // 14 places are reserved for lengths after the first message; this one needs all of the packet.
     const small = 5 + 184
     const big = PACKET_SIZE - 8 - 2 * 2 - small
@@ -97,14 +97,14 @@ describe('packing small messages', () => {
   })
 })
 
-describe('cutting long messages', () => {
-  it('fills all packets of a message but the last exactly', () => {
+describe('the Totem packer, given long messages,', () => {
+  it('completely fills every packet of a message except the last', () => {
     const packets = pack([64 * 1024])
     assert.ok(packets.slice(0, -1).every(packet => packet.length === PACKET_SIZE))
     assert.equal(packets.length, Math.ceil((65536 + 189) / 1400))
   })
 
-  it('numbers fragments as the ones of a real ring', () => {
+  it('numbers fragments as in a capture of the C daemon', () => {
     // 4000 bytes of a user: 1400, 1400 and 1389, as in a capture of the C engine.
     const packets = pack([4000])
     assert.deepEqual(
@@ -117,20 +117,20 @@ describe('cutting long messages', () => {
     )
   })
 
-  it('begins a long message in the room that an open packet has', () => {
+  it('starts a long message in the free space of a partly filled packet', () => {
     const packets = pack([64, 4000])
     assert.deepEqual(packets[0]!.pieces, [253, PACKET_SIZE - 8 - 4 - 253])
     assert.equal(packets[0]!.fragmented, 1)
     assert.equal(packets[0]!.length, PACKET_SIZE)
   })
 
-  it('never packs anything behind the last fragment', () => {
+  it('never packs another message after the last fragment', () => {
     const packets = pack([4000, 10, 1500, 10])
     for (const packet of packets) if (packet.continuation > 0) assert.equal(packet.pieces.length, 1)
     assert.deepEqual(packets.at(-1)!.pieces, [199])
   })
 
-  it('goes from fragment 255 to 1, never to 0', () => {
+  it('wraps the fragment number from 255 to 1, never to 0', () => {
     const packets = pack([600 * 1400])
     const numbers = packets.map(packet => packet.fragmented)
     assert.deepEqual(numbers.slice(253, 257), [254, 255, 1, 2])
@@ -141,7 +141,7 @@ describe('cutting long messages', () => {
     )
   })
 
-  it('needs no empty packet when the end of a message fills one', () => {
+  it('sends no empty packet when the end of a message exactly fills one', () => {
     const packets = pack([2 * 1400 - 189, 5])
     assert.deepEqual(
       packets.map(packet => packet.pieces),
@@ -150,8 +150,8 @@ describe('cutting long messages', () => {
   })
 })
 
-describe('the longest message that fits a packet', () => {
-  it('travels whole', () => {
+describe('the longest message that fits in a Totem packet', () => {
+  it('is sent unfragmented, while one more byte needs two packets', () => {
     assert.equal(pack([1400 - 189]).length, 1)
     assert.equal(pack([1400 - 189 + 1]).length, 2)
   })

@@ -43,8 +43,8 @@ function pattern(length: number, seed: number): Uint8Array {
   return bytes
 }
 
-describe('messages of any length', () => {
-  it('arrive as they were sent, in order, however they are packed', () => {
+describe('messages through the Totem packing layer', () => {
+  it('arrive intact and in order, whatever their length and however they are packed', () => {
     const size = fc.oneof(
       { weight: 6, arbitrary: fc.integer({ min: 0, max: 300 }) },
       { weight: 4, arbitrary: fc.integer({ min: 1100, max: 1500 }) },
@@ -79,7 +79,7 @@ describe('messages of any length', () => {
     )
   })
 
-  it('may be a mebibyte and no more', () => {
+  it('may be at most 1 MiB long', () => {
     const { receiver, queue, packer, reassembly } = layer()
     const longest = pattern(MESSAGE_SIZE_MAX, 3)
     assert.ok(send(packer, longest))
@@ -90,8 +90,8 @@ describe('messages of any length', () => {
   })
 })
 
-describe('a node that joins in the middle of the stream', () => {
-  it('gets exactly the messages that begin after it joined', () => {
+describe('message reassembly on a node that joins in the middle of a stream', () => {
+  it('delivers exactly the messages that begin after the node joined', () => {
     const size = fc.oneof(fc.integer({ min: 0, max: 300 }), fc.integer({ min: 0, max: 20_000 }))
     fc.assert(
       fc.property(fc.array(size, { minLength: 1, maxLength: 25 }), fc.nat(), (sizes, at) => {
@@ -121,7 +121,7 @@ describe('a node that joins in the middle of the stream', () => {
     )
   })
 
-  it('throws the packet with the end of the message away as a whole', () => {
+  it('discards the whole packet that ends a partly received message', () => {
     // As a C node may pack: the end of one message and two more behind it.
     const { receiver, reassembly } = layer()
     receive(reassembly, packetOf([text('...middle')], { continuation: 3, fragmented: 4 }))
@@ -133,7 +133,7 @@ describe('a node that joins in the middle of the stream', () => {
     assert.equal(reassembly.stats.thrownAwayPackets, 2)
   })
 
-  it('keeps throwing away when another message begins behind that end', () => {
+  it('keeps discarding if another fragmented message begins in a discarded packet', () => {
     const { receiver, reassembly } = layer()
     receive(reassembly, packetOf([text('end'), text('begin')], { continuation: 2, fragmented: 1 }))
     receive(reassembly, packetOf([text('rest')], { continuation: 1 }))
@@ -141,7 +141,7 @@ describe('a node that joins in the middle of the stream', () => {
     assert.deepEqual(receiver.texts, ['next'])
   })
 
-  it('throws away the next beginning, too, when an end never came', () => {
+  it('also discards the next message if the partly received one never ends, as the C daemon does', () => {
     // What a receiver of the C engine does; with a proper sender it cannot happen.
     const { receiver, reassembly } = layer()
     receive(reassembly, packetOf([text('middle')], { continuation: 3, fragmented: 4 }))
@@ -150,7 +150,7 @@ describe('a node that joins in the middle of the stream', () => {
     assert.deepEqual(receiver.texts, ['next'])
   })
 
-  it('is not misled by fragment 1 of the second count to 255', () => {
+  it('does not mistake a wrapped fragment number 1 for the start of a message', () => {
     const { receiver, queue, packer } = layer()
     assert.ok(send(packer, pattern(400 * 1400, 1)))
     assert.ok(send(packer, text('next')))
@@ -165,8 +165,8 @@ describe('a node that joins in the middle of the stream', () => {
   })
 })
 
-describe('the two phases of a configuration change', () => {
-  it('keep their half messages apart', () => {
+describe('message reassembly during a configuration change', () => {
+  it('keeps the partial messages of the transitional and regular phases separate', () => {
     const { receiver, reassembly } = layer()
     const long = grouped(GROUP_SERVICES, text('ordinary message'))
     const other = grouped(GROUP_SYNC, text('synchronisation'))
@@ -179,7 +179,7 @@ describe('the two phases of a configuration change', () => {
     assert.deepEqual(receiver.texts, ['synchronisation', 'ordinary message'])
   })
 
-  it('end within a packet without losing its rest', () => {
+  it('delivers the rest of a packet when the transitional phase ends within it', () => {
     const { receiver, reassembly } = layer()
     reassembly.useTransitional()
     receiver.onMessage = () => reassembly.useNormal()
@@ -188,7 +188,7 @@ describe('the two phases of a configuration change', () => {
     assert.deepEqual(receiver.texts, ['last', 'more'])
   })
 
-  it('drop the halves of nodes that left', () => {
+  it('drops the partial messages of nodes that left', () => {
     for (const transitional of [false, true]) {
       const { receiver, reassembly } = layer()
       if (transitional) reassembly.useTransitional()
@@ -205,8 +205,8 @@ describe('the two phases of a configuration change', () => {
   })
 })
 
-describe('packets of the other byte order', () => {
-  it('are read as such', () => {
+describe('Totem packets from a node of the other byte order', () => {
+  it('are reassembled, and delivered with their byte order', () => {
     const { receiver, reassembly } = layer()
     const big = grouped(GROUP_SERVICES, text('from afar, in two pieces'), false)
     receive(reassembly, packetOf([big.subarray(0, 10)], { fragmented: 1, little: false }), ORIGIN, true)
@@ -216,8 +216,8 @@ describe('packets of the other byte order', () => {
   })
 })
 
-describe('groups', () => {
-  it('are told apart, and a message to several comes once', () => {
+describe('a reassembled Totem message', () => {
+  it('is delivered once to each group that its header names', () => {
     const { receiver, reassembly } = layer()
     const both = Buffer.concat([Uint8Array.of(2, 0, 1, 0, 4, 0), text('async'), text('to both')])
     receive(reassembly, packetOf([grouped(GROUP_SERVICES, text('a')), grouped(GROUP_SYNC, text('s')), both]))
@@ -232,7 +232,7 @@ describe('groups', () => {
     )
   })
 
-  it('that nobody knows are counted', () => {
+  it('is counted and dropped if it names an unknown group', () => {
     const { receiver, reassembly } = layer()
     receive(reassembly, packetOf([grouped(text('ydk'), text('x'))]))
     assert.equal(reassembly.stats.unknownGroups, 1)
@@ -240,10 +240,10 @@ describe('groups', () => {
   })
 })
 
-describe('malformed packets', () => {
+describe('message reassembly, given malformed packets,', () => {
   const good = packetOf([grouped(GROUP_SERVICES, text('one')), grouped(GROUP_SERVICES, text('two'))])
 
-  it('are counted and change nothing, at every length', () => {
+  it('counts and ignores a packet that is truncated at any length', () => {
     for (let length = 0; length < good.length; length++) {
       const { receiver, reassembly } = layer()
       receive(reassembly, good.subarray(0, length))
@@ -254,7 +254,7 @@ describe('malformed packets', () => {
     }
   })
 
-  it('never throw and never reach beyond the packet, whatever byte is wrong', () => {
+  it('never throws or reads beyond the packet, whichever byte is corrupt', () => {
     for (let at = 0; at < good.length; at++) {
       for (const value of [0, 1, 0x7f, 0xff]) {
         const { receiver, reassembly } = layer()
@@ -267,7 +267,7 @@ describe('malformed packets', () => {
     }
   })
 
-  it('with a group header that does not fit its message lose that message only', () => {
+  it('drops only the message whose group header is invalid', () => {
     const { receiver, reassembly } = layer()
     const bad = text('\x01\x00\xff\x00abc')
     const many = text('\xff\x00')
@@ -276,7 +276,7 @@ describe('malformed packets', () => {
     assert.equal(reassembly.stats.malformedMessages, 3)
   })
 
-  it('that build a message beyond the limit are thrown away to its end', () => {
+  it('discards all fragments of a message that exceeds the size limit', () => {
     const { receiver, reassembly } = layer()
     const piece = new Uint8Array(60_000)
     let continuation = 0
@@ -292,7 +292,7 @@ describe('malformed packets', () => {
     assert.equal(reassembly.stats.oversizedMessages, 1)
   })
 
-  it('cannot make it keep state for more origins than a ring has members', () => {
+  it('keeps state for no more senders than a ring can have members', () => {
     const { reassembly } = layer()
     for (let origin = 1; origin <= 1000; origin++) {
       receive(reassembly, packetOf([text('begin')], { fragmented: 1 }), origin)
@@ -301,8 +301,8 @@ describe('malformed packets', () => {
   })
 })
 
-describe('a full queue', () => {
-  it('refuses a message whole and takes it when there is room again', () => {
+describe('the Totem send queue', () => {
+  it('refuses a whole message when it is full, and accepts the message once there is room', () => {
     const { queue, receiver, packer, reassembly } = layer(20)
     const message = pattern(9 * 1400, 1)
     assert.ok(send(packer, message))
@@ -316,7 +316,7 @@ describe('a full queue', () => {
     assert.equal(receiver.messages.length, 2)
   })
 
-  it('always has a place left for the packet that is open', () => {
+  it('always keeps a slot free for the partly filled packet', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 6000 }), { maxLength: 60 }), sizes => {
         const { queue, packer } = layer(16)
@@ -327,15 +327,15 @@ describe('a full queue', () => {
     )
   })
 
-  it('asks for the token with every message', () => {
+  it('requests the token whenever a message is queued', () => {
     const { queue, packer } = layer()
     send(packer, text('x'))
     assert.ok(queue.tokenRequested)
   })
 })
 
-describe('limits', () => {
-  it('reckon places as the C engine does', () => {
+describe('the accounting of the Totem send queue', () => {
+  it('computes the slots that a message needs as the C daemon does', () => {
     const { limits } = layer().packer
     assert.deepEqual(
       [0, 1385, 1386, 4000, 1048576].map(bytes => limits.places(bytes)),
@@ -344,7 +344,7 @@ describe('limits', () => {
     assert.equal(limits.sizeLimit, (2974 - 2 - 1) * 1386)
   })
 
-  it('reserve what fits, refuse what does not now, and reject what never will', () => {
+  it('reserves slots if they are free, and distinguishes a full queue from an oversized message', () => {
     const { limits } = layer(20).packer
     assert.equal(limits.reserve(limits.sizeLimit), -1)
     assert.equal(limits.reserve(10 * 1386), 11)
@@ -353,7 +353,7 @@ describe('limits', () => {
     assert.equal(limits.reserve(10 * 1386), 11)
   })
 
-  it('change the level only when another band is entered', () => {
+  it('changes the flow control level with hysteresis as the queue fills and drains', () => {
     const { queue, packer } = layer(102)
     const frame = queue.pool.take()
     const seen: string[] = []

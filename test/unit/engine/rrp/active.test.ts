@@ -13,13 +13,13 @@ function missOn(node: RecordedRings, other: number, count: number, firstSeq = 10
   }
 }
 
-describe('active rings', () => {
-  it('all carry every packet', () => {
+describe('the redundant ring protocol in active mode', () => {
+  it('sends every packet on all rings', () => {
     const { rings } = new RecordedRings('active')
     assert.deepEqual([rings.multicastRings(), rings.tokenRings(2), rings.multicastRings()], [BOTH, BOTH, BOTH])
   })
 
-  it('deliver a token when it has come on each, and other packets at once', () => {
+  it('delivers a token once it has arrived on every ring, and other packets immediately', () => {
     const node = new RecordedRings('active')
     node.receive(0, tokenPacket(1))
     node.receive(1, tokenPacket(1))
@@ -34,7 +34,7 @@ describe('active rings', () => {
     assert.deepEqual([node.delivered.length, node.news()], [3, []])
   })
 
-  it('deliver the first copy if the other does not come, soon, and do not wait for that ring the next time', () => {
+  it('delivers a token after a short wait if one copy is missing, and then stops waiting for that ring', () => {
     const node = new RecordedRings('active')
     node.receive(0, tokenPacket(1))
     node.receive(1, tokenPacket(1))
@@ -51,7 +51,7 @@ describe('active rings', () => {
     assert.deepEqual(node.delivered, [])
   })
 
-  it('deliver the tokens of a new ring, which count from 0, while another ring is cut', () => {
+  it('delivers the tokens of a new membership, numbered from 0, while one ring is down', () => {
     const node = new RecordedRings('active')
     for (const ring of [0, 1]) node.receive(ring, tokenPacket(237))
     node.receive(1, tokenPacket(238))
@@ -66,7 +66,7 @@ describe('active rings', () => {
     }
   })
 
-  it('deliver a late copy at once, and go on waiting for that of the last token', () => {
+  it('delivers a late copy of an old token at once, and keeps waiting for the copy of the latest', () => {
     const node = new RecordedRings('active')
     for (const ring of [0, 1]) node.receive(ring, tokenPacket(1))
     node.receive(0, tokenPacket(3))
@@ -77,7 +77,7 @@ describe('active rings', () => {
     assert.deepEqual(node.delivered, [tokenPacket(2), tokenPacket(3)])
   })
 
-  it('have a problem when no token has come for the time that one may wait', () => {
+  it('counts a problem for a ring that delivers no token within the timeout', () => {
     const node = new RecordedRings('active')
     node.receive(0, tokenPacket(7))
     node.pass(tokenExpiredTimeoutMs - 1)
@@ -86,7 +86,7 @@ describe('active rings', () => {
     assert.deepEqual(node.events, [{ kind: 'problem', ring: 1, tokenSeq: 7, problems: 1 }])
   })
 
-  it('have none when a single copy is lost while tokens flow', () => {
+  it('counts no problem for an occasional lost copy while tokens keep arriving', () => {
     const node = new RecordedRings('active')
     for (let seq = 0; seq < 1000; seq++) {
       node.receive(0, tokenPacket(seq))
@@ -96,7 +96,7 @@ describe('active rings', () => {
     assert.deepEqual(node.news(), [])
   })
 
-  it('are forgiven one problem after the other, and have no faults in the end', () => {
+  it("decrements a ring's problem count over time until it reaches zero", () => {
     const node = new RecordedRings('active')
     missOn(node, 0, 2)
     node.events.length = 0
@@ -108,7 +108,7 @@ describe('active rings', () => {
     assert.equal(node.rings.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 
-  it('are FAULTY at the threshold: nothing is sent on them or waited for', () => {
+  it('marks a ring FAULTY at the problem threshold, and then neither sends on it nor waits for it', () => {
     const node = new RecordedRings('active')
     missOn(node, 1, problemCountThreshold + 1)
     assert.deepEqual(node.events.at(-1), { kind: 'faulty', ring: 0, tokenSeq: 110 })
@@ -118,7 +118,7 @@ describe('active rings', () => {
     assert.deepEqual(node.delivered, [tokenPacket(200)])
   })
 
-  it('deliver a token that came on a FAULTY ring only', () => {
+  it('delivers a token that arrived only on a FAULTY ring', () => {
     const node = new RecordedRings('active')
     node.rings.tokenRings(2)
     missOn(node, 0, 2 * problemCountThreshold)
@@ -130,7 +130,7 @@ describe('active rings', () => {
     assert.equal(node.rings.status(0).faulty, false)
   })
 
-  it('send on ring 0 when all are FAULTY, and deliver every token', () => {
+  it('sends on ring 0, and delivers every token, when all rings are FAULTY', () => {
     const node = new RecordedRings('active', { parameters: { ...RRP_PARAMETERS, problemCountThreshold: 2 } })
     missOn(node, 0, 3)
     missOn(node, 1, 3, 200)
@@ -141,7 +141,7 @@ describe('active rings', () => {
     assert.deepEqual(node.delivered, [tokenPacket(300)])
   })
 
-  it('let the first tokens of a new ring pass, whose numbers are lower', () => {
+  it('delivers the first tokens of a new membership despite their lower sequence numbers', () => {
     const node = new RecordedRings('active')
     for (const ring of [0, 1]) node.receive(ring, tokenPacket(5000))
     node.delivered.length = 0
@@ -151,7 +151,7 @@ describe('active rings', () => {
     assert.deepEqual(node.delivered.at(-1), tokenPacket(1))
   })
 
-  it('number tokens beyond 2^32, and read them in either byte order', () => {
+  it('handles token sequence numbers that wrap at 2^32, in either byte order', () => {
     const node = new RecordedRings('active')
     for (const seq of [0xfffffffe, 0xffffffff, 0, 1]) {
       node.delivered.length = 0

@@ -16,8 +16,8 @@ function alternating(count: number): number[] {
   return Array.from({ length: count }, (_, index) => (index + 1) % 2)
 }
 
-describe('passive rings', () => {
-  it('take turns with multicasts, ring 1 first', () => {
+describe('the redundant ring protocol in passive mode', () => {
+  it('alternates multicasts between the rings, starting with ring 1', () => {
     const { rings } = new RecordedRings('passive')
     assert.deepEqual(
       [1, 2, 3, 4].map(() => rings.multicastRings()),
@@ -25,13 +25,13 @@ describe('passive rings', () => {
     )
   })
 
-  it('take turns with tokens, whatever multicasts do', () => {
+  it('alternates tokens between the rings, independently of multicasts', () => {
     const node = new RecordedRings('passive')
     node.rings.multicastRings()
     assert.deepEqual(visits(node, [1, 0, 1, 0]), [RING1, RING0, RING1, RING0])
   })
 
-  it('both carry a token that is sent again, and those after it', () => {
+  it('sends a retransmitted token, and the next few tokens, on both rings', () => {
     const node = new RecordedRings('passive')
     visits(node, [1, 0])
     assert.equal(node.rings.tokenRings(2), BOTH)
@@ -42,14 +42,14 @@ describe('passive rings', () => {
     assert.equal(node.rings.tokenRings(2), BOTH)
   })
 
-  it('deliver every packet at once, copies too', () => {
+  it('delivers every packet immediately, including duplicates', () => {
     const node = new RecordedRings('passive')
     const packets = [tokenPacket(5), tokenPacket(5), mcastPacket(1), mcastPacket(1)]
     for (const [index, packet] of packets.entries()) node.receive(index % 2, packet)
     assert.deepEqual(node.delivered, packets)
   })
 
-  it('are FAULTY when more tokens than the threshold came on the other ring only', () => {
+  it('marks a ring FAULTY when it lags the other ring by more tokens than the threshold', () => {
     const node = new RecordedRings('passive')
     visits(node, alternating(20))
     const { problemCountThreshold } = RRP_PARAMETERS
@@ -64,7 +64,7 @@ describe('passive rings', () => {
     assert.equal(node.rings.tokenRings(2), RING0)
   })
 
-  it('count other packets apart, commit tokens among them', () => {
+  it('counts multicasts and commit tokens against a separate fault threshold', () => {
     const node = new RecordedRings('passive')
     const commit = mcastPacket(0)
     commit[0] = 4
@@ -75,7 +75,7 @@ describe('passive rings', () => {
     assert.deepEqual(node.news(), ['faulty 0'])
   })
 
-  it('deliver what comes on a FAULTY ring', () => {
+  it('delivers packets that arrive on a FAULTY ring', () => {
     const node = new RecordedRings('passive')
     for (let i = 0; i < 11; i++) node.receive(0, tokenPacket(i))
     assert.equal(node.rings.status(1).faulty, true)
@@ -83,7 +83,7 @@ describe('passive rings', () => {
     assert.deepEqual(node.delivered.at(-1), mcastPacket(7))
   })
 
-  it('send on ring 0, and tokens on the last one used, when all are FAULTY', () => {
+  it('sends multicasts on ring 0, and tokens on the last ring used, when all rings are FAULTY', () => {
     const node = new RecordedRings('passive')
     visits(node, [1])
     for (let i = 0; i < 12; i++) node.receive(0, tokenPacket(10 + i))
@@ -93,7 +93,7 @@ describe('passive rings', () => {
     assert.equal(node.rings.tokenRings(2), RING1)
   })
 
-  it('start to count again, all of them, when one is enabled', () => {
+  it('resets the counters of all rings when they are re-enabled', () => {
     const node = new RecordedRings('passive')
     for (let i = 0; i < 11; i++) node.receive(0, tokenPacket(i))
     node.rings.enableAll(0)
@@ -104,7 +104,7 @@ describe('passive rings', () => {
     assert.deepEqual(node.news(), ['faulty 1'])
   })
 
-  it('are forgiven a lost packet for every five that arrive', () => {
+  it('tolerates the loss of one token in twelve on a ring, but not of one in three', () => {
     const node = new RecordedRings('passive')
     // One in twelve tokens on ring 1 is lost: 50 in all.
     for (let i = 0; i < 1200; i++) {
@@ -120,7 +120,7 @@ describe('passive rings', () => {
     assert.deepEqual(node.news(), ['faulty 1'])
   })
 
-  it('are one ring without redundancy, which is never FAULTY', () => {
+  it('never marks a ring FAULTY if it is the only one, as in the other modes', () => {
     for (const mode of ['none', 'passive', 'active'] as const) {
       const node = new RecordedRings(mode, { rings: 1 })
       assert.deepEqual(visits(node, [0, 0, 0]), [RING0, RING0, RING0])

@@ -20,8 +20,8 @@ function withFaultyRing(options: { tellsEveryRecovery?: boolean } = {}): Recorde
   return node
 }
 
-describe('a FAULTY ring', () => {
-  it('is tested from time to time, on itself, by way of the node that gets the token', () => {
+describe('a FAULTY redundant ring', () => {
+  it("is tested periodically with a message on that ring to the token's next node", () => {
     const node = withFaultyRing()
     node.pass(PERIOD - 1)
     assert.deepEqual(node.sent, [])
@@ -33,7 +33,7 @@ describe('a FAULTY ring', () => {
     assert.deepEqual(node.sent.at(-1), { ...test, nodeId: 3 })
   })
 
-  it('is used again when its test has come back and the activate message round', () => {
+  it('is re-enabled once its test message and then an activate message have gone round the ring', () => {
     const node = withFaultyRing()
     node.receive(1, ringTestPacket(TEST, 1, 1))
     assert.deepEqual(node.news(), [])
@@ -46,14 +46,14 @@ describe('a FAULTY ring', () => {
     assert.deepEqual(node.rings.status(1), { faulty: false, last: { kind: 'recovered', ring: 1 } })
   })
 
-  it('is used again when another node says so, which also the next one is told', () => {
+  it("is re-enabled by another node's activate message, which is forwarded to the next node", () => {
     const node = withFaultyRing()
     node.receive(1, ringTestPacket(ACTIVATE, 1, 3))
     assert.deepEqual(node.news(), ['recovered 1'])
     assert.deepEqual(node.sent, [{ ring: 1, nodeId: 2, bytes: ringTestPacket(ACTIVATE, 1, 3) }])
   })
 
-  it('is the one on which a message comes, not the one that it names', () => {
+  it('is re-enabled by an activate message that arrives on it, whichever ring the message names', () => {
     const node = withFaultyRing()
     node.receive(0, ringTestPacket(ACTIVATE, 1, 3))
     assert.equal(node.rings.status(1).faulty, true)
@@ -61,7 +61,7 @@ describe('a FAULTY ring', () => {
     assert.equal(node.rings.status(1).faulty, false)
   })
 
-  it('is used again when an administrator says so', () => {
+  it('can be re-enabled by an administrator', () => {
     const node = withFaultyRing()
     node.rings.enableAll(0)
     assert.deepEqual(node.news(), ['enabled 0', 'enabled 1'])
@@ -69,7 +69,7 @@ describe('a FAULTY ring', () => {
     assert.deepEqual(node.sent, [])
   })
 
-  it('is used again after the time of a test when the node is alone', () => {
+  it('is re-enabled after one test interval if the node is the only member', () => {
     const node = withFaultyRing()
     node.rings.alone()
     node.pass(PERIOD)
@@ -77,8 +77,8 @@ describe('a FAULTY ring', () => {
   })
 })
 
-describe('a ring that works', () => {
-  it('is recovered without a word, except by 1.4', () => {
+describe('a healthy redundant ring', () => {
+  it('reports a recovery on an activate message only with the 1.4 protocol', () => {
     for (const [tellsEveryRecovery, kind] of [
       [false, 'enabled 1'],
       [true, 'recovered 1'],
@@ -89,7 +89,7 @@ describe('a ring that works', () => {
     }
   })
 
-  it('passes tests of other nodes on as they came, in their byte order, without what an envelope left behind', () => {
+  it("forwards other nodes' test messages in their byte order, without trailing padding", () => {
     const node = new RecordedRings('passive')
     node.rings.tokenRings(2)
     const foreign = ringTestPacket(TEST, 1, 77, false)
@@ -101,8 +101,8 @@ describe('a ring that works', () => {
   })
 })
 
-describe('a node that lies', () => {
-  it('has its tests passed on once in half a period, not round and round', () => {
+describe('the redundant ring protocol, given a misbehaving peer,', () => {
+  it("forwards the peer's test messages at most once per half test interval", () => {
     const node = withFaultyRing()
     for (let i = 0; i < 1000; i++) node.receive(1, ringTestPacket(TEST, 1, 55))
     assert.equal(node.sent.length, 1)
@@ -111,14 +111,14 @@ describe('a node that lies', () => {
     assert.equal(node.sent.length, 2)
   })
 
-  it('gets no more messages out of this node than it sends, and nothing else', () => {
+  it('sends no more messages than it receives from the peer, and changes no ring state', () => {
     const node = withFaultyRing()
     for (let i = 0; i < 1000; i++) node.receive(i % 2, ringTestPacket(TEST, -i, i * 7919))
     assert.ok(node.sent.length <= 1000)
     assert.deepEqual([node.news(), node.rings.status(1).faulty], [[], true])
   })
 
-  it('may send packets that are cut anywhere: what is too short for a verdict goes to the node, which rejects it', () => {
+  it('passes packets that are too short to classify up to Totem, which rejects them', () => {
     for (const mode of ['passive', 'active'] as const) {
       const node = new RecordedRings(mode)
       for (const packet of [
@@ -137,7 +137,7 @@ describe('a node that lies', () => {
     }
   })
 
-  it('cannot hold tokens back with one as long as a datagram, nor with any number', () => {
+  it('keeps delivering tokens after one of maximum size or with an arbitrary sequence number', () => {
     const node = new RecordedRings('active')
     for (const ring of [0, 1]) node.receive(ring, tokenPacket(10))
     const long = Buffer.alloc(65_507)

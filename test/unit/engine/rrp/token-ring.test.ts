@@ -9,8 +9,8 @@ const SIZES = [2, 3, 5, 8]
 const MODES = ['passive', 'active'] as const
 
 for (const mode of MODES) {
-  describe(`two networks, ${mode}`, () => {
-    it('outlast the loss of either, and use it again when it is back', () => {
+  describe(`a cluster with two redundant rings in ${mode} mode`, () => {
+    it('survives the loss of either network, and uses it again when it recovers', () => {
       for (const size of SIZES) {
         const ring = new TokenRing(mode, size)
         ring.pass(1000)
@@ -27,7 +27,7 @@ for (const mode of MODES) {
       }
     })
 
-    it('outlast one that a single node does not hear', () => {
+    it('survives when a single node receives nothing on one network', () => {
       for (const size of SIZES) {
         const ring = new TokenRing(mode, size)
         ring.pass(1000)
@@ -39,7 +39,7 @@ for (const mode of MODES) {
       }
     })
 
-    it('are not FAULTY for losing some per cent, one of them or both', () => {
+    it('marks no ring FAULTY for 4 % packet loss on one or both networks', () => {
       for (const rings of [[0], [1], [0, 1]]) {
         const ring = new TokenRing(mode, 3)
         for (const lossy of rings) ring.lose(lossy, 0.04)

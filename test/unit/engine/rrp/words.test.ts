@@ -33,16 +33,16 @@ const TEXTS: readonly (readonly [RrpEvent, status: string, log: string | undefin
   [{ kind: 'enabled', ring: 1 }, NO_FAULTS, undefined],
 ]
 
-describe('the words for rings', () => {
+describe('the status text of a redundant ring', () => {
   for (const [event, status, log] of TEXTS) {
-    it(`are those of the C daemons: ${event.kind}${event.kind === 'forgiven' ? ` ${event.problems}` : ''}`, () => {
+    it(`matches the C daemon, as does the log line, for the event ${event.kind}${event.kind === 'forgiven' ? ` ${event.problems}` : ''}`, () => {
       assert.equal(ringStatusText(1, { faulty: event.kind === 'faulty', last: event }, NAMES), status)
       const line = ringLogLine(event, NAMES)
       assert.equal(line && `${line.level}: ${line.text}`, log)
     })
   }
 
-  it('begin without faults', () => {
+  it('initially reads "active with no faults"', () => {
     assert.equal(ringStatusText(0, { faulty: false, last: undefined }, NAMES), 'ring 0 active with no faults')
   })
 })

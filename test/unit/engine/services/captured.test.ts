@@ -74,7 +74,7 @@ function compare(ring: Ring, captured: readonly Packet[]): void {
   assert.deepEqual(ours, theirs, `ring ${ring.identity.nodeId}.${ring.identity.seq}`)
 }
 
-describe('three nodes that start, join and leave (udpu-join-leave)', () => {
+describe('three nodes that start, join and leave as in the capture udpu-join-leave', () => {
   const captured = packetsByRing(totemOverUdp(loadCapture('udpu-join-leave')))
   const cluster = new FakeCluster()
   for (const id of [1, 2, 3]) startNode(cluster, id, { map: votequorumMap(id, { nodes: [1, 2, 3] }) })
@@ -82,7 +82,7 @@ describe('three nodes that start, join and leave (udpu-join-leave)', () => {
 
   for (const ring of cluster.rings) {
     const name = `${ring.identity.nodeId}.${ring.identity.seq}`
-    it(`the same messages in the same packets and order on ring ${name}`, () => {
+    it(`send the same messages as the C nodes, in the same packets and order, on ring ${name}`, () => {
       const packets = captured.get(name)
       assert.ok(packets !== undefined)
       compare(ring, packets)
@@ -91,7 +91,7 @@ describe('three nodes that start, join and leave (udpu-join-leave)', () => {
   }
 })
 
-describe('dynamic linear voting through splits and restarts (ykd-3n)', () => {
+describe('dynamic linear voting through the partitions and restarts of the capture ykd-3n', () => {
   const captured = packetsByRing(totemOverKnet(loadCapture('ykd-3n')))
   const cluster = new FakeCluster()
   const start = (id: number) => {
@@ -119,12 +119,12 @@ describe('dynamic linear voting through splits and restarts (ykd-3n)', () => {
   start(1)
   form(37, [1, 3])
 
-  it('half of the last primary membership is primary, less is not', () => {
+  it('makes half of the last primary membership primary, but not less than half', () => {
     assert.deepEqual(found, [[1, 2, 3], [1, 2], [1, 2], [1, 2, 3], [1, 2, 3], [2, 3], [3], [3, 1]])
   })
 
   for (const name of ['1.9', '1.13', '1.25', '1.37']) {
-    it(`the same messages in the same order on ring ${name}`, () => {
+    it(`sends the same messages as the C nodes, in the same order, on ring ${name}`, () => {
       const packets = captured.get(name)
       const ring = cluster.rings.find(({ identity }) => `${identity.nodeId}.${identity.seq}` === name)
       assert.ok(packets !== undefined && ring !== undefined)
@@ -134,10 +134,10 @@ describe('dynamic linear voting through splits and restarts (ykd-3n)', () => {
   }
 })
 
-describe('groups and a configuration version (exec-messages-3n)', () => {
+describe('three nodes with CPG groups and a configuration version, as in the capture exec-messages-3n,', () => {
   const captured = packetsByRing(totemOverKnet(loadCapture('exec-messages-3n')))
 
-  it('the same messages in the same order, from start to the loss of both others', () => {
+  it('send the same messages as the C nodes in the same order, from startup until two nodes fail', () => {
     const cluster = new FakeCluster()
     const [one, two] = [1, 2, 3].map(id =>
       startNode(cluster, id, { configVersion: 7n, map: votequorumMap(id, DEVICE) }),

@@ -9,8 +9,8 @@ function nodes(cluster: FakeCluster, versions: readonly number[]): ServiceNode[]
   )
 }
 
-describe('a configuration version', () => {
-  it('that is lower than that of others makes the node end, and only that node', () => {
+describe("a node's config_version", () => {
+  it('makes only that node exit if it is lower than that of other members', () => {
     const cluster = new FakeCluster()
     const all = nodes(cluster, [4, 3, 0, 4])
     cluster.run(cluster.form([1, 2, 3, 4]))
@@ -22,7 +22,7 @@ describe('a configuration version', () => {
     assert.ok(all[1]!.logged.includes(line))
   })
 
-  it('is compared once in the life of a node, when it first meets others', () => {
+  it('is compared only once, when the node first joins other nodes', () => {
     const cluster = new FakeCluster()
     const [one, two, three] = nodes(cluster, [4, 4, 5])
     cluster.run(cluster.form([1, 2]))
@@ -33,7 +33,7 @@ describe('a configuration version', () => {
     )
   })
 
-  it('is not compared by a node alone, nor by one that has none', () => {
+  it('is not compared if the node is alone, or if it is unset', () => {
     const cluster = new FakeCluster()
     const [one, two] = nodes(cluster, [0, 9])
     assert.ok(one!.logged.includes('debug CMAP Single node sync -> no action'))
@@ -44,7 +44,7 @@ describe('a configuration version', () => {
     )
   })
 
-  it('of every member stands in the map', () => {
+  it('is published in the cmap of every member', () => {
     const cluster = new FakeCluster()
     const [one, two] = nodes(cluster, [7, 0])
     const versions = (node: ServiceNode) =>
@@ -55,7 +55,7 @@ describe('a configuration version', () => {
     assert.deepEqual(versions(two!), [7n, 0n])
   })
 
-  it('that changes is told to all, and is that of the next round', () => {
+  it('is sent to all members when it changes, and is used in the next synchronisation', () => {
     const cluster = new FakeCluster()
     const [one, two] = nodes(cluster, [7, 7])
     const ring = cluster.form([1, 2])
@@ -83,7 +83,7 @@ describe('a configuration version', () => {
     )
   })
 
-  it('that changes while the ring takes nothing is told when it does', () => {
+  it('is sent later if it changes while the ring accepts no messages', () => {
     const cluster = new FakeCluster()
     const [one, two] = nodes(cluster, [7, 7])
     const ring = cluster.form([1, 2])
@@ -95,8 +95,8 @@ describe('a configuration version', () => {
   })
 })
 
-describe('the members in the map', () => {
-  it('come, go, and are counted', () => {
+describe('the runtime.members keys in cmap', () => {
+  it('track the status and join count of a node as it joins, leaves and rejoins', () => {
     const cluster = new FakeCluster()
     const [one] = nodes(cluster, [0, 0])
     const two = () =>
@@ -115,7 +115,7 @@ describe('the members in the map', () => {
 describe('the quorum service', () => {
   const sync = (node: ServiceNode) => node.logged.splice(0).filter(line => line.includes('QUORUM'))
 
-  it('logs who is there, who has come, and who has gone', () => {
+  it('logs the current, joined and departed members', () => {
     const cluster = new FakeCluster()
     const one = startNode(cluster, 1)
     startNode(cluster, 2)
@@ -129,7 +129,7 @@ describe('the quorum service', () => {
     assert.deepEqual(one.quorum.members, [1])
   })
 
-  it('counts one that was frozen as gone and come, on both sides', () => {
+  it('logs on a node that was frozen that the others left and rejoined, and on the others that it joined', () => {
     const cluster = new FakeCluster()
     const all = nodes(cluster, [0, 0, 0])
     cluster.run(cluster.form([1, 2, 3]))
@@ -145,7 +145,7 @@ describe('the quorum service', () => {
     assert.deepEqual(sync(all[0]!), ['notice QUORUM Sync members[3]: 1 2 3', 'notice QUORUM Sync joined[1]: 3'])
   })
 
-  it('goes by the last membership that was finished', () => {
+  it('computes joins and departures from the last membership that finished synchronising', () => {
     const cluster = new FakeCluster()
     const [one] = nodes(cluster, [0, 0])
     sync(one!)

@@ -65,8 +65,8 @@ function mcast(client: LibraryClient, data: string, guarantee = 2): void {
   assert.equal(answer, undefined, 'a multicast is never answered')
 }
 
-describe('a program that joins a group', () => {
-  it('is answered, then told the membership, then the ring if it wants that', () => {
+describe('a client that joins a CPG group', () => {
+  it('gets the response, then the membership event, then the ring event if it requested one', () => {
     const world = new World(3)
     const others = [world.program(1, 0xd8), world.program(2, 0xe1)]
     for (const other of others) join(other, 'g')
@@ -93,7 +93,7 @@ describe('a program that joins a group', () => {
     assert.deepEqual(readRingEvent(ring, 0, ring.length)?.members, [1, 2, 3])
   })
 
-  it('is told why it cannot', () => {
+  it('gets a specific error code if the join is refused', () => {
     const world = new World(1)
     const program = world.program(1, 5)
     const tooLong = program.request(0, 168, view => view.setUint32(16, 129, true))
@@ -105,7 +105,7 @@ describe('a program that joins a group', () => {
   })
 })
 
-describe('a program that joins safely', () => {
+describe('a client that joins a CPG group with safe delivery', () => {
   /** What two programs on node 1 get while rings come and go; the second one joins with these flags. */
   function run(flags: number): readonly [Uint8Array[], Uint8Array[]] {
     const world = new World(2)
@@ -126,7 +126,7 @@ describe('a program that joins safely', () => {
     return [plain.look(), other.look()]
   }
 
-  it('gets the same events, and hears which of them other nodes may lack', () => {
+  it('gets the usual events, plus a notice of the messages that other nodes may have missed', () => {
     const agreed = run(0)[1]
     const safe = run(JOIN_SAFELY)[1]
     const at = safe.findIndex(event => event[0] === 0 && event[1] === 1)
@@ -136,11 +136,11 @@ describe('a program that joins safely', () => {
     assert.deepEqual(text(safe[at]!.subarray(184)), 'two')
   })
 
-  it('changes not a byte for others', () => {
+  it('does not change the events that other clients receive', () => {
     assert.deepEqual(run(JOIN_SAFELY)[0], run(0)[0])
   })
 
-  it('gets direct receipts only with their flag, which the library of 0.3.0 lacks', () => {
+  it('gets direct receipts only if it sets their flag, which the 0.3.0 library does not', () => {
     const world = new World(1)
     const { layer, queue } = world.nodes[0]!
     const [current, older] = [world.program(1, 10), world.program(1, 11)]
@@ -160,8 +160,8 @@ describe('a program that joins safely', () => {
   })
 })
 
-describe('a multicast of a program', () => {
-  it('reaches all members as the bytes that were sent', () => {
+describe("a client's CPG multicast", () => {
+  it('reaches all members with exactly the bytes that were sent', () => {
     const world = new World(2)
     const [a, b] = [world.program(1, 10), world.program(2, 20)]
     for (const program of [a, b]) {
@@ -181,14 +181,14 @@ describe('a multicast of a program', () => {
     }
   })
 
-  it('ends the connection when it claims to be longer than its request', () => {
+  it('closes the connection if its declared length exceeds the request', () => {
     const world = new World(1)
     const program = world.program(1, 10)
     program.request(2, 42, view => view.setUint32(32, 3, true))
     assert.equal(program.dropped, 'sent a multicast with an invalid length')
   })
 
-  it('waits in the ring of the program while the ring of the cluster is full, and none is lost', () => {
+  it("waits in the client's IPC buffer while the Totem send queue is full, and is not lost", () => {
     const world = new World(1)
     const program = world.program(1, 10)
     join(program, 'g')
@@ -210,7 +210,7 @@ describe('a multicast of a program', () => {
     assert.equal(program.look().length, taken + 1)
   })
 
-  it('has an event that says when every node has it, for programs that ask for that', () => {
+  it('is confirmed by an event once every node has it, if the client requests that', () => {
     const world = new World(1)
     const program = world.program(1, 10)
     join(program, 'g')
@@ -231,8 +231,8 @@ describe('a multicast of a program', () => {
   })
 })
 
-describe('requests that a service does not have', () => {
-  it('are refused with number 0', () => {
+describe('unknown requests to the CPG service', () => {
+  it('are refused with INVALID_PARAM in a response with id 0', () => {
     const program = new World(1).program(1, 10)
     for (const id of [13, 99, -1]) {
       const answer = program.request(id, 16)
@@ -244,7 +244,7 @@ describe('requests that a service does not have', () => {
   })
 })
 
-describe('zero copy', () => {
+describe('the CPG zero-copy API', () => {
   /** As libcpg: a file with 56 bytes before the data, and a request that names it. Returns the file's memory. */
   function allocate(program: LibraryClient, size: number, path = '/zero'): DataView {
     const file = new Uint8Array(56 + size)
@@ -276,7 +276,7 @@ describe('zero copy', () => {
     return program
   }
 
-  it('multicasts what is in the buffer, as often as it is named', () => {
+  it('multicasts the current contents of a shared buffer on each send', () => {
     const world = new World(1)
     const program = member(world)
     const [first, second] = [allocate(program, 100), allocate(program, 60_000)]
@@ -299,7 +299,7 @@ describe('zero copy', () => {
     assert.equal(program.shared, 0)
   })
 
-  it('says why nothing is sent', () => {
+  it('returns a specific error code if a message cannot be sent', () => {
     const world = new World(1)
     const nonMember = world.program(1, 11)
     assert.equal(send(nonMember, allocate(nonMember, 10), 1), CsError.NOT_EXIST, 'it is in no group')
@@ -317,7 +317,7 @@ describe('zero copy', () => {
     assert.equal(program.look().length, sent)
   })
 
-  it('takes whatever can be delivered, from buffers of any size', () => {
+  it('accepts messages up to the maximum deliverable size, from buffers of any size', () => {
     const world = new World(1)
     const program = member(world)
     const longest = 1_048_392
@@ -333,7 +333,7 @@ describe('zero copy', () => {
     }
   })
 
-  it('has a limit, beyond which files are removed all the same', () => {
+  it('limits the number of buffers, and still deletes the files of those beyond the limit', () => {
     const program = member(new World(1))
     for (let i = 0; i < ZERO_COPY_BUFFERS_MAX; i++) allocate(program, 1)
     const file = allocate(program, 1)
@@ -342,8 +342,8 @@ describe('zero copy', () => {
   })
 })
 
-describe('questions of programs', () => {
-  it('about members, of any group', () => {
+describe('a CPG client can', () => {
+  it('query the members of any group without joining it', () => {
     const world = new World(1)
     join(world.program(1, 10), 'g')
     world.rest()
@@ -355,14 +355,14 @@ describe('questions of programs', () => {
     assert.equal(ask('h')?.getUint32(24, true), 0)
   })
 
-  it('about this node', () => {
+  it('query the local node id', () => {
     const answer = new World(1).program(1, 10).request(4, 16)
     assert.equal(answer?.getInt32(0, true), 7)
     assert.equal(answer?.byteLength, 32)
     assert.equal(answer?.getUint32(24, true), 1)
   })
 
-  it('by iteration, until there is no more', () => {
+  it('iterate over group members until the end of the list', () => {
     const world = new World(1)
     const program = world.program(1, 10)
     join(program, 'g')
@@ -385,7 +385,7 @@ describe('questions of programs', () => {
     assert.equal(errorOf(program.request(5, 160, view => view.setUint32(152, 4, true))), CsError.INVALID_PARAM)
   })
 
-  it('by iteration over all, whatever stands where a group would', () => {
+  it('iterate over all groups, whatever the unused group name field contains', () => {
     const program = new World(1).program(1, 10)
     const open = (type: number) =>
       program.request(5, 160, view => {
@@ -398,7 +398,7 @@ describe('questions of programs', () => {
     assert.equal(errorOf(open(3)), CsError.OK)
   })
 
-  it('by so many iterations and not more; those of a program that has gone are closed', () => {
+  it('open only a limited number of iterations, which are closed when it disconnects', () => {
     const world = new World(1)
     const program = world.program(1, 10)
     const open = (of: LibraryClient) => of.request(5, 160, view => view.setUint32(152, 1, true))
@@ -412,8 +412,8 @@ describe('questions of programs', () => {
   })
 })
 
-describe('a program that goes', () => {
-  it('is reported down, whether it says so or just disappears', () => {
+describe('a CPG client that exits', () => {
+  it('is reported to its group as down, whether it finalizes its handle or just disconnects', () => {
     const world = new World(2)
     const [polite, rude, witness] = [world.program(1, 10), world.program(1, 11), world.program(2, 20)]
     for (const program of [polite, rude, witness]) {

@@ -15,8 +15,8 @@ function members(cluster: FakeCluster, count: number): CpgClient[] {
   })
 }
 
-describe('process groups on a ring of 1.4', () => {
-  it('have members and messages, and lose those of a node that has gone', () => {
+describe('CPG on a ring with the 1.4 protocol', () => {
+  it('delivers joins and messages, and removes the members on a node that has left', () => {
     const cluster = new FakeCluster()
     const [one, two] = members(cluster, 2) as [CpgClient, CpgClient]
     const ring = cluster.form([1, 2])
@@ -31,7 +31,7 @@ describe('process groups on a ring of 1.4', () => {
     assert.ok(two.look().includes('2:20 says hello'))
   })
 
-  it('take no messages in parts', () => {
+  it('refuses fragmented messages with TOO_BIG', () => {
     const cluster = new FakeCluster()
     const [one] = members(cluster, 1) as [CpgClient]
     one.join('g')
@@ -40,7 +40,7 @@ describe('process groups on a ring of 1.4', () => {
     assert.equal(one.connection.mcastPartial(CpgPartial.FIRST, 8, part, 0, 4), CsError.TOO_BIG)
   })
 
-  it('tell of a node that was away, also if C nodes choose a list that does not name it', () => {
+  it('reports that a partitioned node left and rejoined, even if the downlist that C nodes choose omits it', () => {
     const cluster = new FakeCluster()
     const [one, two] = members(cluster, 5) as [CpgClient, CpgClient]
     const pair = cluster.form([1, 2])
@@ -56,7 +56,7 @@ describe('process groups on a ring of 1.4', () => {
     assert.deepEqual(one.look().slice(0, 2), ['g [1:10] -2:20:3', 'g [1:10,2:20] +2:20:4'])
   })
 
-  it('tell of no departure of a node that came along, also if C nodes choose a list that names it', () => {
+  it('reports no departure of a node that stayed connected, even if the downlist that C nodes choose names it', () => {
     const cluster = new FakeCluster()
     const clients = members(cluster, 4)
     const [, two, , four] = clients as [CpgClient, CpgClient, CpgClient, CpgClient]

@@ -67,8 +67,8 @@ class World {
   }
 }
 
-describe('a handle that has left its group', () => {
-  it('gets the event of its leave, then nothing more', () => {
+describe('a CPG handle that has left its group', () => {
+  it('receives the event for its own leave, and nothing afterwards', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
     const b = world.client(2, 20, 'g')
@@ -98,7 +98,7 @@ describe('a handle that has left its group', () => {
     }
   })
 
-  it('is busy until its leave is delivered', () => {
+  it('refuses a new join with BUSY until its leave is delivered', () => {
     const world = new World(1)
     const a = world.client(1, 10, 'g')
     a.leave('g')
@@ -109,8 +109,8 @@ describe('a handle that has left its group', () => {
   })
 })
 
-describe('requests in each state', () => {
-  it('join', () => {
+describe('a CPG handle', () => {
+  it('accepts or refuses a join according to its state', () => {
     const world = new World(1)
     const a = world.client(1, 10)
     assert.equal(a.join('g', 2), INVALID_PARAM)
@@ -127,7 +127,7 @@ describe('requests in each state', () => {
     assert.equal(other.join('g'), OK)
   })
 
-  it('leave', () => {
+  it('accepts or refuses a leave according to its state', () => {
     const world = new World(1)
     const a = world.client(1, 10)
     assert.equal(a.leave('g'), NOT_EXIST)
@@ -138,7 +138,7 @@ describe('requests in each state', () => {
     assert.equal(a.leave('g'), OK)
   })
 
-  it('multicast is allowed as soon as the join is requested', () => {
+  it('may multicast as soon as it has requested its join', () => {
     const world = new World(1)
     const a = world.client(1, 10)
     assert.equal(a.mcast('no'), NOT_EXIST)
@@ -149,7 +149,7 @@ describe('requests in each state', () => {
     assert.equal(a.mcast(new Uint8Array(CPG_MAX_DELIVERY_LENGTH + 1)), TOO_BIG)
   })
 
-  it('a closed handle refuses all requests', () => {
+  it('refuses all requests once it is closed', () => {
     const world = new World(1)
     const a = world.client(1, 10, 'g')
     a.connection.close()
@@ -159,7 +159,7 @@ describe('requests in each state', () => {
     assert.equal(a.mcast('x'), NOT_EXIST)
   })
 
-  it('a leave applies to the named group and process, even from another handle', () => {
+  it('can request the leave of a named group and process that another handle joined', () => {
     const world = new World(1)
     const a = world.client(1, 10, 'g')
     const b = world.client(1, 10, 'h')
@@ -173,7 +173,7 @@ describe('requests in each state', () => {
   })
 })
 
-describe('the exit of a process', () => {
+describe('the exit of a CPG client process', () => {
   it('leaves no state behind if its join is still in flight', () => {
     const world = new World(2)
     const a = world.client(1, 10)
@@ -199,8 +199,8 @@ describe('the exit of a process', () => {
   })
 })
 
-describe('names of groups', () => {
-  it('may be empty, 128 bytes long, or any bytes', () => {
+describe('CPG group names', () => {
+  it('may be empty, be 128 bytes long, or contain arbitrary bytes', () => {
     const world = new World(2)
     const names = ['', 'n'.repeat(128), 'a\0b', 'a\0c', 'a']
     const clients = names.map((name, index) => {
@@ -220,8 +220,8 @@ describe('names of groups', () => {
   })
 })
 
-describe('the current configuration', () => {
-  it('is sent once to a joining client that requests it, after the first event', () => {
+describe('the CPG event with the current ring membership', () => {
+  it('is sent once to a joining client that requests it, after its first group event', () => {
     const world = new World(2)
     const a = world.client(1, 10)
     a.join('g', 1)
@@ -244,7 +244,7 @@ describe('the current configuration', () => {
     assert.deepEqual(a.look(), ['h [1:10] +1:10:1', `ring 1.${world.ring.identity.seq} [1]`])
   })
 
-  it('is sent to every handle after a change, joined or not', () => {
+  it('is sent to every handle after a ring change, whether or not it has joined a group', () => {
     const world = new World(2)
     const a = world.client(1, 10)
     world.form([1, 2])
@@ -252,7 +252,7 @@ describe('the current configuration', () => {
   })
 })
 
-describe('partial messages', () => {
+describe('fragmented CPG messages', () => {
   const part = (client: CpgClient, type: 1 | 2 | 3, data: string, total = 9) =>
     client.connection.mcastPartial(type, total, Buffer.from(data), 0, data.length)
 
@@ -308,7 +308,7 @@ describe('partial messages', () => {
     assert.equal(parts(world.client(3, 31, 'g')), '')
   })
 
-  it('are not replayed once the sender has started again', () => {
+  it('are not replayed to a joining process once the sender has started a new message', () => {
     const world = new World(2)
     world.client(1, 10, 'g')
     inFlight(world, CpgPartial.FIRST, 'old')
@@ -332,7 +332,7 @@ describe('partial messages', () => {
     assert.match(world.nodes[1]!.logged.join(), /warning CPG Process 20 missed.*group=g sender=1.10/)
   })
 
-  it('are kept up to a bound, which a sender that has left does not use', () => {
+  it('are buffered up to a limit, which does not count senders that have left', () => {
     const [log, got] = [[] as string[], [] as string[]]
     const fragments = new FragmentDelivery((_level, _tag, line) => log.push(line), 2 * (3 + FRAGMENT_OVERHEAD_BYTES))
     const group = { name: Buffer.from('g'), listeners: [] as unknown[] }
@@ -370,7 +370,7 @@ describe('partial messages', () => {
   })
 })
 
-describe('multicasts of nodes without a member in the group', () => {
+describe('CPG multicasts from a node that has no member in the group', () => {
   it('are not delivered', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
@@ -385,7 +385,7 @@ describe('multicasts of nodes without a member in the group', () => {
   })
 })
 
-describe('messages of the other byte order', () => {
+describe('CPG messages from a node of the other byte order', () => {
   it('are decoded identically', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
@@ -413,8 +413,8 @@ describe('messages of the other byte order', () => {
   })
 })
 
-describe('a message above the size limit of clients', () => {
-  it('is not delivered, although C daemons send such messages with zero copy', () => {
+describe('a CPG message above the size limit of clients', () => {
+  it('is not delivered, although C daemons can send such messages through the zero-copy API', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
     world.client(2, 20, 'g')
@@ -431,8 +431,8 @@ describe('a message above the size limit of clients', () => {
   })
 })
 
-describe('malformed messages', () => {
-  it('neither throw nor break the service, whatever their length or corrupt byte', () => {
+describe('malformed CPG messages', () => {
+  it('neither throw nor break the service, whatever their length and whichever byte is corrupt', () => {
     const proc = new Uint8Array(wire.CPG_PROC_LENGTH)
     wire.writeCpgProc(0, { group: Buffer.from('g'), pid: 1, reason: 1 }, proc, 0, true)
     const mcast = new Uint8Array(wire.CPG_MCAST_HEADER_LENGTH + 4)
@@ -467,7 +467,7 @@ describe('malformed messages', () => {
   })
 })
 
-describe('join lists', () => {
+describe('the CPG membership lists that nodes exchange during synchronisation', () => {
   it('are split into several messages for a node with many members', () => {
     const world = new World(2)
     const count = JOIN_LIST_ENTRIES_MAX + 50
@@ -485,7 +485,7 @@ describe('join lists', () => {
     assert.deepEqual(b.look(), [`ring 1.${world.ring.identity.seq} [1,2]`])
   })
 
-  it('outside a synchronisation are ignored', () => {
+  it('are ignored if they arrive outside a synchronisation', () => {
     const world = new World(2)
     const list = new Uint8Array(wire.cpgJoinListLength(1))
     wire.writeCpgJoinList([{ group: Buffer.from('g'), pid: 66 }], list, 0, true)
@@ -494,7 +494,7 @@ describe('join lists', () => {
     assert.deepEqual(world.nodes[0]!.cpg.members(Buffer.from('g')), [])
   })
 
-  it('remove a member that they no longer list', () => {
+  it('remove a process from its group if they no longer list it', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
     const proc = new Uint8Array(wire.CPG_PROC_LENGTH)
@@ -512,8 +512,8 @@ describe('join lists', () => {
   })
 })
 
-describe('a peer that sends only the required messages', () => {
-  it('is enough to finish the synchronisation', () => {
+describe('a peer that sends only the mandatory CPG messages', () => {
+  it('still lets the synchronisation finish', () => {
     // Service 5 is one that we do not have; the peer sends barriers for it like for the others.
     const cluster = new FakeCluster()
     const node = startNode(cluster, 1)
@@ -537,7 +537,7 @@ describe('a peer that sends only the required messages', () => {
   })
 })
 
-describe('while a node of the C engine is in the ring', () => {
+describe('while a C daemon is in the ring,', () => {
   /** Two of our nodes with `one` and `two` members in group `g`, and a C node 3 that then joins. */
   const meet = (one: number, two: number) => {
     const world = new World(2)
@@ -567,7 +567,7 @@ describe('while a node of the C engine is in the ring', () => {
   }
   const sizes = (world: World) => world.nodes.map(node => node.cpg.members(Buffer.from('g')).length)
 
-  it('a group is limited to the size that the C node supports', () => {
+  it('a CPG group is limited to the size that the C daemon supports', () => {
     const { world, clients } = meet(100, CPG_MEMBERS_MAX - 101)
     assert.deepEqual(sizes(world), [CPG_MEMBERS_MAX - 1, CPG_MEMBERS_MAX - 1])
     const last = world.client(1, 500)
@@ -584,7 +584,7 @@ describe('while a node of the C engine is in the ring', () => {
     assert.deepEqual(sizes(world), [CPG_MEMBERS_MAX, CPG_MEMBERS_MAX])
   })
 
-  it('the later of two concurrent joins for the last slot is evicted', () => {
+  it('the later of two concurrent joins for the last slot of a CPG group is evicted', () => {
     const { world } = meet(100, CPG_MEMBERS_MAX - 101)
     const both = [world.client(1, 500), world.client(2, 600)]
     for (const client of both) assert.equal(client.join('g'), OK)
@@ -595,7 +595,7 @@ describe('while a node of the C engine is in the ring', () => {
     assert.equal(gone[0]!.join('h'), OK)
   })
 
-  it('a larger group is reduced to the limit, and the evicted members are notified', () => {
+  it('an oversized CPG group is reduced to the limit, and the evicted members are notified', () => {
     const { world, clients } = meet(100, 50)
     assert.deepEqual(sizes(world), [CPG_MEMBERS_MAX, CPG_MEMBERS_MAX])
     const kept = clients.filter(({ connection }) => connection.membership().length > 0)

@@ -13,8 +13,8 @@ function assertNames(expected: readonly string[], lines: string): void {
   }
 }
 
-describe('the host names of a command', () => {
-  it('are found wherever a host is expected', () => {
+describe('the host names extracted from a monitor command', () => {
+  it('include every argument in a position where a host is expected', () => {
     const lines = `
       redis-cli -h NAME ping
       redis-cli -u redis://NAME:6379/0 ping
@@ -41,7 +41,7 @@ describe('the host names of a command', () => {
     assertNames(['db'], `python3 -c "import urllib.request as r; r.urlopen('http://db:80/')"`)
   })
 
-  it('omit processes, containers, files and virtual hosts', () => {
+  it('exclude the names of processes, containers, files and virtual hosts', () => {
     const lines = `
       pgrep -x db
       pgrep -f db.test:80
@@ -58,7 +58,7 @@ describe('the host names of a command', () => {
     assertNames([], lines)
   })
 
-  it('omit credentials', () => {
+  it('exclude user names, passwords and tokens', () => {
     const lines = `
       redis-cli -h db -a top.secret ping
       redis-cli -h db AUTH top.secret

@@ -31,8 +31,8 @@ function load(source: ModelSource) {
   return { settings, isProbed: isProbed(component, unit), warnings: warnings.join('\n') }
 }
 
-describe('the monitor settings', () => {
-  it('are the same in all forms', () => {
+describe('the parser of monitor settings in amf.conf', () => {
+  it('yields the same settings from the short form, the long form and JavaScript objects', () => {
     const settings = { monitorStoppedCodes: [1, 123, 125, 128, 193, 255], monitorFailures: 2, probe: true }
     const component = `${PLAIN}\nmonitor_stopped_codes = 1 123 125 128 193 255\nmonitor_failures = 2\nprobe = yes`
     const long = amfText({
@@ -46,12 +46,12 @@ describe('the monitor settings', () => {
       assert.deepEqual(load(source).settings, settings)
   })
 
-  it('are absent unless written, even where the default is probe = no', () => {
+  it('leaves unwritten settings unset, even where the default is probe = no', () => {
     for (const source of [file(PLAIN), file(REMOTE), shortObject({}), longObject({})])
       assert.deepEqual(load(source).settings, {})
   })
 
-  it('accept the usual spellings', () => {
+  it('accepts the usual spellings of code lists and booleans', () => {
     for (const codes of ['3,7', '7, 3', '"3 7"', '3 7 3 # stopped'])
       assert.deepEqual(load(file(`${PLAIN}\nmonitor_stopped_codes = ${codes}`)).settings, {
         monitorStoppedCodes: [3, 7],
@@ -60,7 +60,7 @@ describe('the monitor settings', () => {
       assert.deepEqual(load(file(`${PLAIN}\nprobe = ${word}`)).settings, { probe: false })
   })
 
-  it('name the line of an invalid value', () => {
+  it('reports the line of an invalid value', () => {
     for (const code of ['0', '124', '126', '127', '129', '192', '256', '-1', '1.5', '1-3', '0x3'])
       assert.throws(
         () => load(file(`${PLAIN}\nmonitor_stopped_codes = 3 ${code}`)),
@@ -71,7 +71,7 @@ describe('the monitor settings', () => {
     assert.throws(() => load(file(`${PLAIN}\nprobe = never`)), /:7: probe is neither yes nor no: 'never'/)
   })
 
-  it('reject invalid values in objects', () => {
+  it('rejects invalid values in a configuration given as an object', () => {
     for (const form of [shortObject, longObject]) {
       for (const monitorStoppedCodes of [[], [0], [124], [137], [256], [1.5], ['3'], 3, null])
         assert.throws(() => load(form({ monitorStoppedCodes })), /monitor_?stopped_?codes/i)
@@ -81,7 +81,7 @@ describe('the monitor settings', () => {
     }
   })
 
-  it('reject combinations that cannot work', () => {
+  it('rejects combinations of settings that cannot work', () => {
     for (const key of ['monitor_stopped_codes', 'probe', 'monitor_failures']) {
       assert.throws(() => load(file(`run = /a\n${key} = 1`)), new RegExp(`${key} without a monitor`))
       assert.throws(() => load(file(`address = 10.0.0.8/24\n${key} = 1`)), /because it is an address/)
@@ -98,7 +98,7 @@ describe('the monitor settings', () => {
     assert.throws(() => load(longObject(both)), /and monitor.stoppedCodes/)
   })
 
-  it('have a default for probe, and warn where the evidence for a stop is weak', () => {
+  it('derives the default of probe from the monitor, and warns if the monitor cannot prove a stop', () => {
     const placeholder = /^.*cannot fail, so the default is probe = no.*$/
     const suggestion = /^.*has no monitor_stopped_codes.*"stopped"\)$/
     for (const [lines, expected, warning] of [

@@ -94,8 +94,8 @@ function problemsOf(text: string): readonly string[] {
   return 'model' in reading ? [] : reading.problems.map(({ line, message }) => `${line}: ${message}`)
 }
 
-describe('amf.conf', () => {
-  it('AMF-1: has applications with their groups, units, components and work', () => {
+describe('the amf.conf parser', () => {
+  it('reads applications with their service groups, units, components and instances (AMF-1)', () => {
     const { name, startupTimeoutMs, nodes, applications } = modelOf(file())
     assert.deepEqual([name, startupTimeoutMs], ['tests', 3000])
     assert.deepEqual(
@@ -131,7 +131,7 @@ describe('amf.conf', () => {
     assert.deepEqual(instances[0]!.parts[1]!.dependencies, ['shop-web'])
   })
 
-  describe('with components whose limits of 1 contradict those of their group', () => {
+  describe('given a component limit of 1 that contradicts its service group,', () => {
     const text = file({ group: 'saAmfSGMaxStandbySIsperSUs=3' })
       .replace('ActiveSIsperSUs=0', 'ActiveSIsperSUs=2')
       .replaceAll('ActiveCsi=2', 'ActiveCsi=1\nsaAmfCompNumMaxStandbyCsi=1')
@@ -153,11 +153,12 @@ describe('amf.conf', () => {
       ['the group is not N+M', 'nplusm', '2n'],
       ['the capability says so too', 'x_active_or', 'one_active_or'],
     ] as const) {
-      it(`keeps their limits if ${reason}`, () => assert.deepEqual(limitsOf(text.replaceAll(from, to)), [1, 1]))
+      it(`keeps the component's limits if ${reason}`, () =>
+        assert.deepEqual(limitsOf(text.replaceAll(from, to)), [1, 1]))
     }
   })
 
-  it('AMF-2: may have blanks before a comment, and words or digits for flags', () => {
+  it('accepts indented comments, and booleans written as words or digits (AMF-2)', () => {
     for (const [text, expected] of [
       ['true', true],
       ['1', true],
@@ -171,7 +172,7 @@ describe('amf.conf', () => {
     }
   })
 
-  it('warns of a wrong count, which old files have', () => {
+  it('only warns of a wrong saAmfSUNumComponents, as found in old files', () => {
     const reading = readAmfModel(file().replace('saAmfSUNumComponents=2', 'saAmfSUNumComponents=1'))
     assert.ok('model' in reading)
     assert.deepEqual(
@@ -180,7 +181,7 @@ describe('amf.conf', () => {
     )
   })
 
-  it('AMF-2: names the line of what is wrong', () => {
+  it('reports the line number of each error (AMF-2)', () => {
     assert.deepEqual(problemsOf(file({ cluster: 'saAmfClusterStartupTimeOut=1' })), [
       "5: unknown key: 'saAmfClusterStartupTimeOut'",
     ])
@@ -196,7 +197,7 @@ describe('amf.conf', () => {
     assert.deepEqual(problemsOf(''), ['0: the file has no service and no cluster'])
   })
 
-  it('AMF-3: says which group has the work if there are several', () => {
+  it('requires a service instance to name its service group if there are several (AMF-3)', () => {
     const other = 'safSg = spare {\nsaAmfSGRedundancyModel=noredundancy\n}'
     assert.deepEqual(
       problemsOf(file({ application: other })).map(line => line.replace(/^\d+: /, '')),
@@ -204,7 +205,7 @@ describe('amf.conf', () => {
     )
   })
 
-  it('has no names that point nowhere, circles, or components that do not fit', () => {
+  it('rejects unknown references, dependency cycles and incompatible components', () => {
     const wrong: readonly (readonly [string, RegExp])[] = [
       [
         file().replace('saAmfSUHostedByNode = left', 'saAmfSUHostedByNode = right'),

@@ -17,16 +17,16 @@ function remarks(text: string): string {
   return all.map(({ line, message }) => `${'problems' in reading ? 'error' : 'warning'} ${line}: ${message}`).join('\n')
 }
 
-describe('the arguments of a command', () => {
-  it('are quoted as in a shell', () => {
+describe('command arguments in amf.conf', () => {
+  it('are split and quoted as in a shell', () => {
     const words = ['a b', '', "it's", '"$x"', '\\', '#', '|', 'k=v w', 'a\\nb']
     assert.deepEqual(splitWords(String.raw`a\ b "" "it's" '"$x"' "\\" '#' \| k="v w" "a\nb" # comment`), words)
     assert.deepEqual(splitWords(joinWords(words)), words)
   })
 })
 
-describe('the short form', () => {
-  it('maps a resource agent and a systemd unit to commands', () => {
+describe('the short form of amf.conf', () => {
+  it('translates an OCF resource agent or a systemd unit into commands', () => {
     const { commands, monitor, environment } = componentOf(
       'ocf = heartbeat:IPaddr2 ip=10.0.0.1 x="a b"\nstop_timeout = 7',
     )
@@ -44,7 +44,7 @@ describe('the short form', () => {
     )
   })
 
-  it('shares its keys with the long form', () => {
+  it('shares keys such as fence with the long form', () => {
     const [node] = amfModel({
       group: 'saAmfSGRedundancyModel=2n',
       units: ['n1'],
@@ -54,7 +54,7 @@ describe('the short form', () => {
     assert.deepEqual(node?.fence, { path: '/usr/sbin/fence_x', parameters: { a: 'b' }, timeoutMs: 60_000 })
   })
 
-  it('names the line and the cause of each mistake', () => {
+  it('is rejected with the line and the cause of each error', () => {
     const node = (lines: string) => file('run = /a', `node = n1 {\n${lines}\n}`)
     for (const [text, expected] of [
       [file('run = a'), /^error 4: run needs an absolute path: 'a'$/],
@@ -79,7 +79,7 @@ describe('the short form', () => {
     }
   })
 
-  it('warns of settings without an effect, and of daemons that are not watched', () => {
+  it('causes warnings about ineffective settings, and about daemons without a monitor', () => {
     assert.equal(remarks(file('run = /a\nmonitor = /b\nmonitor_interval = 100\nmonitor_stopped_codes = 3')), '')
     for (const [text, expected] of [
       [file('run = /a\nmonitor_interval = 100'), /^warning 5: monitor_interval has no effect without monitor$/],
@@ -106,7 +106,7 @@ describe('the short form', () => {
     }
   })
 
-  it('is compared with the programs and fence parameters on the host', () => {
+  it('is checked for programs that the host lacks, and for unknown fence parameters', () => {
     const model = readModel(file('run = /a\nmonitor = /b', 'node = n1 {\nfence = f ip=1 status-file=2 pasword=3\n}'))
     const read = (path: string) => Buffer.from(path.endsWith('/f') ? 'from fencing import *\n"status_file"' : '"ip"')
     assert.deepEqual(
@@ -125,7 +125,7 @@ describe('the short form', () => {
     assert.equal(warning('rediss'), 'the user rediss of component c is not on this host')
   })
 
-  it('is checked with the meta-data and the validation of its resource agents', () => {
+  it('is checked against the metadata and validation action of its resource agents', () => {
     const metadata = `<parameter unique-group='a' name='ip'/><parameter name="port" unique-group="a"><parameter name="pid" unique="1">`
     const warnings = (second: string, code: number | undefined, actions = '') => {
       const model = readModel(file('ocf = a:b ip=1 port=2 pid=3', file(`ocf = a:b ${second}`).replace('= s', '= t')))
@@ -143,7 +143,7 @@ describe('the short form', () => {
     assert.match(warnings('', 0, '<action timeout="1" name="promote"/>'), /never promoted: use Pacemaker/)
   })
 
-  it('has no warning for files that are on other nodes, or on a disk that is not mounted yet', () => {
+  it('causes no warning for files that are on other nodes, or on a disk that is not mounted yet', () => {
     const service = file('run = /mount\n}\ncomponent = d {\nocf = a:b config=/srv/a')
     const runAgent = (_: string, action: string) => ({
       code: action === 'meta-data' ? 0 : 6,
@@ -157,13 +157,13 @@ describe('the short form', () => {
     assert.deepEqual([count('n3'), count('n2 n3')], [0, 1])
   })
 
-  it('has a warning for a fabric fence agent', () => {
+  it('causes a warning that fabric fence agents are not supported', () => {
     const model = readModel(file('run = /a', 'node = n1 {\nfence = fence_scsi\n}'))
     const [warning] = checkHost(model, { read: () => Buffer.from('device_opt = ["fabric_fencing"]') })
     assert.equal(warning?.message, 'the fence agent /usr/sbin/fence_scsi is not supported')
   })
 
-  it('is compared with the agents on the host', () => {
+  it('is checked for missing agents, and for unknown or missing agent parameters', () => {
     const model = readModel(file('ocf = a:b adress=1', 'node = n1 {\nfence = fence_x\n}'))
     const read = (path: string) =>
       path.endsWith('/a/b') ? Buffer.from('<parameter name="address" required="1">') : assert.fail()

@@ -60,8 +60,8 @@ class Fixture {
   }
 }
 
-describe('an order to reload', () => {
-  it('makes every node read its file, and the one who ordered it answer', () => {
+describe('a configuration reload request', () => {
+  it('makes every node read its file, and is answered by the requesting node', () => {
     const fixture = new Fixture(3)
     const program = fixture.order()
     for (const node of fixture.nodes) {
@@ -74,7 +74,7 @@ describe('an order to reload', () => {
     assert.deepEqual(program.result(), [RELOADED, CsError.OK])
   })
 
-  it('is answered with the result of the own node', () => {
+  it('returns the result of the reload on the local node', () => {
     for (const [read, result] of [
       [UNREADABLE, CsError.INVALID_PARAM],
       [{ kind: 'invalid', problem: 'x' }, CsError.INVALID_PARAM],
@@ -87,7 +87,7 @@ describe('an order to reload', () => {
     }
   })
 
-  it('waits while a file is being read, and all that wait are satisfied by the next reading', () => {
+  it('is queued while the file is being read, and all queued requests share the next read', () => {
     const fixture = new Fixture(2)
     const [one, two, three] = [fixture.order(), fixture.order(), fixture.order()]
     assert.deepEqual(fixture.node.asked, ['readConfiguration'])
@@ -103,7 +103,7 @@ describe('an order to reload', () => {
     assert.equal(requested.length, 2)
   })
 
-  it('of a program twice is answered twice', () => {
+  it('gets two responses if a client sends it twice', () => {
     const fixture = new Fixture()
     const program = fixture.node.connect()
     program.send(RELOAD)
@@ -115,7 +115,7 @@ describe('an order to reload', () => {
     assert.equal(program.answers.length, 0)
   })
 
-  it('of a program that has gone is carried out, and nobody else gets its answer', () => {
+  it('is carried out even if its client disconnects, and the response is dropped', () => {
     for (const when of ['before it comes back', 'while the file is read'] as const) {
       const fixture = new Fixture()
       const program = fixture.node.connect()
@@ -128,7 +128,7 @@ describe('an order to reload', () => {
     }
   })
 
-  it('cannot be given while the ring takes nothing', () => {
+  it('fails with TRY_AGAIN while the ring accepts no messages', () => {
     const fixture = new Fixture(2)
     fixture.cluster.form([1, 2])
     const program = fixture.node.connect()
@@ -136,7 +136,7 @@ describe('an order to reload', () => {
     assert.deepEqual(program.result(), [RELOADED, CsError.TRY_AGAIN])
   })
 
-  it('that floods is bounded', () => {
+  it('is dropped if too many requests are already queued', () => {
     const fixture = new Fixture(2)
     const buf = new Uint8Array(64)
     const source = { nodeId: 2, connection: 1 }
@@ -150,7 +150,7 @@ describe('an order to reload', () => {
     assert.equal(fixture.node.lines().length, RELOADS_WAITING_MAX)
   })
 
-  it('is answered before the node ends', () => {
+  it('fails with TRY_AGAIN if the node exits before it completes', () => {
     const fixture = new Fixture()
     const [reading, waiting] = [fixture.order(), fixture.order()]
     const sent = fixture.node.connect()
@@ -163,7 +163,7 @@ describe('an order to reload', () => {
     assert.equal(fixture.node.applied.length, 0)
   })
 
-  it('has nothing to reload in a simulation', () => {
+  it('fails with NOT_SUPPORTED on a simulated node, which has no file', () => {
     const [node] = cfgNodes(new FakeCluster(), 1, { bare: true })
     const program = node!.connect()
     program.send(RELOAD)
@@ -171,7 +171,7 @@ describe('an order to reload', () => {
   })
 })
 
-describe('what a reload does to the map', () => {
+describe('a configuration reload', () => {
   const BEFORE = {
     'totem.token': u32(1500),
     'totem.version': u32(2),
@@ -193,7 +193,7 @@ describe('what a reload does to the map', () => {
     return { seen, node: fixture.node, fixture }
   }
 
-  it('comes in the order of the C daemon', () => {
+  it('changes cmap keys in the same order as the C daemon', () => {
     const { seen } = reload(valid(FILE, DERIVED))
     assert.deepEqual(seen, [
       'add config.totemconfig_reload_in_progress = 1',
@@ -213,7 +213,7 @@ describe('what a reload does to the map', () => {
   const told = (node: CfgNode) =>
     node.lines().flatMap(line => (/^notice CFG Config reload: (.*)$/.exec(line) ?? []).slice(1))
 
-  it('is in the log, key by key', () => {
+  it('logs each changed key', () => {
     const { node } = reload(valid({ ...FILE, 'quorum.expected_votes': u32(3) }, DERIVED))
     assert.deepEqual(told(node), [
       'quorum.expected_votes was added, 3',
@@ -224,7 +224,7 @@ describe('what a reload does to the map', () => {
     assert.deepEqual(told(reload(valid(FILE, DERIVED), { ...same, ...DERIVED }).node), [])
   })
 
-  it('is logged as pending where it needs a restart', () => {
+  it('logs a change that needs a restart as pending', () => {
     const link = (address: string, group: string, port: number) => ({
       'totem.interface.0.bindnetaddr': str(address),
       'totem.interface.0.mcastaddr': str(group),
@@ -241,7 +241,7 @@ describe('what a reload does to the map', () => {
     assert.deepEqual(told(reload(valid({ ...after, ...nodelist }), { ...before, ...nodelist }).node), lines.slice(1))
   })
 
-  it('is in the log by the ids of nodes, whatever their places', () => {
+  it('logs nodelist changes by node id, not by list position', () => {
     const list = (...nodeIds: number[]) =>
       Object.fromEntries(
         nodeIds.flatMap((nodeId, place) => [
@@ -258,7 +258,7 @@ describe('what a reload does to the map', () => {
     ])
   })
 
-  it('is in the log up to a bound, and without secrets', () => {
+  it('logs a limited number of changes, and hides secrets', () => {
     const many = Object.fromEntries(
       Array.from({ length: CHANGES_TOLD_MAX }, (_, i) => [`logging.x${String(i).padStart(2, '0')}`, u32(i)]),
     )
@@ -272,12 +272,12 @@ describe('what a reload does to the map', () => {
     assert.deepEqual(told(reload(valid({}), before).node), ['totem.key was removed, was (not shown)'])
   })
 
-  it('leaves what belongs to nobody of the file', () => {
+  it('keeps cmap keys outside the sections of the configuration file', () => {
     const { node } = reload(valid(FILE, DERIVED))
     assert.equal(node.map.getString('mine.key'), 'x')
   })
 
-  it('is applied before the flags fall, once everything is in the map', () => {
+  it('is applied after cmap is updated, and before the in-progress flags are cleared', () => {
     const fixture = new Fixture(1, BEFORE)
     const seen = fixture.node.watch()
     let at = -1
@@ -291,7 +291,7 @@ describe('what a reload does to the map', () => {
     assert.deepEqual([at, seen[at]], [8, 'add config.reload_status = 1'])
   })
 
-  it('is nothing when the file cannot be read, and the flag falls again', () => {
+  it('only records the error, and clears its in-progress flag, if the file cannot be read', () => {
     const { seen, node } = reload(UNREADABLE)
     assert.deepEqual(seen, [
       'add config.totemconfig_reload_in_progress = 1',
@@ -311,14 +311,14 @@ describe('what a reload does to the map', () => {
     'modify config.reload_in_progress = 0',
   ]
 
-  it('is nothing but a status when the file is not valid', () => {
+  it('only records a failure status if the file is invalid', () => {
     const { seen, node } = reload({ kind: 'invalid', problem: 'Configuration is not valid: too much.' })
     assert.deepEqual(seen, rejected('Configuration is not valid: too much.'))
     assert.ok(node.logged.includes('error CFG Configuration is not valid: too much.'))
     assert.ok(!node.asked.includes('apply'))
   })
 
-  it('is nothing but a status when links would have to change', () => {
+  it('only records a failure status if it would change links that are in use', () => {
     const fixture = new Fixture(1, BEFORE)
     const seen = fixture.node.watch()
     fixture.node.refusal = 'they are in use'
@@ -330,7 +330,7 @@ describe('what a reload does to the map', () => {
     assert.ok(!fixture.node.asked.includes('apply'))
   })
 
-  it('keeps the reason of a failure until a reload has succeeded', () => {
+  it('leaves its failure reason in cmap until a later reload succeeds', () => {
     const { fixture, node } = reload(UNREADABLE)
     fixture.order()
     assert.ok(node.map.has(RELOAD_ERROR_KEY))
@@ -338,12 +338,12 @@ describe('what a reload does to the map', () => {
     assert.ok(!node.map.has(RELOAD_ERROR_KEY))
   })
 
-  it('has a reason of one bounded line, whatever the file contains', () => {
+  it('records its failure reason as one line of bounded length, whatever the file contains', () => {
     const { node } = reload({ kind: 'invalid', problem: `a\0b\n${'x'.repeat(100_000)}` })
     assert.equal(node.map.getString(RELOAD_ERROR_KEY), 'a b '.padEnd(RELOAD_ERROR_MAX, 'x'))
   })
 
-  it('leaves keys that cannot change as they are, and says so', () => {
+  it('keeps the old values of keys that cannot change at run time, and logs them', () => {
     const before = { ...BEFORE, 'totem.cluster_name': str('one'), 'totem.transport': str('udpu') }
     const file = { ...FILE, 'totem.cluster_name': str('two'), 'totem.netmtu': u32(1400), 'quorum.provider': str('x') }
     const { node, seen } = reload(valid(file, DERIVED), before)
@@ -361,7 +361,7 @@ describe('what a reload does to the map', () => {
     assert.ok(node.asked.includes('apply'))
   })
 
-  it('goes on where it can also after one that could not', () => {
+  it('succeeds after an earlier reload has failed', () => {
     const { fixture, node } = reload(UNREADABLE)
     const seen = node.watch()
     const program = fixture.order()
@@ -371,8 +371,8 @@ describe('what a reload does to the map', () => {
   })
 })
 
-describe('new keys of packets', () => {
-  it('are used when every node has told that it knows them, and the old ones go afterwards', () => {
+describe('a new encryption key in a configuration reload', () => {
+  it('is activated on a node once it has loaded the key, and the old key is removed afterwards', () => {
     const fixture = new Fixture(2)
     fixture.order()
     const changed = valid(

@@ -33,18 +33,18 @@ function rest(cluster: FakeCluster): void {
   cluster.run(cluster.rings.at(-1)!)
 }
 
-describe('what a program asks the configuration service', () => {
+describe('the cfg service', () => {
   const cluster = new FakeCluster()
   const [node] = cfgNodes(cluster, 1, { links: LINKS })
   const program = node!.connect()
 
-  it('its own node id', () => {
+  it('returns the local node id', () => {
     program.send(request(6))
     const answer = program.answer()
     assert.deepEqual([answer.readInt32LE(0), answer.readInt32LE(16), answer.readUInt32LE(24)], [12, CsError.OK, 1])
   })
 
-  it('the links', () => {
+  it('returns the status of the links', () => {
     program.send(request(0))
     const answer = program.answer()
     assert.deepEqual([answer.readInt32LE(0), answer.length, answer.readUInt32LE(24)], [0, 10272, 1])
@@ -52,12 +52,12 @@ describe('what a program asks the configuration service', () => {
     assert.equal(answer.toString('latin1', 2080, 2083), 'OK\0')
   })
 
-  it('to enable a ring again, which there is no such thing of', () => {
+  it('refuses to re-enable rings with NOT_SUPPORTED if there are no redundant rings', () => {
     program.send(request(1))
     assert.deepEqual(program.result(), [1, CsError.NOT_SUPPORTED])
   })
 
-  it('the addresses of nodes; 0 is this one', () => {
+  it('returns the addresses of a node, where id 0 means the local node', () => {
     for (const [asked, found] of [
       [0, 1],
       [2, 2],
@@ -72,7 +72,7 @@ describe('what a program asks the configuration service', () => {
     assert.deepEqual([unknown.readInt32LE(16), unknown.length], [CsError.NOT_EXIST, 32])
   })
 
-  it('the status of nodes', () => {
+  it('returns the status of a node', () => {
     program.send(statusRequest(2, 1))
     const answer = program.answer()
     assert.deepEqual([answer.readInt32LE(0), answer.readInt32LE(16), answer.length], [16, CsError.OK, 4200])
@@ -85,7 +85,7 @@ describe('what a program asks the configuration service', () => {
     assert.deepEqual([newer.readInt32LE(16), newer.length], [CsError.NOT_SUPPORTED, 32])
   })
 
-  it('too much for the answer to its question about links', () => {
+  it('returns NAME_TOO_LONG if a link status does not fit in the response', () => {
     const crowded = { ...LINKS, ringStatus: () => [{ name: '0', status: 'n'.repeat(600) }] }
     const other = new CfgNode(1, { links: crowded }).connect()
     other.send(request(0))
@@ -93,20 +93,20 @@ describe('what a program asks the configuration service', () => {
     assert.deepEqual([answer.readInt32LE(16), answer.length], [CsError.NAME_TOO_LONG, 10272])
   })
 
-  it('only with flow control where the ring is needed', () => {
+  it('applies flow control to a fixed set of requests, including all that need the ring', () => {
     const controlled = node!.cfg.library.requests.map(entry => entry.flowControl)
     const F = false
     assert.deepEqual(controlled, [true, true, true, true, true, F, F, true, F, F, true, true])
   })
 })
 
-describe('redundant rings', () => {
+describe('a cfg request to re-enable redundant rings', () => {
   const counted = () => {
     const seen = { reenabled: 0 }
     return { seen, links: { ...LINKS, reenable: () => seen.reenabled++ } }
   }
 
-  it('are called sound by all nodes, and the program hears when this one has done so', () => {
+  it('takes effect on all nodes, and is answered once the local node has applied it', () => {
     const cluster = new FakeCluster()
     const { seen, links } = counted()
     const [node] = cfgNodes(cluster, 3, { links })
@@ -118,7 +118,7 @@ describe('redundant rings', () => {
     assert.deepEqual(program.result(), [1, CsError.OK])
   })
 
-  it('answer a program that waits when the node ends', () => {
+  it('fails with TRY_AGAIN if the node exits before it completes', () => {
     const [node] = cfgNodes(new FakeCluster(), 1, { links: counted().links })
     const program = node!.connect()
     program.send(request(1))
@@ -127,7 +127,7 @@ describe('redundant rings', () => {
   })
 })
 
-describe('killing a node', () => {
+describe('a cfg request to kill a node', () => {
   function killer(count: number) {
     const cluster = new FakeCluster()
     const nodes = cfgNodes(cluster, count)
@@ -135,7 +135,7 @@ describe('killing a node', () => {
     return { cluster, nodes, program: nodes[0]!.connect() }
   }
 
-  it('ends that node, and says why', () => {
+  it('makes only that node exit, and logs the reason there', () => {
     const { cluster, nodes, program } = killer(3)
     program.send(killRequest(3, 'Killed by corosync-cfgtool'))
     assert.deepEqual(program.result(), [8, CsError.OK])
@@ -151,14 +151,14 @@ describe('killing a node', () => {
     )
   })
 
-  it('may be suicide', () => {
+  it('may target the local node', () => {
     const { cluster, nodes, program } = killer(1)
     program.send(killRequest(1, 'enough'))
     rest(cluster)
     assert.deepEqual(nodes[0]!.asked, ['killed: Killed by node 1 : enough'])
   })
 
-  it('that is not a member is refused', () => {
+  it('is refused if the target is not a member', () => {
     const { nodes, program } = killer(1)
     program.send(killRequest(2, 'x'))
     assert.deepEqual(program.result(), [8, CsError.NOT_EXIST])
@@ -167,14 +167,14 @@ describe('killing a node', () => {
     assert.deepEqual(program.result(), [8, CsError.NOT_EXIST])
   })
 
-  it('cannot be ordered while the ring takes nothing', () => {
+  it('fails with TRY_AGAIN while the ring accepts no messages', () => {
     const { cluster, program } = killer(2)
     cluster.form([1, 2])
     program.send(killRequest(2, 'x'))
     assert.deepEqual(program.result(), [8, CsError.TRY_AGAIN])
   })
 
-  it('is understood in either byte order, and its reason cannot play with the terminal', () => {
+  it('is decoded in either byte order, and has control characters in its reason replaced', () => {
     const cluster = new FakeCluster()
     const [node] = cfgNodes(cluster, 1)
     const big = cluster.add(new CfgNode(2, { littleEndian: false })) as CfgNode
@@ -185,7 +185,7 @@ describe('killing a node', () => {
     assert.deepEqual(node!.asked, ['killed: Killed by node 2 : a?[2Jb'])
   })
 
-  it('without surroundings only logs', () => {
+  it('is only logged on a simulated node, which has no process to exit', () => {
     const cluster = new FakeCluster()
     const [node] = cfgNodes(cluster, 1, { bare: true })
     node!.map.set('runtime.members.1.status', { type: 'str', value: 'joined' })
@@ -195,7 +195,7 @@ describe('killing a node', () => {
   })
 })
 
-describe('orders in the name of a node that has not given them', () => {
+describe('a cfg message that is forged in the name of the local node', () => {
   /** A message of service 1 as node 1 would send it, behind the packet's and the group's header. */
   function forged(cluster: FakeCluster, write: (buf: Uint8Array, off: number) => number): void {
     const spy = new CfgNode(7)
@@ -210,14 +210,14 @@ describe('orders in the name of a node that has not given them', () => {
     cluster.inject(cluster.rings.find(each => each.members.includes(1))!, { ...packet, origin: 1 })
   }
 
-  it('do not end it', () => {
+  it('cannot shut the node down', () => {
     const cluster = new FakeCluster()
     const [node] = cfgNodes(cluster, 1)
     forged(cluster, (buf, off) => wire.writeCfgShutdown(buf, off, true))
     assert.deepEqual(node!.asked, [])
   })
 
-  it('do not change its keys', () => {
+  it("cannot change the node's encryption keys", () => {
     const cluster = new FakeCluster()
     const [node] = cfgNodes(cluster, 1)
     forged(cluster, (buf, off) => wire.writeCfgCrypto(wire.CryptoPhase.cleanUp, buf, off, true))
@@ -225,8 +225,8 @@ describe('orders in the name of a node that has not given them', () => {
   })
 })
 
-describe('log files', () => {
-  it('are opened again, and the program is told how it went, in order', () => {
+describe('a cfg request to reopen the log files', () => {
+  it('is answered with its result, in request order', () => {
     const [node] = cfgNodes(new FakeCluster(), 1)
     const [one, two] = [node!.connect(), node!.connect()]
     one.send(request(8))
@@ -239,7 +239,7 @@ describe('log files', () => {
     assert.deepEqual(two.result(), [15, CsError.LIBRARY])
   })
 
-  it('of a program that has gone meanwhile do not answer another one', () => {
+  it('has its response dropped, not sent to another client, if its client disconnects', () => {
     const [node] = cfgNodes(new FakeCluster(), 1)
     const [one, two] = [node!.connect(), node!.connect()]
     one.send(request(8))
@@ -251,7 +251,7 @@ describe('log files', () => {
     assert.deepEqual(two.result(), [15, CsError.OK])
   })
 
-  it('there are none in a simulation', () => {
+  it('fails with NOT_SUPPORTED on a simulated node, which has no log files', () => {
     const [node] = cfgNodes(new FakeCluster(), 1, { bare: true })
     const program = node!.connect()
     program.send(request(8))

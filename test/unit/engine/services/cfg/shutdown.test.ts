@@ -46,15 +46,15 @@ class Fixture {
   }
 }
 
-describe('a shutdown that is asked for', () => {
-  it('is agreed at once when nobody wants to be asked', () => {
+describe('a cfg shutdown request', () => {
+  it('is granted at once if no client has registered for shutdown votes', () => {
     const fixture = new Fixture()
     fixture.requester.send(tryShutdown(ShutdownFlag.request))
     assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
     assert.ok(fixture.ends)
   })
 
-  it('does not ask the requester itself', () => {
+  it('does not ask the requesting client for a vote', () => {
     const fixture = new Fixture()
     fixture.requester.send(TRACK_START)
     fixture.requester.result()
@@ -63,7 +63,7 @@ describe('a shutdown that is asked for', () => {
     assert.equal(fixture.requester.events.length, 0)
   })
 
-  it('is told to every node, and ends only the one that it is about', () => {
+  it('is logged on every node, and stops only the requesting node', () => {
     const fixture = new Fixture(3)
     fixture.requester.send(tryShutdown(ShutdownFlag.immediate))
     assert.ok(fixture.ends)
@@ -73,7 +73,7 @@ describe('a shutdown that is asked for', () => {
     }
   })
 
-  it('asks those who track, with its flags', () => {
+  it('is sent with its flags to every client that has registered for shutdown votes', () => {
     const fixture = new Fixture()
     const trackers = [fixture.tracker(), fixture.tracker()]
     fixture.requester.send(tryShutdown(ShutdownFlag.regardless))
@@ -86,7 +86,7 @@ describe('a shutdown that is asked for', () => {
     }
   })
 
-  it('is refused when one says no', () => {
+  it('is refused if one client votes no', () => {
     const fixture = new Fixture()
     const [one, two] = [fixture.tracker(), fixture.tracker()]
     fixture.requester.send(tryShutdown(ShutdownFlag.request))
@@ -99,7 +99,7 @@ describe('a shutdown that is asked for', () => {
     assert.ok(!fixture.ends)
   })
 
-  it('is agreed when all say yes', () => {
+  it('is granted if all clients vote yes', () => {
     const fixture = new Fixture()
     const trackers = [fixture.tracker(), fixture.tracker()]
     fixture.requester.send(tryShutdown(ShutdownFlag.request))
@@ -108,7 +108,7 @@ describe('a shutdown that is asked for', () => {
     assert.ok(fixture.ends)
   })
 
-  it('regardless waits for the votes and then goes on, whatever they are', () => {
+  it('with the REGARDLESS flag waits for the votes, and then proceeds whatever they are', () => {
     const fixture = new Fixture()
     const tracker = fixture.tracker()
     fixture.requester.send(tryShutdown(ShutdownFlag.regardless))
@@ -118,7 +118,7 @@ describe('a shutdown that is asked for', () => {
     assert.ok(fixture.ends)
   })
 
-  it('immediately asks nobody, also while votes are awaited', () => {
+  it('with the IMMEDIATE flag asks no client, even while another request awaits votes', () => {
     const fixture = new Fixture()
     const tracker = fixture.tracker()
     fixture.requester.send(tryShutdown(ShutdownFlag.request))
@@ -129,7 +129,7 @@ describe('a shutdown that is asked for', () => {
     assert.ok(fixture.ends)
   })
 
-  it('is not taken twice at a time', () => {
+  it('is refused while another request is pending', () => {
     const fixture = new Fixture()
     const tracker = fixture.tracker()
     fixture.requester.send(tryShutdown(ShutdownFlag.request))
@@ -142,7 +142,7 @@ describe('a shutdown that is asked for', () => {
     assert.equal(other.answers.length, 0)
   })
 
-  it('with flags that mean nothing is refused', () => {
+  it('is refused if its flags are invalid', () => {
     const fixture = new Fixture()
     fixture.requester.send(tryShutdown(3))
     assert.deepEqual(fixture.requester.result(), [TRY, CsError.INVALID_PARAM])
@@ -150,15 +150,15 @@ describe('a shutdown that is asked for', () => {
   })
 })
 
-describe('a vote', () => {
-  it('that nobody asked for is refused', () => {
+describe("a client's vote on a shutdown request", () => {
+  it('is refused if no shutdown is pending', () => {
     const fixture = new Fixture()
     const tracker = fixture.tracker()
     tracker.send(reply(true))
     assert.deepEqual(tracker.result(), [REPLY, CsError.ACCESS])
   })
 
-  it('given twice counts once, the last word', () => {
+  it("replaces that client's earlier vote", () => {
     const fixture = new Fixture()
     const [one, two] = [fixture.tracker(), fixture.tracker()]
     fixture.requester.send(tryShutdown(ShutdownFlag.request))
@@ -169,7 +169,7 @@ describe('a vote', () => {
     assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
   })
 
-  it('may come from a program that was not asked', () => {
+  it('is counted even if the client was not asked', () => {
     const fixture = new Fixture()
     fixture.tracker()
     fixture.requester.send(tryShutdown(ShutdownFlag.request))
@@ -177,7 +177,7 @@ describe('a vote', () => {
     assert.deepEqual(fixture.requester.result(), [TRY, CsError.BUSY])
   })
 
-  it('is a yes when the program stops tracking or goes', () => {
+  it('counts as yes if the client unregisters or disconnects', () => {
     const fixture = new Fixture()
     const [one, two] = [fixture.tracker(), fixture.tracker()]
     fixture.requester.send(tryShutdown(ShutdownFlag.request))
@@ -190,7 +190,7 @@ describe('a vote', () => {
     assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
   })
 
-  it('is awaited of a program that begins to track meanwhile', () => {
+  it('is also awaited from a client that registers while the request is pending', () => {
     const fixture = new Fixture()
     const one = fixture.tracker()
     fixture.requester.send(tryShutdown(ShutdownFlag.request))
@@ -205,7 +205,7 @@ describe('a vote', () => {
   })
 })
 
-describe('votes that do not come', () => {
+describe('missing votes on a shutdown request', () => {
   const START = 1000
 
   function waiting(flags: number): Fixture {
@@ -219,7 +219,7 @@ describe('votes that do not come', () => {
     return fixture
   }
 
-  it('count as no after five seconds', () => {
+  it('count as votes against it after five seconds', () => {
     const { node, requester } = waiting(ShutdownFlag.request)
     assert.equal(node.cfg.nextDeadline(), START + SHUTDOWN_TIMEOUT_MS)
     node.cfg.expire(START + SHUTDOWN_TIMEOUT_MS - 1)
@@ -229,14 +229,14 @@ describe('votes that do not come', () => {
     assert.equal(node.cfg.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 
-  it('do not keep a shutdown that is regardless', () => {
+  it('do not prevent a shutdown with the REGARDLESS flag', () => {
     const fixture = waiting(ShutdownFlag.regardless)
     fixture.node.cfg.expire(START + SHUTDOWN_TIMEOUT_MS)
     assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
     assert.ok(fixture.ends)
   })
 
-  it('are awaited as long as cfg.shutdown_timeout says', () => {
+  it('are awaited for the time set in cfg.shutdown_timeout', () => {
     const fixture = new Fixture()
     fixture.tracker()
     fixture.node.map.set('cfg.shutdown_timeout', { type: 'u32', value: 700 })
@@ -245,7 +245,7 @@ describe('votes that do not come', () => {
     assert.equal(fixture.node.cfg.nextDeadline(), START + 700)
   })
 
-  it('are not awaited any more when the requester has gone', () => {
+  it('are no longer awaited once the requesting client disconnects', () => {
     const { node, requester } = waiting(ShutdownFlag.request)
     requester.disconnect()
     assert.equal(node.cfg.nextDeadline(), Number.POSITIVE_INFINITY)
@@ -254,7 +254,7 @@ describe('votes that do not come', () => {
     assert.deepEqual(other.result(), [REPLY, CsError.ACCESS])
   })
 
-  it('do not matter when the node ends for another reason', () => {
+  it('are ignored, and the request succeeds, if the node exits for another reason', () => {
     const { node, requester } = waiting(ShutdownFlag.request)
     node.layer.exit()
     assert.deepEqual(requester.result(), [TRY, CsError.OK])

@@ -37,8 +37,8 @@ function conversation(): Message[] {
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 
-describe('a recorded conversation with the C daemon', () => {
-  it('goes the same way here, but for the handles', () => {
+describe('a recorded cmap session with the C daemon', () => {
+  it('replays with identical responses, except for the handles', () => {
     const map = new ProgramLiveMap(new LiveMap())
     const client = new LibraryClient(new CmapLibrary({ live: map, stats: map }))
     /** The daemon's handles to ours, and back. */

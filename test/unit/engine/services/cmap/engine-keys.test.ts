@@ -23,7 +23,7 @@ const SILENT_PORT: RingPort = {
 }
 const str = (value: string) => ({ type: 'str', value }) as const
 
-describe('the services in the map', () => {
+describe('each service of the daemon', () => {
   const log = () => {}
   const message = (fn: number) => {
     const bytes = new Uint8Array(24)
@@ -33,7 +33,7 @@ describe('the services in the map', () => {
     return bytes
   }
 
-  it('have a name, a number, and counters that are read when somebody asks', () => {
+  it('has cmap keys for its name, its id and message counters that are computed on read', () => {
     const map = new LiveMap()
     const table = new ServiceTable(log)
     table.register(new PloadService(log, map))
@@ -56,8 +56,8 @@ describe('the services in the map', () => {
   })
 })
 
-describe('counters that somebody tracks', () => {
-  it('are told together, ten times a second, with no old value', () => {
+describe('message counters in cmap', () => {
+  it('are reported to trackers in batches, ten times a second, without an old value', () => {
     const map = new LiveMap()
     let count = 0n
     map.compute('runtime.services.x.0.tx', () => ({ type: 'u64', value: count }))
@@ -80,7 +80,7 @@ describe('counters that somebody tracks', () => {
     assert.equal(cmap.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 
-  it('are not looked at for those who track other changes', () => {
+  it('are not polled for trackers of other keys or other kinds of change', () => {
     const map = new LiveMap()
     map.compute('runtime.services.x.0.tx', () => ({ type: 'u64', value: 0n }))
     for (const [key, mask] of [
@@ -93,7 +93,7 @@ describe('counters that somebody tracks', () => {
   })
 })
 
-describe('an order by way of the map', () => {
+describe('a cmap key that triggers an administrative command', () => {
   const start = () => {
     const map = new LiveMap()
     const seen: string[] = []
@@ -110,7 +110,7 @@ describe('an order by way of the map', () => {
     return { map, seen }
   }
 
-  it('waits as no', () => {
+  it('initially has the value "no"', () => {
     const { map, seen } = start()
     for (const key of ['runtime.force_gather', 'runtime.blackbox.dump_flight_data', 'runtime.blackbox.dump_state']) {
       assert.equal(map.getString(key), 'no')
@@ -118,7 +118,7 @@ describe('an order by way of the map', () => {
     assert.deepEqual(seen, [])
   })
 
-  it('to form the ring anew is taken back before it is told', () => {
+  it('is reset to "no" before trackers are notified, in the case of force_gather', () => {
     const { map, seen } = start()
     map.track('runtime.', ({ before, after }: LiveMapChange) => seen.push(`${before?.value} => ${after?.value}`), {
       prefix: true,
@@ -128,14 +128,14 @@ describe('an order by way of the map', () => {
     assert.equal(map.getString('runtime.force_gather'), 'no')
   })
 
-  it('to form the ring anew need not be a text', () => {
+  it('accepts a value that is not a string, in the case of force_gather', () => {
     const { map, seen } = start()
     map.set('runtime.force_gather', { type: 'u8', value: 1 })
     assert.equal(seen.at(-1), 'gather')
     assert.equal(map.getString('runtime.force_gather'), 'no')
   })
 
-  it('to write down what is going on is carried out whatever the word, and stays', () => {
+  it('triggers a flight data or state dump for any new value, and keeps that value', () => {
     const { map, seen } = start()
     map.set('runtime.blackbox.dump_flight_data', str('1700000000'))
     map.set('runtime.blackbox.dump_flight_data', str('1700000000'))

@@ -29,8 +29,8 @@ beforeEach(() => {
   program = new CmapClient(library)
 })
 
-describe('a value that a program sets', () => {
-  it('has exactly the length of its type', () => {
+describe('a cmap value that a client sets', () => {
+  it('must have exactly the length of its numeric type', () => {
     for (const [type, length] of [
       [TYPE.i8, 1],
       [TYPE.u8, 1],
@@ -52,14 +52,14 @@ describe('a value that a program sets', () => {
     }
   })
 
-  it('is of a known type', () => {
+  it('must have a known type', () => {
     for (const type of [0, 13, 255]) {
       assert.equal(program.set('a.b', type, new Uint8Array(0)), INVALID_PARAM)
       assert.equal(program.set('a.b', type, Uint8Array.of(1)), INVALID_PARAM)
     }
   })
 
-  it('is a text with or without its NUL, which counts either way', () => {
+  it('may be a string with or without its NUL terminator, and the stored length includes the NUL', () => {
     for (const [sent, length] of [
       ['abc', 4],
       ['abc\0', 4],
@@ -74,7 +74,7 @@ describe('a value that a program sets', () => {
     assert.equal(program.set('a.b', TYPE.str, ascii('\0\0')), INVALID_PARAM)
   })
 
-  it('may have 16384 bytes, a NUL that the program did not send not counted', () => {
+  it('may have up to 16384 bytes, not counting a terminator that the daemon adds', () => {
     const bytes = new Uint8Array(16385).fill(0x78)
     for (const type of [TYPE.str, TYPE.bin]) {
       assert.equal(program.set('a.b', type, bytes), INVALID_PARAM)
@@ -87,14 +87,14 @@ describe('a value that a program sets', () => {
     assert.equal(program.get('a.b', 0).length, 16384)
   })
 
-  it('cannot be longer than the message', () => {
+  it('is rejected if its declared length exceeds the request', () => {
     assert.equal(program.set('a.b', TYPE.bin, Uint8Array.of(1, 2), 3), INVALID_PARAM)
     assert.equal(program.set('a.b', TYPE.bin, Uint8Array.of(1, 2), 2 ** 60), INVALID_PARAM)
     assert.equal(program.set('a.b', TYPE.bin, Uint8Array.of(1, 2), 1), OK)
     assert.deepEqual([...program.get('a.b', 1).bytes], [1])
   })
 
-  it('may be bytes that are no text', () => {
+  it('may contain bytes that are not valid UTF-8', () => {
     const bytes = Uint8Array.of(0xff, 0xc3, 0xa9, 0xc3, 0x80, 0x41)
     assert.equal(program.set('a.b', TYPE.str, bytes), OK)
     assert.deepEqual(program.get('a.b', 7).bytes, Uint8Array.of(...bytes, 0))
@@ -103,21 +103,21 @@ describe('a value that a program sets', () => {
     assert.deepEqual(program.get('a.c', 255).bytes, all)
   })
 
-  it('may be empty only as a text or as bytes', () => {
+  it('may be empty only if it is a string or binary', () => {
     assert.equal(program.set('a.b', TYPE.bin, new Uint8Array(0)), OK)
     assert.deepEqual([program.get('a.b', 0).length, program.get('a.b', 0).type], [0, TYPE.bin])
     assert.equal(program.set('a.b', TYPE.u8, new Uint8Array(0)), INVALID_PARAM)
   })
 
-  it('goes before the name of the key, and may it be written before both', () => {
+  it('is validated after write permission, and before the key name', () => {
     assert.equal(program.set('totem.version', TYPE.u32, Uint8Array.of(1)), ACCESS)
     assert.equal(program.set('a!b', TYPE.u32, Uint8Array.of(1)), INVALID_PARAM)
     assert.equal(program.set('a!b', TYPE.u8, Uint8Array.of(1)), NAME_TOO_LONG)
   })
 })
 
-describe('a key', () => {
-  it('has 3 to 255 characters of those that may be', () => {
+describe('a cmap key', () => {
+  it('must have 3 to 255 characters from the allowed set', () => {
     const one = Uint8Array.of(1)
     for (const key of ['', 'ab', 'a b', 'a,b', 'a\xe9b', 'k'.repeat(256)]) {
       assert.equal(program.set(key, TYPE.u8, one), NAME_TOO_LONG)
@@ -128,7 +128,7 @@ describe('a key', () => {
     }
   })
 
-  it('that is not there cannot be read, changed or deleted', () => {
+  it('cannot be read, adjusted or deleted if it does not exist', () => {
     for (const key of ['a.b', 'a b', '', 'ab']) {
       assert.equal(program.get(key, 10).error, NOT_EXIST)
       assert.equal(program.get(key, 0).error, NOT_EXIST)
@@ -137,7 +137,7 @@ describe('a key', () => {
     }
   })
 
-  it('that only the engine writes is refused before it is looked for', () => {
+  it('is refused to writing clients if it is read-only, whether or not it exists', () => {
     for (const key of ['totem.version', 'nodelist.x', 'runtime.services.x', 'config.reload_in_progress']) {
       assert.equal(program.set(key, TYPE.u8, Uint8Array.of(1)), ACCESS)
       assert.equal(program.delete(key), ACCESS)
@@ -150,8 +150,8 @@ describe('a key', () => {
   })
 })
 
-describe('keys of programs', () => {
-  it('are many at most; others can still be changed', () => {
+describe('at the cmap key limit, a client', () => {
+  it('cannot add keys, but can still change existing ones', () => {
     logged.length = 0
     for (let i = 0; i < PROGRAM_KEYS_MAX; i++) map.set(`a.${i}`, { type: 'u8', value: 1 })
     for (let i = 0; i < 2; i++) assert.equal(program.set('b.new', TYPE.u8, Uint8Array.of(1)), CsError.NO_MEMORY)
@@ -166,15 +166,15 @@ describe('keys of programs', () => {
   })
 })
 
-describe('reading a value', () => {
-  it('without room gives type and length, with too little room nothing', () => {
+describe('reading a cmap value', () => {
+  it('returns only type and length for an empty buffer, and fails for a buffer that is too small', () => {
     program.set('a.b', TYPE.u32, u32(7))
     assert.deepEqual(program.get('a.b', 0), { error: OK, length: 4, type: TYPE.u32, bytes: new Uint8Array(0) })
     assert.equal(program.get('a.b', 3).error, INVALID_PARAM)
     assert.deepEqual(program.get('a.b', 9).bytes, Uint8Array.of(7, 0, 0, 0, 0, 0, 0, 0, 0))
   })
 
-  it('is possible into much room, but not into any', () => {
+  it('accepts a large buffer size, up to a limit', () => {
     program.set('a.b', TYPE.str, ascii('x'))
     const read = program.get('a.b', CMAP_GET_ROOM_MAX)
     assert.equal(read.bytes.length, CMAP_GET_ROOM_MAX)
@@ -184,7 +184,7 @@ describe('reading a value', () => {
     assert.equal(program.get('a.b', 2 ** 60).error, INVALID_PARAM)
   })
 
-  it('does not show what another answer left behind', () => {
+  it('does not leak bytes of an earlier response', () => {
     program.set('a.b', TYPE.bin, new Uint8Array(1000).fill(0xee))
     program.get('a.b', 1000)
     program.set('a.c', TYPE.u8, Uint8Array.of(1))
@@ -195,8 +195,8 @@ describe('reading a value', () => {
   })
 })
 
-describe('adding to a value', () => {
-  it('wraps at the width of its type', () => {
+describe('incrementing a cmap value', () => {
+  it('wraps around at the width of its type', () => {
     program.set('a.b', TYPE.u8, Uint8Array.of(255))
     assert.equal(program.adjust('a.b', 1000), OK)
     assert.deepEqual([...program.get('a.b', 1).bytes], [0xe7])
@@ -205,7 +205,7 @@ describe('adding to a value', () => {
     assert.deepEqual([...program.get('a.q', 8).bytes], new Array(8).fill(255))
   })
 
-  it('is for integers only', () => {
+  it('is refused for types other than integers', () => {
     for (const [type, length] of [
       [TYPE.flt, 4],
       [TYPE.dbl, 8],
@@ -218,12 +218,12 @@ describe('adding to a value', () => {
   })
 })
 
-describe('an iteration', () => {
+describe('a cmap iteration', () => {
   const fill = (...keys: string[]) => {
     for (const key of keys) program.set(key, TYPE.u8, Uint8Array.of(1))
   }
 
-  it('goes through the keys in the order of their bytes', () => {
+  it('returns the keys in byte order', () => {
     const keys = ['zz.a', 'zz.a-', 'zz.a.b', 'zz.a/', 'zz.a0', 'zz.a:', 'zz.aB', 'zz.a_', 'zz.ab', 'zz.b']
     fill(...keys.toReversed())
     assert.deepEqual(program.rest(program.iterInit('')), keys)
@@ -231,12 +231,12 @@ describe('an iteration', () => {
     assert.deepEqual(program.rest(program.iterInit('zz.a.')), ['zz.a.b'])
   })
 
-  it('tells type and length', () => {
+  it('returns the type and length of each value', () => {
     program.set('a.b', TYPE.str, ascii('four'))
     assert.deepEqual(program.iterNext(program.iterInit('a.')), { key: 'a.b', length: 5, type: TYPE.str })
   })
 
-  it('holds its place while keys come and go', () => {
+  it('keeps its position while keys are added and deleted', () => {
     fill('m.a', 'm.b', 'm.c')
     const handle = program.iterInit('m.')
     program.iterNext(handle)
@@ -248,7 +248,7 @@ describe('an iteration', () => {
     assert.equal(program.iterNext(handle), NO_SECTIONS, 'it has been at the end')
   })
 
-  it('of nothing begins well and ends at once', () => {
+  it('opens successfully and ends at once if no key matches', () => {
     fill('m.a')
     const handle = program.iterInit('n.')
     assert.equal(program.iterNext(handle), NO_SECTIONS)
@@ -256,7 +256,7 @@ describe('an iteration', () => {
     assert.equal(program.iterFinalize(handle), OK)
   })
 
-  it('is known by its handle to its own program only, until it is ended', () => {
+  it('has a handle that is valid only for its own client, and only until it is finalized', () => {
     fill('m.a')
     const handle = program.iterInit('m.')
     const other = new CmapClient(library)
@@ -268,16 +268,16 @@ describe('an iteration', () => {
     assert.equal(program.iterNext(2 ** 60), BAD_HANDLE)
   })
 
-  it('is one of many at most', () => {
+  it('is refused once the client has reached its handle limit', () => {
     for (let i = 0; i < CMAP_HANDLES_MAX; i++) assert.ok(program.iterInit('') > 0)
     assert.equal(program.iterInit(''), -NO_RESOURCES)
   })
 })
 
-describe('a tracker', () => {
+describe('a cmap tracker', () => {
   const seen = (client = program) => client.look().map(({ instance, key, event }) => `${instance} ${key} ${event}`)
 
-  it('is told of what it asked for, with both values', () => {
+  it('is notified of the changes that it subscribed to, with the old and the new value', () => {
     program.trackAdd('a.b', ALL, 77n)
     program.set('a.b', TYPE.u32, u32(7))
     program.set('a.b', TYPE.u32, u32(7))
@@ -295,7 +295,7 @@ describe('a tracker', () => {
     ])
   })
 
-  it('of a prefix hears of all keys below, one without a key of everything', () => {
+  it('with a prefix is notified for all keys under it, and with an empty prefix for every key', () => {
     program.trackAdd('a.', ALL | TRACK.PREFIX, 1n)
     program.trackAdd('', ALL | TRACK.PREFIX, 2n)
     program.trackAdd('', ALL, 3n)
@@ -304,7 +304,7 @@ describe('a tracker', () => {
     assert.deepEqual(seen(), ['1 a.b 4', '2 a.b 4', '2 b.a 4'])
   })
 
-  it('may be one of several alike', () => {
+  it('may duplicate another tracker, and both are notified', () => {
     const first = program.trackAdd('a.b', ALL, 1n)
     const second = program.trackAdd('a.b', ALL, 1n)
     assert.notEqual(first, second)
@@ -314,12 +314,12 @@ describe('a tracker', () => {
     assert.deepEqual(seen(), ['1 a.b 4', '1 a.b 4', '1 a.b 1'])
   })
 
-  it('asks for known kinds of changes, even for none', () => {
+  it('is refused with unknown event flags, but may have no event flags at all', () => {
     for (const type of [16, 23, -1]) assert.equal(program.trackAdd('a.b', type), -INVALID_PARAM)
     for (const type of [0, 8, 15]) assert.ok(program.trackAdd('a.', type) > 0)
   })
 
-  it('gives back what its program calls it when it goes', () => {
+  it("returns its client's instance value when it is deleted", () => {
     const handle = program.trackAdd('a.b', ALL, 0xfedc_ba98_7654_3210n)
     assert.deepEqual(new CmapClient(library).trackDelete(handle), { error: BAD_HANDLE, instance: 0n })
     assert.deepEqual(program.trackDelete(handle), { error: OK, instance: 0xfedc_ba98_7654_3210n })
@@ -328,7 +328,7 @@ describe('a tracker', () => {
     assert.deepEqual(seen(), [])
   })
 
-  it('goes with its program', () => {
+  it('is removed when its client disconnects', () => {
     const other = new CmapClient(library)
     other.trackAdd('a.b', ALL)
     program.trackAdd('a.b', ALL)
@@ -338,7 +338,7 @@ describe('a tracker', () => {
     assert.deepEqual(seen(), ['1 a.b 4'])
   })
 
-  it('can carry the longest values there are', () => {
+  it('receives old and new values of the maximum length', () => {
     program.trackAdd('a.b', ALL)
     program.set('a.b', TYPE.str, new Uint8Array(16384).fill(0x78))
     program.set('a.b', TYPE.str, new Uint8Array(16384).fill(0x79))
@@ -347,14 +347,14 @@ describe('a tracker', () => {
     assert.deepEqual([changed!.newBytes[0], changed!.oldBytes[0]], [0x79, 0x78])
   })
 
-  it('is one of many at most', () => {
+  it('is refused once the client has reached its handle limit', () => {
     for (let i = 0; i < CMAP_HANDLES_MAX; i++) program.trackAdd('a.b', ALL)
     assert.equal(program.trackAdd('a.b', ALL), -NO_RESOURCES)
   })
 })
 
-describe('choosing a map', () => {
-  it('changes what the program sees', () => {
+describe('switching a cmap connection between the configuration and statistics maps', () => {
+  it('changes which keys that client sees', () => {
     assert.equal(program.get('stats.x', 0).error, NOT_EXIST)
     assert.equal(program.setCurrentMap(1), OK)
     assert.equal(program.get('stats.x', 0).error, OK)
@@ -362,7 +362,7 @@ describe('choosing a map', () => {
     assert.equal(program.setCurrentMap(0), OK)
   })
 
-  it('needs all iterators and trackers closed, whatever the map', () => {
+  it('is refused while the client has open iterators or trackers', () => {
     const iterator = program.iterInit('')
     assert.equal(program.setCurrentMap(0), BUSY)
     assert.equal(program.setCurrentMap(9), BUSY)
@@ -373,12 +373,12 @@ describe('choosing a map', () => {
     assert.equal(program.setCurrentMap(1), OK)
   })
 
-  it('needs one that there is', () => {
+  it('is refused for an unknown map', () => {
     for (const map of [2, -1]) assert.equal(program.setCurrentMap(map), NOT_EXIST)
   })
 })
 
-describe('a program that sends anything', () => {
+describe('a cmap client that sends random requests', () => {
   const request = fc
     .tuple(
       fc.integer({ min: -1, max: 11 }),
@@ -398,7 +398,7 @@ describe('a program that sends anything', () => {
       return message
     })
 
-  it('gets one answer to each request, and harms nobody', () => {
+  it('gets one response to each request, and does not affect other clients', () => {
     fc.assert(
       fc.property(fc.array(request, { maxLength: 30 }), messages => {
         const live = new LiveMap()

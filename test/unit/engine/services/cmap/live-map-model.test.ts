@@ -143,8 +143,8 @@ const step = fc.oneof(
   fc.record({ do: fc.constant('untrack' as const), which: fc.nat(8) }),
 )
 
-describe('a live map of any history', () => {
-  it('is what the model is', () => {
+describe('the cmap store under random operations', () => {
+  it('has the same results, keys and notifications as a reference model', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), steps => {
         const map = new LiveMap()

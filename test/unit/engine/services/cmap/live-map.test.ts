@@ -7,8 +7,8 @@ import { LiveMap, type LiveMapChange, MapEvent } from '../../../../../src/engine
 
 const u32 = (value: number) => ({ type: 'u32', value }) as const
 
-describe('a live map', () => {
-  it('takes over a configuration', () => {
+describe('the cmap store of a running node', () => {
+  it('starts with a copy of the loaded configuration', () => {
     const entries = new ConfigMap()
     entries.set('totem.token', u32(400))
     const map = new LiveMap(entries)
@@ -16,7 +16,7 @@ describe('a live map', () => {
     assert.equal(map.getNumber('totem.token', 'u32'), 400)
   })
 
-  it('answers with the error codes of the service', () => {
+  it('returns the error codes of the cmap API', () => {
     const map = new LiveMap()
     assert.equal(map.set('ab', u32(1)), CsError.NAME_TOO_LONG)
     assert.equal(map.set('a b', u32(1)), CsError.NAME_TOO_LONG)
@@ -36,7 +36,7 @@ describe('a live map', () => {
     assert.equal(map.getNumber('a.i', 'i8'), 127)
   })
 
-  it('keeps programs from writing what only the engine writes', () => {
+  it('marks keys that only the daemon writes as read-only for clients', () => {
     const map = new LiveMap()
     assert.ok(map.isReadOnly('runtime.totem.x'))
     assert.ok(!map.isReadOnly('quorum.wait_for_all'))
@@ -45,7 +45,7 @@ describe('a live map', () => {
   })
 })
 
-describe('trackers of a map', () => {
+describe('trackers of the cmap store', () => {
   const recorded = (map: LiveMap) => {
     const seen: string[] = []
     const track = (name: string, key: string, prefix: boolean, mask = 7) =>
@@ -53,7 +53,7 @@ describe('trackers of a map', () => {
     return { seen, track }
   }
 
-  it('are told from the full key towards shorter prefixes, whoever tracks everything last', () => {
+  it('are notified in order: exact key first, then ever shorter prefixes, then catch-all trackers', () => {
     const map = new LiveMap()
     const { seen, track } = recorded(map)
     track('all1', '', true)
@@ -70,7 +70,7 @@ describe('trackers of a map', () => {
     )
   })
 
-  it('hear only of what they asked for, and of nothing when nothing changes', () => {
+  it('are notified only of the events that they subscribed to, and not of writes that change nothing', () => {
     const map = new LiveMap()
     const { seen, track } = recorded(map)
     track('deleted', 'a.b', false, MapEvent.DELETE)
@@ -82,7 +82,7 @@ describe('trackers of a map', () => {
     assert.deepEqual(seen, ['any a.b 4', 'any a.b 1', 'deleted a.b 1'])
   })
 
-  it('hear of a change made by another tracker before the rest of the first one', () => {
+  it('see a nested change made by another tracker before the change that caused it', () => {
     const map = new LiveMap()
     const seen: string[] = []
     const text = (change: LiveMapChange) => (change.after?.type === 'str' ? change.after.value : '')
@@ -95,7 +95,7 @@ describe('trackers of a map', () => {
     assert.deepEqual(seen, ['no', 'yes'])
   })
 
-  it('are told nothing once they are gone, even in the middle of a change', () => {
+  it('get no notification after their removal, even in the middle of a change', () => {
     const map = new LiveMap()
     const seen: string[] = []
     const late = map.track('a', () => seen.push('late'), { prefix: true })
@@ -104,7 +104,7 @@ describe('trackers of a map', () => {
     assert.deepEqual(seen, [])
   })
 
-  it('can be very many, and go together', () => {
+  it('can number in the thousands, and are removed in one pass per client', () => {
     const map = new LiveMap()
     let told = 0
     // Simulates four clients that each have the maximum number of trackers.
@@ -127,8 +127,8 @@ describe('trackers of a map', () => {
   })
 })
 
-describe('a computed value', () => {
-  it('is read when somebody looks, and told when it has changed since', () => {
+describe('a computed cmap value', () => {
+  it('is evaluated on each read, and is reported to trackers only if it has changed since the last poll', () => {
     const map = new LiveMap()
     let count = 5n
     map.compute('runtime.count', () => ({ type: 'u64', value: count }))

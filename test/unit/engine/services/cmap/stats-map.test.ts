@@ -25,15 +25,15 @@ beforeEach(() => {
   assert.equal(program.setCurrentMap(1), OK)
 })
 
-describe('a statistic', () => {
-  it('has keys that no list shows', () => {
+describe('a cmap statistics key', () => {
+  it('can be readable but hidden from iteration', () => {
     const map = new StatsMap()
     map.defineUnlisted('stats.b', () => ({ type: 'u8', value: 1 }))
     assert.deepEqual(map.get('stats.b'), { type: 'u8', value: 1 })
     assert.equal(map.nextKey('stats.', undefined), undefined)
   })
 
-  it('is read when somebody asks', () => {
+  it('is evaluated when a client reads it', () => {
     stats.define('stats.a', counter)
     count = 6
     assert.deepEqual(program.get('stats.a', 4).bytes, u32(6))
@@ -43,7 +43,7 @@ describe('a statistic', () => {
     assert.equal(program.get('stats.a', 4).error, NOT_EXIST)
   })
 
-  it('is found by iteration, also one that comes meanwhile', () => {
+  it('is found by an iteration, even if it is added during that iteration', () => {
     for (const key of ['stats.b', 'stats.c', 'stats.a']) stats.define(key, counter)
     const handle = program.iterInit('stats.')
     assert.deepEqual(program.iterNext(handle), { key: 'stats.a', length: 4, type: TYPE.u32 })
@@ -52,7 +52,7 @@ describe('a statistic', () => {
     assert.deepEqual(program.rest(handle), ['stats.bb', 'stats.c'])
   })
 
-  it('cannot be written, changed or deleted, whether it is there or not', () => {
+  it('cannot be set, adjusted or deleted, whether or not it exists', () => {
     stats.define('stats.a', counter)
     for (const key of ['stats.a', 'stats.b', 'a.b', 'stats.clear']) {
       assert.equal(program.set(key, TYPE.u8, Uint8Array.of(1)), ACCESS)
@@ -62,7 +62,7 @@ describe('a statistic', () => {
   })
 })
 
-describe('clearing statistics', () => {
+describe('clearing cmap statistics through a stats.clear key', () => {
   const cleared: string[] = []
   const look = () => cleared.splice(0)
 
@@ -70,7 +70,7 @@ describe('clearing statistics', () => {
     for (const part of ['knet', 'ipc', 'totem', 'schedmiss'] as const) stats.onClear(part, () => cleared.push(part))
   })
 
-  it('goes by the beginning of the key, whatever the value', () => {
+  it('selects the statistics by key prefix, whatever value is written', () => {
     for (const part of ['knet', 'ipc', 'totem', 'schedmiss']) {
       assert.equal(program.set(`stats.clear.${part}`, TYPE.u8, Uint8Array.of(1)), OK)
       assert.equal(program.set(`stats.clear.${part}XY`, 77, Uint8Array.of(1, 2)), OK)
@@ -81,7 +81,7 @@ describe('clearing statistics', () => {
     assert.deepEqual(look(), ['knet', 'ipc', 'totem', 'schedmiss'])
   })
 
-  it('of something else is not supported', () => {
+  it('is not supported for an unknown category', () => {
     for (const key of ['stats.clear.', 'stats.clear.i', 'stats.clear.foo']) {
       assert.equal(program.set(key, TYPE.u8, Uint8Array.of(1)), NOT_SUPPORTED)
     }
@@ -91,24 +91,24 @@ describe('clearing statistics', () => {
     assert.deepEqual(look(), [])
   })
 
-  it('of what nobody counts is done at once', () => {
+  it('succeeds for a category that has no counters', () => {
     const empty = new CmapClient(new CmapLibrary({ live: stats, stats: new StatsMap() }))
     empty.setCurrentMap(1)
     assert.equal(empty.set('stats.clear.knet', TYPE.u8, Uint8Array.of(1)), OK)
   })
 })
 
-describe('tracking statistics', () => {
+describe('a tracker of cmap statistics', () => {
   const T = STATS_TELL_INTERVAL_MS
 
-  it('by prefix needs both kinds of change asked for', () => {
+  it('must subscribe to both additions and deletions if it tracks a prefix', () => {
     for (const type of [8, 9, 10, 12, 14]) assert.equal(program.trackAdd('stats.', type), -NOT_SUPPORTED)
     for (const type of [13, 15]) assert.ok(program.trackAdd('stats.', type) > 0)
     for (const type of [0, 1, 2, 4, 7]) assert.ok(program.trackAdd('stats.a', type) > 0)
     assert.equal(program.trackAdd('stats.a', 16), -INVALID_PARAM)
   })
 
-  it('by prefix tells what comes and goes of those keys that are announced, with the present value twice', () => {
+  it('with a prefix gets additions and deletions of announced keys, with identical old and new values', () => {
     program.trackAdd('stats.ipcs.', COMING, 1n)
     program.trackAdd('', COMING, 2n)
     program.trackAdd('stats.ipcs.s', COMING, 3n)
@@ -125,7 +125,7 @@ describe('tracking statistics', () => {
     assert.deepEqual([seen[5]!.newBytes, seen[5]!.oldBytes], [u32(9), u32(9)])
   })
 
-  it('of a single key tells what has changed, newest tracker first, every one and a half seconds', () => {
+  it('of a single key is notified of changes every 1.5 seconds, the newest tracker first', () => {
     assert.equal(stats.nextDeadline(), Number.POSITIVE_INFINITY)
     stats.define('stats.a', counter)
     stats.define('stats.b', () => ({ type: 'u8', value: 1 }))
@@ -151,7 +151,7 @@ describe('tracking statistics', () => {
     assert.equal(stats.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 
-  it('of a key that is not there tells when it has come', () => {
+  it('of a missing key is notified once the key exists', () => {
     program.trackAdd('stats.a', TRACK.MODIFY)
     stats.expire(0)
     stats.expire(T)

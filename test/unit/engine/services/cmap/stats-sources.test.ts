@@ -19,7 +19,7 @@ const text = (stats: StatsMap, key: string) => {
   return value === undefined ? undefined : `${value.type} ${value.value}`
 }
 
-describe('statistics of the ring', () => {
+describe('the Totem statistics in cmap', () => {
   const ring = (now: number) => {
     const map = new StatsMap()
     const stats = createTotemStats()
@@ -33,7 +33,7 @@ describe('statistics of the ring', () => {
     assert.equal(text(ring(0).map, 'stats.srp.fast_path_on'), 'u8 1')
   })
 
-  it('are those of the C daemon, by name and type', () => {
+  it('have the same names and types as in the C daemon', () => {
     const { map, stats } = ring(1000)
     Object.assign(stats, { mcast_tx: 7, token_last_received: 958.4, continuous_gather: 2 })
     assert.deepEqual(
@@ -75,7 +75,7 @@ describe('statistics of the ring', () => {
     )
   })
 
-  it('say that the network does not work after more than 3 gatherings or 30 failed sends in a row', () => {
+  it('flag a network failure after more than 3 consecutive gather rounds or 30 failed sends', () => {
     const { map, stats, failures } = ring(0)
     const broken = () => text(map, 'stats.srp.firewall_enabled_or_nic_failure')
     stats.continuous_gather = 3
@@ -88,7 +88,7 @@ describe('statistics of the ring', () => {
     assert.equal(broken(), 'u8 1')
   })
 
-  it('begin anew when they are cleared, but for what describes the present', () => {
+  it('reset their counters when cleared, but keep the values that describe the current state', () => {
     const { map, stats } = ring(100)
     Object.assign(stats, { mcast_tx: 7, token_last_received: 90, continuous_gather: 2 })
     assert.equal(map.set('stats.clear.totem'), CsError.OK)
@@ -97,7 +97,7 @@ describe('statistics of the ring', () => {
     assert.equal(text(map, 'stats.srp.time_since_token_last_received'), 'u64 10')
   })
 
-  it('have the mean of the last hundred tokens', () => {
+  it('average the token interval and backlog over the last hundred tokens', () => {
     const samples = new TokenSamples()
     assert.deepEqual([samples.meanIntervalMs, samples.meanBacklog], [0, 0])
     samples.add(1000, 10, false)
@@ -109,7 +109,7 @@ describe('statistics of the ring', () => {
   })
 })
 
-describe('statistics of programs', () => {
+describe('the per-client IPC statistics in cmap', () => {
   const connection = (serial: number): CountedConnection => ({
     serial,
     serviceId: 2,
@@ -131,7 +131,7 @@ describe('statistics of programs', () => {
     },
   })
 
-  it('come and go with them', () => {
+  it('are added when a client connects, and removed when it disconnects', () => {
     const stats = new StatsMap()
     let cleared = 0
     const programs = new ProgramStats(stats, { activeCount: 1, closedCount: 9, clearStatistics: () => cleared++ })
@@ -163,7 +163,7 @@ describe('statistics of programs', () => {
     assert.equal(cleared, 1)
   })
 
-  it('are announced in the order of the C daemon', () => {
+  it('are announced to trackers in the same order as by the C daemon', () => {
     const stats = new StatsMap()
     const programs = new ProgramStats(stats, { activeCount: 0, closedCount: 0, clearStatistics() {} })
     const seen: string[] = []
@@ -180,7 +180,7 @@ describe('statistics of programs', () => {
   })
 })
 
-describe('turns that the engine missed', () => {
+describe('scheduling pauses of the daemon', () => {
   const start = (tokenTimeoutMs = 900) => {
     const map = new StatsMap()
     const logged: string[] = []
@@ -205,7 +205,7 @@ describe('turns that the engine missed', () => {
     }
   }
 
-  it('are those of more than 0.8 token timeouts', () => {
+  it('are recorded if they exceed 0.8 times the token timeout', () => {
     const { map, logged, misses } = start()
     assert.equal(misses.nextDeadline(), 5300)
     misses.expire(5299)
@@ -221,7 +221,7 @@ describe('turns that the engine missed', () => {
     ])
   })
 
-  it('are looked for three times per token timeout, and each look tells how late it is', () => {
+  it('are checked for three times per token timeout, and each check reports its own delay', () => {
     const { misses, late } = start()
     misses.expire(5299)
     misses.expire(5300)
@@ -229,7 +229,7 @@ describe('turns that the engine missed', () => {
     assert.deepEqual(late, [0, 120])
   })
 
-  it('are measured by the token timeout at the beginning of the interval', () => {
+  it('are compared with the token timeout that applied at the start of the check interval', () => {
     const { logged, misses, setToken } = start()
     setToken(90)
     misses.expire(5500)
@@ -239,7 +239,7 @@ describe('turns that the engine missed', () => {
     assert.equal(logged.length, 1)
   })
 
-  it('are kept newest first, ten of them, until they are cleared', () => {
+  it('are kept in cmap, the latest ten and newest first, until they are cleared', () => {
     const { map, misses } = start()
     let now = 5000
     for (let i = 1; i <= SCHEDULE_MISSES_MAX + 2; i++) {

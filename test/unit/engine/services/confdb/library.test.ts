@@ -97,10 +97,10 @@ function dump(at = ROOT): string {
   return [...keys, ...list(at, 'objects').map(({ name, object }) => `${name}{${dump(object)}}`)].join(' ')
 }
 
-describe('confdb', () => {
+describe('the confdb service', () => {
   beforeEach(() => start())
 
-  it('shows repeated sections as objects of equal names, with strings for numbers', () => {
+  it('shows repeated sections as objects of the same name, with numbers as strings', () => {
     start(`totem { token: 3000; interface { ringnumber: 0; member { memberaddr: a } member { memberaddr: b } }
       interface { ringnumber: 1; ttl: 2 } } logging { logger_subsys { subsys: CPG } logger_subsys { subsys: MAIN } }
       uidgid { gid: g } uidgid { uid: u } service { name: x; ver: 1 } service { name: y }`)
@@ -113,7 +113,7 @@ describe('confdb', () => {
     assert.equal(map.getString('service.name'), 'y')
   })
 
-  it('follows repeated sections through a reload, and keeps their handles if they are unchanged', () => {
+  it('updates repeated sections on a reload, and keeps the handles of unchanged ones', () => {
     const file = 'app { k: 1 } app { k: 2 }'
     start(file)
     const app = find('app')
@@ -126,7 +126,7 @@ describe('confdb', () => {
     assert.equal(dump(), 'app{k=3}')
   })
 
-  it('shows statistics under their old names, read-only', () => {
+  it('shows statistics read-only under their corosync 1.x names', () => {
     const key = 'stats.ipcs.service65.66.0x1.procname'
     stats.define('stats.srp.mcast_tx', () => ({ type: 'u64', value: 0x39n }))
     assert.equal(call('keyAdjust', find('runtime.totem.pg.mrp.srp'), 'mcast_tx').error, CsError.ACCESS)
@@ -136,7 +136,7 @@ describe('confdb', () => {
     assert.equal(dump(), 'runtime{totem{pg{mrp{srp{mcast_tx=9}}}}}')
   })
 
-  it('hides duplicates from the map until they are the first of their names', () => {
+  it('exposes only the first of several keys or objects with the same name in cmap', () => {
     const [first, second] = [create(ROOT, 'app'), create(ROOT, 'app')]
     const changes: unknown[] = []
     map.track('', ({ after }) => changes.push(after?.value), { prefix: true })
@@ -153,7 +153,7 @@ describe('confdb', () => {
     assert.deepEqual(flat(), ['app.sub.k=4'])
   })
 
-  it('obeys read-only keys, even in duplicates and when it destroys an object', () => {
+  it('protects read-only keys, even in duplicate objects and when an object is destroyed', () => {
     start('totem { cluster_name: c; token: 3000 } nodelist { node { nodeid: 1 } } uidgid { uid: u }')
     const [totem, node, before] = [find('totem'), find('nodelist.node'), flat()]
     for (const request of ['keyAdd', 'keySet', 'keyReplace', 'keyDelete', 'objectDestroy'] as const) {
@@ -187,7 +187,7 @@ describe('confdb', () => {
     assert.deepEqual(map.get('app.n'), { type: 'u8', value: 255 })
   })
 
-  it('reports the changes of cmap clients, and polls counters only while it has trackers', () => {
+  it('reports changes made by cmap clients, and polls counters only while it has trackers', () => {
     map.compute('count', () => ({ type: 'u8', value: 0 }))
     call('trackStart', ROOT, '', '', 1)
     set('app.k', '1')
@@ -200,7 +200,7 @@ describe('confdb', () => {
     assert.equal(map.computedTracked, false)
   })
 
-  it('keeps a key that a service restores at once', () => {
+  it('keeps a deleted key that another service immediately restores', () => {
     set('app.k', '1')
     map.track('app.k', () => set('app.k', '1'))
     call('objectDestroy', find('app'))
@@ -209,7 +209,7 @@ describe('confdb', () => {
     assert.equal(dump(), 'app{k=1}')
   })
 
-  it('bounds names, values, depth, trackers and its own entries', () => {
+  it('limits names, values, nesting depth, trackers and the number of confdb-only entries', () => {
     const app = create(ROOT, 'app')
     assert.equal(call('keyAdd', app, 'n'.repeat(255), 'v'.repeat(VALUE_LENGTH_MAX)).error, CsError.OK)
     assert.equal(call('keyAdd', app, 'n'.repeat(256)).error, CsError.NAME_TOO_LONG)
@@ -227,7 +227,7 @@ describe('confdb', () => {
     assert.equal(call('trackStart', create(ROOT, 'app')).error, CsError.OK)
   })
 
-  it('answers any request once, and stays a view of the map', () => {
+  it('sends one response to any random request, and stays consistent with cmap', () => {
     const name = fc.constantFrom('app', 'app', 'k', 'k', 'system', 'priority', 'app.k', 'app#2', '', '\xff\0')
     const step = fc.record({
       action: fc.constantFrom(...CONFDB_REQUESTS, 'keyAdd', 'objectCreate', 'set', 'delete', 'sections'),
