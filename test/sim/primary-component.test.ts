@@ -68,7 +68,7 @@ describe('the primary component under dynamic voting', () => {
     assert.equal(cluster.start(4).partition('123|4').serving(), '4')
   })
 
-  it('returns after all nodes have stopped at once', () => {
+  it('forms again after all nodes have stopped at once', () => {
     for (let seed = 1; seed <= 5; seed++)
       assert.equal(started('123', { seed }).stop(1, 2, 3).start(1).start(2).start(3).partition('123').serving(), '123')
   })

@@ -170,7 +170,7 @@ describe('the readmission of a failed node to the ring', () => {
     assertBetween(timesOf(seen, 'joined', 3)[3], 13_000, 13_500)
   })
 
-  it('is withheld from a node that cannot reach one peer, so that it disrupts no more than a crash', () => {
+  it('is withheld while it cannot reach one peer, so that it disrupts the ring no more than a crash', () => {
     for (const host of [0, 1, 2]) {
       const seen = watch({ nodes: 3, links: 1 }, [cut(host, (host + 1) % 3)], 25_000)
       assert.equal(seen.changes, 1)
@@ -178,7 +178,7 @@ describe('the readmission of a failed node to the ring', () => {
     }
   })
 
-  it('is withheld from one node of each of two broken paths, and both leave in the same round', () => {
+  it('is withheld from one node of each of two broken paths, which are removed in the same round', () => {
     for (let seed = 1; seed <= 6; seed++) {
       const seen = watch({ nodes: 5, seed }, [cut(0, 1), cut(2, 3), cut(3, 2)], 12_000)
       assert.equal(seen.rings.get(5)?.length, 3, `seed ${seed}`)

@@ -223,7 +223,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3 4 5: a'])
   },
 
-  'a replica that is cut off, and wants to know what is committed': () => {
+  'a partitioned replica that asks what is committed': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').rings([1], [2, 3]).submit(2, 'b')
     const { core } = stage.program(1)
     assert.equal(core.sync(), core.sync(), 'one serves both')

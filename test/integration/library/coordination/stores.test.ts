@@ -24,7 +24,7 @@ it('a call that waits for several locks fails when its node closes, and leaves n
 })
 
 for (const kind of STORE_KINDS) {
-  describe(`the coordination API of a ${kind} client`, { timeout: 600_000 }, () => {
+  describe(`the coordination API of a client of kind '${kind}'`, { timeout: 600_000 }, () => {
     const stores = new StoreCluster(kind)
     before(() => stores.start())
     after(() => stores.close())
@@ -33,7 +33,7 @@ for (const kind of STORE_KINDS) {
     describe('queues', () => queueBehaviour(stores))
     describe('maps', () => mapBehaviour(stores))
     describe('channels', () => channelBehaviour(stores))
-    describe('calls with an abort signal', () => signalBehaviour(stores))
+    describe('abort signals', () => signalBehaviour(stores))
     // Only a server below feature level 6 has the other kinds of client.
     if (kind !== 'replicating' && kind !== 'submitting') {
       describe('lock holders', () => holderBehaviour(stores))

@@ -37,7 +37,7 @@ describe('a watch on a map', () => {
 })
 
 describe('a distributed lock', () => {
-  it('is not granted to a request that was aborted with a library error as the reason', async () => {
+  it("is not granted to an aborted request, even if the abort reason is one of the library's own errors", async () => {
     const { a, b, c, cpg, run } = await locks()
     const held = await run(a.lock('x'))
     const control = new AbortController()
@@ -135,7 +135,7 @@ describe('a distributed lock', () => {
 })
 
 describe('a replicated map', () => {
-  it('stays consistent on all nodes if a client watches it in the wrong format', async () => {
+  it('stays consistent on all nodes if a client watches binary values as JSON', async () => {
     const { a, b, cpg, run } = await maps()
     await run(b.map('m').watch())
     const bytes = a.map('m', { bytes: true })

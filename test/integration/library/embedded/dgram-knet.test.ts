@@ -80,7 +80,7 @@ describe('knet on the portable (node:dgram) engine', () => {
     assert.deepEqual([a.linksUp(), b.linksUp()], [0, 0])
   })
 
-  it('reports a peer that has no address yet, and follows it to each new one', async t => {
+  it("reports packets from a peer with no known address, and follows the peer's address changes", async t => {
     const { port, a, b } = await pair(t, { members: membersAt('127.0.0.1', '') }, {})
     await eventually(() => a.seen.unknown.has('2 127.0.0.2'))
     assert.equal(a.driver.stats.sentDatagrams, 0)

@@ -179,7 +179,7 @@ describe('the mailbox channel between a client thread and the executive', () => 
     assert.equal(await sent, CsError.OK)
   })
 
-  it('calls the callback of a message only if the message is sent in the current token visit', async () => {
+  it("calls a message's on-send callback only if the message goes out in the current token visit", async () => {
     const { service, members, client, settle } = channel()
     const told: string[] = []
     const send = (name: string) => client.mcast(pattern(100, 1), true, () => told.push(name))

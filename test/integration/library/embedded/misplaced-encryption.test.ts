@@ -117,7 +117,7 @@ describe('an encryption setting that would have no effect', () => {
     assert.ok(message.includes(`set secauth in the totem section of ${config}`), message)
   })
 
-  it('is refused under a name that corosync does not have', async () => {
+  it('is refused if corosync has no setting of that name', async () => {
     for (const fields of [
       { encryption: true },
       { crypto: { key } },
@@ -128,7 +128,7 @@ describe('an encryption setting that would have no effect', () => {
     }
   })
 
-  it('is refused inside a promise that was not awaited', async () => {
+  it('is refused if it is inside a promise that was not awaited', async () => {
     await assert.rejects(
       warningsOf({ totem: Promise.resolve(ENCRYPTED) }),
       /config\.totem must be an object, not a promise/,

@@ -109,7 +109,7 @@ describe('the encryption option of startNode', () => {
     await assert.rejects(startNode({ config: '/srv/corosync.conf', encryption: { key } }), /only to a description/)
   })
 
-  it('is suggested for a node on a non-loopback address only', async () => {
+  it('is suggested in a warning only for a node on a non-loopback address', async () => {
     const warning = async (address: string, options = {}) =>
       clearTextWarning(await load(options, {}, address), undefined)
     assert.match((await warning('192.0.2.1'))!, /on 192\.0\.2\.1 without encryption.*encryption: \{ key \}/)
@@ -143,7 +143,7 @@ describe('unknown options of startNode', () => {
   })
 })
 
-describe('a correct configuration', { skip }, () => {
+describe('a correct startNode configuration', { skip }, () => {
   it('causes no warning from the start of two encrypted nodes to their close', async t => {
     const emitted = warningsOf(t)
     const logged: string[] = []

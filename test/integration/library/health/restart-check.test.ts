@@ -133,7 +133,7 @@ describe('the safe-to-restart check on real nodes', { skip: unless('loopback net
     assert.match(await reasonsOf(one!), /^all services: node 3 did not confirm a write/)
   })
 
-  it('names each file that would fail the next start, also on the status page', async t => {
+  it('names each file that would make the next start fail, on the status page too', async t => {
     const { start, ready, secrets, path } = await site(t, 1)
     const [keyFile, nextKeyFile] = [secrets.ringKeyFile, path('next.key')]
     writeFileSync(nextKeyFile, randomBytes(256), { mode: 0o600 })

@@ -52,7 +52,7 @@ describe('a host that returns with its old disk after being replaced', {
     assert.equal(await four.map('orders').get('first'), 2)
   })
 
-  it('is refused at the same address after all nodes have stopped, and continues alone only by force', async t => {
+  it('is refused at its old address even after all nodes have stopped, and runs alone only by forced recovery', async t => {
     const { site, one, two, three } = await replaced(t, '127.0.0.3', false)
     await Promise.all([one, two, three].map(node => node.close()))
     const refused = assert.rejects(refusalOf(site.start(3, FIRST_LIST)), SUPERSEDED)

@@ -96,7 +96,7 @@ describe('connect() of the network client', () => {
     await assert.rejects(greet('other'), /certificate was rejected/)
   })
 
-  it('names TLS as the cause if only the client uses it', async () => {
+  it('names TLS as the cause of the failure if only the client uses TLS', async () => {
     await start({ listen: { address, credentialsFile: join(secrets.listen.secretsDir, 'credentials.json') } })
     await assert.rejects(open(), { code: 'CS_ERR_SECURITY', message: /does not use TLS.*tcp:\/\// })
     assert.equal(await (await open({ servers: `tcp://${address}` })).map('m').increment('n'), 1)
@@ -189,7 +189,7 @@ describe('the session of a network client', () => {
     assert.equal(await client.map('m').increment('n'), 2)
   })
 
-  it('ends with a restore, which releases what it owned', async () => {
+  it('ends when a backup is restored, which releases its resources', async () => {
     const [backup, stateDir] = [join(folder, 'backup'), join(folder, 'restored')]
     const node = await start()
     const client = await open()

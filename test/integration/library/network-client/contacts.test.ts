@@ -197,7 +197,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     )
   },
 
-  async 'does not wait for retired hosts that are silent'(site) {
+  async 'does not wait for retired hosts that do not respond'(site) {
     const [a, b, retired] = [await site.server(), await site.server(), await site.servers(6, 'down')]
     a.announce([b])
     site.writeFile([a, ...retired])
@@ -208,7 +208,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     await site.reaches(b)
   },
 
-  async 'outlasts configured addresses that now refuse it, and a learned one that does'(site) {
+  async 'keeps working when the configured addresses and one learned address refuse it'(site) {
     const [a, b, c] = [await site.server(), await site.server('down'), await site.server('refusing')]
     a.announce([c])
     site.writeFile([a])
@@ -225,9 +225,17 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     await site.passes(a)
   },
 
-  'learns nothing with the option': ignoresLearned({ learnServers: true }, { learnServers: false }, {}),
-  'learns nothing with the variable': ignoresLearned({ learnServers: true }, {}, { COROSYNC_LEARN_SERVERS: 'false' }),
-  'learns nothing if its file says so': ignoresLearned({ learnServers: false }, {}, {}),
+  'learns no servers if the option learnServers is false': ignoresLearned(
+    { learnServers: true },
+    { learnServers: false },
+    {},
+  ),
+  'learns no servers if COROSYNC_LEARN_SERVERS is false': ignoresLearned(
+    { learnServers: true },
+    {},
+    { COROSYNC_LEARN_SERVERS: 'false' },
+  ),
+  'learns no servers if its credential file disables that': ignoresLearned({ learnServers: false }, {}, {}),
 
   async 'reloads the servers and the CA, and keeps its token'(site) {
     const [a, b] = [await site.server(), await site.server('up', CERTIFICATES.ofOtherCa)]

@@ -187,7 +187,7 @@ describe('an SA Forum client connection to the coordination server', () => {
     )
   })
 
-  it('waits for the commit of an asynchronous send only when it dispatches', async t => {
+  it('does not block in an asynchronous send, and waits for its commit only at dispatch', async t => {
     const { call, send, msgHandle } = await start(t).initialize('saMsg', 1, ['saMsgMessageDeliveredCallback'])
     const message = { type: 0, version: 0, priority: 0, data: new Uint8Array(1) }
     const args = { msgHandle, destination: 'a', message }

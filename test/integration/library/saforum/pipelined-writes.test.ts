@@ -134,7 +134,7 @@ describe('pipelined checkpoint writes', () => {
     assert.equal(await run(writer.read()), 'ba')
   })
 
-  it('survive a failed confirmation of their lock', async t => {
+  it("succeed even if the confirmation of the writer's lock fails once with an unknown result", async t => {
     const { run, writer } = await start(t)
     const { owner } = (await run(writer.lock())).state
     t.mock.method(owner, 'submit').mock.mockImplementationOnce(() => Promise.reject(new ResultUnknownError('unknown')))

@@ -67,7 +67,7 @@ describe('host name lookups', () => {
   )
 
   scenario(
-    'share one process, and delay neither each other nor the exit',
+    'share one helper process, and delay neither each other nor the exit',
     `
     const lookups = new NameLookups(assert.fail)
     for (let i = 0; i < 31; i++) lookups.start('silent' + i + '.test')
@@ -87,7 +87,7 @@ describe('host name lookups', () => {
   )
 
   scenario(
-    'survive the death of their process',
+    'survive the death of their helper process',
     `
     const result = addressesOfName('a.test')
     await once(server, 'message')
@@ -98,7 +98,7 @@ describe('host name lookups', () => {
   )
 
   scenario(
-    'work where no process can be started, without trying each time',
+    'work where no helper process can be started, without retrying the start each time',
     `
     process.execPath = '/nonexistent/node'
     replyWith(0)
@@ -107,7 +107,7 @@ describe('host name lookups', () => {
   )
 
   scenario(
-    'of one member do not keep joinCluster from asking another',
+    'for one member do not keep joinCluster from contacting another',
     `
     const { joinCluster } = await import('${SOURCE}index.js')
     const joining = joinCluster({ member: ['silent.test', '127.0.0.2'], memoryOnly: true, waitMs: 1 })

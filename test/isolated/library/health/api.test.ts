@@ -34,7 +34,7 @@ describe('the readiness check of a node', () => {
     ['a node that was removed', { nodes: [2], voters: [2] }, ['this node is not in the node list']],
   ]
   for (const [name, ring, reasons] of cases) {
-    it(`evaluates ${name}, without affecting liveness`, async () => {
+    it(`gives the right result for ${name}, without affecting liveness`, async () => {
       const { health } = node(ring)
       assert.deepEqual(await health.readiness(), { isOk: reasons.length === 0, reasons })
       assert.equal(health.liveness().isOk, true)
@@ -55,7 +55,7 @@ describe('the readiness check of a node', () => {
     assert.deepEqual((await health.readiness()).reasons, ['locks, queues: behind'])
   })
 
-  it('does not list the built-in services if all of them have the same reason', async () => {
+  it('summarises the built-in services in one line if all are unready for the same reason', async () => {
     const names = [...REPLICATED_SERVICES, 'replica:cart']
     const replicas = names.map(name => ({ name, isDurable: true, notReadyReason: 'behind' }))
     const { health } = node({}, replicas)

@@ -108,7 +108,7 @@ describe('the status server', () => {
     assert.doesNotMatch(text, /# EOF/)
   })
 
-  it('reports the time without a ring, and omits votes if none are counted', async () => {
+  it('reports how long a ring has been forming, and omits vote metrics without a quorum provider', async () => {
     const quorum = { hasProvider: false, quorate: true, expected: 0, highestExpected: 0, total: 0, needed: 0 }
     const forming = { members: [1, 2], lastingMs: 12_400, state: 'recovery', attempts: 2, grounds: [] } as const
     const port = await freePort()
@@ -179,7 +179,7 @@ describe('the status server', () => {
     failing.close()
   })
 
-  it('serves a page, and rejects unknown paths and methods', async () => {
+  it('serves the status page, and rejects unknown paths and methods', async () => {
     assert.match(await (await fetch(base)).text(), /^<!doctype html>/)
     assert.equal((await fetch(`${base}/nothing`)).status, 404)
     assert.equal((await fetch(base, { method: 'POST' })).status, 405)

@@ -152,7 +152,7 @@ describe('the restart logic of the process supervisor', () => {
     assert.equal(told(late.register(2)), 'warn quorum', 'it wants to be watched, and cannot be')
   })
 
-  it('starts monitoring on request in C mode, and delays that request until there is quorum', () => {
+  it('starts monitoring on request in sam.h mode, and delays that request until there is quorum', () => {
     const { recovery, first } = begun({ needsQuorum: true, watchesOnRequest: true })
     assert.equal(first, 'start 1')
     assert.equal(told(recovery.quorum(false, 1)), '')

@@ -146,7 +146,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('report timeout 3')
       .assertApplied(3, 'a b c '),
 
-  'so does a replica whose disk has failed': (code: ReplicaCode) =>
+  'a replica whose disk has failed asks for ordered reports': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('write 1')
       .give(3, 'disk error')
@@ -154,7 +154,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('report timeout 3')
       .assertApplied(3, 'a b c '),
 
-  'so does a replica whose own report the engine has ordered': (code: ReplicaCode) =>
+  'a replica whose own report the engine has ordered asks for ordered reports': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('write 1')
       .run('pause direct 3', 'pause disk 3', 'write 3')

@@ -52,7 +52,7 @@ describe('a client request above the size limit', () => {
     assert.match(JSON.stringify(decodeFrame(replies[0]!)), /"number":7,.*CS_ERR_TOO_BIG/)
   })
 
-  it('is a protocol error if no reply is possible', () => {
+  it('is a protocol error if it has no id to reply to', () => {
     for (const frame of [encodeCallMessage({ value }), encodeFrame({ kind: 'begin', service: 'x'.repeat(500) })])
       assert.throws(() => [...limitedTo(100).reader.take(frame)], /as its id|exceeds the limit/)
   })

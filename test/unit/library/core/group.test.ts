@@ -332,7 +332,7 @@ describe('sending to a CPG group with the option safe', () => {
     await Promise.all(sends)
   })
 
-  it('rejects with the nodes that may lack the message', async () => {
+  it('rejects with an error that lists the nodes that may lack the message', async () => {
     const { cpg, group, answer } = await careful()
     const sends = [group.send('a', { safe: true }), group.send('b', { safe: true })]
     const rejected = Promise.all([

@@ -167,7 +167,7 @@ describe('network clients after a rolling restart of the servers', () => {
     assert.ok(site.counts(['127.0.0.4'])[0]! >= 3)
   })
 
-  it('stay on their server while they are not allowed to move', async () => {
+  it('stay on their server while rebalancing is not allowed', async () => {
     const site = new Site()
     site.mayMove = false
     await site.start(9)

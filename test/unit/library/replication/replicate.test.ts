@@ -170,10 +170,10 @@ describe('a replica created with replicate()', () => {
   })
 
   for (const [nodeId, where] of [
-    [1, 'before'],
-    [3, 'behind'],
+    [1, 'lower'],
+    [3, 'higher'],
   ] as const)
-    it(`ignores a non-replica that joined the group before the first replica, on a node ${where} it`, async () => {
+    it(`ignores a non-replica that joined the group before the first replica, on a node with a ${where} id`, async () => {
       const { cpg, nodes } = clusters(3)
       const lines: string[] = []
       nodes[1]!.cluster.context.logger = ({ level, message }) => lines.push(`${level} ${message}`)

@@ -59,7 +59,7 @@ it("knet packet encryption produces the same packets with the host's OpenSSL as 
 })
 
 for (const direct of [true, false]) {
-  describe(direct ? 'packet security by OpenSSL' : 'packet security by node:crypto', () => {
+  describe(direct ? 'knet packet encryption with OpenSSL' : 'knet packet encryption with node:crypto', () => {
     for (const { name, packets, ...algorithms } of sealedCaptures()) {
       it(`decrypts packets of the C engine, and encrypts them again to the same bytes: ${name}`, () => {
         const security = create({ ...algorithms, direct })

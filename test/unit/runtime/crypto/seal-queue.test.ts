@@ -112,7 +112,7 @@ describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
     assert.deepEqual([traffic.received, traffic.sealedHere], [BATCHES + 1, BATCHES + 1])
   })
 
-  it('keeps the result of one thread while a late one writes to the same slot', () => {
+  it("keeps one thread's result when a late thread writes to the same slot", () => {
     const { memory, traffic, queue } = scripted()
     traffic.send(queue, 1, BATCH_BYTES)
     const stalled = memory.claim()!

@@ -42,7 +42,7 @@ it("corosync 1.x packet encryption can call the host's OpenSSL directly on this 
 })
 
 for (const direct of [true, false]) {
-  describe(direct ? 'security of 1.x by OpenSSL' : 'security of 1.x by node:crypto', () => {
+  describe(direct ? 'corosync 1.x encryption with OpenSSL' : 'corosync 1.x encryption with node:crypto', () => {
     for (const { name, ...expected } of CAPTURES) {
       it(`decrypts all packets of real daemons, and encrypts them again to the same bytes: ${name}`, () => {
         const security = create({ direct })

@@ -35,7 +35,7 @@ const COMBINATIONS = [
 ]
 
 for (const direct of [true, false]) {
-  describe(direct ? 'security of 2.x by OpenSSL' : 'security of 2.x by node:crypto', () => {
+  describe(direct ? 'corosync 2.x encryption with OpenSSL' : 'corosync 2.x encryption with node:crypto', () => {
     for (const { name, cipher, hash, packets } of CAPTURES) {
       it(`decrypts all packets of real daemons, and encrypts them again to the same bytes: ${name}`, () => {
         const security = create({ cipher, hash, direct })

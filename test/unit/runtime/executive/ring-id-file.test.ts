@@ -38,8 +38,8 @@ describe('the ring-id file', () => {
 
   for (const [what, content] of [
     ['empty', ''],
-    ['short', '15000000000000'],
-    ['beyond what can be counted', 'ffffffffffffffff'],
+    ['truncated', '15000000000000'],
+    ['out of range', 'ffffffffffffffff'],
   ] as const) {
     it(`is read as 0 and repaired if it is ${what}`, () => {
       const path = join(folder, 'ringid_1')

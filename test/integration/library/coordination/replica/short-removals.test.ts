@@ -115,7 +115,7 @@ describe('an unused coordination service after the removal of a slow node', () =
 })
 
 describe('an unused coordination service without totem.remove_slow_nodes', () => {
-  it('delays its election only in a ring that has lost no node', () => {
+  it('delays its election only if the ring change has removed no node', () => {
     const fixture = new Fixture('maps', { removesSlowNodes: false, kind: 'embedded', isDurable: true })
     return fixture.play(async () => {
       await Promise.all(fixture.hosts.map(host => fixture.on(host, holdServicesOnVoter)))

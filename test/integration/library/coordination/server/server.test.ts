@@ -126,7 +126,7 @@ describe('the coordination server', { timeout: 280_000 }, () => {
     await run(a.close())
   })
 
-  it('is replaced in time for a client that retries as soon as it has lost its lock', async t => {
+  it('is replaced by a new server in time for a client that retries as soon as it has lost its lock', async t => {
     const { hosts, options, pathOf, program, run } = await threeHosts(t)
     const a = program(1)
     const held = await run(a.lock('printer'))
@@ -176,7 +176,7 @@ describe('the coordination server', { timeout: 280_000 }, () => {
     assert.ok(statSync(pathOf(4)).isSocket())
   })
 
-  it('does not replace a server that is too busy to respond', async t => {
+  it('does not take over the socket of a server that is too busy to respond', async t => {
     const { options, pathOf, run } = await threeHosts(t)
     const busy = createServer(socket => socket.destroy())
     await run(new Promise<void>(resolve => busy.listen({ path: pathOf(4), backlog: 1 }, resolve)))
@@ -299,7 +299,7 @@ describe('the coordination server', { timeout: 280_000 }, () => {
     await run(b.close())
   })
 
-  it('releases the locks of a client that retried immediately after a refusal', async t => {
+  it('releases the locks of a client that had reconnected immediately after a refusal', async t => {
     const { options, pathOf, program, run } = await threeHosts(t)
     let isReady = false
     const { calls: _, ...older } = options[0]!

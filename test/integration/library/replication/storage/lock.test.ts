@@ -131,7 +131,7 @@ describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
     assert.deepEqual([await files.reclaim(), await hasListener(files.path, disk)], [true, true])
   })
 
-  it('is not taken from a holder that cannot be probed', async t => {
+  it('is not taken from a holder whose liveness cannot be checked', async t => {
     const path = newPath()
     assert.equal(await resultOf(start(t, [BUNDLED, 'now', path])), 'true')
     t.mock.method(net, 'connect', () => new net.Socket().destroy(systemError('EACCES')))

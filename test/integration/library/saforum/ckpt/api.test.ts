@@ -230,7 +230,7 @@ describe('SA Forum checkpoints', { concurrency: true }, () => {
     for (let n = 0; n < 5; n++) assert.deepEqual(await sectionsOf(service, checkpoint), ['a', 'b'])
   })
 
-  it('write a vector atomically (CKPT-6)', async () => {
+  it('write an I/O vector atomically (CKPT-6)', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     for (const id of ['a', 'b']) await service.create(checkpoint, id, 'old')
@@ -406,7 +406,7 @@ async function sectionsOf(
 }
 
 describe('checkpoint sections', () => {
-  it('are filtered by expiration time, and skipped if they are deleted during the iteration', async () => {
+  it('can be iterated by expiration time, and are skipped if they are deleted meanwhile', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     const [soon, later] = [inMs(1_000_000), inMs(2_000_000)]
@@ -441,7 +441,7 @@ describe('checkpoint sections', () => {
     assert.equal(await service.rc(next), ais.SA_AIS_ERR_BAD_HANDLE)
   })
 
-  it('are read from an offset, and get ids if they have none', async () => {
+  it('can be read from an offset, and get generated ids if none is given', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     const attributes = { sectionId: SA_CKPT_GENERATED_SECTION_ID, expirationTime: ais.SA_TIME_END }
@@ -495,7 +495,7 @@ describe('checkpoint sections', () => {
     assert.equal(await service.rc(saCkptSectionOverwrite(checkpoint, id, buffer, 7)), ais.SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('are checked for size before they are looked up', async () => {
+  it('have the size of a request checked before they are looked up', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     const overwrite = (size: number) =>

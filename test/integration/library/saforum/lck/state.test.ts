@@ -160,7 +160,7 @@ describe('a deadlock among SA Forum locks', () => {
     assert.equal(locks.lock(3, opens[2]![0]!, 2), 'waiting')
   })
 
-  it('is detected between two readers that upgrade, even with waiter callbacks', () => {
+  it('is detected when two readers both upgrade to exclusive, even with waiter callbacks', () => {
     const locks = new Locks()
     const [a, b] = [1, 2].map(node => locks.open(node, 'r', { hasCallback: true })) as [number, number]
     locks.lock(1, a, 1)
@@ -169,7 +169,7 @@ describe('a deadlock among SA Forum locks', () => {
     assert.equal(locks.lock(1, a, 2, EX), 'deadlock')
   })
 
-  it('of a client with itself is reported only if it has no waiter callback', () => {
+  it('is reported for a client that waits for itself only if it has no waiter callback', () => {
     for (const hasCallback of [false, true]) {
       const locks = new Locks()
       const [a, b] = [locks.open(1, 'r', { hasCallback }), locks.open(1, 'r', { hasCallback })]

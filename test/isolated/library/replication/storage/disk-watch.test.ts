@@ -74,7 +74,7 @@ describe('a state directory on a failing disk', () => {
     assert.deepEqual(reports, [true, false])
   })
 
-  it('closes, but keeps its lock while a write may still complete', async t => {
+  it('can be closed, but keeps its lock while a write may still complete', async t => {
     const { pass, start } = setUp(t)
     const { directory } = (await start()).append('a')
     const { mock } = t.mock.method(directory.watch.files, 'unlock')
@@ -92,7 +92,7 @@ describe('a state directory on a failing disk', () => {
     await Promise.all([opening, pass(10_000, 0)])
   })
 
-  it('stops opening when the node closes', async t => {
+  it('aborts its opening when the node closes', async t => {
     const { files, options, pass } = setUp(t)
     const opening = open(files.mount(), { ...options, isCancelled: () => true })
     await Promise.all([assert.rejects(opening, /the disk hangs/), pass(5000, HUNG)])

@@ -52,7 +52,7 @@ describe('an AMF component that uses the C-style SA Forum API', { timeout: 240_0
     stage = undefined
   })
 
-  it('finds its name and variables, and registers only with its own name (AMF-4)', async () => {
+  it('gets its name and environment variables, and can register only under its own name (AMF-4)', async () => {
     const stage = start(1)
     await stage.until(/u1 pm/)
     const lines = stage.lines.filter(line => !/u1 (set|response)/.test(line))

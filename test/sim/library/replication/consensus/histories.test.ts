@@ -12,7 +12,7 @@ const DELIVERIES = {
 const NEEDS_SAFE_DELIVERY = 'messages behind a gap'
 
 for (const [words, delivery] of Object.entries(DELIVERIES)) {
-  describe(`acknowledged commands survive random failures with ${words}`, () => {
+  describe(`with ${words}, replicas keep acknowledged commands in this fault history`, () => {
     for (const [name, play] of Object.entries(REPLICA_HISTORIES)) {
       if (delivery === 'agreed' && name === NEEDS_SAFE_DELIVERY) continue
       it(name, () => {

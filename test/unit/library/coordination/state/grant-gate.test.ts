@@ -36,7 +36,7 @@ class Locks extends ServedMachine<LockTable> {
 }
 
 describe('fencing tokens with a reserved ceiling', () => {
-  it('follow the clock, and rise by one when it jumps back', () => {
+  it('follow the clock, and increase by one when the clock jumps back', () => {
     const locks = new Locks()
     locks.open(NOW)
     assert.deepEqual([locks.acquire('a', NOW + 5), locks.acquire('b', NOW - HOUR)], [NOW + 5, NOW + 6])

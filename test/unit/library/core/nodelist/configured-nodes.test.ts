@@ -16,7 +16,7 @@ function clusterWith(map?: ListedNodesMap): Cluster {
 const turn = () => new Promise(resolve => setImmediate(resolve))
 
 describe('the configured nodes', () => {
-  it('hold a replica of the coordination services unless the file disables it', async () => {
+  it('each hold a replica of the coordination services, unless the configuration disables that', async () => {
     const nodes = await ConfiguredNodes.of(
       clusterWith(new ListedNodesMap({ 1: undefined, 2: 'yes', 3: 'no', 10: 'no' })),
     )

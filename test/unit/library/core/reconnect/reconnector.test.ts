@@ -107,7 +107,7 @@ describe('reconnection after the loss of the daemon', () => {
     assert.deepEqual([seen.slice(3), resumed, daemon.attempts.length], [['absent failed', 'reconnect good'], 1, 1])
   })
 
-  it('repeats the handshake if another connection is lost meanwhile', async () => {
+  it('repeats the handshake if the connection is lost again while it resubscribes', async () => {
     const { reconnector, daemon, seen, subscribe, advance } = setUp()
     daemon.isRunning = true
     reconnector.lost(LOST)
@@ -145,7 +145,7 @@ describe('the option reconnect', () => {
     }
   })
 
-  it('is suggested for a misspelt name', async () => {
+  it('is suggested when its name is misspelt', async () => {
     for (const name of ['reconect', 'reConnect', 'autoReconnect']) {
       await assert.rejects(connect({ prefix, strict: true, [name]: true }), /(mean|option is) 'reconnect'/)
     }

@@ -73,7 +73,7 @@ describe('a consensus replica', () => {
     assert.equal(core.pending.count, 0)
   })
 
-  it('waits when the last member of its group leaves before a term opens', () => {
+  it('keeps waiting if its group becomes empty before a term starts', () => {
     const { core } = new ReplicaStage(3, 3, false).program(1)
     core.ringChanged({ nodeId: 1, seq: 100 }, [1, 2, 3])
     core.membershipChanged([])

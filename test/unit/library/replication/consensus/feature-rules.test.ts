@@ -21,7 +21,7 @@ const sources = readdirSync(SRC, { recursive: true, encoding: 'utf8' })
   .map(name => ({ name, text: readFileSync(new URL(name, SRC), 'utf8') }))
 
 describe('the rules that depend on the feature level', () => {
-  it('are unchanged at the released levels', () => {
+  it('are unchanged for the levels that have been released', () => {
     const counts = [0, 1, 4, 5, 6].map(level => RULES.filter(rule => hasRule(level, rule)).length)
     assert.deepEqual(counts, [0, 0, 18, 45, 60])
   })

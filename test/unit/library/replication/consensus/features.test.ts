@@ -45,7 +45,7 @@ describe('a stored log that spans three feature levels', () => {
       assert.deepEqual(replayedLevels(inImage), [1, 4, 4, 5, 5])
   })
 
-  it('is refused at a level that no release has had', () => {
+  it('is refused if it has a level that only development builds used', () => {
     assert.throws(() => replayedLevels(0, 3), /of a development build/)
   })
 })

@@ -46,7 +46,7 @@ describe('the replicated log', () => {
     assert.equal(log.lastNumber({ ...FROM, incarnation: 2 }), 1)
   })
 
-  it('changes its voters in two entries, one node at a time', () => {
+  it('records a voter change in two entries, one node at a time', () => {
     const log = newLog()
     assert.equal(log.append(entry(EntryKind.VOTERS, 0)), false, 'nothing is announced')
     assert.equal(log.append(entry(EntryKind.ANNOUNCE, 0, [1])), false, 'two nodes less')

@@ -116,7 +116,7 @@ describe('a linearizable read', () => {
   })
 
   for (const source of ['reader', 'writer'] as const) {
-    it(`waits for an earlier command of the ${source}`, () => {
+    it(`waits for an earlier command from the ${source} replica`, () => {
       const { ring, write, seen, read, ...cores } = durableRing()
       cores[source].submit(new Uint8Array(1), () => {}, assert.ifError)
       if (source === 'writer') ring.run()
@@ -140,7 +140,7 @@ describe('a linearizable read', () => {
     assert.deepEqual(seen, [0])
   })
 
-  it('does not see a later command of the reader, even across a ring change', () => {
+  it('does not see a command that the reading replica submits later, even across a ring change', () => {
     const { ring, write, reader, seen, read } = durableRing()
     read()
     reader.submit(new Uint8Array(1), () => {}, assert.ifError)

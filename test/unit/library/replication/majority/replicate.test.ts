@@ -139,7 +139,7 @@ describe("a replica with quorum 'majority'", () => {
     assert.equal(await settled(cpg, waiting), 2)
   })
 
-  it('applies a command at most once, and reports its outcome in the error', async () => {
+  it('applies a command at most once, and its error says whether the command was applied', async () => {
     const [cpg, all] = await writers({ quorumTimeoutMs: 20 })
     const [a, b] = all as [Writer, Writer]
     const lost = a.replica.submit('x')

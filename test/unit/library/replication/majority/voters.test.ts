@@ -57,7 +57,7 @@ describe('the voters of a replica group', () => {
     assert.equal(await site.does(one.submit('b')), 2)
   })
 
-  it('count until they are removed, even when no longer configured', async () => {
+  it('count towards the majority until they are removed, even when no longer configured', async () => {
     const site = new ReplicaSite()
     await site.startAll([1, 2, 3])
     await site.stop(2)

@@ -71,10 +71,10 @@ function breakRing(stage: UpgradeStage, without: readonly number[], reached: rea
 
 describe('a rolling upgrade from optimistic to consensus replicas', () => {
   const CASES: Readonly<Record<string, UpgradeOptions>> = {
-    'lose no acknowledged command and apply none twice if no node fails': { nodes: 3, isRough: false },
-    'lose no committed command when rings break and programs end': { nodes: 3, isRough: true },
-    'do so with five nodes': { nodes: 5, isRough: true },
-    'do so with C daemons': { nodes: 3, isRough: true, agreed: 3 },
+    'loses no acknowledged command and applies none twice if no node fails': { nodes: 3, isRough: false },
+    'loses no committed command when rings break and processes exit': { nodes: 3, isRough: true },
+    'loses no committed command under faults with five nodes': { nodes: 5, isRough: true },
+    'loses no committed command under faults with C daemons': { nodes: 3, isRough: true, agreed: 3 },
   }
   for (const [what, options] of Object.entries(CASES)) {
     it(what, () => {

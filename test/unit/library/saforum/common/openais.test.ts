@@ -64,7 +64,7 @@ describe('the SA Forum services while an openais node in the ring runs one of th
     assert.equal((await run(first.lock())).lockStatus, sa.SA_LCK_LOCK_GRANTED)
   })
 
-  it('refuse to publish an event', async t => {
+  it('refuse to publish an event if openais runs the event service', async t => {
     await (await start(t)).publish('4:evt')
     assert.equal((await sa.saEvtEventPublish(0n)).rc, SA_AIS_ERR_TRY_AGAIN)
   })

@@ -241,7 +241,7 @@ describe('SA Forum message queues', () => {
     assert.equal((await msg.saMsgSelectionObjectGet(a.handle)).selectionObject!.pending, false)
   })
 
-  it('deliver the specified size of a buffer, with all message fields (spec: ais 6.1)', async () => {
+  it('deliver only the specified number of bytes of a buffer, with all message fields (spec: ais 6.1)', async () => {
     const { a, b, run } = await start()
     const queue = await a.open('queue')
     const sent = { ...message('12345', 2), senderName: 'b' }

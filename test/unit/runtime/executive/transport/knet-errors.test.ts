@@ -32,11 +32,11 @@ function told(t: TestContext, errno: number, mtu: number, fromTarget: boolean): 
 
 describe('an ICMP error in response to a knet datagram', { skip: unless('binding') }, () => {
   for (const [what, errno, mtu, fromTarget, expected] of [
-    ['nobody listens', Errno.ECONNREFUSED, 0, true, ['path 0 unreachable']],
+    ['the port is closed', Errno.ECONNREFUSED, 0, true, ['path 0 unreachable']],
     ['a router refuses', Errno.ECONNREFUSED, 0, false, ['path 0 no-route']],
     ['no route', Errno.EHOSTUNREACH, 0, false, ['path 0 no-route']],
-    ['too large, and what would pass', Errno.EMSGSIZE, 1300, false, ['path 0 carries 1300']],
-    ['too large, and no more', Errno.EMSGSIZE, 0, false, []],
+    ['too large, with the path MTU', Errno.EMSGSIZE, 1300, false, ['path 0 carries 1300']],
+    ['too large, without an MTU', Errno.EMSGSIZE, 0, false, []],
   ] as const) {
     it(`is passed to the knet endpoint with the right meaning: ${what}`, t => {
       assert.deepEqual(told(t, errno, mtu, fromTarget), expected)

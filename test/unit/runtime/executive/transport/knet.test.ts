@@ -349,10 +349,10 @@ describe('knet input that is held back during a key change', { skip: unless('bin
 
 describe('a change of the knet encryption keys', { skip: unless('binding') }, () => {
   for (const [name, crypto] of [
-    ['others', { ...CRYPTO, key: new Uint8Array(128).fill(9) }],
-    ['none', undefined],
+    ['to other keys', { ...CRYPTO, key: new Uint8Array(128).fill(9) }],
+    ['to no encryption', undefined],
   ] as const) {
-    it(`to ${name} works on a node that loads them after its peer has discarded the old ones`, async () => {
+    it(`works on a node that loads the change after its peer has discarded the old keys: ${name}`, async () => {
       const all = await fixture(2, 1, { crypto: CRYPTO })
       all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
       const [first, second] = [all.transport(0), all.transport(1)]

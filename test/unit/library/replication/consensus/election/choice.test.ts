@@ -152,7 +152,7 @@ describe('the choice of a log in an election', () => {
     assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [4, 8] }, 3: changing }), 'waits for witness ')
   })
 
-  it('checks each term that only witnesses know, in turn', () => {
+  it('checks every term that only witnesses know for possible commits, and not just the latest', () => {
     const voters = [1, 2, 3, 4, 5]
     const row = (seq: number, isWitness = false) => ({ log: [seq, seq] as const, voters, isWitness })
     // 4 has nothing of the last term, but may have committed something with 1 and 5 in the one before.
