@@ -30,13 +30,13 @@ beforeEach(() => {
   Object.assign(host, { memory: 40, load: 1.25, ns: 0n })
 })
 
-describe('the resource monitor', () => {
+describe('the system resource monitor', () => {
   const values = (name: string) =>
     map
       .keys(`resources.system.${name}.`)
       .map(key => `${key.split('.')[3]} ${map.get(key)?.type} ${map.get(key)?.value}`)
 
-  it('is idle without a limit', () => {
+  it('takes no samples if no limit is configured', () => {
     const mon = new MonService({ map, log, readings })
     assert.deepEqual(values('memory_used'), [
       'current i32 0',
@@ -76,7 +76,7 @@ describe('the resource monitor', () => {
     assert.deepEqual(logged, ['info MON Fsm:memory_used event "config_changed", state "stopped" --> "running"'])
   })
 
-  it('rejects a long invalid limit quickly', () => {
+  it('rejects a very long invalid limit without using much CPU time', () => {
     const mon = new MonService({ map, log, readings })
     const before = process.cpuUsage()
     map.set('resources.system.load_15min.max', str(`${'1'.repeat(16_383)}x`))
@@ -102,7 +102,7 @@ describe('the resource monitor', () => {
     assert.equal(mon.nextDeadline(), 1100)
   })
 
-  it('fails above the limit, and stays failed until the limit is set again', () => {
+  it('reports a failure above the limit, and keeps reporting it until the limit is set again', () => {
     const mon = new MonService({ map, log, readings })
     map.set('resources.system.load_15min.max', str('2'))
     host.load = 2
@@ -143,7 +143,7 @@ describe('the resource monitor', () => {
     }
   })
 
-  it('is idle if no reading is available', () => {
+  it('stays stopped if the host provides no reading', () => {
     const mon = new MonService({ map, log })
     map.set('resources.system.load_15min.max', str('5'))
     assert.equal(mon.nextDeadline(), Number.POSITIVE_INFINITY)
@@ -151,7 +151,7 @@ describe('the resource monitor', () => {
   })
 })
 
-describe('the watchdog', () => {
+describe('the watchdog service', () => {
   const PREFIX = 'resources.process.p1.'
   const resource = (recovery?: string) => {
     if (recovery !== undefined) map.set(`${PREFIX}recovery`, str(recovery))

@@ -148,7 +148,7 @@ class Forger {
   }
 }
 
-describe('random forgeries', () => {
+describe('randomly forged Totem messages', () => {
   it('do not prevent the members from forming a ring and exchanging messages', () => {
     let lateRuns = 0
     for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {

@@ -5,8 +5,8 @@ import { KeptEvents } from '../../../../src/engine/services/cpg/kept-events.js'
 import type { CpgListener } from '../../../../src/engine/services/cpg/types.js'
 import { Prng } from '../../../../src/sim/prng.js'
 
-describe('events that wait', () => {
-  it('come out in their order, with their bytes', () => {
+describe('the buffer of CPG events that await safe delivery', () => {
+  it('returns the events in order, with their payloads intact', () => {
     const random = new Prng(1, 'kept')
     const kept = new KeptEvents()
     const told: string[] = []

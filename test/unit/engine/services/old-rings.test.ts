@@ -50,13 +50,13 @@ const SYNCHRONISATIONS = [
   ['legacy24-udp-plain-3n', '2.4', undefined, 10],
 ] as const
 
-describe('a synchronisation of two nodes', () => {
+describe('service synchronisation between two nodes on a 1.4 or 2.4 ring', () => {
   for (const [capture, generation, compatibility, length] of SYNCHRONISATIONS) {
     const ids = NODES[generation].slice(0, 2)
     const [captured] = oldRings(capture, generation)
     const packets = captured!.packets
 
-    it(`has the messages of ${capture}`, () => {
+    it(`sends the same messages as the C nodes in capture ${capture}`, () => {
       const made = cluster(generation, ids, compatibility)
       const ring = made.form(ids)
       made.run(ring)
@@ -65,7 +65,7 @@ describe('a synchronisation of two nodes', () => {
     })
 
     for (const own of ids) {
-      it(`completes with the other node of ${capture}, seen by node ${ids.indexOf(own) + 1}`, () => {
+      it(`completes against the peer recorded in ${capture}, when run as node ${ids.indexOf(own) + 1}`, () => {
         const made = cluster(generation, [own], compatibility)
         const [rep, seq] = captured!.id.split('.').map(Number)
         assert.equal(rep, ids[0])
@@ -83,7 +83,7 @@ describe('a synchronisation of two nodes', () => {
   }
 })
 
-describe('nodes with different compatibility', () => {
+describe('two 1.4 nodes with different compatibility settings', () => {
   const [captured] = oldRings('legacy14-compat-mixed-2n', '1.4')
   const ids = NODES['1.4'].slice(0, 2)
 
@@ -91,7 +91,7 @@ describe('nodes with different compatibility', () => {
     [0, 'none', 'whitetank'],
     [1, 'whitetank', 'none'],
   ] as const) {
-    it(`stay without services, and the one with ${own} says why`, () => {
+    it(`never finish synchronising, and the node set to ${own} logs the reason`, () => {
       const id = ids[index]!
       const made = cluster('1.4', [id], own)
       const ring = made.form(ids, Number(captured!.id.split('.')[1]))
@@ -110,14 +110,14 @@ describe('nodes with different compatibility', () => {
   }
 })
 
-describe('dynamic linear voting (legacy14-ykd-3n)', () => {
+describe('dynamic linear voting on a 1.4 ring', () => {
   /** Messages of its group, with their origins. */
   const voting = (packets: readonly Packet[]) =>
     messagesOf(packets)
       .filter(({ group }) => group === GroupBits.ykd)
       .map(({ origin, bytes }) => ({ origin, message: readYkdMessage(bytes, 0, bytes.length, true) }))
 
-  it('says the same and finds the same primary memberships as the recorded nodes', () => {
+  it('sends the same messages and finds the same primary components as the recorded C nodes', () => {
     const made = new FakeCluster()
     const nodes = NODES['1.4'].map(id => {
       const map = new LiveMap()
@@ -154,8 +154,8 @@ describe('dynamic linear voting (legacy14-ykd-3n)', () => {
   })
 })
 
-describe('broken messages on a ring of 1.4', () => {
-  it('of every length and with every byte wrong throw nothing, and the next ring is synchronised', () => {
+describe('truncated or corrupted service messages on a 1.4 ring', () => {
+  it('throw no exception, and do not prevent the next ring from synchronising', () => {
     const [one, two] = NODES['1.4'] as [number, number]
     const made = new FakeCluster()
     const map = new LiveMap()

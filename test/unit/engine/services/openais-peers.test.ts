@@ -57,14 +57,14 @@ function met(kind: Kind, store?: OpenaisStore): [MixedRing, ServiceNode] {
 
 const listOf = (node: ServiceNode): string | undefined => node.map.getString(OPENAIS_NODES_KEY)
 
-describe('a member with services of openais', () => {
+describe('a peer that runs openais services', () => {
   for (const [kind, list] of [
     ['plain', 'none'],
     ['0.80', ALL],
     ['lck', `${OLD}:ckpt,lck`],
     ['evt', `${OLD}:ckpt,evt`],
   ] as const) {
-    it(`is listed until it returns without them: ${kind}`, () => {
+    it(`stays on the list of openais peers until it rejoins without those services: ${kind}`, () => {
       const [ring, node] = met(kind)
       assert.equal(node.layer.sync.running, false)
       assert.equal(listOf(node), list)
@@ -76,7 +76,7 @@ describe('a member with services of openais', () => {
     })
   }
 
-  it('stays listed while its checkpoint service may be silent', () => {
+  it('stays on the list of openais peers while its checkpoint service may merely be silent', () => {
     const [ring, node] = met('ckpt')
     ring.meet('plain')
     assert.equal(listOf(node), `${OLD}:ckpt`)
@@ -85,7 +85,7 @@ describe('a member with services of openais', () => {
     assert.equal(listOf(node), 'none')
   })
 
-  it('is known to nodes that never met it, and one command clears all of them', () => {
+  it('is known to nodes that join later, and one command makes all nodes forget it', () => {
     const [ring, node] = met('0.80')
     const late = ring.start(B)
     ring.join(A, B)
@@ -94,7 +94,7 @@ describe('a member with services of openais', () => {
     assert.deepEqual([node, late].map(listOf), ['none', 'none'])
   })
 
-  it('cannot be forgotten while it is a member', () => {
+  it('cannot be removed from the list of openais peers while it is a ring member', () => {
     const [ring, node] = met('0.80')
     ring.forget(node, OLD)
     ring.forget(node, 7)
@@ -102,7 +102,7 @@ describe('a member with services of openais', () => {
     assert.match(node.logged.join('\n'), /Cannot forget node.*\n.*needs a node id/)
   })
 
-  it('is remembered after a restart, even if the file is damaged', () => {
+  it('is remembered after a restart, even if the file that records it is damaged', () => {
     const written: string[] = []
     const store: OpenaisStore = { read: () => written.at(-1), write: text => written.push(text) }
     const [ring] = met('0.80', store)
@@ -119,7 +119,7 @@ describe('a member with services of openais', () => {
   })
 })
 
-describe('a stalled synchronisation', () => {
+describe('a stalled service synchronisation', () => {
   it('logs the node that it waits for, once a minute', () => {
     const [ring, node] = met('no evt stub')
     for (const now of [0, 9000, 10_000, 20_000]) node.layer.sync.tokenReceived(now)

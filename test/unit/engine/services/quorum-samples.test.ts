@@ -112,14 +112,18 @@ function play(service: 'quorum' | 'votequorum', section: string, node = 1): numb
   return theirs.length
 }
 
-describe('recorded programs', () => {
-  it('of quorum, model 0', () => assert.equal(play('quorum', 'quorum model 0'), 8))
-  it('of quorum, model 1', () => assert.equal(play('quorum', 'quorum model 1'), 4))
-  it('of votequorum', () => assert.ok(play('votequorum', 'votequorum: getinfo') > 15))
-  it('of votequorum, with a quorum device', () => assert.ok(play('votequorum', 'votequorum qdevice') > 12))
+describe('replayed requests of C clients', () => {
+  it('get the recorded replies from the quorum service, with API model 0', () =>
+    assert.equal(play('quorum', 'quorum model 0'), 8))
+  it('get the recorded replies from the quorum service, with API model 1', () =>
+    assert.equal(play('quorum', 'quorum model 1'), 4))
+  it('get the recorded replies from the votequorum service', () =>
+    assert.ok(play('votequorum', 'votequorum: getinfo') > 15))
+  it('get the recorded replies from the votequorum service, with a quorum device', () =>
+    assert.ok(play('votequorum', 'votequorum qdevice') > 12))
 })
 
-describe('a program of quorum', () => {
+describe('a client of the quorum service', () => {
   const value = (request: number, number: number) => {
     const bytes = new Uint8Array(24)
     const view = new DataView(bytes.buffer)
@@ -130,7 +134,7 @@ describe('a program of quorum', () => {
   }
   const error = (client: LibraryClient) => errorOf(new DataView(client.answers.at(-1)!.buffer))
 
-  it('without a provider is always quorate, on no ring and with nobody; nodes come and go all the same', () => {
+  it('is always quorate without a quorum provider, but still gets node list notifications', () => {
     const world = new World(false)
     const client = world.program('quorum')
     client.send(value(4, 1))
@@ -149,7 +153,7 @@ describe('a program of quorum', () => {
     assert.equal(events[0]?.getUint32(56, true), 1)
   })
 
-  it('that asks for a model that nobody has keeps the one it has', () => {
+  it('keeps its current API model if it requests an unknown model', () => {
     const client = new World().program('quorum')
     for (const model of [2, 0xffffffff]) {
       client.send(value(4, model))
@@ -162,7 +166,7 @@ describe('a program of quorum', () => {
     )
   })
 
-  it('is told of changes only, if that is what it wants, and not after it has gone', () => {
+  it('can track changes only, and gets no notification after it disconnects', () => {
     const world = new World()
     const client = world.program('quorum')
     client.send(value(1, 4))

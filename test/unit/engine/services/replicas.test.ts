@@ -264,8 +264,8 @@ const STRADDLING: [number[], Action[]] = [
   ],
 ]
 
-describe('nodes driven at random through joins, messages, splits and merges', () => {
-  it('have equal members, and tell them the same in the same order', () => {
+describe('CPG under random joins, messages, partitions and merges', () => {
+  it('has the same group members on all nodes, and delivers the same events in the same order', () => {
     const bigEndian = fc.constantFrom<number[]>([], [], [2], [1, 3])
     fc.assert(
       fc.property(bigEndian, fc.array(action, { minLength: 10, maxLength: 60 }), (big, actions) => {

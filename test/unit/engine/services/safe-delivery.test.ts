@@ -38,8 +38,8 @@ class World {
   }
 }
 
-describe('a connection with safe delivery', () => {
-  it('gets a receipt as soon as it has the events before, if it has asked for that', () => {
+describe('a CPG connection with safe delivery', () => {
+  it('gets a storage receipt as soon as all earlier events are safe, if it requested early receipts', () => {
     const world = new World()
     const [early, plain] = [world.client(1, true, true), world.client(2)]
     world.safe()
@@ -86,7 +86,7 @@ describe('a connection with safe delivery', () => {
     assert.deepEqual([early.look().length, layer.awaitsSafe()], [1, false])
   })
 
-  it('gets each event when every node has it, in the order of the others', () => {
+  it('gets each event once every node has it, in the same order as other connections', () => {
     const world = new World()
     const careful = world.client(1)
     const agreed = world.client(2, false)
@@ -110,7 +110,7 @@ describe('a connection with safe delivery', () => {
     assert.deepEqual(careful.look(), ['2:20 says b', 'g [1:10] -2:20:2'])
   })
 
-  it('gets what waits when the ring ends, and hears that others may lack it', () => {
+  it('gets its pending events when the ring changes, with a notice that other nodes may lack them', () => {
     const world = new World()
     const careful = world.client(1)
     const other = world.client(2, false)
@@ -129,7 +129,7 @@ describe('a connection with safe delivery', () => {
     assert.deepEqual(careful.look(), ['2:20 says b'])
   })
 
-  it('hears of each ring that ends before the nodes are at the same place', () => {
+  it('is notified of each ring that ends before synchronisation has completed', () => {
     const world = new World()
     const careful = world.client(1)
     world.safe()
@@ -141,7 +141,7 @@ describe('a connection with safe delivery', () => {
     assert.deepEqual(careful.look(), ['uncertain [1,2]', 'uncertain [1]', ring])
   })
 
-  it('gets its own leave last', () => {
+  it('gets its own leave event after all earlier messages', () => {
     const world = new World()
     const careful = world.client(1)
     world.safe()
@@ -153,7 +153,7 @@ describe('a connection with safe delivery', () => {
     assert.deepEqual(careful.look(), ['1:10 says a', 'g [] -1:10:2'])
   })
 
-  it('gets the rest when its node stops', () => {
+  it('gets its pending events when its node shuts down', () => {
     const world = new World()
     const careful = world.client(1)
     world.safe()

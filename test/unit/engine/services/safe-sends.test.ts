@@ -47,8 +47,8 @@ class World {
   }
 }
 
-describe('a multicast whose sender wants to know', () => {
-  it('is answered when every node has it, in the order of sending', () => {
+describe('a CPG multicast with delivery confirmation', () => {
+  it('is confirmed in send order, once every node has it', () => {
     const world = new World()
     const other = world.client(11)
     const { layer, queue } = world.nodes[0]!
@@ -75,7 +75,7 @@ describe('a multicast whose sender wants to know', () => {
     )
   })
 
-  it('is answered beside safe delivery', () => {
+  it('is also confirmed on a connection that uses safe delivery', () => {
     const world = new World()
     world.sender.connection.deliverSafely()
     world.sender.mcast('a', true)
@@ -87,7 +87,7 @@ describe('a multicast whose sender wants to know', () => {
     assert.deepEqual(world.answers(), ['1 safe', '1 safe'])
   })
 
-  it('is everywhere when all nodes come along to the next ring, as soon as that works', () => {
+  it('is confirmed once all members have moved to the next ring and synchronised', () => {
     const world = new World()
     world.sender.mcast('a', true)
     world.run()
@@ -98,7 +98,7 @@ describe('a multicast whose sender wants to know', () => {
     assert.deepEqual(world.answers(), ['1 safe'])
   })
 
-  it('is unknown at the nodes that do not come along', () => {
+  it('is reported as unconfirmed for the nodes that are missing from the next ring', () => {
     const world = new World()
     world.sender.mcast('a', true)
     world.run()
@@ -113,7 +113,7 @@ describe('a multicast whose sender wants to know', () => {
     assert.deepEqual(world.answers(), ['2 unknown at 3'])
   })
 
-  it('is unknown at nodes that are lost before the next ring works, too', () => {
+  it('is also reported as unconfirmed for nodes that are lost before the next ring has synchronised', () => {
     const world = new World()
     world.sender.mcast('a', true)
     world.run()
@@ -124,7 +124,7 @@ describe('a multicast whose sender wants to know', () => {
     assert.deepEqual(world.answers(), ['1 unknown at 3,2'])
   })
 
-  it('belongs to the ring that numbers it, when it waits during a change', () => {
+  it('is confirmed against the new ring if it was still queued during a membership change', () => {
     const world = new World()
     world.sender.mcast('a', true)
     world.run()
@@ -136,7 +136,7 @@ describe('a multicast whose sender wants to know', () => {
     assert.deepEqual(world.answers(), ['1 safe'])
   })
 
-  it('is one message when it travels in pieces', () => {
+  it('is confirmed only once if it is sent in fragments', () => {
     const world = new World()
     const bytes = Buffer.from('abc')
     const { connection } = world.sender
@@ -148,7 +148,7 @@ describe('a multicast whose sender wants to know', () => {
     assert.deepEqual(world.answers(), ['1 safe'])
   })
 
-  it('leaves nothing behind when its sender goes', () => {
+  it('leaves no pending confirmation when its sender disconnects', () => {
     const world = new World()
     world.sender.mcast('a', true)
     world.sender.connection.close()

@@ -33,8 +33,8 @@ function says(client: CpgClient): string[] {
   return client.look().filter(line => line.includes('says'))
 }
 
-describe('the way to the ring while a synchronisation runs', () => {
-  it('is closed to multicasts, joins and leaves: try again', () => {
+describe('the service layer, until synchronisation completes,', () => {
+  it('refuses CPG multicasts, joins and leaves with TRY_AGAIN', () => {
     const { cluster, clients } = three()
     const late = new CpgClient(clients[0]!.node, 99)
     const next = cluster.form([1, 2])
@@ -47,7 +47,7 @@ describe('the way to the ring while a synchronisation runs', () => {
     assert.deepEqual(says(clients[1]!), ['1:10 says in time'])
   })
 
-  it('is closed before the first ring', () => {
+  it('refuses a CPG join if no ring has formed yet', () => {
     const node = new ServiceNode(1)
     const client = new CpgClient(node, 5)
     assert.equal(client.join('g'), CsError.TRY_AGAIN)
@@ -58,7 +58,7 @@ describe('the way to the ring while a synchronisation runs', () => {
     assert.equal(client.join('g'), CsError.OK)
   })
 
-  it('keeps the leave of a client that goes away, and sends it first thing after', () => {
+  it('holds back the leave of a disconnected client, and sends it right afterwards', () => {
     const { cluster, clients } = three()
     const next = cluster.form([1, 2])
     clients[1]!.connection.close()
@@ -76,7 +76,7 @@ describe('the way to the ring while a synchronisation runs', () => {
     assert.equal(cluster.node(2).queue.transitional.length, 0)
   })
 
-  it('says once when it opens to those that were refused', () => {
+  it('defers its ready signal to refused clients, and then gives it once', () => {
     const { cluster, clients, nodes } = three()
     const calls = nodes[0]!.readyCalls
     const next = cluster.form([1, 2])
@@ -92,8 +92,8 @@ describe('the way to the ring while a synchronisation runs', () => {
   })
 })
 
-describe('messages that are delivered before they are sent', () => {
-  it('are those of groups, while nothing else waits for the token', () => {
+describe('local delivery of a message before it is transmitted', () => {
+  it('is used for CPG messages, unless another kind of message is queued', () => {
     const { cluster, ring, nodes, clients } = three()
     const { layer } = nodes[0]!
     clients[0]!.mcast('hello')
@@ -106,7 +106,7 @@ describe('messages that are delivered before they are sent', () => {
     assert.equal(layer.deliversEarly(), true)
   })
 
-  it('are none of a synchronisation', () => {
+  it('is not used during service synchronisation', () => {
     const { cluster, nodes } = three()
     const next = cluster.form([1, 2])
     assert.equal(nodes[0]!.layer.deliversEarly(), false)
@@ -115,8 +115,8 @@ describe('messages that are delivered before they are sent', () => {
   })
 })
 
-describe('the end of a synchronisation', () => {
-  it('queues what services said last before the ordinary queue is in use again', () => {
+describe('the last step of service synchronisation', () => {
+  it('queues the final messages of the services before the regular send queue resumes', () => {
     const node = new ServiceNode(1)
     const { layer, queue } = node
     const message = new Uint8Array(SERVICE_HEADER_LENGTH)
@@ -147,8 +147,8 @@ describe('the end of a synchronisation', () => {
   })
 })
 
-describe('a full queue', () => {
-  it('refuses, keeps order, and says when it has room again', () => {
+describe('a full send queue of the service layer', () => {
+  it('refuses multicasts, and notifies the sender when it has room again', () => {
     const { cluster, ring, clients, nodes } = three()
     let sent = 0
     let refused = 0
@@ -174,7 +174,7 @@ describe('a full queue', () => {
     assert.ok(nodes[0]!.readyCalls > 10)
   })
 
-  it('does not lose the leave of a client that goes away, nor lets a later message pass it', () => {
+  it('keeps the leave of a disconnected client, and lets no later message overtake it', () => {
     const { cluster, ring, clients } = three()
     const second = new CpgClient(clients[0]!.node, 11)
     second.join('g')
@@ -195,7 +195,7 @@ describe('a full queue', () => {
   })
 })
 
-describe('a message that is half sent when the configuration changes', () => {
+describe('a fragmented CPG message that is half sent when the membership changes', () => {
   it('is completed on the new ring, after the synchronisation', () => {
     const { cluster, clients } = three()
     const [a, b, c] = clients as [CpgClient, CpgClient, CpgClient]
@@ -214,7 +214,7 @@ describe('a message that is half sent when the configuration changes', () => {
     assert.deepEqual(says(c), [])
   })
 
-  it('is thrown away by those who join in its middle, and nothing else is', () => {
+  it('is discarded by nodes that join midway, which still get the messages after it', () => {
     const cluster = new FakeCluster()
     const [one, two, three] = [1, 2, 3].map(id => startNode(cluster, id)) as [ServiceNode, ServiceNode, ServiceNode]
     cluster.run(cluster.form([1, 2]))
@@ -236,7 +236,7 @@ describe('a message that is half sent when the configuration changes', () => {
     assert.deepEqual(says(c), expected)
   })
 
-  it('is forgotten with the node that sent it', () => {
+  it('is discarded if its sender leaves the ring', () => {
     const { cluster, clients } = three()
     const [a, , c] = clients as [CpgClient, CpgClient, CpgClient]
     c.mcast(new Uint8Array(100_000))
@@ -252,7 +252,7 @@ describe('a message that is half sent when the configuration changes', () => {
     assert.deepEqual(a.look().slice(-2), ['g [1:10,2:20,3:31] +3:31:1', '3:31 says here again'])
   })
 
-  it('survives a change that aborts the synchronisation of another, wherever it was', () => {
+  it('survives a second membership change at any point of the synchronisation', () => {
     for (let visits = 0; visits < 25; visits++) {
       const { cluster, clients } = three()
       const [a, b] = clients as [CpgClient, CpgClient]
@@ -268,8 +268,8 @@ describe('a message that is half sent when the configuration changes', () => {
   })
 })
 
-describe('a synchronisation that is interrupted anywhere', () => {
-  it('ends with the same members on all nodes after the next change', () => {
+describe('a service synchronisation that is interrupted at any point', () => {
+  it('ends with the same CPG members on all nodes after the next membership change', () => {
     for (let visits = 0; visits < 40; visits++) {
       const { cluster, clients } = three()
       const [a, b, c] = clients as [CpgClient, CpgClient, CpgClient]
@@ -293,8 +293,8 @@ describe('a synchronisation that is interrupted anywhere', () => {
   })
 })
 
-describe('the orderly end', () => {
-  it('is drained when the leaves of its clients have come back', () => {
+describe('a clean shutdown of the service layer', () => {
+  it('completes once the CPG leaves of its clients have been delivered', () => {
     const { cluster, ring, clients, nodes } = three()
     const younger = new CpgClient(nodes[1]!, 21)
     younger.join('g')
@@ -309,7 +309,7 @@ describe('the orderly end', () => {
     assert.deepEqual(younger.look(), ['g [1:10,2:20,2:21,3:30] +2:21:1'], 'closed, so it is told nothing')
   })
 
-  it('waits for the end of a synchronisation', () => {
+  it('waits for a running synchronisation to finish', () => {
     const { cluster, clients, nodes } = three()
     const next = cluster.form([1, 2])
     nodes[1]!.layer.exit()

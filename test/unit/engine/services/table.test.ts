@@ -35,8 +35,8 @@ function setUp() {
   return { table, look, give }
 }
 
-describe('the table of services', () => {
-  it('takes a message to the function that it names, and counts', () => {
+describe('the service dispatch table', () => {
+  it('routes each message to the handler that its id names, and counts it', () => {
     const { table, look, give } = setUp()
     give(messageId(3, 1), 40)
     give(messageId(0, 0), 16)
@@ -53,21 +53,21 @@ describe('the table of services', () => {
     )
   })
 
-  it('drops silently what is for services that it does not have', () => {
+  it('silently drops messages for unknown services', () => {
     const { table, look, give } = setUp()
     give(messageId(4, 0), 16)
     assert.deepEqual(look(), [])
     assert.equal(table.stats.unknownService, 1)
   })
 
-  it('warns once of functions that a service does not have', () => {
+  it('warns only once about messages for an unknown handler of a service', () => {
     const { table, look, give } = setUp()
     for (let i = 0; i < 3; i++) give(messageId(3, 2), 16)
     assert.deepEqual(look(), ['warning SERV discarded unknown message 2 for service 3 (max id 2)'])
     assert.equal(table.stats.unknownFunction, 3)
   })
 
-  it('drops what is too short, claims more than is there, or names no possible service', () => {
+  it('drops messages that are too short, overstate their length, or have an invalid service id', () => {
     const { table, look, give } = setUp()
     give(messageId(3, 1), 23)
     assert.equal(table.stats.short, 1)
@@ -79,7 +79,7 @@ describe('the table of services', () => {
     assert.deepEqual(look(), [])
   })
 
-  it('ends the services by priority, then by id', () => {
+  it('shuts the services down by priority, then by id', () => {
     const { table, look } = setUp()
     table.exit()
     assert.deepEqual(

@@ -12,16 +12,16 @@ function replay(name: string): void {
   })
 }
 
-describe('clients of closed process groups see what clients of the C engine were recorded to see', () => {
-  it('join, join again, leave, crash', () => replay('basic'))
+describe('CPG clients see the same events as were recorded with the C daemon', () => {
+  it('when clients join, join twice, leave and crash', () => replay('basic'))
 
-  it('one node isolated and merged back', () => replay('partition-merge'))
+  it('when one node is partitioned and merges back', () => replay('partition-merge'))
 
-  it('membership changes on both sides of a partition', () => replay('partition-join-leave'))
+  it('when group membership changes on both sides of a partition', () => replay('partition-join-leave'))
 
-  it('a daemon frozen past the token timeout', () => replay('node-pause'))
+  it('when a daemon is frozen past the token timeout', () => replay('node-pause'))
 
-  it('a daemon that crashes, starts again, and one that stops in order', () => replay('daemon-crash'))
+  it('when a daemon crashes and restarts, and when a daemon shuts down cleanly', () => replay('daemon-crash'))
 
-  it('several groups across a partition', () => replay('multi-group-partition'))
+  it('when several groups span a partition', () => replay('multi-group-partition'))
 })

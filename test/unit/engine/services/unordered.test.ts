@@ -171,7 +171,7 @@ describe('a read barrier on the fast path', () => {
     assert.deepEqual(world.one.look(), [])
   })
 
-  it('is ordered beyond the limit of rounds, without the fast path, and without early receipts', () => {
+  it('falls back to total ordering if too many are pending, or the fast path or early receipts are off', () => {
     const world = new World()
     const plain = world.join(2, 21, false)
     world.one.look()
@@ -189,7 +189,7 @@ describe('a read barrier on the fast path', () => {
   })
 })
 
-describe('a direct receipt', () => {
+describe('a storage receipt sent directly, outside the total order,', () => {
   for (const isLittle of [true, false]) {
     it(`reaches both nodes without the token, from a ${isLittle ? 'little' : 'big'}-endian sender`, () => {
       const world = new World(isLittle)
@@ -215,7 +215,7 @@ describe('a direct receipt', () => {
     assert.deepEqual([bytes, world.sent], [direct(5), []])
   })
 
-  it('is ordered beyond the limit of one turn, or if its sender wants an acknowledgement', () => {
+  it('falls back to an ordered receipt if too many are sent at once, or confirmation is requested', () => {
     const world = new World()
     world.two.mcast(direct(99), true)
     for (let number = 0; number <= LOOPBACKS_MAX; number++) world.two.mcast(direct(number))
@@ -253,7 +253,7 @@ describe('a direct receipt', () => {
     assert.deepEqual(world.one.look(), ['uncertain [1,2]', `ring 1.${world.ring.identity.seq} [1,2]`])
   })
 
-  it('is dropped if its sender is not a member', () => {
+  it('is dropped if its sender is not a member of the group', () => {
     const world = new World()
     for (const bytes of [packet('g', 21, direct(1)), packet('g', 10, direct(1)), packet('h', 20, direct(1))]) {
       world.receive(bytes)
@@ -270,7 +270,7 @@ describe('a direct receipt', () => {
     assert.equal(world.one.look().length, KEPT_FOR_DIRECT_MAX)
   })
 
-  it('leaves a fragmented message intact', () => {
+  it('does not corrupt a fragmented message that is in progress', () => {
     const world = new World()
     world.two.connection.mcastPartial(CpgPartial.FIRST, 2, Buffer.from('a'), 0, 1)
     world.settle()

@@ -56,7 +56,7 @@ class Played {
   }
 }
 
-describe('a membership', () => {
+describe('dynamic linear voting (YKD)', () => {
   const decides = (states: readonly [number, Partial<YkdState>][], ...members: number[]) => {
     const node = new Played()
     node.ring(...members)
@@ -64,7 +64,7 @@ describe('a membership', () => {
     return node.attempts()
   }
 
-  it('needs half of the newest primary one', () => {
+  it('requires half of the members of the most recent primary component', () => {
     const newest = (...members: number[]): Partial<YkdState> => ({ lastPrimary: { members, id: 3 }, sessionId: 3 })
     assert.equal(
       decides(
@@ -101,7 +101,7 @@ describe('a membership', () => {
     )
   })
 
-  it('goes by the first of two that are equally new, as they come', () => {
+  it('uses the first one received if two previous primary components are equally recent', () => {
     const lost = { lastPrimary: { members: [1, 5, 6], id: 2 }, sessionId: 2 }
     const kept = { lastPrimary: { members: [2], id: 2 }, sessionId: 2 }
     assert.equal(
@@ -128,7 +128,7 @@ describe('a membership', () => {
     )
   })
 
-  it('needs half of every attempt that may have succeeded after that', () => {
+  it('requires half of the members of every later attempt that may have become primary', () => {
     const attempt = (...members: number[]): Partial<YkdState> => ({ ambiguous: [{ members, id: 7 }] })
     assert.equal(
       decides(
@@ -154,7 +154,7 @@ describe('a membership', () => {
     )
   })
 
-  it('is primary when everybody attempts, and not before', () => {
+  it('declares a primary component only once every member has sent its attempt message', () => {
     const node = new Played()
     node.ring(1, 2)
     node.state(2)
@@ -180,8 +180,8 @@ describe('a membership', () => {
   })
 })
 
-describe('the machine', () => {
-  it('takes no notice of strangers and of what is no message', () => {
+describe('the state machine of dynamic linear voting (YKD)', () => {
+  it('ignores malformed messages, and messages from non-members', () => {
     const node = new Played()
     node.ring(1, 2)
     node.state(1)
@@ -192,7 +192,7 @@ describe('the machine', () => {
     assert.equal(node.attempts(), true)
   })
 
-  it('says what did not fit the queue when the token has been there', () => {
+  it('retries a message that did not fit into the send queue after the next token', () => {
     const node = new Played()
     node.room = false
     node.ring(1)
@@ -213,7 +213,7 @@ describe('the machine', () => {
     assert.equal(node.sent.length, 1)
   })
 
-  it('keeps as many attempts as the message has room for', () => {
+  it('keeps working after more unresolved attempts than its state message can hold', () => {
     const node = new Played()
     for (let i = 0; i < 40; i++) {
       node.ring(1, 2)
@@ -224,8 +224,8 @@ describe('the machine', () => {
   })
 })
 
-describe('programs on a ring with dynamic linear voting', () => {
-  it('hear of no quorum and then of quorum, both before they hear who came and went', () => {
+describe('quorum clients on a ring with dynamic linear voting', () => {
+  it('are notified of lost and then regained quorum before they get the new node list', () => {
     const cluster = new FakeCluster()
     const nodes = [1, 2].map((id): ServiceNode => {
       const map = new LiveMap()

@@ -74,8 +74,8 @@ function describeMessage(buf: Uint8Array, off: number, len: number): string {
   return `build [${build.services}]`
 }
 
-describe('a synchronisation with a fixed list first', () => {
-  it('takes every service of that list, also those that this node does not have, then exchanges lists', () => {
+describe('the 1.4 service synchronisation, which starts with a fixed service list,', () => {
+  it('steps through every listed service, even those the node lacks, and then exchanges lists', () => {
     const { sync, barrier, build, look } = node([1, 8, 30], [12])
     sync.regular([1, 2], RING)
     assert.deepEqual(look(), ['syncv2 determine', 'sync barrier'])
@@ -102,7 +102,7 @@ describe('a synchronisation with a fixed list first', () => {
     assert.equal(sync.running, false)
   })
 
-  it('sends what did not fit the queue after later tokens, in the same order', () => {
+  it('retries messages that did not fit into the send queue after later tokens, in order', () => {
     const { sync, state, look } = node([1])
     state.room = 0
     sync.regular([1], RING)
@@ -116,7 +116,7 @@ describe('a synchronisation with a fixed list first', () => {
     }
   })
 
-  it('starts anew with the next ring, wherever it was', () => {
+  it('restarts from the beginning when a new ring interrupts it', () => {
     const { sync, barrier, look } = node([1, 8])
     sync.regular([1], RING)
     barrier(1)
@@ -131,7 +131,7 @@ describe('a synchronisation with a fixed list first', () => {
     assert.deepEqual(look(), ['process 1', 'sync barrier'])
   })
 
-  it('counts barriers of the group that belongs to the step', () => {
+  it('ignores a barrier message that belongs to the other phase', () => {
     const { sync, barrier, look } = node([1])
     sync.regular([1], RING)
     look()

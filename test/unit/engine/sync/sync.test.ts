@@ -88,8 +88,8 @@ function step(sync: Synchronisation, members: readonly number[]): void {
   for (const node of members) give(sync, barrier(), node)
 }
 
-describe('a synchronisation', () => {
-  it('takes the services one after the other through share, barrier, activation', () => {
+describe('service synchronisation', () => {
+  it('takes each service in turn through state exchange, barrier and activation', () => {
     const { sync, look } = layer([2, 0])
     sync.transitional([1])
     sync.regular([1, 2], RING)
@@ -111,14 +111,14 @@ describe('a synchronisation', () => {
     assert.equal(sync.stats.completed, 1)
   })
 
-  it('hands on only those of the transitional members that came to the ring', () => {
+  it('passes the services only those transitional members that are in the new ring', () => {
     const { sync, look } = layer([0])
     sync.transitional([1, 2, 3])
     sync.regular([1, 3], RING)
     assert.deepEqual(look()[1], 'init 0 [1,3] [1,3] 1.9')
   })
 
-  it('asks for the token whenever it has work to do', () => {
+  it('requests the token whenever it has work to do', () => {
     const { sync, state } = layer([0])
     sync.transitional([])
     sync.regular([1], RING)
@@ -129,7 +129,7 @@ describe('a synchronisation', () => {
     assert.equal(state.tokens, 1)
   })
 
-  it('walks through services that only others have without doing anything', () => {
+  it('only takes part in the barrier for services that this node lacks', () => {
     const { sync, look } = layer([0, 3])
     sync.transitional([1])
     sync.regular([1, 2], RING)
@@ -150,7 +150,7 @@ describe('a synchronisation', () => {
     ])
   })
 
-  it('forgets such services with the next ring', () => {
+  it('forgets the services of other nodes when the next ring forms', () => {
     const { sync, look } = layer([0])
     sync.transitional([1])
     sync.regular([1, 2], RING)
@@ -165,7 +165,7 @@ describe('a synchronisation', () => {
     assert.deepEqual(look(), ['process 0', 'barrier 1.13', 'activate 0', 'completed'])
   })
 
-  it('counts a barrier that comes before the own one has been sent', () => {
+  it("counts a peer's barrier message that arrives before this node has sent its own", () => {
     const { sync, look } = layer([0])
     sync.transitional([1])
     sync.regular([1, 2], RING)
@@ -195,8 +195,8 @@ describe('a synchronisation', () => {
   })
 })
 
-describe('when the queue is full', () => {
-  it('the service list goes out after a later token', () => {
+describe('service synchronisation with a full send queue', () => {
+  it('sends the service list after a later token', () => {
     const { sync, state, look } = layer([0])
     state.room = false
     sync.transitional([])
@@ -209,7 +209,7 @@ describe('when the queue is full', () => {
     assert.deepEqual(look(), ['build 1.9 [0]'])
   })
 
-  it('a service is asked again until it has sent its share', () => {
+  it('calls a service again until it has sent its state', () => {
     const { sync, state, look } = layer([0])
     sync.transitional([])
     sync.regular([1], RING)
@@ -224,7 +224,7 @@ describe('when the queue is full', () => {
     assert.deepEqual(look(), ['process 0', 'barrier 1.9'])
   })
 
-  it('the barrier waits, but the share is not sent twice', () => {
+  it('delays the barrier message, but does not send the service state twice', () => {
     const { sync, state, look } = layer([0])
     sync.transitional([])
     sync.regular([1], RING)
@@ -240,7 +240,7 @@ describe('when the queue is full', () => {
   })
 })
 
-describe('a change that comes before the end', () => {
+describe('a membership change during service synchronisation', () => {
   const next = { nodeId: 2, seq: 13 }
 
   function untilProcess() {
@@ -253,7 +253,7 @@ describe('a change that comes before the end', () => {
     return made
   }
 
-  it('counts those as away who were away in any ring since the service was last active', () => {
+  it('counts a node as departed if it missed any ring since the service was last activated', () => {
     const { sync, look } = layer([0])
     sync.transitional([])
     sync.regular([1, 2, 3], RING)
@@ -282,7 +282,7 @@ describe('a change that comes before the end', () => {
     assert.ok(look().includes('init 0 [1,2,3] [1,2,3] 1.25'))
   })
 
-  it('aborts the service that is sending its share', () => {
+  it('aborts the service that is sending its state', () => {
     const { sync, look } = untilProcess()
     sync.transitional([1])
     assert.deepEqual(look(), ['abort 0'])
@@ -292,7 +292,7 @@ describe('a change that comes before the end', () => {
     assert.equal(sync.stats.aborted, 1)
   })
 
-  it('aborts the service that waits at its barrier, and not one that is active', () => {
+  it('aborts the service that waits at its barrier, but not a service that is already active', () => {
     const { sync, look } = untilProcess()
     step(sync, [1, 2])
     sync.tokenSent()
@@ -301,7 +301,7 @@ describe('a change that comes before the end', () => {
     assert.deepEqual(look(), ['abort 2'])
   })
 
-  it('leaves services alone that have only been initialised', () => {
+  it('does not abort services that have only been initialised', () => {
     const { sync, look } = layer()
     sync.transitional([1])
     sync.regular([1, 2], RING)
@@ -310,7 +310,7 @@ describe('a change that comes before the end', () => {
     assert.deepEqual(look(), [])
   })
 
-  it('makes late messages of the old ring count for nothing', () => {
+  it('causes late messages from the old ring to be ignored', () => {
     const { sync, look } = untilProcess()
     sync.tokenSent()
     sync.transitional([1])
@@ -332,7 +332,7 @@ describe('a change that comes before the end', () => {
     assert.deepEqual(look(), ['process 0', 'barrier 2.13'])
   })
 
-  it('does not let a service list that never fitted out on the next ring', () => {
+  it('discards a service list that was still waiting for room in the send queue', () => {
     const { sync, state, look } = layer([0])
     state.room = false
     sync.transitional([])
@@ -344,7 +344,7 @@ describe('a change that comes before the end', () => {
   })
 })
 
-describe('messages that cannot be', () => {
+describe('invalid service synchronisation messages', () => {
   function started() {
     const made = layer([0])
     made.sync.transitional([1])
@@ -353,7 +353,7 @@ describe('messages that cannot be', () => {
     return made
   }
 
-  it('are rejected at every length and with every wrong byte, without an exception', () => {
+  it('cause no exception if they are truncated or corrupted at any byte', () => {
     for (const good of [build([0, 2]), barrier()]) {
       for (let length = 0; length < good.length; length++) {
         const { sync, look } = started()
@@ -371,7 +371,7 @@ describe('messages that cannot be', () => {
     }
   })
 
-  it('of nodes that are no members count for nothing', () => {
+  it('are ignored if they come from non-members', () => {
     const { sync } = started()
     give(sync, build([0]), 1)
     give(sync, build([0]), 3)
@@ -379,14 +379,14 @@ describe('messages that cannot be', () => {
     assert.equal(sync.stats.rejectedMessages, 1)
   })
 
-  it('sent twice count once', () => {
+  it('count only once if they are duplicates', () => {
     const { sync } = started()
     give(sync, build([0]), 2)
     give(sync, build([0]), 2)
     assert.equal(sync.state, 'build')
   })
 
-  it('out of their order change nothing', () => {
+  it('have no effect if they arrive out of order', () => {
     const { sync, look } = started()
     give(sync, barrier(), 2)
     give(sync, build([0]), 1)
@@ -400,7 +400,7 @@ describe('messages that cannot be', () => {
     assert.deepEqual(look(), ['activate 0', 'completed'])
   })
 
-  it('before any ring and after the end are ignored', () => {
+  it('are ignored before the first ring and after synchronisation has completed', () => {
     const { sync, look } = layer([0])
     give(sync, barrier(), 1)
     sync.transitional([])

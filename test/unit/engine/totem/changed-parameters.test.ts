@@ -39,8 +39,8 @@ function timeToLoss(network: RingNetwork, member: Member): number {
   return network.now - cut
 }
 
-describe('a token timeout that changes on a running ring', () => {
-  it('is longer from the next token on', () => {
+describe('a change of the token timeout on a running ring', () => {
+  it('applies from the next token on if the timeout is raised', () => {
     const { network, members } = form([1, 2], FAST)
     change(network, members, SLOW)
     network.run(2000)
@@ -48,14 +48,14 @@ describe('a token timeout that changes on a running ring', () => {
     assert.equal(members[0]!.ring.stats.operational_token_lost, 1)
   })
 
-  it('is shorter from the next token on', () => {
+  it('applies from the next token on if the timeout is lowered', () => {
     const { network, members } = form([1, 2], SLOW)
     change(network, members, FAST)
     network.run(2000)
     assert.ok(timeToLoss(network, members[0]!) <= FAST.tokenTimeoutMs + 20)
   })
 
-  it('keeps the ring together', () => {
+  it('causes no token loss', () => {
     const { network, members } = form([1, 2, 3], SLOW)
     for (const parameters of [FAST, SLOW, FAST]) {
       change(network, members, parameters)
@@ -69,7 +69,7 @@ describe('a token timeout that changes on a running ring', () => {
     }
   })
 
-  it('may change on one member before the others', () => {
+  it('can be applied to one member at a time', () => {
     const { network, members } = form([1, 2, 3], SLOW)
     for (const member of members) {
       member.ring.setParameters(network.now, FAST)
@@ -78,7 +78,7 @@ describe('a token timeout that changes on a running ring', () => {
     for (const member of members) assert.equal(member.ring.stats.operational_token_lost, 0)
   })
 
-  it('is not taken for a pause of the process', () => {
+  it('is not mistaken for a pause of the process', () => {
     // The old timeout's heartbeat interval exceeds the new pause threshold, so try the change at every point between
     // two beats.
     for (let wait = 0; wait < SLOW.tokenTimeoutMs / 5; wait += 50) {
@@ -92,7 +92,7 @@ describe('a token timeout that changes on a running ring', () => {
     }
   })
 
-  it('in the middle of GATHER ends in a ring', () => {
+  it('does not prevent a ring from forming if it happens during GATHER', () => {
     const { network, members } = form([1, 2], FAST)
     timeToLoss(network, members[0]!)
     assert.equal(members[0]!.ring.state, 'gather')
@@ -103,8 +103,8 @@ describe('a token timeout that changes on a running ring', () => {
   })
 })
 
-describe('other values that change on a running ring', () => {
-  it('the warning about a late token can be switched off', () => {
+describe('a change of Totem parameters on a running ring', () => {
+  it('can turn off the warning about a late token', () => {
     const { network, members } = form([1, 2], FAST)
     change(network, members, { ...FAST, tokenWarningMs: 0 })
     network.run(1000)
@@ -113,7 +113,7 @@ describe('other values that change on a running ring', () => {
     assert.ok(!members[0]!.events.slice(before).some(event => event.kind === 'tokenLate'))
   })
 
-  it('the messages of one visit', () => {
+  it('applies a new max_messages to later token visits', () => {
     const { network, members } = form([1, 2], FAST)
     change(network, members, { ...FAST, maxMessages: 3 })
     const traffic = new Traffic(network)
@@ -127,7 +127,7 @@ describe('other values that change on a running ring', () => {
     assert.equal(members[0]!.story.filter(line => line.startsWith('2:')).length, 10)
   })
 
-  it('the window, while a rotation holds more than it', () => {
+  it('loses no message if the window shrinks below the number of messages in flight', () => {
     const { network, members } = form([1, 2, 3], FAST)
     for (let i = 0; i < 40; i++) for (const member of members) member.queue(`m${i}`)
     members[0]!.ring.requestToken()
@@ -141,7 +141,7 @@ describe('other values that change on a running ring', () => {
     }
   })
 
-  it('the frame size is that of the start', () => {
+  it('leaves the frame size at its startup value', () => {
     const { network, members } = form([1, 2], FAST)
     change(network, members, { ...FAST, netMtu: 9000 })
     const frame = members[0]!.ring.pool.take()
@@ -149,8 +149,8 @@ describe('other values that change on a running ring', () => {
   })
 })
 
-describe('the key for silent hosts, switched off and on again', () => {
-  it('does not count the time between as silence of a host that was not asked', () => {
+describe('the detection of silent hosts, turned off and on again,', () => {
+  it('does not count the time in between as silence of a host', () => {
     const withKey = { ...SLOW, tokenTimeoutMs: 20_000, removesDeadDaemons: true, removesSilentHosts: true }
     const heardAt = new Map<number, number>()
     const askedAt = new Map<number, number>()

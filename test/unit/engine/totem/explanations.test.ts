@@ -21,15 +21,15 @@ function declarations(member: Member, since: number): TotemEvent[] {
   return member.events.slice(since).filter(({ kind }) => kind === 'heldForFailed' || kind === 'silentProcessors')
 }
 
-describe('a node explains why it lists another as failed', () => {
-  it('the other is silent', () => {
+describe('a Totem node reports why it considers a peer failed', () => {
+  it('when the peer is silent', () => {
     const { network, members, since } = formNoted([1, 2])
     network.kill(2)
     network.run(3000)
     assert.deepEqual(declarations(members[0]!, since[0]!), [{ kind: 'silentProcessors', nodeIds: [2] }])
   })
 
-  it('the other announced that it leaves', () => {
+  it('when the peer has announced its leave', () => {
     const { network, members, since } = formNoted([1, 2, 3])
     members[2]!.ring.leave(network.now)
     network.kill(3)
@@ -42,7 +42,7 @@ describe('a node explains why it lists another as failed', () => {
     })
   })
 
-  it('a member of its ring lists the other', () => {
+  it('when another ring member lists the peer as failed', () => {
     const { network, members, since } = formNoted([1, 2, 3])
     network.inject(join(2, [3], members[1]!.ring.ring.seq), 1)
     network.run(1)
@@ -54,7 +54,7 @@ describe('a node explains why it lists another as failed', () => {
     })
   })
 
-  it('a member has evidence, which arrives after a C daemon has relayed the verdict', () => {
+  it("when a member's evidence arrives after a C daemon has already listed the peer as failed", () => {
     const { network, members } = formNoted([1, 2, 3, 4])
     const verdict = { procList: [1, 2, 3, 4], failedList: [4], ringSeq: members[0]!.ring.ring.seq }
     const evidence = new Map([[4, 'exited' as const]])
@@ -73,7 +73,7 @@ describe('a node explains why it lists another as failed', () => {
     )
   })
 
-  it('the other lists this node', () => {
+  it('when the peer lists this node as failed', () => {
     const { network, members, since } = formNoted([1, 2])
     network.pass = (from, to) => from === to
     while (members[0]!.ring.state !== 'gather') network.run(1)
@@ -85,8 +85,8 @@ describe('a node explains why it lists another as failed', () => {
   })
 })
 
-describe('a node reports', () => {
-  it('as the representative that it holds the token of an idle ring', () => {
+describe('a Totem node emits an event', () => {
+  it('when it is the representative and holds the token of an idle ring', () => {
     const { network, members, since } = formNoted([1, 2])
     network.run(1000)
     const held = members.map(
@@ -96,7 +96,7 @@ describe('a node reports', () => {
     assert.equal(held[1], 0)
   })
 
-  it('that it sends a lost token again', () => {
+  it('when it retransmits a lost token', () => {
     const { network, members, since } = formNoted([1, 2])
     let lost = 0
     network.pass = (from, to, bytes) => !(from === 1 && to === 2 && bytes[TYPE_AT] === ORF_TOKEN && lost++ === 0)
@@ -106,7 +106,7 @@ describe('a node reports', () => {
     assert.ok(members[0]!.events.slice(since[0]!).every(({ kind }) => kind !== 'tokenLost'))
   })
 
-  it('the end of the transitional phase, once per ring', () => {
+  it('at the end of the transitional phase, once per ring', () => {
     const { members } = formNoted([1, 2, 3])
     for (const { events, changes } of members) {
       const rings = changes.filter(({ kind }) => kind === 'regular').length

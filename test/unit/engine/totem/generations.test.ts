@@ -37,7 +37,7 @@ function joinBytes(name: LegacyName, change: (wire: ReturnType<typeof wireOf>) =
 }
 
 for (const name of LEGACY_NAMES) {
-  describe(`a ring of ${name}`, () => {
+  describe(`a Totem ring with the ${name} wire format`, () => {
     it('is led by the lowest address, delivers in one order, and notices a leave at once', () => {
       const { network, members } = form(name)
       assert.equal(members[0]!.ring.ring.nodeId, 3)
@@ -54,7 +54,7 @@ for (const name of LEGACY_NAMES) {
       assert.ok(!members[0]!.events.some(event => event.kind === 'tokenLost'))
     })
 
-    it('lets a member back in that has got another node id, once it has noticed', () => {
+    it('readmits a member that restarts with a different node id', () => {
       // Node 9 has the address of node 3.
       const network = new RingNetwork({ wire: id => wireOf(name, id === 9 ? 3 : id, id) })
       const others = [1, 2].map(id => network.start(id))
@@ -70,7 +70,7 @@ for (const name of LEGACY_NAMES) {
       assert.deepEqual([left.includes(3), left.includes(9), joined.filter(id => id === 9)], [true, false, [9]])
     })
 
-    it('counts one ring number on at the start of a node', () => {
+    it('increments the stored ring sequence number by one when a node starts', () => {
       const network = networkOf(name)
       const member = network.start(1, 100)
       network.run(500)
@@ -79,7 +79,7 @@ for (const name of LEGACY_NAMES) {
   })
 }
 
-describe('a join of a member', () => {
+describe('a join message from a member of a 1.4 or 2.4 ring', () => {
   function interruptions(name: LegacyName, change: (wire: ReturnType<typeof wireOf>) => Partial<Join>): number {
     const { network, members } = form(name)
     const before = members[1]!.ring.stats.gather_entered
@@ -91,13 +91,13 @@ describe('a join of a member', () => {
     return interruptions
   }
 
-  it('that lists this node as failed interrupts the ring in 1.4, and not in 2.4', () => {
+  it('interrupts a 1.4 ring, but not a 2.4 ring, if it lists this node as failed', () => {
     const change = (wire: ReturnType<typeof wireOf>) => ({ failedList: [wire.processorOfNode(2)], ringSeq: 1000 })
     assert.ok(interruptions('1.4', change) > 0)
     assert.equal(interruptions('2.4', change), 0)
   })
 
-  it('that is older than the ring does not interrupt it', () => {
+  it('does not interrupt the ring if its ring sequence number is older', () => {
     for (const name of LEGACY_NAMES)
       assert.equal(
         interruptions(name, () => ({ ringSeq: 1 })),
@@ -106,16 +106,16 @@ describe('a join of a member', () => {
   })
 })
 
-describe('a full frame', () => {
+describe('a full Totem frame', () => {
   /** The MTU without the IP and UDP headers, and in 2.4 without the envelope. */
   const NET_MTU = { '1.4': 1500 - 28, '2.4': 1500 - 28 - 4 }
 
-  it('has room for 1374 bytes in 1.4 and 1270 in 2.4, as in the captures', () => {
+  it('carries 1374 bytes in 1.4 and 1270 bytes in 2.4, as in captures of the C daemon', () => {
     const rooms = LEGACY_NAMES.map(name => networkOf(name, NET_MTU[name]).start(1).ring.frameRoom)
     assert.deepEqual(rooms, [1374, 1270])
   })
 
-  it('of 1.4 survives RECOVERY, which makes it longer than the net MTU', () => {
+  it('survives RECOVERY on a 1.4 ring, although encapsulation makes it exceed the MTU', () => {
     const network = networkOf('1.4')
     const members = [1, 2, 3].map(id => network.start(id))
     network.run(2000)
@@ -137,8 +137,8 @@ describe('a full frame', () => {
   })
 })
 
-describe('bytes that forwarding has added to a multicast of 1.4', () => {
-  it('are neither delivered nor sent on', () => {
+describe('trailing bytes that were appended to a 1.4 multicast in transit', () => {
+  it('are neither delivered nor retransmitted', () => {
     const { network, members } = form('1.4')
     const packet = Buffer.from('0000000000000100 0300 616263'.replaceAll(' ', ''), 'hex').toString('latin1')
     const wire = wireOf('1.4', 9)
@@ -162,8 +162,8 @@ describe('bytes that forwarding has added to a multicast of 1.4', () => {
   })
 })
 
-describe('a node of 3.x', () => {
-  it('ignores rings of 1.4 and 2.4 on its network, and they ignore it', () => {
+describe('a 3.x node', () => {
+  it('ignores 1.4 and 2.4 rings on its network, and is ignored by them', () => {
     const network = new RingNetwork({
       wire: id => (id === 1 ? createGeneration3() : wireOf(id === 2 ? '1.4' : '2.4', id)),
     })

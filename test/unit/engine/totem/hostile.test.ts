@@ -36,10 +36,10 @@ function assertWhole(network: RingNetwork, members: readonly Member[], text: str
   }
 }
 
-describe('a join with an enormous ring sequence', () => {
+describe('a forged join message with a huge ring sequence number', () => {
   for (const ringSeq of [2 ** 36 + 1, 2 ** 36 + 2, 2 ** 37, 2 ** 52, Number.MAX_SAFE_INTEGER]) {
     for (const times of [1, 5]) {
-      it(`of ${ringSeq}, heard ${times} times by one of three, does not keep that one apart`, () => {
+      it(`(${ringSeq}) does not isolate the one node of three that receives it ${times} times`, () => {
         const { network, members } = form([1, 2, 3])
         for (let i = 0; i < times; i++) {
           network.inject(joinBytes({ systemFrom: 9 + i, procList: [9 + i], ringSeq }), 2)
@@ -57,7 +57,7 @@ describe('a join with an enormous ring sequence', () => {
     ['just below the limit', 2 ** 52 - 1],
     ['at the end of integers', Number.MAX_SAFE_INTEGER],
   ] as const) {
-    it(`${text} keeps no node from forming rings`, () => {
+    it(`(${text}) does not prevent any node from forming rings`, () => {
       const { network, members } = form([1, 2, 3])
       network.inject(joinBytes({ systemFrom: 9, procList: [9], ringSeq }))
       network.run(3000)
@@ -73,8 +73,8 @@ describe('a join with an enormous ring sequence', () => {
   }
 })
 
-describe('joins that name hundreds of failed nodes', () => {
-  it('leave room for nodes that exist', () => {
+describe('forged join messages that list many nonexistent nodes', () => {
+  it('do not crowd out the real nodes by filling the failed list', () => {
     const { network, members } = form([1, 2, 3])
     network.inject(joinBytes({ systemFrom: 2, procList: [1, 2, 3], failedList: numbers(1000, 380), ringSeq: 1000 }), 1)
     network.inject(joinBytes({ systemFrom: 3, procList: [1, 2, 3], failedList: numbers(2000, 380), ringSeq: 1000 }), 1)
@@ -82,7 +82,7 @@ describe('joins that name hundreds of failed nodes', () => {
     assertWhole(network, members, 'after them')
   })
 
-  it('leave room also when unknown nodes send joins as well', () => {
+  it('do not crowd out the real nodes, even if hundreds of unknown nodes also send joins', () => {
     const { network, members } = form([1, 2, 3])
     network.inject(joinBytes({ systemFrom: 2, procList: [1, 2, 3], failedList: numbers(1000, 10), ringSeq: 1000 }), 1)
     for (let i = 0; i < 400; i++) network.inject(nonMemberBytes(2000 + i), 1)
@@ -90,7 +90,7 @@ describe('joins that name hundreds of failed nodes', () => {
     assertWhole(network, members, 'after them')
   })
 
-  it('and candidates come to the same', () => {
+  it('do not crowd out the real nodes by filling the list of candidates', () => {
     const { network, members } = form([1, 2, 3])
     network.inject(joinBytes({ systemFrom: 2, procList: numbers(1000, 380), failedList: [], ringSeq: 1000 }), 1)
     network.inject(joinBytes({ systemFrom: 3, procList: numbers(2000, 380), failedList: [], ringSeq: 1000 }), 2)
@@ -99,9 +99,9 @@ describe('joins that name hundreds of failed nodes', () => {
   })
 })
 
-describe('a forged join in the name of this node', () => {
+describe("a forged join message with the receiver's own node id", () => {
   for (const failedList of [[1], [1, 2, 3]]) {
-    it(`that lists ${failedList} as failed does not stop it`, () => {
+    it(`does not stop the receiver if it lists ${failedList} as failed`, () => {
       const { network, members } = form([1, 2, 3])
       // Send a join with different sets first, so that the second one arrives in GATHER.
       network.inject(joinBytes({ systemFrom: 9, procList: [9], ringSeq: 1000 }))
@@ -112,7 +112,7 @@ describe('a forged join in the name of this node', () => {
   }
 })
 
-describe('leave messages of unknown nodes', () => {
+describe('Totem leave messages from unknown nodes', () => {
   it('do not count as the leave of a member', () => {
     const { network, members } = form([1, 2, 3])
     network.inject(joinBytes({ leave: true, systemFrom: 9, procList: [1], failedList: [3], ringSeq: 1000 }))
@@ -121,7 +121,7 @@ describe('leave messages of unknown nodes', () => {
   })
 })
 
-describe('a multicast of this ring', () => {
+describe('a forged multicast with the current ring id', () => {
   function mcast(
     members: readonly Member[],
     nodeId: number,
@@ -143,7 +143,7 @@ describe('a multicast of this ring', () => {
     ['a stranger as its source', 2, 9],
     ['two members at once', 2, 3],
   ] as const) {
-    it(`in the name of ${text} is dropped`, () => {
+    it(`is dropped if its claimed sender is ${text}`, () => {
       const { network, members } = form([1, 2, 3])
       const dropped = members.map(member => member.ring.stats.rx_msg_dropped)
       for (let seq = 1; seq < 20; seq++) network.inject(mcast(members, nodeId, systemFrom, seq, 'forged'))
@@ -166,8 +166,8 @@ function withForgery(pass: RingNetwork['pass'], forge: (datagram: Uint8Array) =>
   }
 }
 
-describe('a token', () => {
-  it('whose sequence number goes back is not taken for the ring’s', () => {
+describe('a forged Totem token', () => {
+  it('is not accepted if its message sequence number goes backwards', () => {
     const { network, members } = form([1, 2, 3])
     for (let i = 0; i < 60; i++) members[i % 3]!.send(`m${i}`)
     network.run(1000)
@@ -191,7 +191,7 @@ describe('a token', () => {
     assertWhole(network, members, 'after it')
   })
 
-  it('whose aru was lowered by no member does not keep the ring from releasing messages', () => {
+  it('does not keep the ring from freeing messages if a non-member lowered its aru', () => {
     const { network, members } = form([1, 2, 3])
     for (let i = 0; i < 30; i++) members[i % 3]!.send(`m${i}`)
     network.run(500)
@@ -211,7 +211,7 @@ describe('a token', () => {
   })
 
   for (const aruAddr of [0, 9]) {
-    it(`that says in RECOVERY (${aruAddr}) that old messages are to come does not go round for ever`, () => {
+    it(`does not circulate forever in RECOVERY by announcing more old messages (aru address ${aruAddr})`, () => {
       const { network, members } = form([1, 2, 3])
       const traffic = new Traffic(network)
       let forged = false
@@ -236,7 +236,7 @@ describe('a token', () => {
     })
   }
 
-  it('full of requests that no member can serve does not stop repair', () => {
+  it('does not block retransmissions if it is full of requests that no member can serve', () => {
     const { network, members } = form([1, 2, 3])
     const { ring } = members[0]!.ring
     const token = createOrfToken()

@@ -12,14 +12,14 @@ function misuse(network: RingNetwork): Member {
   return member
 }
 
-describe('a broken invariant', () => {
-  it('ends the run in tests and in the simulator', () => {
+describe('a violated Totem invariant', () => {
+  it('throws in tests and in the simulator', () => {
     const network = new RingNetwork()
     misuse(network)
     assert.throws(() => network.run(1000), { message: `broken invariant: ${TEXT}` })
   })
 
-  it('is an event on a node in use, and the ring continues', () => {
+  it('is reported as an event in production, and the ring continues', () => {
     const network = new RingNetwork({ strict: false })
     const member = misuse(network)
     network.run(1000)
@@ -32,7 +32,7 @@ describe('a broken invariant', () => {
     assert.equal(member.ring.state, 'operational')
   })
 
-  it('is reported once, however often it is found broken', () => {
+  it('is reported only once, however often it is violated', () => {
     const reports: string[] = []
     const invariant = reportWhenBroken(text => reports.push(text))
     for (const text of ['first', 'second', 'first', 'second']) invariant(false, text)
@@ -40,8 +40,8 @@ describe('a broken invariant', () => {
   })
 })
 
-describe('an invariant that holds', () => {
-  it('does nothing', () => {
+describe('a Totem invariant that holds', () => {
+  it('neither throws nor is reported', () => {
     throwWhenBroken(true, 'holds')
     reportWhenBroken(() => assert.fail('reported'))(true, 'holds')
   })

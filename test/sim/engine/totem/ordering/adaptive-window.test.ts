@@ -66,21 +66,21 @@ function atMax(firstSeq = 0): Sender {
 
 const LOST_TOKEN = { extraMs: DEFAULT_TOTEM_PARAMETERS.tokenRetransmitMs }
 
-describe('the window in use', () => {
-  it('grows to the agreed one on fast links, across the wrap of sequence numbers', () => {
+describe('the adaptive flow control window', () => {
+  it('grows to the negotiated size on fast links, across sequence number wraparound', () => {
     assert.equal(atMax(2 ** 32 - 900).rotate(50), MAX)
   })
 
-  it('grows only as far as it is needed', () => {
+  it('grows only as far as the load requires', () => {
     assert.equal(new Sender().rotate(100, { messages: 16 }), MIN)
     assert.ok(new Sender().rotate(100, { messages: 30 }) < 110)
   })
 
-  it('does not grow on a link that the configured window fills', () => {
+  it('does not grow on a link that the configured window already saturates', () => {
     assert.equal(new Sender().rotate(100, { frameMs: SLOW_MS }), MIN)
   })
 
-  it('falls to the configured one when the link becomes slow, and recovers without a pause', () => {
+  it('falls to the configured size when the link becomes slow, and recovers without a pause', () => {
     const sender = atMax()
     assert.equal(sender.rotate(4, { frameMs: SLOW_MS }), MIN)
     assert.equal(sender.rotate(15), MAX)
@@ -99,7 +99,7 @@ describe('the window in use', () => {
     assert.equal(sender.rotate(1), MAX)
   })
 
-  it('is halved with every rotation while a message is missing, down to the configured one', () => {
+  it('is halved at every rotation while a message is missing, down to the configured size', () => {
     const sender = atMax()
     const sizes = Array.from({ length: 5 }, () => sender.rotate(1, { isStuck: true }))
     assert.deepEqual(sizes, [MAX, 150, 75, MIN, MIN])
@@ -119,7 +119,7 @@ describe('the window in use', () => {
     })
   }
 
-  it('recovers after the shortest pause from loss that the configured window suffered, too', () => {
+  it('recovers after the shortest pause if packets were lost at the configured size too', () => {
     const sender = atMax()
     assert.equal(sender.rotate(5, LOST_TOKEN), MIN)
     sender.idle(PAUSE_MIN_MS)
@@ -134,7 +134,7 @@ function compare(nodes: number, portOf: (nodeId: number) => Port, ...flood: Para
   return { c, ours, text: JSON.stringify({ c, ours }) }
 }
 
-describe('a flood on a slow port', () => {
+describe('the adaptive window under full load on a slow switch port', () => {
   const layouts = [
     { name: 'one of three', nodes: 3, slow: [2], flooders: 1, clientFrames: 1 },
     { name: 'all of four, beside a client with large messages', nodes: 4, flooders: 1, clientFrames: 40 },
@@ -143,7 +143,7 @@ describe('a flood on a slow port', () => {
   for (const mbit of [10, 100]) {
     for (const queueBytes of [40_000, 2_000_000]) {
       for (const { name, nodes, slow, flooders, clientFrames } of layouts) {
-        it(`is no worse than with C nodes: ${mbit} Mbit/s, queue of ${queueBytes} bytes, ${name}`, () => {
+        it(`performs no worse than C nodes: ${mbit} Mbit/s, queue of ${queueBytes} bytes, ${name}`, () => {
           const portOf = (node: number) =>
             slow === undefined || slow.includes(node) ? { mbit, queueBytes } : FAST_PORT
           const { c, ours, text } = compare(nodes, portOf, 8000 / mbit, flooders, clientFrames)
@@ -155,7 +155,7 @@ describe('a flood on a slow port', () => {
     }
   }
 
-  it('stops losing packets when the port has become slow, and is as fast as before when that ends', () => {
+  it('stops losing packets after the port slows down, and regains its throughput when the port recovers', () => {
     const ring = new SlowPorts([MAX, MAX, MAX], () => FAST_PORT)
     ring.flood(10)
     const before = ring.flood(10)
@@ -169,13 +169,13 @@ describe('a flood on a slow port', () => {
   })
 })
 
-describe('a flood on links with capacity to spare', () => {
-  it('is several times as fast as with C nodes on a LAN', () => {
+describe('the adaptive window under full load on links with spare capacity', () => {
+  it('gives several times the throughput of C nodes on a LAN', () => {
     const { c, ours, text } = compare(3, () => FAST_PORT, 20)
     assert.ok(ours.frames > 3 * c.frames, text)
   })
 
-  it('is several times as fast between distant sites, where a client waits less than twice as long', () => {
+  it('gives several times the throughput of C nodes between distant sites, at under twice the latency', () => {
     const { c, ours, text } = compare(3, () => ({ mbit: 100, queueBytes: 1_000_000, delayMs: 8 }), 1500)
     assert.ok(ours.frames > 3 * c.frames, text)
     assert.ok(ours.longestWaitMs < 2 * c.longestWaitMs, text)
@@ -183,7 +183,7 @@ describe('a flood on links with capacity to spare', () => {
 })
 
 describe('a membership change during a flood of large frames on slow links', () => {
-  it('ends, although a rotation of full visits outlasts the token timeout', () => {
+  it('completes, although a rotation with full token visits would outlast the token timeout', () => {
     const ring = new SlowPorts([MAX, MAX, MAX], () => ({ mbit: 5, queueBytes: 50_000_000 }), 64_000)
     const { network } = ring
     const rings = () => [...network.members.values()].map(({ ring }) => `${ring.state} ${ring.members.length}`)

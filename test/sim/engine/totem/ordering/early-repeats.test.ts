@@ -83,9 +83,9 @@ function assertBelow(value: number, limit: number) {
   assert.ok(value < limit, `${value} is not below ${limit}`)
 }
 
-describe('a node that loses 30 % of its packets', () => {
+describe('a ring member that loses 30 % of its packets', () => {
   for (const nodes of [3, 5]) {
-    it(`hardly stalls a writer, in any position among ${nodes}`, () => {
+    it(`hardly delays a sender, at any position in a ring of ${nodes}`, () => {
       for (let victim = 1; victim <= nodes; victim++) {
         const fixture = new Fixture({ nodes })
         const writer = victim === 2 ? 1 : 2
@@ -120,7 +120,7 @@ describe('a node that loses 30 % of its packets', () => {
   })
 })
 
-describe('a lost token', () => {
+describe('a lost token, with early retransmission,', () => {
   it('is reported once by every member', () => {
     const fixture = new Fixture()
     fixture.lose(orfToken, 3)
@@ -140,7 +140,7 @@ describe('a lost token', () => {
     }
   })
 
-  it('is repeated at every step towards the hold', () => {
+  it('is retransmitted in any of the rotations before the idle ring holds the token', () => {
     for (let skip = 2; skip < 8; skip++) {
       for (const [target, writer] of [
         [1, 2],
@@ -174,15 +174,15 @@ describe('a lost token', () => {
     assertBelow(fixture.write(1), healthyMs + 4 * 60 + 2)
   })
 
-  it('waits no longer than token_retransmit', () => {
+  it('is retransmitted within token_retransmit at the latest', () => {
     const fixture = new Fixture({ tokenRetransmitMs: 8, holdMs: 5 })
     fixture.lose(orfToken, 3)
     assertBelow(fixture.write(1), 12)
   })
 })
 
-describe('a lost control packet', () => {
-  it('is repeated if it is a hold cancel', () => {
+describe('a lost Totem control packet', () => {
+  it('is retransmitted early if it is a hold cancel message', () => {
     const fixture = new Fixture()
     fixture.msUntil(() => fixture.traffic.tokens.length === 3)
     fixture.network.run(5)
@@ -192,7 +192,7 @@ describe('a lost control packet', () => {
     assertBelow(fixture.write(2), 25)
   })
 
-  it('is repeated if it is a commit token, on any hop', () => {
+  it('is retransmitted early if it is a commit token, on any hop', () => {
     for (let hop = 0; hop < 6; hop++) {
       const fixture = new Fixture()
       const { ring } = fixture.node(1)
@@ -206,7 +206,7 @@ describe('a lost control packet', () => {
   })
 })
 
-describe('a missing message', () => {
+describe('a lost multicast, with early retransmission,', () => {
   it('is requested after the timeout, before miss_count_const', () => {
     const fixture = new Fixture({ missCountConst: 200 })
     fixture.lose(mcast, 3)
@@ -237,7 +237,7 @@ describe('a missing message', () => {
   })
 })
 
-describe('repeats', () => {
+describe('early token retransmissions', () => {
   it('add no packet and no wake-up to an idle ring', () => {
     const [early, configured] = [true, false].map(repeatsEarly => {
       const { network, traffic } = new Fixture({ repeatsEarly })
@@ -250,7 +250,7 @@ describe('repeats', () => {
     assert.deepEqual(early, configured)
   })
 
-  it('are bounded while a member is frozen, even if all others want to write', () => {
+  it('are bounded while a member is frozen, even if all other members want to send', () => {
     const fixture = new Fixture({ nodes: 8, hopMs: 0.1 })
     fixture.lose(orfToken, 3)
     fixture.write(1)
@@ -286,7 +286,7 @@ describe('repeats', () => {
   })
 })
 
-describe('the timeout', () => {
+describe('the timeout for early retransmission', () => {
   it('ignores slow rotations until they last', () => {
     const timeout = new RepeatTimeout()
     const estimates = [10, ...Array(24).fill(100)].map(ms => {

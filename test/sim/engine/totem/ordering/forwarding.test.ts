@@ -14,9 +14,9 @@ import { ForwardingRing, UPLINK_MBIT } from '../../../../support/engine/forwardi
 
 const { maxMessages, windowSize, netMtu } = DEFAULT_TOTEM_PARAMETERS
 
-describe('a ring that forwards', () => {
+describe('a ring that forwards bulk traffic from node to node', () => {
   for (const nodes of [3, 6]) {
-    it(`carries most of the link rate with ${nodes} nodes`, () => {
+    it(`reaches most of the link bandwidth with ${nodes} nodes`, () => {
       const ms = 1400
       const direct = new ForwardingRing({ nodes, changesOf: () => ({ forwardsBulk: false }) }).flood(ms).frames
       const { frames } = new ForwardingRing({ nodes }).floodUntilFaster().flood(ms)
@@ -74,7 +74,7 @@ describe('a ring that forwards', () => {
   })
 })
 
-describe('a trial through a relay that loses frames', () => {
+describe('a trial of node-to-node forwarding through a relay that loses frames', () => {
   for (const relay of [2, 3]) {
     it(`costs less than a rotation, and is not repeated soon (node ${relay})`, () => {
       const options = { netMtu: 64_000, portOf: () => ({ uplinkMbit: 20 }) }
@@ -91,7 +91,7 @@ describe('a trial through a relay that loses frames', () => {
   }
 })
 
-describe('a member that receives frames with a target', () => {
+describe('a member that receives forwarded frames', () => {
   /** A frame of node 1 as node 4 receives it, with the first sequence number of the current ring. */
   function inject(ring: ForwardingRing, text: string, part = {}) {
     const wire = createGeneration3()
@@ -124,7 +124,7 @@ describe('a member that receives frames with a target', () => {
   })
 })
 
-describe('a ring returns to direct sends', () => {
+describe('a ring falls back from node-to-node forwarding to direct sends', () => {
   it('when a member has a slow uplink', () => {
     const ring = new ForwardingRing({ portOf: nodeId => (nodeId === 2 ? { uplinkMbit: 0.3 } : {}) })
     ring.floodUntil(() => ring.verdicts.length > 0).flood(1000)
@@ -170,7 +170,7 @@ describe('a ring returns to direct sends', () => {
   }
 })
 
-describe('a ring never forwards', () => {
+describe('a ring never uses node-to-node forwarding', () => {
   const cases = {
     'with two members': () => new ForwardingRing({ nodes: 2 }),
     'if delay limits its throughput': () => new ForwardingRing({ portOf: () => ({ uplinkMbit: 100, delayMs: 30 }) }),
@@ -189,7 +189,7 @@ describe('a ring never forwards', () => {
   }
 })
 
-describe('the offers in a commit token', () => {
+describe('the capabilities advertised in a commit token', () => {
   /** A C node leaves the field unchanged. An older release clears the bits above its window. */
   function agreed(kinds: readonly string[]) {
     const token = { ...createCommitToken(), members: [1, 2, 3] }
@@ -201,7 +201,7 @@ describe('the offers in a commit token', () => {
     return [isForwardingAgreed(token), agreedWindow(token)]
   }
 
-  it('allow forwarding only without C nodes and older releases, and keep the window', () => {
+  it('enable forwarding only if no member is a C node or an older release, and preserve the window size', () => {
     const all = ['current', 'current', 'current']
     assert.deepEqual(agreed(all), [true, 300])
     for (const place of all.keys()) {

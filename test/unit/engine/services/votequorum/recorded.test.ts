@@ -43,7 +43,7 @@ function expectedEvents(client: LibraryClient): number[] {
     .map(view => view.getUint32(32, true))
 }
 
-describe('three nodes', () => {
+describe('votequorum with three nodes', () => {
   const start = () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3] })
     cluster.startAll()
@@ -51,14 +51,14 @@ describe('three nodes', () => {
     return cluster
   }
 
-  it('node 3 isolated: the others go on, it does not', () => {
+  it('keeps nodes 1 and 2 quorate when node 3 is partitioned, while node 3 loses quorum', () => {
     const cluster = start()
     cluster.rings([1, 2], [3])
     assert.equal(cluster.statusOf(1, 2), '3/2/2 Q')
     assert.equal(cluster.status(3), '3/1/2')
   })
 
-  it('nodes 1 and 2 killed, 1 restarted', () => {
+  it('loses quorum when two nodes are killed, and regains it when one restarts', () => {
     const cluster = start()
     cluster.kill(1, 2)
     cluster.rings([3])
@@ -69,10 +69,10 @@ describe('three nodes', () => {
   })
 })
 
-describe('two_node', () => {
+describe('votequorum with two_node', () => {
   const two = () => new VoteCluster({ nodes: [1, 2], quorum: { two_node: 1 } })
 
-  it('node 1 alone at start waits for all', () => {
+  it('gives no quorum to a node that starts alone', () => {
     const cluster = two()
     cluster.start(1)
     assert.equal(cluster.status(1), '2/1/1')
@@ -81,7 +81,7 @@ describe('two_node', () => {
     assert.equal(cluster.node(1).map.getNumber('runtime.votequorum.wait_for_all_status', 'u8'), 1)
   })
 
-  it('node 2 joins, dies, rejoins, and both halves of a split go on', () => {
+  it('keeps quorum when one node dies, and on both sides of a partition', () => {
     const cluster = two()
     cluster.startAll()
     assert.equal(cluster.statusOf(1, 2), '2/2/1 Q')
@@ -95,7 +95,7 @@ describe('two_node', () => {
     assert.equal(cluster.statusOf(1, 2), '2/1/1 Q')
   })
 
-  it('cancel_wait_for_all on a node that is alone', () => {
+  it('gives quorum to a lone node after cancel_wait_for_all', () => {
     const cluster = two()
     cluster.startAll()
     cluster.kill(1, 2)
@@ -108,8 +108,8 @@ describe('two_node', () => {
   })
 })
 
-describe('last_man_standing with wait_for_all', () => {
-  it('follows the cluster down to two, and nodes that come back wait', () => {
+describe('votequorum with last_man_standing and wait_for_all', () => {
+  it('lowers the expected votes to two as nodes fail, and makes restarted nodes wait', () => {
     const cluster = new VoteCluster({
       nodes: [1, 2, 3],
       quorum: { last_man_standing: 1, last_man_standing_window: 3000, wait_for_all: 1 },
@@ -139,7 +139,7 @@ describe('last_man_standing with wait_for_all', () => {
   })
 })
 
-describe('auto_tie_breaker', () => {
+describe('votequorum with auto_tie_breaker', () => {
   const lowest = () => {
     const cluster = new VoteCluster({ nodes: [1, 2], quorum: { auto_tie_breaker: 1 } })
     cluster.startAll()
@@ -147,14 +147,14 @@ describe('auto_tie_breaker', () => {
     return cluster
   }
 
-  it('lowest: the side with node 1 goes on after a split', () => {
+  it('gives quorum to the side with the lowest node id after an even split', () => {
     const cluster = lowest()
     cluster.rings([1], [2])
     assert.equal(cluster.status(1), '2/1/2 Q')
     assert.equal(cluster.status(2), '2/1/2')
   })
 
-  it('lowest: node 1 killed', () => {
+  it('gives the survivor of two nodes no quorum if the node with the lowest id is killed', () => {
     const cluster = lowest()
     cluster.kill(1)
     cluster.rings([2])
@@ -170,7 +170,7 @@ describe('auto_tie_breaker', () => {
     return cluster
   }
 
-  it('a list: its first node that is left decides', () => {
+  it('breaks a tie in favour of the first remaining node of the configured list', () => {
     const cluster = list()
     cluster.rings([1], [2, 3])
     assert.equal(cluster.statusOf(2, 3), '3/2/2 Q')
@@ -179,15 +179,15 @@ describe('auto_tie_breaker', () => {
     assert.equal(cluster.status(3), '3/1/2')
   })
 
-  it('a list: too many gone at once', () => {
+  it('gives no node quorum if three nodes are all partitioned from each other at once', () => {
     const cluster = list()
     cluster.rings([1], [2], [3])
     assert.equal(cluster.statusOf(1, 2, 3), '3/1/2')
   })
 })
 
-describe('allow_downscale', () => {
-  it('follows orderly stops', () => {
+describe('votequorum with allow_downscale', () => {
+  it('lowers the expected votes after each clean shutdown of a node', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3], quorum: { allow_downscale: 1 } })
     cluster.startAll()
     cluster.stop(3)
@@ -200,7 +200,7 @@ describe('allow_downscale', () => {
   })
 })
 
-describe('a quorum device with one vote and two nodes', () => {
+describe('votequorum with two nodes and a one-vote quorum device', () => {
   const start = () => {
     const cluster = new VoteCluster({
       nodes: [1, 2],
@@ -225,14 +225,14 @@ describe('a quorum device with one vote and two nodes', () => {
     return { cluster, polled, programs }
   }
 
-  it('a node whose device votes no counts without it', () => {
+  it('does not count the device on a node where it casts no vote', () => {
     const { cluster, polled } = start()
     polled([true, false])
     assert.equal(cluster.status(1), '3/3/2 Q')
     assert.equal(cluster.status(2), '3/2/2 Q')
   })
 
-  it('without polls the device is gone after its timeout', () => {
+  it('stops counting the device when it is not polled within its timeout', () => {
     const { cluster } = start()
     cluster.advance(1999)
     assert.equal(cluster.statusOf(1, 2), '3/3/2 Q')
@@ -240,7 +240,7 @@ describe('a quorum device with one vote and two nodes', () => {
     assert.equal(cluster.statusOf(1, 2), '3/2/2 Q')
   })
 
-  it('a split with nobody polling: the synchronisation waits for sync_timeout, and then there is no quorum', () => {
+  it('waits for sync_timeout after a partition if the device is not polled, and then has no quorum', () => {
     const { cluster } = start()
     cluster.rings([1], [2])
     assert.ok(cluster.node(1).layer.sync.running)
@@ -252,7 +252,7 @@ describe('a quorum device with one vote and two nodes', () => {
     assert.equal(cluster.statusOf(1, 2), '3/1/2')
   })
 
-  it('a split while programs poll: it ends with the first poll that knows the new ring', () => {
+  it('finishes synchronising after a partition at the first device poll with the new ring id', () => {
     const { cluster, programs } = start()
     const { nodeId, seq } = cluster.service(1).ring
     cluster.rings([1], [2])
@@ -272,8 +272,8 @@ describe('a quorum device with one vote and two nodes', () => {
   })
 })
 
-describe('setting expected votes where a device makes them five', () => {
-  it('2 is refused, 4 and 3 last until the next count', () => {
+describe('votequorum with five expected votes, two of them from a quorum device,', () => {
+  it('refuses a request for 2 expected votes, and applies 4 or 3 only until the next recalculation', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3], quorum: { 'device.model': 'net' } })
     cluster.startAll()
     assert.equal(cluster.statusOf(1, 2, 3), '5/3/3 Q')
@@ -290,7 +290,7 @@ describe('setting expected votes where a device makes them five', () => {
   })
 })
 
-describe('programs that track', () => {
+describe('clients that track quorum and votequorum', () => {
   /** Kinds of events of both services, in the order in which they come to one host. */
   function listen(cluster: VoteCluster): string[] {
     const heard: string[] = []
@@ -307,7 +307,7 @@ describe('programs that track', () => {
     return heard
   }
 
-  it('hear of a lost node in order: nodes, nodes with votes, quorum, quorum with votes', () => {
+  it('get the node list notifications before the quorum notifications when a node is lost', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3] })
     cluster.startAll()
     const heard = listen(cluster)
@@ -316,7 +316,7 @@ describe('programs that track', () => {
     assert.deepEqual(heard, ['quorum 7', 'votequorum 5', 'quorum 6', 'votequorum 3'])
   })
 
-  it('hear of quorum only when no ring is formed', () => {
+  it('get only quorum notifications if quorum changes without a new ring', () => {
     const cluster = new VoteCluster({ nodes: [1, 2], quorum: { two_node: 1 } })
     cluster.start(1)
     const heard = listen(cluster)

@@ -39,14 +39,14 @@ function kinds(client: LibraryClient): number[] {
   return client.look().map(event => event[0]!)
 }
 
-describe('registering a quorum device', () => {
+describe('the registration of a quorum device', () => {
   const start = () => {
     const cluster = new VoteCluster({ nodes: [1, 2], quorum: DEVICE })
     cluster.startAll()
     return { cluster, one: cluster.program(1), other: cluster.program(1), remote: cluster.program(2) }
   }
 
-  it('is answered when it has come round; meanwhile nobody else can', () => {
+  it('is acknowledged once the ring has delivered it, and other clients get TRY_AGAIN meanwhile', () => {
     const { cluster, one, other } = start()
     assert.equal(ask(one, VotequorumRequest.qdeviceRegister, { name }), undefined)
     assert.equal(ask(other, VotequorumRequest.qdeviceRegister, { name }), CsError.TRY_AGAIN)
@@ -56,7 +56,7 @@ describe('registering a quorum device', () => {
     assert.equal(ask(other, VotequorumRequest.qdeviceRegister, { name: 'QX' }), CsError.EXIST)
   })
 
-  it('under other names, as often as a program likes, fills no log', () => {
+  it('logs rate-limited warnings if a client keeps retrying with a different device name', () => {
     const { cluster, one, other } = start()
     ask(one, VotequorumRequest.qdeviceRegister, { name })
     cluster.rest()
@@ -69,7 +69,7 @@ describe('registering a quorum device', () => {
     assert.deepEqual(lines(), [line, `${line} suppressed=999`])
   })
 
-  it('under another name than that of a peer is refused', () => {
+  it('is refused if a peer has registered a different device name', () => {
     const { cluster, one, remote } = start()
     ask(one, VotequorumRequest.qdeviceRegister, { name })
     cluster.rest()
@@ -79,7 +79,7 @@ describe('registering a quorum device', () => {
     assert.ok(!cluster.service(2).device.registered)
   })
 
-  it('ends with the program that asked for it', () => {
+  it('can be retried by another client if the requesting client disconnects before the reply', () => {
     const { cluster, one, other } = start()
     ask(one, VotequorumRequest.qdeviceRegister, { name })
     one.disconnect()
@@ -89,7 +89,7 @@ describe('registering a quorum device', () => {
     assert.equal(errorOf(new DataView(other.answers.at(-1)!.buffer)), CsError.OK)
   })
 
-  it('is not possible where the configuration contradicts it', () => {
+  it('is refused if the configuration conflicts with a device, as two_node does', () => {
     const { cluster, one } = start()
     cluster.node(1).map.set('quorum.two_node', { type: 'u8', value: 1 })
     cluster.rest()
@@ -98,7 +98,7 @@ describe('registering a quorum device', () => {
     }
   })
 
-  it('is possible with no device in the configuration', () => {
+  it('succeeds even if no device is configured', () => {
     const cluster = new VoteCluster({ nodes: [1, 2] })
     cluster.startAll()
     const client = cluster.program(1)
@@ -108,7 +108,7 @@ describe('registering a quorum device', () => {
     assert.equal(cluster.status(1), '2/2/2 Q')
   })
 
-  it('lets the name go with the last who uses it', () => {
+  it('keeps the device name until the last node unregisters', () => {
     const { cluster, one, remote } = start()
     for (const client of [one, remote]) ask(client, VotequorumRequest.qdeviceRegister, { name })
     cluster.rest()
@@ -121,14 +121,14 @@ describe('registering a quorum device', () => {
   })
 })
 
-describe('votes that somebody changes', () => {
+describe('a change of votes or expected votes', () => {
   const told = (cluster: VoteCluster, node: number) =>
     cluster
       .node(node)
       .logged.splice(0)
       .flatMap(line => (/^notice VOTEQ (.* changed from .*)$/.exec(line) ?? []).slice(1))
 
-  it('are in the log of every node, with who it was', () => {
+  it('is logged on every node, with its origin', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3] })
     cluster.startAll()
     const program = cluster.program(1)
@@ -155,8 +155,8 @@ describe('votes that somebody changes', () => {
   })
 })
 
-describe('votes below zero', () => {
-  it('are refused, as are expected votes, and a lone node does not become quorate by them', () => {
+describe('negative votes and negative expected votes', () => {
+  it('are refused, and do not make a lone node quorate', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3] })
     cluster.start(1)
     cluster.rest()
@@ -171,8 +171,8 @@ describe('votes below zero', () => {
   })
 })
 
-describe('a poll while other nodes still synchronise', () => {
-  it('is told to the others when all of them agree', () => {
+describe('a quorum device poll while other nodes are still synchronising', () => {
+  it('is propagated to the other nodes once synchronisation completes', () => {
     const cluster = new VoteCluster({ nodes: [1, 2], quorum: DEVICE })
     cluster.startAll()
     const programs = [1, 2].map(id => cluster.program(id))
@@ -198,8 +198,8 @@ describe('a poll while other nodes still synchronise', () => {
   })
 })
 
-describe('programs that track', () => {
-  it('are told newest first, until they stop or go', () => {
+describe('clients that track votequorum', () => {
+  it('are notified newest first, until they stop tracking or disconnect', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3] })
     cluster.startAll()
     const heard: number[] = []
@@ -220,7 +220,7 @@ describe('programs that track', () => {
     assert.deepEqual(heard, [1])
   })
 
-  it('see the device behind the nodes', () => {
+  it('get a one-time node list and quorum notification on request while a device is registered', () => {
     const cluster = new VoteCluster({ nodes: [1], quorum: DEVICE })
     cluster.startAll()
     const client = cluster.program(1)
@@ -232,8 +232,8 @@ describe('programs that track', () => {
   })
 })
 
-describe('votes beyond 255', () => {
-  it('need more than half of them, too', () => {
+describe('votequorum with more than 255 votes in total', () => {
+  it('still requires more than half of the votes', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3], votes: { 1: 200, 2: 200, 3: 200 } })
     cluster.startAll()
     assert.equal(cluster.statusOf(1, 2, 3), '600/600/301 Q')
@@ -243,8 +243,8 @@ describe('votes beyond 255', () => {
   })
 })
 
-describe('nodes of either byte order', () => {
-  it('count the same', () => {
+describe('votequorum on nodes with different byte orders', () => {
+  it('computes the same votes and quorum on every node', () => {
     const cluster = new FakeCluster()
     const nodes = [1, 2, 3].map(id => {
       const map = votequorumMap(id, { nodes: [1, 2, 3], votes: { 2: 3 }, quorum: DEVICE })
@@ -268,7 +268,7 @@ describe('nodes of either byte order', () => {
 })
 
 describe('a node that joins after 384 others have been members', () => {
-  it('has its vote counted', () => {
+  it('has its vote counted by votequorum', () => {
     const ids = Array.from({ length: VOTEQUORUM_NODES_MAX + 1 }, (_, i) => i + 1)
     const cluster = new VoteCluster({ nodes: [1], quorum: { expected_votes: 3 } })
     cluster.startAll()
@@ -283,7 +283,7 @@ describe('a node that joins after 384 others have been members', () => {
   })
 })
 
-describe('what peers may not do', () => {
+describe('votequorum, given invalid messages from peers,', () => {
   const lonely = () => {
     const cluster = new VoteCluster({ nodes: [1] })
     cluster.startAll()
@@ -296,13 +296,13 @@ describe('what peers may not do', () => {
     return { service, hear }
   }
 
-  it('is to bring more nodes than a ring can have', () => {
+  it('tracks no more nodes than a ring can have', () => {
     const { service, hear } = lonely()
     for (let id = 2; id < VOTEQUORUM_NODES_MAX + 50; id++) hear(id, 0)
     assert.equal(service.state.nodes.length, VOTEQUORUM_NODES_MAX)
   })
 
-  it('is to speak of the device before they have spoken of themselves', () => {
+  it('ignores the device votes from a peer that has not yet reported its own votes', () => {
     const { service, hear } = lonely()
     hear(QDEVICE_NODE_ID, 7, 2)
     assert.equal(service.state.deviceVotes, 0)
@@ -311,7 +311,7 @@ describe('what peers may not do', () => {
     assert.equal(service.state.deviceVotes, 7)
   })
 
-  it('is to ask for what nobody knows', () => {
+  it('ignores a request to reconfigure an unknown parameter', () => {
     const { service } = lonely()
     const before = { ...service.state.us }
     const bytes = new Uint8Array(32)
@@ -321,14 +321,14 @@ describe('what peers may not do', () => {
   })
 })
 
-describe('the configuration map', () => {
+describe('the votequorum configuration in cmap', () => {
   const start = (quorum: Record<string, number | string> = {}) => {
     const cluster = new VoteCluster({ nodes: [1, 2], quorum })
     cluster.startAll()
     return { cluster, map: cluster.node(1).map }
   }
 
-  it('does not let programs write what is read at start only', () => {
+  it('is read-only for the keys that apply only at startup', () => {
     const { map } = start()
     for (const key of ['wait_for_all', 'last_man_standing', 'auto_tie_breaker', 'allow_downscale']) {
       assert.ok(map.isReadOnly(`quorum.${key}`), key)
@@ -336,7 +336,7 @@ describe('the configuration map', () => {
     assert.ok(!map.isReadOnly('quorum.expected_votes') && !map.isReadOnly('quorum.two_node'))
   })
 
-  it('shows what features bring along, and nothing else', () => {
+  it('has runtime keys only for the features that are enabled', () => {
     const shown = (quorum: Record<string, number | string>) =>
       start(quorum)
         .map.keys('runtime.votequorum.')
@@ -349,7 +349,7 @@ describe('the configuration map', () => {
     assert.match(shown(DEVICE), /qdevice_can_operate/)
   })
 
-  it('is read when a reload has succeeded, not while it goes on or when it has failed', () => {
+  it('is applied after a successful reload, not during a reload or after a failed one', () => {
     const { cluster, map } = start()
     const u8 = (key: string, value: number) => map.set(key, { type: 'u8', value })
     const votes = (value: number) => map.set('quorum.expected_votes', { type: 'u32', value })
@@ -381,7 +381,7 @@ describe('the configuration map', () => {
     cluster.rest()
   }
 
-  it('that lacks a member counts without it when it has gone', () => {
+  it('counts a member that was removed from the nodelist until it leaves the ring', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3, 4] })
     cluster.startAll()
     reduce(cluster, 3)
@@ -390,7 +390,7 @@ describe('the configuration map', () => {
     assert.equal(cluster.statusOf(1, 2, 3), '3/3/2 Q')
   })
 
-  it('that lacks most members gives no second quorum beside theirs', () => {
+  it('allows no second quorum if most current members are removed from the nodelist', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3, 4, 5] })
     cluster.startAll()
     reduce(cluster, 2)
@@ -399,7 +399,7 @@ describe('the configuration map', () => {
     assert.equal(cluster.statusOf(3, 4, 5), '5/3/3 Q')
   })
 
-  it('that lacks a member does not take back what last_man_standing has lowered', () => {
+  it('keeps the votes lowered by last_man_standing after a member is removed from the nodelist', () => {
     const quorum = { last_man_standing: 1, last_man_standing_window: 1000 }
     const cluster = new VoteCluster({ nodes: [1, 2, 3, 4, 5], quorum })
     cluster.startAll()
@@ -415,7 +415,7 @@ describe('the configuration map', () => {
     assert.equal(cluster.statusOf(1, 2), '2/2/2 Q')
   })
 
-  it('may lose a key: what it said is over at once', () => {
+  it('reverts to the default immediately when a key is deleted', () => {
     const { cluster, map } = start()
     map.set('quorum.expected_votes', { type: 'u32', value: 3 })
     cluster.rest()
@@ -425,7 +425,7 @@ describe('the configuration map', () => {
     assert.equal(cluster.statusOf(1, 2), '2/2/2 Q')
   })
 
-  it('may become such that nothing can be read of it: then all stays as it was', () => {
+  it('keeps its previous settings, and logs an error, if it becomes invalid', () => {
     const { cluster, map } = start()
     map.delete('nodelist.local_node_pos')
     cluster.rest()
@@ -437,7 +437,7 @@ describe('the configuration map', () => {
     )
   })
 
-  it('with two_node taken back waits for nobody any more', () => {
+  it('ends the implied wait_for_all when two_node is turned off', () => {
     const cluster = new VoteCluster({ nodes: [1, 2], quorum: { two_node: 1 } })
     cluster.start(1)
     assert.ok(cluster.service(1).state.waiting)
@@ -448,8 +448,8 @@ describe('the configuration map', () => {
   })
 })
 
-describe('a node that ends in order', () => {
-  it('says so where downscaling is allowed, and has heard itself before it goes', () => {
+describe('a node that shuts down cleanly with allow_downscale', () => {
+  it('announces its leave to votequorum, and waits until the announcement is delivered', () => {
     const cluster = new VoteCluster({ nodes: [1, 2], quorum: { allow_downscale: 1 } })
     cluster.startAll()
     const node = cluster.node(2)
@@ -461,8 +461,8 @@ describe('a node that ends in order', () => {
   })
 })
 
-describe('a start', () => {
-  it('is refused with an unknown provider, or settings that contradict each other', () => {
+describe('the quorum service at startup', () => {
+  it('refuses an unknown provider, and conflicting settings', () => {
     const lines: string[] = []
     const log = (level: string, subsystem: string, message: string) => lines.push(`${level} ${subsystem} ${message}`)
     const isRefusal = (error: unknown) => error instanceof QuorumConfigurationError && error.exitCode === 20
@@ -477,8 +477,8 @@ describe('a start', () => {
   })
 })
 
-describe('a program that asks for votes faster than the ring takes orders', () => {
-  it('waits, and is taken again when the ring has worked them off', () => {
+describe('a client that sends votequorum requests faster than the ring can deliver them', () => {
+  it('is blocked, and resumes when the send queue has drained', () => {
     const cluster = new VoteCluster({ nodes: [1] })
     cluster.startAll()
     const node = cluster.node(1)

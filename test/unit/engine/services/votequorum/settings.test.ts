@@ -35,18 +35,18 @@ function settings(config: VotequorumConfig, circumstances?: Circumstances): Vote
 
 const DEVICE = { 'device.model': 'net' }
 
-describe('expected votes', () => {
-  it('are those of the node list', () => {
+describe('the expected votes of votequorum', () => {
+  it('default to the sum of the votes in the nodelist', () => {
     const { votes, expected } = settings({ nodes: [4, 5, 6], votes: { 4: 2, 6: 0 } })
     assert.deepEqual([votes, expected], [2, 3])
   })
 
-  it('are what quorum.expected_votes says, if that is given', () => {
+  it('are taken from quorum.expected_votes if that is set', () => {
     assert.equal(settings({ nodes: [1, 2], quorum: { expected_votes: 5 } }).expected, 5)
     assert.equal(settings({ nodes: [1, 2], quorum: { expected_votes: 0 } }).expected, 2)
   })
 
-  it('without a node list need quorum.expected_votes; own votes are quorum.votes', () => {
+  it('must be set in quorum.expected_votes if there is no nodelist', () => {
     const { votes, expected } = settings({ nodes: [], quorum: { expected_votes: 4, votes: 3 } })
     assert.deepEqual([votes, expected], [3, 4])
     assert.equal(settings({ nodes: [], quorum: { expected_votes: 4 } }).votes, 1)
@@ -60,7 +60,7 @@ describe('expected votes', () => {
     }
   })
 
-  it('are at least what was tracked, also when more is configured', () => {
+  it('are the higher of the tracked and the configured value with expected_votes_tracking', () => {
     const tracked = (quorum: VotequorumConfig['quorum'], trackingBarrier: number) =>
       settings({ nodes: [1, 2, 3], quorum: quorum ?? {} }, { trackingBarrier }).expected
     assert.equal(tracked({ expected_votes_tracking: 1 }, 5), 5)
@@ -75,22 +75,22 @@ describe('expected votes', () => {
   })
 })
 
-describe('wait_for_all', () => {
-  it('goes with two_node unless it is given', () => {
+describe('the wait_for_all setting', () => {
+  it('defaults to the value of two_node', () => {
     const waits = (quorum: VotequorumConfig['quorum']) => settings({ nodes: [1, 2], quorum: quorum ?? {} }).waitForAll
     assert.deepEqual([waits({}), waits({ two_node: 1 })], [false, true])
     assert.deepEqual([waits({ two_node: 1, wait_for_all: 0 }), waits({ wait_for_all: 1 })], [false, true])
   })
 })
 
-describe('auto_tie_breaker', () => {
+describe('the auto_tie_breaker setting', () => {
   const kind = (node: string | undefined, more: VotequorumConfig['quorum'] = {}) =>
     settings({
       nodes: [1, 2],
       quorum: { auto_tie_breaker: 1, ...(node === undefined ? {} : { auto_tie_breaker_node: node }), ...more },
     }).tieBreaker
 
-  it('is lowest, highest or a list', () => {
+  it('accepts lowest, highest or a list of node ids', () => {
     assert.deepEqual(kind(undefined), { kind: 'lowest', nodes: [] })
     assert.deepEqual(kind('lowest'), { kind: 'lowest', nodes: [] })
     assert.deepEqual(kind('highest'), { kind: 'highest', nodes: [] })
@@ -99,14 +99,14 @@ describe('auto_tie_breaker', () => {
   })
 
   for (const node of ['last', '1 x', '1,2', '0', '-1', '1.5', '4294967296']) {
-    it(`is off, with a warning, for ${node}`, () => {
+    it(`is disabled with a warning if auto_tie_breaker_node is ${node}`, () => {
       const { features, lines } = read({ nodes: [1, 2], quorum: { auto_tie_breaker: 1, auto_tie_breaker_node: node } })
       assert.equal(features.tieBreaker.kind, 'none')
       assert.match(lines.join(), /^warning auto_tie_breaker_nodes is not valid\./)
     })
   }
 
-  it('switches two_node off, which was what wait_for_all went by', () => {
+  it('disables two_node, but keeps the wait_for_all that two_node implied', () => {
     const { lines, result } = read({ nodes: [1, 2], quorum: { two_node: 1, auto_tie_breaker: 1 } })
     assert.ok(result.ok)
     assert.deepEqual([result.settings.twoNode, result.settings.waitForAll], [false, true])
@@ -116,14 +116,14 @@ describe('auto_tie_breaker', () => {
     ])
   })
 
-  it('is off where votes are odd and nobody waits for all', () => {
+  it('is disabled if the number of votes is odd and wait_for_all is off', () => {
     const odd = { nodes: [1, 2, 3], quorum: { auto_tie_breaker: 1 } }
     assert.equal(settings(odd).tieBreaker.kind, 'none')
     assert.equal(settings({ ...odd, votes: { 1: 2 } }).tieBreaker.kind, 'lowest')
     assert.equal(settings({ ...odd, quorum: { ...odd.quorum, wait_for_all: 1 } }).tieBreaker.kind, 'lowest')
   })
 
-  it('is refused there together with last_man_standing', () => {
+  it('is refused at startup together with last_man_standing if the number of votes is odd', () => {
     const config = { nodes: [1, 2, 3], quorum: { auto_tie_breaker: 1, last_man_standing: 1 } }
     const { lines, result } = read(config)
     assert.equal(lines.length, 4)
@@ -135,32 +135,32 @@ describe('auto_tie_breaker', () => {
     assert.equal(settings(config, { running: true }).tieBreaker.kind, 'none')
   })
 
-  it('says that its node means nothing without it', () => {
+  it('must be on for auto_tie_breaker_node to apply, or a warning is logged', () => {
     const { lines } = read({ nodes: [1, 2], quorum: { auto_tie_breaker_node: 'highest' } })
     assert.deepEqual(lines, ['warning auto_tie_breaker_node: is meaningless if auto_tie_breaker is set to 0'])
   })
 })
 
-describe('a quorum device', () => {
-  it('has a vote less than there are nodes, and they are expected', () => {
+describe('a configured quorum device', () => {
+  it('defaults to one vote fewer than there are nodes, which is added to the expected votes', () => {
     const { device, expected } = settings({ nodes: [1, 2, 3], quorum: DEVICE })
     assert.deepEqual([device?.votes, expected], [2, 5])
     assert.deepEqual([device?.timeoutMs, device?.syncTimeoutMs, device?.canOperate], [10_000, 30_000, true])
   })
 
-  it('has the votes that it is given; they are not expected before they are here', () => {
+  it('gets the votes set in device.votes, which are not added to the initial expected votes', () => {
     const { device, expected } = settings({ nodes: [1, 2], quorum: { ...DEVICE, 'device.votes': 1 } })
     assert.deepEqual([device?.votes, expected], [1, 2])
     assert.equal(settings({ nodes: [1, 2], quorum: { ...DEVICE, 'device.votes': 0 } }).device?.votes, 0)
   })
 
-  it('has timeouts', () => {
+  it('takes its timeouts from device.timeout and device.sync_timeout', () => {
     const quorum = { ...DEVICE, 'device.timeout': 1500, 'device.sync_timeout': 2500 }
     const { device } = settings({ nodes: [1, 2], quorum })
     assert.deepEqual([device?.timeoutMs, device?.syncTimeoutMs], [1500, 2500])
   })
 
-  it('is none without a model', () => {
+  it('is ignored if device.model is missing or empty', () => {
     assert.equal(settings({ nodes: [1, 2], quorum: { 'device.votes': 1 } }).device, undefined)
     assert.equal(settings({ nodes: [1, 2], quorum: { 'device.model': '' } }).device, undefined)
   })
@@ -198,7 +198,7 @@ describe('a quorum device', () => {
     ],
   ]
   for (const [code, error, config] of REFUSALS) {
-    it(`ends the start, or its own operation: ${error}`, () => {
+    it(`fails the startup, or is disabled at run time, with the error: ${error}`, () => {
       const withDevice = { ...config, quorum: { ...config.quorum, ...DEVICE } }
       assert.deepEqual(read(withDevice).result, { ok: false, code, error: `configuration error: ${error}` })
       const { lines, result } = read(withDevice, { running: true })
@@ -208,7 +208,7 @@ describe('a quorum device', () => {
     })
   }
 
-  it('does not go with two_node: at run time the one that is in use stays', () => {
+  it('conflicts with two_node: startup fails, and at run time the feature already in use wins', () => {
     const config = { nodes: [1, 2], quorum: { two_node: 1, ...DEVICE } }
     const { result } = read(config)
     assert.deepEqual(result, {

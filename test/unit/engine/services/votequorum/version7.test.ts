@@ -77,8 +77,8 @@ function votesIn(packets: readonly Packet[]): Said[] {
   })
 }
 
-describe('votes on a ring of 1.4', () => {
-  it('are reported and changed as in legacy14-votequorum-3n', () => {
+describe('votequorum on a 1.4 ring', () => {
+  it('sends the same vote messages as the recorded C nodes', () => {
     const votes = new Votes([ONE, TWO], { expected_votes: 3, votes: 1 })
     votes.form(ONE, TWO)
     const [first, second] = oldRings('legacy14-votequorum-3n', '1.4').map(({ packets }) => votesIn(packets))
@@ -99,7 +99,7 @@ describe('votes on a ring of 1.4', () => {
     assert.deepEqual(byOrigin(votesIn(votes.ring!.packets)), byOrigin(recorded))
   })
 
-  it('give quorum with a majority of the expected votes', () => {
+  it('is quorate with a majority of the expected votes', () => {
     const votes = new Votes([ONE, TWO, THREE], { expected_votes: 3 })
     assert.deepEqual(votes.quorate, [false, false, false])
     votes.form(ONE, TWO)
@@ -113,20 +113,20 @@ describe('votes on a ring of 1.4', () => {
     assert.equal(votes.quorate[0], false)
   })
 
-  it('default to 1024 expected votes', () => {
+  it('defaults to 1024 expected votes', () => {
     const votes = new Votes([ONE, TWO], {})
     votes.form(ONE, TWO)
     assert.deepEqual(votes.quorate, [false, false])
   })
 
-  it('of one of two nodes are enough with two_node', () => {
+  it('keeps one of two nodes quorate with two_node', () => {
     const votes = new Votes([ONE, TWO], { expected_votes: 2, two_node: 1 })
     votes.form(ONE, TWO)
     votes.form(ONE)
     assert.equal(votes.quorate[0], true)
   })
 
-  it('change on all nodes at the request of a client', () => {
+  it('changes the votes on all nodes at the request of a client', () => {
     const votes = new Votes([ONE, TWO, THREE], { expected_votes: 3 })
     votes.form(ONE, TWO, THREE)
     assert.equal(votes.ask(1, VotequorumRequest.setVotes, { value: 2, nodeId: THREE }), CsError.OK)
@@ -148,7 +148,7 @@ describe('votes on a ring of 1.4', () => {
     assert.deepEqual(votes.quorate, [true, true, true])
   })
 
-  it('change with the configuration', () => {
+  it('propagates a change of quorum.votes to the other nodes', () => {
     const votes = new Votes([ONE, TWO], { expected_votes: 2 })
     votes.form(ONE, TWO)
     votes.nodes[0]!.map.set('quorum.votes', { type: 'u32', value: 3 })
@@ -156,7 +156,7 @@ describe('votes on a ring of 1.4', () => {
     assert.equal(votes.nodes[1]!.votequorum7!.state.votesOf(ONE), 3)
   })
 
-  it('change only at the end of a reload', () => {
+  it('applies changed votes only at the end of a reload', () => {
     const votes = new Votes([ONE, TWO], { expected_votes: 2 })
     votes.form(ONE, TWO)
     const { map } = votes.nodes[0]!
@@ -168,7 +168,7 @@ describe('votes on a ring of 1.4', () => {
     }
   })
 
-  it('are no longer needed from a node that announces its leave', () => {
+  it('stops counting the votes of a node that announces its leave', () => {
     const votes = new Votes([ONE, TWO, THREE], { expected_votes: 3 })
     votes.form(ONE, TWO, THREE)
     const bytes = new Uint8Array(VOTES_RECONFIGURE_LENGTH)
@@ -179,7 +179,7 @@ describe('votes on a ring of 1.4', () => {
     assert.equal(votes.quorate[0], true)
   })
 
-  it('do not support quorum devices', () => {
+  it('does not support quorum devices', () => {
     const votes = new Votes([ONE], { expected_votes: 1 })
     votes.form(ONE)
     assert.equal(votes.ask(1, VotequorumRequest.qdeviceRegister, { name: 'QD' }), CsError.ACCESS)
@@ -203,7 +203,7 @@ describe('a votequorum kill request', () => {
   })
 })
 
-describe('two nodes with wait_for_all on a ring of 1.4', () => {
+describe('two nodes with wait_for_all on a 1.4 ring', () => {
   const alone = () => {
     const votes = new Votes([ONE, TWO], { expected_votes: 2, two_node: 1, wait_for_all: 1 })
     votes.form(TWO)
@@ -212,7 +212,7 @@ describe('two nodes with wait_for_all on a ring of 1.4', () => {
     return votes
   }
 
-  it('have no quorum until they have met, and keep it afterwards', () => {
+  it('have no quorum until they have first formed a ring together, and keep it afterwards', () => {
     const votes = alone()
     assert.equal(votes.nodes[0]!.map.getNumber('runtime.votequorum.wait_for_all_status', 'u8'), 1)
     votes.form(ONE, TWO)
@@ -235,7 +235,7 @@ describe('two nodes with wait_for_all on a ring of 1.4', () => {
   })
 })
 
-describe('short messages of votequorum 7', () => {
+describe('truncated votequorum messages on a 1.4 ring', () => {
   it('are dropped', () => {
     const votes = new Votes([ONE], { expected_votes: 1 })
     const { table } = votes.nodes[0]!.layer

@@ -35,15 +35,15 @@ function verdictsWith(isCut: (from: number, to: number) => boolean): TotemEvent[
   return first!.events.filter(({ kind }) => kind === 'failedByEvidence')
 }
 
-describe('a node behind a rejecting firewall', () => {
-  it('stays when it answers through a relay', () => {
+describe('a node behind a firewall that rejects direct probes', () => {
+  it('stays a member if it answers a probe through a relay node', () => {
     assert.deepEqual(
       verdictsWith(() => false),
       [],
     )
   })
 
-  it('stays when only one of the other nodes reaches it, whichever that is', () => {
+  it('stays a member if any one of the other nodes can reach it', () => {
     for (const relay of [3, 4, 5]) {
       assert.deepEqual(
         verdictsWith((from, to) => to === 2 && from !== relay),
@@ -53,18 +53,18 @@ describe('a node behind a rejecting firewall', () => {
     }
   })
 
-  it('is taken for dead when no node hears it', () => {
+  it('is declared failed if no node receives its packets', () => {
     const verdicts = verdictsWith(from => from === 2)
     assert.deepEqual(verdicts, [{ kind: 'failedByEvidence', nodeIds: [2], evidence: 'refused', by: 1 }])
   })
 })
 
-describe('the choice of relays', () => {
+describe('the selection of relay nodes for failure probes', () => {
   it('is empty in a ring of two', () => {
     assert.deepEqual(new Relays().choose([]), [])
   })
 
-  it('has a node that has sent probes every time, until that node leaves the ring', () => {
+  it('always includes a node that is known to send probes, until that node leaves the ring', () => {
     const relays = new Relays()
     relays.probed(4)
     const choices = () => [0, 1].map(() => relays.choose([3, 4, 5]))

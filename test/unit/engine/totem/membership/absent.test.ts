@@ -19,14 +19,14 @@ function joinOf3(failedList: number[]): Join {
   return { ...createJoin(), nodeId: 3, systemFrom: 3, procList: [1, 2, 3], failedList }
 }
 
-describe('a processor that the ring was formed without', () => {
-  it('is let in by a node that found it silent', () => {
+describe('a node that was excluded when the ring formed', () => {
+  it('is readmitted by a member that had excluded it for being silent', () => {
     const absent = without3({ kind: 'silent' })
     assert.ok(absent.admits(3, MEMBERS, 0))
     assert.ok(absent.admitsJoin(joinOf3([]), MEMBERS, 0))
   })
 
-  it('is ignored by a node that was told of the failure, while the member that told it is in the ring', () => {
+  it('is ignored by other members while the member that reported its failure is in the ring', () => {
     const absent = without3({ kind: 'told', by: 2 })
     assert.ok(!absent.admits(3, MEMBERS, 0))
     assert.ok(!absent.admitsJoin(joinOf3([]), MEMBERS, 0))
@@ -35,21 +35,21 @@ describe('a processor that the ring was formed without', () => {
     assert.ok(byAnother.admitsJoin(joinOf3([]), MEMBERS, 0))
   })
 
-  it('has to ask first if it refused a member', () => {
+  it('is readmitted only through its own join message if it had listed a member as failed', () => {
     const absent = without3({ kind: 'refuses', whom: [1] })
     assert.ok(!absent.admits(3, MEMBERS, 0))
     assert.ok(absent.admitsJoin(joinOf3([]), MEMBERS, 0))
     assert.ok(without3({ kind: 'refuses', whom: [4] }).admits(3, MEMBERS, 0))
   })
 
-  it('is not let in while it lists a member as failed', () => {
+  it('is not readmitted while it lists a member as failed', () => {
     for (const grounds of [{ kind: 'silent' }, { kind: 'told', by: 4 }, { kind: 'refuses', whom: [1] }] as Grounds[]) {
       assert.ok(!without3(grounds).admitsJoin(joinOf3([2]), MEMBERS, 0))
       assert.ok(without3(grounds).admitsJoin(joinOf3([4]), MEMBERS, 0))
     }
   })
 
-  it('is let in after 64 rounds, whatever the grounds', () => {
+  it('is readmitted after 64 membership rounds, whatever the reason for its exclusion', () => {
     for (const grounds of [
       { kind: 'told', by: 2 },
       { kind: 'refuses', whom: [1] },
@@ -60,7 +60,7 @@ describe('a processor that the ring was formed without', () => {
     }
   })
 
-  it('is called by name if it refused, and an unknown node is let in', () => {
+  it('gets a targeted merge detect message if it had listed a member as failed, unlike a silent node', () => {
     const absent = new Absent()
     absent.formed(
       new Map<number, Grounds>([
@@ -77,7 +77,7 @@ describe('a processor that the ring was formed without', () => {
     assert.ok(absent.admitsJoin({ ...createJoin(), systemFrom: 9, failedList: [1] }, MEMBERS, 0))
   })
 
-  it('that keeps calling another member is answered, less and less often while that does not help', () => {
+  it('is answered with increasing backoff if it keeps sending merge requests to another member', () => {
     const refuses = { kind: 'refuses', whom: [1], carried: true } as const
     const absent = without3(refuses)
     const asked = (whom: number, now: number) => absent.isAsked(3, whom, 1, MEMBERS, now)

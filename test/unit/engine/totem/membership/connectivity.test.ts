@@ -26,32 +26,32 @@ function membersAfterCut(daemon: number, failsAfterMs = Number.POSITIVE_INFINITY
   return [deaf.ring.members, third.ring.members]
 }
 
-describe('a C daemon that one node does not hear', () => {
+describe('a C daemon whose packets do not reach one of our nodes', () => {
   const WITHOUT_C = [2, 3]
 
-  it('is left out, although its node id is the lower one', () => {
+  it('is excluded from the ring, although it has the lower node id', () => {
     assert.deepEqual(membersAfterCut(1), [WITHOUT_C, WITHOUT_C])
   })
 
-  it('is not believed about that node, if its word only overtakes the word of that node', () => {
+  it('is still excluded if it lists that node as failed only just before that node lists it', () => {
     assert.deepEqual(membersAfterCut(1, FAST.consensusMs - FAST.joinMs), [WITHOUT_C, WITHOUT_C])
   })
 
-  it('is believed if it repeats its word before that node has declared it failed', () => {
+  it('gets that node excluded if it repeatedly lists it as failed before being listed itself', () => {
     const [deaf] = membersAfterCut(1, FAST.consensusMs - 3 * FAST.joinMs)
     assert.deepEqual(deaf, [2])
   })
 
-  it('stays where cuts are mutual, although its node id is the higher one', () => {
+  it('stays in the ring if the link fails in both directions, although it has the higher node id', () => {
     const [mutual] = membersAfterCut(3, Number.POSITIVE_INFINITY, true)
     const [oneWay] = membersAfterCut(3)
     assert.deepEqual({ mutual, oneWay }, { mutual: [1], oneWay: [1, 2] })
   })
 })
 
-describe('a C daemon that two nodes do not hear', () => {
+describe('a C daemon whose packets do not reach two of our nodes', () => {
   for (const listed of [[1, 2], [2]]) {
-    it(`is left out, although it repeats first that it does not hear ${listed.join(' and ')}`, () => {
+    it(`is excluded, although it is the first to repeatedly list ${listed.join(' and ')} as failed`, () => {
       const { network, members } = form([...ALL, 4])
       const ringSeq = members[0]!.ring.ring.seq
       network.pass = from => from !== 4
@@ -69,7 +69,7 @@ describe('a C daemon that two nodes do not hear', () => {
   }
 })
 
-describe('of two nodes that declare each other failed', () => {
+describe('when two nodes declare each other failed, a third node', () => {
   /** Node 1 is in COMMIT with all three when node 3 lists node 2. After `laterMs`, node 2 answers and calls it back. */
   function failedAtThirdNode(ring: number[], laterMs: number) {
     const { network, members } = form(ring)
@@ -93,20 +93,20 @@ describe('of two nodes that declare each other failed', () => {
     return traffic.joins.findLast(join => join.from === 1)?.message.failedList
   }
 
-  it('the first is believed, also if its join came in COMMIT', () => {
+  it('sides with the first, even if its join message arrived during COMMIT', () => {
     assert.deepEqual(failedAtThirdNode(ALL, 1), [2])
   })
 
-  it('the second is believed if the first has stopped saying so', () => {
+  it('sides with the second if the first has stopped repeating its claim', () => {
     assert.deepEqual(failedAtThirdNode(ALL, 4 * FAST.joinMs), [3])
   })
 
-  it('a member is believed against an outsider that came first', () => {
+  it('sides with a ring member against a non-member whose claim arrived first', () => {
     assert.deepEqual(failedAtThirdNode([1, 2], 1), [3])
   })
 })
 
-describe('a C daemon outside that refuses the ring at every attempt', () => {
+describe('a C daemon outside the ring that lists its members as failed at every merge attempt', () => {
   const ROUND_MS = FAST.tokenTimeoutMs + FAST.consensusMs
 
   /** Returns the rounds before the ring answers. */
@@ -128,21 +128,21 @@ describe('a C daemon outside that refuses the ring at every attempt', () => {
     return Array.from({ length: 6 }, () => attempt(ring, ids))
   }
 
-  it('is answered at once, then after 2, 4 and 8 rounds, and never later', () => {
+  it('is answered at once at first, and then with a backoff of 2, 4 and at most 8 rounds', () => {
     assert.deepEqual(pausesOf([1, 2]), [0, 0, 2, 4, 8, 8])
   })
 
-  it('is always answered at once by a ring that is no larger than its side', () => {
+  it('is always answered without backoff by a ring that is no larger than its own', () => {
     assert.deepEqual(pausesOf([1]), [0, 0, 0, 0, 0, 0])
   })
 
-  it('does not leave its pause to a node of this engine that replaces it', () => {
+  it('does not pass its backoff on to a corosync-ts node that replaces it', () => {
     const ring = form([1, 2])
     pausesOf([1, 2], ring)
     assert.equal(attempt(ring, [1, 2], { notes: EMPTY_NOTES }), 0)
   })
 
-  it('has not made an attempt by leaving the ring before', () => {
+  it('gets no additional backoff for having left the ring cleanly before', () => {
     const ring = form(ALL)
     ring.members[2]!.ring.leave(ring.network.now)
     ring.network.run(1)
@@ -153,7 +153,7 @@ describe('a C daemon outside that refuses the ring at every attempt', () => {
   })
 })
 
-describe('a node that yields', () => {
+describe('a node that withdraws from a forming ring in favour of other nodes', () => {
   it('numbers its joins like the next ring, so that older releases and C daemons leave COMMIT', () => {
     const { network, members } = form([...ALL, 4])
     const traffic = new Traffic(network, (from, to) => to !== 4 || from === 2 || from === 4)

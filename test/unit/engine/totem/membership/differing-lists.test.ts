@@ -30,7 +30,7 @@ function ringsAfterStart(lists: Lists, last: number): string[] {
   return [...new Set(rings.map(({ members }) => members.join(' ')))].sort()
 }
 
-describe('a node that two others do not both list', () => {
+describe('when the nodelists of the nodes differ', () => {
   const ALL = [1, 2, 3]
 
   it('does not keep the representative waiting for a commit token', () => {
@@ -38,7 +38,7 @@ describe('a node that two others do not both list', () => {
     assert.deepEqual(ringsAfterStart({ 1: ALL, 2: ALL, 3: [1, 3] }, 3), ['1 2', '3'])
   })
 
-  it('displaces no member', () => {
+  it('a starting node does not displace a member of an existing ring', () => {
     assert.deepEqual(ringsAfterStart({ 1: ALL, 2: ALL, 3: [1, 3] }, 2), ['1 3', '2'])
   })
 

@@ -14,14 +14,14 @@ function nodeIn(self: number, members: readonly number[], events: string[] = [])
   return ids
 }
 
-it('a node that has moved stays out of the round that removes its old address', () => {
+it('a node that has changed its address is not admitted until the ring has removed its old address', () => {
   const lists = (...procList: number[]) =>
     nodeIn(12, [12]).listsOldAddress({ ...createJoin(), systemFrom: 1, procList })
   assert.deepEqual([nodeIn(1, [1, 2, 3]).refuses(12), lists(1, 2, 3)], [true, true])
   assert.deepEqual([nodeIn(1, [1, 3]).refuses(12), lists(1, 3, 12)], [false, false])
 })
 
-it('a node that has had peers reports a duplicate id and keeps running, as it may have the only current state', () => {
+it('a node that has had peers reports a duplicate node id but keeps running, as it may have the only current state', () => {
   const events: string[] = []
   const ids = nodeIn(2, [1, 2], events)
   ids.mergeDetectCame({ systemFrom: 12, targetNodeId: 2 } as never, 'twin')

@@ -17,28 +17,28 @@ function gathering(): GatherSets {
   return sets
 }
 
-describe('a join during GATHER', () => {
-  it('from outside the old ring that lists a third node as failed changes nothing, and is not answered', () => {
+describe('a join message during GATHER', () => {
+  it('is ignored if it comes from outside the old ring and lists a third node as failed', () => {
     const sets = gathering()
     assert.equal(sets.absorb(join(3, [1, 2, 3], [2]), OLD_MEMBERS, false), 'nothing')
     assert.deepEqual([...sets.failed], [])
   })
 
-  it('of a member of the old ring that lists a third node as failed is believed', () => {
+  it('adds a third node to the failed list if a member of the old ring lists it as failed', () => {
     const sets = gathering()
     assert.equal(sets.absorb(join(2, [1, 2, 3], [3]), OLD_MEMBERS, false), 'merged')
     assert.deepEqual([...sets.failed], [3])
     assert.equal(sets.absorb(join(2, [1, 2, 3], [3]), OLD_MEMBERS, false), 'same')
   })
 
-  it('that lists this node as failed puts its sender in the failed list', () => {
+  it('puts its sender in the failed list if it lists this node as failed', () => {
     const sets = gathering()
     assert.equal(sets.absorb(join(3, [2, 3], [1]), OLD_MEMBERS, false), 'merged')
     assert.deepEqual([...sets.failed], [3])
     assert.equal(sets.absorb(join(3, [2, 3], [1]), OLD_MEMBERS, false), 'nothing')
   })
 
-  it('that names a new node has to be answered', () => {
+  it('adds a node that it names for the first time to the candidate set', () => {
     const sets = gathering()
     assert.equal(sets.absorb(join(3, [1, 2, 3, 4], []), OLD_MEMBERS, false), 'merged')
     assert.deepEqual([...sets.proc], [1, 2, 3, 4])
@@ -57,22 +57,22 @@ function gatheringAfter(failed: (sets: GatherSets) => void = () => {}): GatherSe
 }
 const MEMBERS = [1, 2, 3, 4]
 
-describe('the grounds on which a processor is in the failed list', () => {
-  it('are silence when it does not agree in time', () => {
+describe('the recorded reason why a node is in the Totem failed list', () => {
+  it('is "silent" if the node does not reach consensus in time', () => {
     const sets = gatheringAfter()
     for (const sender of [2, 3]) sets.absorb(join(sender, MEMBERS, []), MEMBERS, false)
     assert.deepEqual(sets.failSilent(), [4])
     assert.deepEqual([...sets.grounds], [[4, { kind: 'silent' }]])
   })
 
-  it('name the member that listed it first, also when others list it later', () => {
+  it('names the member that listed the node first, even if others list it later', () => {
     const sets = gatheringAfter()
     sets.absorb(join(2, MEMBERS, [4]), MEMBERS, false)
     sets.absorb(join(3, MEMBERS, [4]), MEMBERS, false)
     assert.deepEqual([...sets.grounds], [[4, { kind: 'told', by: 2 }]])
   })
 
-  it('are that it refuses this node or another member', () => {
+  it('is "refuses" if the node lists this node or another member as failed', () => {
     const sets = gatheringAfter()
     sets.absorb(join(4, MEMBERS, [1]), MEMBERS, false)
     assert.deepEqual([...sets.grounds], [[4, { kind: 'refuses', whom: [1] }]])
@@ -85,7 +85,7 @@ describe('the grounds on which a processor is in the failed list', () => {
     assert.deepEqual([...others.grounds], [[3, { kind: 'refuses', whom: [2] }]])
   })
 
-  it('are that it is deaf, when it is heard but does not answer', () => {
+  it('is "refuses" if the node sends joins but does not answer ours', () => {
     const sets = gatheringAfter()
     for (const sender of [2, 3]) sets.absorb(join(sender, MEMBERS, []), MEMBERS, false)
     sets.didNotAnswer(3)
@@ -94,7 +94,7 @@ describe('the grounds on which a processor is in the failed list', () => {
     assert.deepEqual([...sets.grounds], [[4, { kind: 'refuses', whom: [1] }]])
   })
 
-  it('are silence when an old join lists it, which does not show who listed it first', () => {
+  it('is "silent" if it comes from an old join message, which does not show who listed the node first', () => {
     const sets = gatheringAfter()
     sets.absorb(join(2, MEMBERS, [4], 4), MEMBERS, false)
     sets.absorb(join(3, MEMBERS, [1], 4), MEMBERS, false)
@@ -107,13 +107,13 @@ describe('the grounds on which a processor is in the failed list', () => {
     )
   })
 
-  it('are silence when it announced its leave', () => {
+  it('is "silent" if the node announced its leave', () => {
     const sets = gatheringAfter()
     sets.absorb({ ...join(4, [1, 2, 3], [4]), leave: true }, MEMBERS, false)
     assert.deepEqual([...sets.grounds], [[4, { kind: 'silent' }]])
   })
 
-  it('no longer name the member that listed it after a ring was lost in RECOVERY', () => {
+  it('no longer names the reporting member after a ring was lost in RECOVERY', () => {
     const sets = gatheringAfter()
     sets.absorb(join(2, MEMBERS, [4]), MEMBERS, false)
     sets.absorb(join(3, MEMBERS, [1]), MEMBERS, false)
@@ -127,7 +127,7 @@ describe('the grounds on which a processor is in the failed list', () => {
     )
   })
 
-  it('end with the ring', () => {
+  it('is cleared when the new ring is installed', () => {
     const sets = gatheringAfter(sets => sets.failSilent())
     assert.deepEqual([...sets.grounds], [])
     assert.deepEqual([...sets.failed], [])
@@ -135,7 +135,7 @@ describe('the grounds on which a processor is in the failed list', () => {
 })
 
 describe('two nodes that list each other as failed', () => {
-  it('are not both believed: a third node stays with the one that it heard first', () => {
+  it('are not both excluded: a third node sides with the one whose join arrived first', () => {
     const sets = gatheringAfter()
     sets.absorb(join(2, MEMBERS, [3]), MEMBERS, false)
     sets.absorb(join(3, MEMBERS, [2]), MEMBERS, false)
@@ -143,7 +143,7 @@ describe('two nodes that list each other as failed', () => {
     assert.deepEqual([...sets.failed], [3])
   })
 
-  it('are both given up when another member has given up both', () => {
+  it('are both excluded if another member lists both as failed', () => {
     const sets = gatheringAfter()
     sets.absorb(join(2, MEMBERS, [3]), MEMBERS, false)
     sets.absorb(join(4, MEMBERS, [2, 3]), MEMBERS, false)
@@ -151,8 +151,8 @@ describe('two nodes that list each other as failed', () => {
   })
 })
 
-describe('an outsider that lists this node as failed', () => {
-  it('is ignored for a while, but a member is not', () => {
+describe('a join message that lists this node as failed', () => {
+  it('is ignored for a while if it comes from a non-member, but not if it comes from a member', () => {
     const sets = gathering()
     assert.equal(sets.absorb(join(3, [1, 2, 3], [1]), OLD_MEMBERS, true), 'nothing')
     assert.deepEqual([...sets.failed], [])
@@ -161,7 +161,7 @@ describe('an outsider that lists this node as failed', () => {
   })
 })
 
-describe('two nodes whose sets do not fit into one message', () => {
+describe('two nodes whose combined membership sets do not fit into one join message', () => {
   const nonMembers = (first: number, count: number) => Array.from({ length: count }, (_, index) => first + index)
 
   function naming(count: number): GatherSets {
@@ -170,7 +170,7 @@ describe('two nodes whose sets do not fit into one message', () => {
     return sets
   }
 
-  it('agree in the end: the one that names more starts again from its own ring', () => {
+  it('converge, because the node with the larger set resets it to its old ring', () => {
     const sets = naming(300)
     const fewer = join(3, [1, 2, 3, ...nonMembers(2000, 200)], [])
     assert.ok(!sets.hasRoomFor(fewer))
@@ -180,7 +180,7 @@ describe('two nodes whose sets do not fit into one message', () => {
     assert.equal(sets.proc.size, 203)
   })
 
-  it('do not both start again', () => {
+  it('do not both reset their sets', () => {
     const mine = [1, 2, 3, ...nonMembers(1000, 300)]
     const theirs = [1, 2, 3, ...nonMembers(2000, 300)]
     const sets = naming(300)
@@ -190,7 +190,7 @@ describe('two nodes whose sets do not fit into one message', () => {
     assert.ok(other.startAgainFor(join(1, mine, []), [3]))
   })
 
-  it('start again once in a round', () => {
+  it('reset their sets at most once per consensus round', () => {
     const sets = naming(300)
     const fewer = join(3, [1, 2, 3, ...nonMembers(2000, 200)], [])
     assert.ok(sets.startAgainFor(fewer, OLD_MEMBERS))
@@ -200,15 +200,15 @@ describe('two nodes whose sets do not fit into one message', () => {
     assert.ok(sets.startAgainFor(fewer, OLD_MEMBERS))
   })
 
-  it('stay apart if there is no room even then', () => {
+  it('stay apart if the sets would not fit even after a reset', () => {
     const full = nonMembers(1000, PROCESSOR_COUNT_MAX - 1)
     const sets = naming(PROCESSOR_COUNT_MAX)
     assert.ok(!sets.startAgainFor(join(3, full, []), OLD_MEMBERS))
   })
 })
 
-describe('a member that reported a failure and has restarted since', () => {
-  it('is no longer the one that the absent node is left to', () => {
+describe('a member that restarts after it has reported another node as failed', () => {
+  it('no longer counts as the reporter of that failure', () => {
     const sets = new GatherSets(1, (a, b) => a - b)
     sets.installed([1, 2, 3], 8)
     const from2 = { ...createJoin(), nodeId: 2, systemFrom: 2 }

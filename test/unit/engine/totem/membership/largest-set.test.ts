@@ -6,13 +6,13 @@ import { fc } from '../../../../support/properties.js'
 
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1)
 
-describe('the largest set of nodes that all reach each other', () => {
-  it('has the preferred node of a pair', () => {
+describe('the search for the largest fully connected set of nodes', () => {
+  it('keeps the preferred one of two nodes that cannot reach each other', () => {
     assert.deepEqual(largestSet([1, 2, 3], [{ from: 1, to: 2 }]), [1, 3])
     assert.deepEqual(largestSet([2, 1, 3], [{ from: 1, to: 2 }]), [2, 3])
   })
 
-  it('is as large as the best of all subsets', () => {
+  it('finds a set as large as an exhaustive search does', () => {
     const node = fc.integer({ min: 1, max: 9 })
     const way = fc.record({ from: node, to: node }).filter(({ from, to }) => from !== to)
     fc.assert(
@@ -26,7 +26,7 @@ describe('the largest set of nodes that all reach each other', () => {
     )
   })
 
-  it('has the most votes of all subsets, and is the largest of those', () => {
+  it('finds the set with the most votes, and the largest among those', () => {
     const node = fc.integer({ min: 1, max: 8 })
     const way = fc.record({ from: node, to: node }).filter(({ from, to }) => from !== to)
     fc.assert(
@@ -50,20 +50,20 @@ describe('the largest set of nodes that all reach each other', () => {
     )
   })
 
-  it('is found for 384 nodes in triangles, where a full search would never end', () => {
+  it('finishes for 384 nodes with broken links in groups of three, where an exhaustive search would not', () => {
     const ways = upTo(384).map(from => ({ from, to: from % 3 === 0 ? from - 2 : from + 1 }))
     assert.equal(largestSet(upTo(384), ways).length, 128)
   })
 })
 
-describe('the neighbours of a node', () => {
-  it('are the next member on each side that sends probes, and those before it', () => {
+describe('the ring neighbours that a node probes', () => {
+  it('extend in each direction up to the nearest member that sends probes itself', () => {
     const watches = (member: number) => [1, 4, 5].includes(member)
     assert.deepEqual(neighboursOf(1, upTo(6), watches), [2, 3, 4, 6, 5])
     assert.deepEqual(neighboursOf(5, upTo(6), watches), [6, 1, 4])
   })
 
-  it('are each member once at most', () => {
+  it('include each member at most once', () => {
     const [all, none] = [() => true, () => false]
     assert.deepEqual(neighboursOf(2, upTo(4), none), [3, 4, 1])
     assert.deepEqual(neighboursOf(1, [1, 2], all), [2])

@@ -10,7 +10,7 @@ function lastReason(member: Member): string | undefined {
   return event?.kind === 'gatherEntered' ? event.reason : undefined
 }
 
-describe('the ring sequence', () => {
+describe('the ring sequence number', () => {
   it('goes up by one at each start and by four with each ring', () => {
     const network = new RingNetwork()
     const traffic = new Traffic(network)
@@ -20,14 +20,14 @@ describe('the ring sequence', () => {
     assert.deepEqual(member.ring.ring, { nodeId: 1, seq: 105 })
   })
 
-  it('is above every one that any member has', () => {
+  it('of a new ring is higher than that of any member', () => {
     const network = new RingNetwork()
     const members = [network.start(1, 0), network.start(2, 1000), network.start(3, 40)]
     network.run(2000)
     for (const member of members) assert.deepEqual(member.ring.ring, { nodeId: 1, seq: 1009 })
   })
 
-  it('is stored before anything of the ring is sent', () => {
+  it('is persisted before any message of the new ring is sent', () => {
     const network = new RingNetwork()
     const members = new Map<number, Member>()
     let checked = 0
@@ -49,7 +49,7 @@ describe('the ring sequence', () => {
     for (const member of members.values()) assert.equal(member.persisted, member.ring.ring.seq)
   })
 
-  it('of an attempt that failed is not used again', () => {
+  it('of a failed attempt to form a ring is not reused', () => {
     const { network, members } = form([1, 2, 3])
     const { seq } = members[0]!.ring.ring
     const traffic = new Traffic(network, (from, _to, bytes) => !(from === 2 && bytes[3] === 4))
@@ -64,8 +64,8 @@ describe('the ring sequence', () => {
   })
 })
 
-describe('joins', () => {
-  it('repeat what is known each join time, the sender’s own among them', () => {
+describe('Totem join messages', () => {
+  it('are repeated at each join timeout, and list their own sender', () => {
     const network = new RingNetwork()
     const traffic = new Traffic(network, (_from, to, bytes) => !(to === 1 && bytes[3] === 3))
     network.start(1)
@@ -79,7 +79,7 @@ describe('joins', () => {
     }
   })
 
-  it('wait a random part of send_join, and no longer for being repeated', () => {
+  it('are delayed by a random fraction of send_join, which a repetition does not extend', () => {
     const sendJoinMs = 200
     const network = new RingNetwork({ parameters: { ...FAST, sendJoinMs } })
     network.random = () => 0.9
@@ -96,7 +96,7 @@ describe('joins', () => {
     assert.equal(member.ring.state, 'operational')
   })
 
-  it('list a silent member as failed only after the consensus time', () => {
+  it('list a silent member as failed only after the consensus timeout', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     network.kill(2)
@@ -115,7 +115,7 @@ describe('joins', () => {
     assert.deepEqual(members[0]!.ring.members, [1, 3])
   })
 
-  it('of a node in the failed list change nothing', () => {
+  it('from a node in the failed list are ignored', () => {
     const { network, members } = form([1, 2, 3])
     network.kill(3)
     network.kill(2)
@@ -131,7 +131,7 @@ describe('joins', () => {
     assert.deepEqual(traffic.joins.at(-1)!.message.procList, [1, 2, 3])
   })
 
-  it('of an unknown node bring it in, but not its failed list', () => {
+  it('from an unknown node add it to the candidates, but its failed list is not adopted', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     network.inject(joinBytes({ systemFrom: 7, procList: [7, 2], failedList: [2], ringSeq: 20 }), 1)
@@ -160,7 +160,7 @@ describe('joins', () => {
     assert.deepEqual([message.procList, message.failedList], [[1, 2, 3, 7], [7]])
   })
 
-  it('from before the ring, of one of its members, are stale', () => {
+  it('from a member are ignored if they predate the current ring', () => {
     const { network, members } = form([1, 2, 3])
     const { seq } = members[0]!.ring.ring
     network.inject(joinBytes({ systemFrom: 2, procList: [1, 2, 3], ringSeq: seq - 1 }), 1)
@@ -173,8 +173,8 @@ describe('joins', () => {
   })
 })
 
-describe('an agreement whose representative says nothing', () => {
-  it('is waited for like a token, then nodes gather again', () => {
+describe('a node that has reached consensus but gets no commit token', () => {
+  it('waits for the token timeout, and then restarts GATHER', () => {
     const { network, members } = form([1, 2, 3])
     // Node 1 says its joins, but no commit token of it arrives.
     new Traffic(network, (from, _to, bytes) => !(from === 1 && bytes[3] === 4))
@@ -195,8 +195,8 @@ describe('an agreement whose representative says nothing', () => {
   })
 })
 
-describe('a leave', () => {
-  it('has no sender in its header and the leaver last among the failed', () => {
+describe('a Totem leave message', () => {
+  it('has node id 0 in its header, and the leaving node last in its failed list', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     members[1]!.ring.leave(network.now)
@@ -207,7 +207,7 @@ describe('a leave', () => {
     assert.equal(message.ringSeq, members[0]!.ring.ring.seq)
   })
 
-  it('is sent by the last node, too, and nothing after it', () => {
+  it('is sent even by the only member of a ring, which sends nothing afterwards', () => {
     const { network, members } = form([5])
     const traffic = new Traffic(network)
     // Start another node to receive the leave message.
@@ -233,7 +233,7 @@ describe('a leave', () => {
     assert.equal(members[0]!.story.length, told)
   })
 
-  it('is forgotten when the node is back: its next end is a failure', () => {
+  it('is forgotten when the node rejoins, so that a later crash counts as a failure', () => {
     const { network, members } = form([1, 2, 3])
     members[1]!.ring.leave(network.now)
     network.kill(2)
@@ -253,7 +253,7 @@ describe('a leave', () => {
     )
   })
 
-  it('never counts as consent', () => {
+  it('never counts towards consensus', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network, (_from, _to, bytes) => bytes[3] === 3 && bytes[5] === 1)
     members[0]!.ring.interfaceChanged(network.now)
@@ -270,7 +270,7 @@ describe('a leave', () => {
   })
 })
 
-describe('a process that was not scheduled', () => {
+describe('a Totem node whose process was paused', () => {
   const pause = FAST.tokenTimeoutMs / 2 + 1
 
   /** Node 1 has been paused for `ms`; a join of node 2 is the first thing it reads. */
@@ -287,7 +287,7 @@ describe('a process that was not scheduled', () => {
     return { member, bytes, now, detected }
   }
 
-  it('ignores a join if there was other input to discard, once', () => {
+  it('ignores one join message if it had stale input to discard', () => {
     const { member, bytes, now, detected } = afterPause(pause, 3)
     assert.ok(detected?.kind === 'pauseDetected' && detected.discarded === 3 && detected.gapMs > pause - 1)
     assert.equal(member.ring.state, 'operational')
@@ -295,19 +295,19 @@ describe('a process that was not scheduled', () => {
     assert.equal(member.ring.state, 'gather')
   })
 
-  it('acts on the join if there was none', () => {
+  it('acts on a join message if it had no stale input to discard', () => {
     const { member, detected } = afterPause(pause, 0)
     assert.ok(detected !== undefined)
     assert.equal(member.ring.state, 'gather')
   })
 
-  it('says nothing about less than half a token timeout', () => {
+  it('reports no pause shorter than half a token timeout', () => {
     const { member, detected } = afterPause(FAST.tokenTimeoutMs / 2 - FAST.tokenTimeoutMs / 5 - 1, 3)
     assert.equal(detected, undefined)
     assert.equal(member.ring.state, 'gather')
   })
 
-  it('is noticed also when its timers run before it reads', () => {
+  it('detects the pause even if its timers fire before it reads its socket', () => {
     const { network, members } = form([1])
     const [member] = members as [Member]
     member.waitingInput = 1
@@ -325,7 +325,7 @@ describe('a process that was not scheduled', () => {
 })
 
 describe('a node in an idle ring', () => {
-  it('does not wake up only for the pause timer when it has just been awake', () => {
+  it('postpones its pause detection timer if it has just woken up for another reason', () => {
     const { network, members } = form([1, 2], { ...FAST, tokenRetransmitMs: FAST.tokenWarningMs })
     const { ring } = members[1]!
     const beat = FAST.tokenTimeoutMs / 5
@@ -335,7 +335,7 @@ describe('a node in an idle ring', () => {
   })
 })
 
-describe('messages sent around a change', () => {
+describe('messages queued around a membership change', () => {
   it('wait until the new ring is synchronised', () => {
     const { network, members } = form([1, 2])
     // Nothing acknowledges the end of the transitional phase by itself.
@@ -362,8 +362,8 @@ describe('messages sent around a change', () => {
   })
 })
 
-describe('messages of the ring that arrive in GATHER', () => {
-  it('are kept and counted, but delivered with the change only', () => {
+describe('multicasts of the old ring that arrive during GATHER', () => {
+  it('are stored and counted in the aru, but delivered only at the membership change', () => {
     const { network, members } = form([1, 2, 3])
     // Node 2 does not hear the message until it gathers; node 1 dies.
     let data: Uint8Array | undefined

@@ -36,22 +36,22 @@ function mostInVisit(network: RingNetwork, members: readonly Member[]): number {
   return Math.max(...visits.values())
 }
 
-describe('the window of a ring', () => {
-  it('is the smallest that was offered, if all members offer one', () => {
+describe('the flow control window of a ring', () => {
+  it('is the smallest advertised size if all members advertise one', () => {
     const { network, members } = form([300, 150, 300])
     assert.equal(mostInVisit(network, members), 50)
     const agreed = members.map(({ events }) => events.findLast(event => event.kind === 'recoveryEntered')?.window)
     assert.deepEqual(agreed, [150, 150, 150])
   })
 
-  it('is the configured one if a member offers none, as a C node', () => {
+  it('falls back to the configured size if a member, such as a C node, advertises none', () => {
     for (const without of [0, 1, 2]) {
       const { network, members } = form([300, 300, 300].map((offer, i) => (i === without ? 0 : offer)))
       assert.equal(mostInVisit(network, members), FAST.maxMessages)
     }
   })
 
-  it('is agreed on anew with every ring', () => {
+  it('is renegotiated at every membership change', () => {
     const { network, members } = form([300, 300])
     const third = network.start(3)
     third.ring.setParameters(network.now, FAST)
@@ -64,13 +64,13 @@ describe('the window of a ring', () => {
     assert.equal(mostInVisit(network, members), 100)
   })
 
-  it('gives way to one that an administrator sets, at once', () => {
+  it('is overridden immediately by a size that an administrator sets', () => {
     const { network, members } = form([300, 300])
     members[1]!.ring.setParameters(network.now, { ...FAST, windowSize: 30, maxMessages: 10 })
     assert.equal(mostInVisit(network, members), 10)
   })
 
-  it('gives way to one that is set while the ring is formed', () => {
+  it('is overridden by a size that is set while the ring is forming', () => {
     const network = new RingNetwork({ parameters: OFFERING })
     const members = [network.start(1), network.start(2)]
     const ring = members[1]!.ring
@@ -88,21 +88,21 @@ describe('the window of a ring', () => {
     assert.equal(mostInVisit(network, members), 10)
   })
 
-  it('stays when another parameter changes', () => {
+  it('keeps its negotiated size when another parameter changes', () => {
     const { network, members } = form([300, 300])
     members[1]!.ring.setParameters(network.now, { ...OFFERING, holdMs: 70 })
     assert.equal(mostInVisit(network, members), 100)
   })
 })
 
-describe('the offers in a commit token', () => {
-  it('leave the field as a C node writes it while there are none', () => {
+describe('the window sizes advertised in a commit token', () => {
+  it('leave the field at zero, as a C node does, if no member advertises one', () => {
     const token = createCommitToken()
     offerWindow(token, 0)
     assert.equal(token.retransFlag, 0)
   })
 
-  it('count for no ring with more members', () => {
+  it('are ignored unless every member has advertised one', () => {
     const token = createCommitToken()
     token.members = [1, 2]
     offerWindow(token, 100)
@@ -111,7 +111,7 @@ describe('the offers in a commit token', () => {
     assert.equal(agreedWindow(token), 100)
   })
 
-  it('are read right for the largest ring and window', () => {
+  it('are decoded correctly for the largest ring and the largest window', () => {
     const token = createCommitToken()
     token.members = Array.from({ length: 384 }, (_, i) => i + 1)
     for (const _ of token.members) offerWindow(token, 9999)

@@ -26,8 +26,8 @@ function assertFast(ring: FastPathRing, id: number, text: string): void {
   assert.deepEqual([delivery, ring.until(() => ring.isSafe(id, text)), ring.untilSafe(text)], [2, 2, 1])
 }
 
-describe('a message on an idle ring', () => {
-  it('reaches its sender after two delays, and is safe after four, at any ring size', () => {
+describe('a fast path message on an idle ring', () => {
+  it('is delivered to its sender after two network delays, and is safe after four, at any ring size', () => {
     for (const size of [2, 3, 5, 9]) {
       const ring = new FastPathRing(size)
       for (const id of ring.ids) assertFast(ring, id, `m${id}`)
@@ -35,7 +35,7 @@ describe('a message on an idle ring', () => {
     }
   })
 
-  it('is as fast across the wraparound of sequence numbers', () => {
+  it('is just as fast across sequence number wraparound', () => {
     const ring = new FastPathRing(3, {}, 0xfffffffd)
     for (let i = 0; i < 6; i++) assertFast(ring, 1 + (i % 3), `m${i}`)
   })
@@ -99,7 +99,7 @@ describe('a message on an idle ring', () => {
     assert.equal(ring.untilSafe('b'), 2)
   })
 
-  it('waits for a visit if it is too large for a loan', () => {
+  it('waits for a regular token visit if it is too large to send on a borrowed token', () => {
     const ring = new FastPathRing(3, { netMtu: 65_000 })
     ring.node(2).ring.requestToken(LOAN_BYTES_MAX)
     assert.deepEqual([ring.count('tokenRequest'), ring.count('tokenHoldCancel')], [1, 0])
@@ -108,7 +108,7 @@ describe('a message on an idle ring', () => {
   })
 })
 
-describe('a loan of the token', () => {
+describe('a fast path loan of the idle token to a sender', () => {
   /** Node 4 of five has numbered `a`, and no other node has it. */
   function ringWithOpenLoan(): FastPathRing {
     const ring = new FastPathRing(5)
@@ -142,7 +142,7 @@ describe('a loan of the token', () => {
     ring.assertOrder(['a', 'b'])
   })
 
-  it('keeps other members from numbering messages until the token has reached the borrower', () => {
+  it('keeps other members from assigning sequence numbers until the token has reached the borrower', () => {
     const ring = ringWithOpenLoan()
     const allSafe: boolean[] = []
     ring.node(2).onToken = () => allSafe.push(ring.node(2).ring.isAllSafe)
@@ -152,14 +152,14 @@ describe('a loan of the token', () => {
     assert.equal(allSafe[0], false)
   })
 
-  it('does not end with the duplicate of an earlier frame', () => {
+  it('is not ended by a duplicate of an earlier frame', () => {
     const ring = ringWithOpenLoan()
     ring.replay(ring.packets.find(({ kind, to }) => kind === 'mcast' && to === 1)!)
     ring.submit(5, 'b')
     ring.assertOrder(['first', 'a', 'b'])
   })
 
-  it('is not made once the token has left', () => {
+  it('is not granted once the token has left the representative', () => {
     const ring = new FastPathRing(5)
     ring.until(() => ring.count('orfToken') > 0)
     ring.submit(5, 'a')
@@ -168,7 +168,7 @@ describe('a loan of the token', () => {
     assert.equal(ring.count('tokenLoan'), 0)
   })
 
-  it('is made when the token returns, if the request has overtaken it', () => {
+  it('is granted when the token returns to the representative, if the request arrived first', () => {
     const ring = new FastPathRing(9)
     ring.until(() => ring.count('orfToken') === 2)
     ring.submit(2, 'a')
@@ -204,7 +204,7 @@ describe('a loan of the token', () => {
     assert.deepEqual(ring.delivered(3), ['a', 'b'])
   })
 
-  it('lets a partitioned representative deliver nothing, and a partitioned pair one batch', () => {
+  it('lets a partitioned representative deliver nothing, and a partitioned pair at most one batch', () => {
     for (const side of [[1], [1, 2]]) {
       const ring = new FastPathRing(4)
       ring.lose(({ from, to }) => side.includes(from) !== side.includes(to))
@@ -231,7 +231,7 @@ describe('a loan of the token', () => {
   })
 })
 
-describe('a round', () => {
+describe('an acknowledgement round on the fast path', () => {
   it('completes after two delays, when all members have answered that round', () => {
     const ring = new FastPathRing(5)
     const first = ring.node(3).ring.startRound()
@@ -282,7 +282,7 @@ describe('a round', () => {
   })
 })
 
-describe('a packet of the fast path', () => {
+describe('a fast path packet', () => {
   it('reaches the other members as a direct message, up to the size limit', () => {
     const ring = new FastPathRing(3)
     const text = 'x'.repeat(DIRECT_BYTES_MAX)
@@ -302,7 +302,7 @@ describe('a packet of the fast path', () => {
     assert.deepEqual([ring.node(1).direct, ring.node(1).ring.stats.rx_msg_dropped], [[], 1])
   })
 
-  it('makes nothing safe that this node has not delivered', () => {
+  it('cannot mark a message as safe that this node has not delivered', () => {
     const ring = new FastPathRing(2)
     const { safe } = ring.node(1)
     for (const kind of ['acknowledgement', 'safeNotice'] as const)
@@ -312,7 +312,7 @@ describe('a packet of the fast path', () => {
   })
 })
 
-describe('the fast path', () => {
+describe('the Totem fast path', () => {
   it('is off while any member has it or token parking switched off, without a new ring', () => {
     const ring = new FastPathRing(4)
     const { seq } = ring.node(1).ring.ring
@@ -328,7 +328,7 @@ describe('the fast path', () => {
     assert.equal(ring.node(1).ring.ring.seq, seq)
   })
 
-  it('is off in a ring of one node, and in a very large one', () => {
+  it('is off in a ring of one node, and in a very large ring', () => {
     const isOnWith = (size: number) => {
       const environment = { timers: { parameters: FAST_PATH } }
       const ordering = { hold: { mayPark: true }, history: {}, repeats: {}, outbox: { waiting: 0 }, forwarding: {} }
@@ -365,7 +365,7 @@ describe('the fast path', () => {
     assert.ok(!isOn(ring).includes(false))
   })
 
-  it('stays on at that rate if direct messages save as many frames', () => {
+  it('stays on at a high frame rate if direct messages save as many frames', () => {
     assert.ok(!isOn(sendQuickly(true)).includes(false))
   })
 

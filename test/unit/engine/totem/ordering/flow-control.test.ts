@@ -21,40 +21,40 @@ function flowAfter(transmitted: number, backlog: number): FlowControl {
   return flow
 }
 
-describe('what a processor may send in a visit', () => {
+describe('the number of messages that a node may send per token visit', () => {
   it('is max_messages on a quiet ring', () => {
     assert.equal(flowAfter(0, 0).allowance(token({}), 0), MAX)
     assert.equal(flowAfter(0, 0).allowance(token({ fcc: WINDOW - MAX }), 0), MAX)
   })
 
-  it('is what the window leaves', () => {
+  it('is limited to the remaining room in the window', () => {
     assert.equal(flowAfter(0, 0).allowance(token({ fcc: WINDOW - MAX + 1 }), 0), MAX - 1)
     assert.equal(flowAfter(0, 0).allowance(token({ fcc: WINDOW - 1 }), 0), 1)
     assert.equal(flowAfter(0, 0).allowance(token({ fcc: WINDOW }), 0), 0)
   })
 
-  it('is not limited by a window that was overrun: the difference wraps', () => {
+  it('is not limited by an overrun window, because the unsigned difference wraps around', () => {
     assert.equal(flowAfter(0, 0).allowance(token({ fcc: WINDOW + 1 }), 0), MAX)
   })
 
-  it('is its share of the window by backlog', () => {
+  it("is the node's share of the window, in proportion to its backlog", () => {
     // The others have 90 waiting, this one had 10 and has 10: 50 * 10 / 100.
     assert.equal(flowAfter(0, 10).allowance(token({ backlog: 100 }), 10), 5)
     // 50 * 10 / 110, rounded down.
     assert.equal(flowAfter(0, 10).allowance(token({ backlog: 110 }), 10), 4)
   })
 
-  it('counts its present backlog in the sum in place of its previous one', () => {
+  it("is computed from a total backlog in which the node's current backlog replaces its previous one", () => {
     // 100 + 60 - 10 = 150: 50 * 10 / 150.
     assert.equal(flowAfter(0, 10).allowance(token({ backlog: 100 }), 60), 3)
   })
 
-  it('is not limited by a share of nothing', () => {
+  it('is not limited by a share of the window that rounds to zero', () => {
     assert.equal(flowAfter(0, 1).allowance(token({ backlog: 1000 }), 1), MAX)
     assert.equal(flowAfter(0, 0).allowance(token({ backlog: 1000 }), 500), MAX)
   })
 
-  it('divides by an unsigned sum when others forgot what they added', () => {
+  it('is not limited if the total backlog in the token underflows or is zero', () => {
     // 0 + 5 - 20 wraps to nearly 2^32: the share is 0, which does not limit.
     assert.equal(flowAfter(0, 20).allowance(token({ backlog: 0 }), 5), MAX)
     // 15 + 5 - 20 is 0: no division.
@@ -62,8 +62,8 @@ describe('what a processor may send in a visit', () => {
   })
 })
 
-describe('what a processor leaves in the token', () => {
-  it('is the difference to what it left last time', () => {
+describe('the fcc and backlog fields of the token', () => {
+  it("change by the difference from the node's previous contribution", () => {
     const flow = flowAfter(10, 30)
     const next = token({ fcc: 25, backlog: 40 })
     flow.allowance(next, 20)
@@ -77,7 +77,7 @@ describe('what a processor leaves in the token', () => {
     assert.equal(last.backlog, 10)
   })
 
-  it('wraps below zero', () => {
+  it('wrap around below zero', () => {
     const flow = flowAfter(10, 30)
     const next = token({ fcc: 3, backlog: 7 })
     flow.allowance(next, 0)
@@ -86,7 +86,7 @@ describe('what a processor leaves in the token', () => {
     assert.equal(next.backlog, 2 ** 32 - 23)
   })
 
-  it('starts from nothing with a ring', () => {
+  it('start from zero on a new ring', () => {
     const flow = flowAfter(10, 30)
     flow.begin(LIMITS, 0, 3)
     const first = token({})
@@ -97,7 +97,7 @@ describe('what a processor leaves in the token', () => {
   })
 })
 
-describe('an agreed window', () => {
+describe('a negotiated flow control window', () => {
   const offering = { ...LIMITS, windowOffer: 300 }
 
   /** On a ring of four that uses this much of a window of 300. */
@@ -108,14 +108,14 @@ describe('an agreed window', () => {
     return flow
   }
 
-  it('starts as the configured one', () => {
+  it('starts at the configured size', () => {
     const flow = new FlowControl(offering)
     flow.begin(offering, 300, 4)
     assert.equal(flow.allowance(token({}), 0), MAX)
     assert.equal(flow.allowance(token({ fcc: WINDOW - 12 }), 0), 12)
   })
 
-  it('is shared like the configured one', () => {
+  it('is shared among the members in the same way as a configured window', () => {
     assert.equal(using(300).allowance(token({}), 0), 100)
     assert.equal(using(300).allowance(token({ fcc: 260 }), 0), 40)
     assert.equal(using(120).allowance(token({}), 0), 40)
@@ -125,11 +125,11 @@ describe('an agreed window', () => {
     for (const fcc of [WINDOW, 100, 200]) assert.equal(using(WINDOW).allowance(token({ fcc }), 5), 10)
   })
 
-  it('is never exceeded for that share', () => {
+  it('is never exceeded to give a member its minimum share', () => {
     assert.equal(using(WINDOW).allowance(token({ fcc: 297 }), 5), 3)
   })
 
-  it('lets a short backlog beside a flood send no less than the configured window would', () => {
+  it('lets a light sender next to a heavy one send no less than the configured window would', () => {
     for (const backlog of [1, 10, 45, 60, 200, 1000]) {
       const allowed = [new FlowControl(LIMITS), using(WINDOW), using(300)].map(flow => {
         const passing = token({ fcc: MAX, backlog: 2800 })
@@ -141,28 +141,28 @@ describe('an agreed window', () => {
     }
   })
 
-  it('that nobody offers does not count', () => {
+  it('is ignored if its size is too small for any node to have advertised it', () => {
     const flow = new FlowControl(offering)
     flow.begin(offering, 3, 3)
     assert.equal(flow.allowance(token({}), 0), MAX)
   })
 })
 
-describe('the end of the window', () => {
+describe('the sequence number limit that protects the sort queue', () => {
   const flow = new FlowControl(LIMITS)
   const room = SORT_QUEUE_SIZE - MAX - WINDOW
 
-  it('stops new messages', () => {
+  it('stops new messages once it is reached', () => {
     assert.equal(flow.limitToWindow(MAX, 100, token({ seq: 100 + room })), MAX)
     assert.equal(flow.limitToWindow(MAX, 100, token({ seq: 100 + room + 1 })), 0)
   })
 
-  it('is nearer for a processor that may send more', () => {
+  it('is reached earlier by a node that may send more messages per visit', () => {
     assert.equal(flow.limitToWindow(1, 100, token({ seq: 100 + room + MAX - 1 })), 1)
     assert.equal(flow.limitToWindow(1, 100, token({ seq: 100 + room + MAX })), 0)
   })
 
-  it('wraps with the sequence numbers', () => {
+  it('wraps around with the sequence numbers', () => {
     const released = 2 ** 32 - 100
     assert.equal(flow.limitToWindow(MAX, released, token({ seq: room - 100 })), MAX)
     assert.equal(flow.limitToWindow(MAX, released, token({ seq: room - 99 })), 0)

@@ -29,7 +29,7 @@ class Ring {
   }
 }
 
-describe('the choice between forwarding and direct sends', () => {
+describe('the controller that chooses between node-to-node forwarding and direct sends', () => {
   it('starts a trial with 20 KiB, and keeps its visits within max_messages', () => {
     const ring = new Ring().until('trial')
     assert.equal(ring.control.limit * netMtu, 20 << 10)
@@ -43,7 +43,7 @@ describe('the choice between forwarding and direct sends', () => {
     assert.equal(ring.rotate().control.limit, Math.floor((0.75 * tokenRetransmitMs) / 10))
   })
 
-  it('treats a rotation beyond the retransmit timeout as a loss, and halves later visits', () => {
+  it('treats a rotation longer than the retransmit timeout as a loss, and halves its later send limit', () => {
     const ring = new Ring().until('forwarding').rotate()
     ring.forwardedMs = 11
     assert.deepEqual(ring.rotate().verdicts, ['faster', 'loss'])
@@ -51,7 +51,7 @@ describe('the choice between forwarding and direct sends', () => {
     assert.equal(ring.until('forwarding').rotate(3).control.limit, 2 * maxMessages)
   })
 
-  it('stops forwarding when direct sends have become as fast', () => {
+  it('stops forwarding when direct sends have become just as fast', () => {
     const ring = new Ring().until('recheck').until('forwarding')
     ring.directMs = ring.forwardedMs
     assert.deepEqual(ring.until('direct').verdicts, ['faster', 'notFaster'])

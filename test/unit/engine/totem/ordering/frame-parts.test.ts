@@ -24,8 +24,8 @@ function add(receiver: FrameParts, part: Uint8Array | undefined, changes = {}) {
   return receiver.completed?.buf.slice(0, receiver.completed.len) ?? copy !== undefined
 }
 
-describe('the parts of a forwarded frame', () => {
-  it('give the frame in any order, in both byte orders, and are passed on once', () => {
+describe('the fragments of a forwarded Totem frame', () => {
+  it('are reassembled in any arrival order and either byte order, and are each forwarded once', () => {
     const receiver = new FrameParts()
     const [a, b] = [split(1), split(2, false)]
     const arrivals = [a.parts[2], b.parts[0], a.parts[2], a.parts[0], b.parts[1], b.parts[2], a.parts[1]]
@@ -35,7 +35,7 @@ describe('the parts of a forwarded frame', () => {
     )
   })
 
-  it('are never joined with those of another frame or ring', () => {
+  it('are never combined with fragments of another frame or ring', () => {
     for (const seq of [1, 5]) {
       const receiver = new FrameParts()
       add(receiver, split(1).parts[0])
@@ -48,7 +48,7 @@ describe('the parts of a forwarded frame', () => {
     }
   })
 
-  it('wait for those on a slower link, up to a limit', () => {
+  it('are kept until delayed fragments arrive, for a limited number of frames', () => {
     const receiver = new FrameParts()
     const frames = Array.from({ length: INCOMPLETE_FRAMES_MAX + 1 }, (_, seq) => split(seq))
     for (const { parts } of frames) for (const part of parts.slice(1)) add(receiver, part)
@@ -56,7 +56,7 @@ describe('the parts of a forwarded frame', () => {
     assert.equal(add(receiver, frames[0]!.parts[0]), true)
   })
 
-  it('are dropped if their fields do not fit', () => {
+  it('are dropped if their header fields are inconsistent', () => {
     const wrong = [
       { guarantee: 0x303 },
       { guarantee: 0x900 },

@@ -14,8 +14,8 @@ function header(encapsulated: number, from: number, seq: number, ring: RingId) {
   return { ...createMcastHeader(), encapsulated, nodeId: from, systemFrom: from, seq, ring }
 }
 
-describe('wrappers', () => {
-  it('bring old messages of members only', () => {
+describe('old-ring messages that are encapsulated during RECOVERY', () => {
+  it('are accepted only if their original sender was a member', () => {
     const log = new ReceiveLog(new FramePool(1500), wire, 0, () => {})
     log.takeSnapshot()
     log.beginRecovery(OLD_RING)

@@ -43,23 +43,23 @@ function recounting(cNodes: readonly number[], lostToken?: number, missesJoins =
   return traffic.tokens.filter(({ message }) => (message.retransFlag & RECOUNT_FLAG) !== 0).map(({ from }) => from)
 }
 
-describe('the recount in RECOVERY', () => {
+describe('the extra token pass that resets the RECOVERY counters of C daemons', () => {
   for (const [cNodes, senders] of [
     [[1, 3], '2,3,1'],
     [[1, 2], '3,1,2'],
     [[2, 3], '1,2,3'],
     [[1], '2,3,1'],
   ] as const) {
-    it(`passes each member once after an interrupted attempt, with C nodes ${cNodes}`, () => {
+    it(`visits each member once after an interrupted RECOVERY, with C nodes ${cNodes}`, () => {
       for (const lostToken of [1, 5, 9]) assert.equal(String(recounting(cNodes, lostToken)), senders)
     })
   }
 
-  it('does not depend on the joins of the second attempt', () => {
+  it('does not depend on the join messages of the second attempt', () => {
     assert.deepEqual(recounting([1, 3], 9, true), [2, 3, 1])
   })
 
-  it('does not delay a first attempt', () => assert.deepEqual(recounting([1, 3]), []))
+  it('is skipped in a first attempt at RECOVERY', () => assert.deepEqual(recounting([1, 3]), []))
 
-  it('does not delay a ring without C nodes', () => assert.deepEqual(recounting([], 9), []))
+  it('is skipped in a ring without C nodes', () => assert.deepEqual(recounting([], 9), []))
 })

@@ -16,12 +16,12 @@ function joinOf(systemFrom: number, ringSeq: number, procList = [1, 2, 3]): Uint
   return joinBytes({ systemFrom, procList, ringSeq })
 }
 
-describe('a join in COMMIT or RECOVERY', () => {
+describe('a join message during COMMIT or RECOVERY', () => {
   for (const [state, lost, reason] of [
     ['commit', COMMIT_TOKEN, 'joinInCommit'],
     ['recovery', TOKEN, 'joinInRecovery'],
   ] as const) {
-    it(`(${state}) counts from a member of the forming ring that is not behind it`, () => {
+    it(`aborts ${state} only if it comes from a member of the forming ring and is not stale`, () => {
       const { network, members } = form([1, 2, 3])
       const member = members[1]!
       new Traffic(network, (from, _to, bytes) => !(from === 2 && bytes[3] === lost))
@@ -44,8 +44,8 @@ describe('a join in COMMIT or RECOVERY', () => {
   }
 })
 
-describe('an agreement whose representative says nothing', () => {
-  it('is waited for like a token; then nodes that were silent since are in the failed list', () => {
+describe('a node that has reached consensus but gets no commit token', () => {
+  it('waits for the token timeout, and then lists the nodes that have stayed silent as failed', () => {
     const { network, members } = form([1, 2, 3])
     // Nothing but joins arrives at node 3.
     new Traffic(network, (_from, to, bytes) => !(to === 3 && bytes[3] === COMMIT_TOKEN))
@@ -66,9 +66,9 @@ describe('an agreement whose representative says nothing', () => {
   })
 })
 
-describe('a C node on redundant rings, one of which is broken for it', () => {
+describe('a C node with redundant rings, one of which has failed for it,', () => {
   for (const behind of [2, 3]) {
-    it(`gets tokens of node ${behind - 1} whose numbers it accepts, in time`, () => {
+    it(`gets tokens from node ${behind - 1} with sequence numbers that it accepts, in time`, () => {
       const { network, members } = form([1, 2, 3])
       // For a token whose number is not above the last one, the node waits for a second copy, which never comes (spec:
       // legacy 13.5).
@@ -92,7 +92,7 @@ describe('a C node on redundant rings, one of which is broken for it', () => {
 })
 
 describe('the first token of a ring', () => {
-  it('has a number that all nodes accept, however many rings were lost in RECOVERY', () => {
+  it('has a sequence number that all nodes accept, however many rings were lost in RECOVERY', () => {
     const { network, members } = form([1, 2, 3])
     const { stats } = members[0]!.ring
     const traffic = new Traffic(network, (_from, to, bytes) => to !== 3 || bytes[3] !== TOKEN)
@@ -108,7 +108,7 @@ describe('the first token of a ring', () => {
   })
 })
 
-describe('old messages in RECOVERY', () => {
+describe('old-ring messages during RECOVERY', () => {
   /** Node 2 misses messages 2 to 4 of six, then a new ring is formed at once; `also` may lose more. */
   function recover(also: (from: number, to: number, bytes: Uint8Array) => boolean = () => true) {
     const { network, members } = form([1, 2, 3])
@@ -126,7 +126,7 @@ describe('old messages in RECOVERY', () => {
     return { network, members, traffic, ring }
   }
 
-  it('are named in the commit token as what each has', () => {
+  it("are summarised in the commit token by each member's aru and highest delivered number", () => {
     const { network, traffic } = recover()
     network.run(500)
     const full = traffic.commitTokens.find(token => token.message.memberIndex === 3)!.message
@@ -140,7 +140,7 @@ describe('old messages in RECOVERY', () => {
     )
   })
 
-  it('come in wrappers from nodes that have them, each at least once, unchanged, and are delivered before the change', () => {
+  it('are retransmitted encapsulated and unchanged, and are delivered before the membership change', () => {
     const { network, members, traffic, ring } = recover()
     network.run(500)
     const wrappers = traffic.mcasts.filter(({ message }) => message.encapsulated === 1)
@@ -164,14 +164,14 @@ describe('old messages in RECOVERY', () => {
     }
   })
 
-  it('are sent by one of the nodes that have them, not by all', () => {
+  it('are retransmitted by one of the nodes that have them, not by all', () => {
     const { network, traffic } = recover()
     network.run(500)
     const wrappers = traffic.mcasts.filter(({ message }) => message.encapsulated === 1)
     assert.equal(new Set(wrappers.map(({ message }) => message.seq)).size, 5)
   })
 
-  it('are sent on when the first wrapper does not arrive', () => {
+  it('are retransmitted again if the first encapsulated copy is lost', () => {
     let lost = 0
     const { network, members } = recover((_from, to, bytes) => !(to === 2 && bytes[4] === 1 && lost++ < 3))
     network.run(1500)
@@ -179,13 +179,13 @@ describe('old messages in RECOVERY', () => {
     assert.equal(lost > 3, true)
   })
 
-  it('keep the ring from being installed until all have them', () => {
+  it('keep the ring from being installed until all members have them', () => {
     const { network, members } = recover((_from, to, bytes) => !(to === 2 && bytes[4] === 1))
     network.run(FAST.tokenTimeoutMs)
     for (const member of members) assert.equal(member.ring.state, 'recovery')
   })
 
-  it('are announced by the flag of the token as long as they wait', () => {
+  it('keep the retransmit flag of the token set while they wait to be sent', () => {
     const { network, traffic, ring } = recover()
     network.run(500)
     const flags = traffic.tokens
@@ -196,7 +196,7 @@ describe('old messages in RECOVERY', () => {
     assert.ok(cleared > 0 && flags.slice(cleared).every(flag => flag === 0))
   })
 
-  it('survive an attempt that fails', () => {
+  it('survive a failed attempt to form the ring', () => {
     let tokens = 0
     const { network, members } = recover((from, _to, bytes) => !(bytes[3] === TOKEN && from === 3 && tokens++ < 20))
     network.run(FAST.tokenTimeoutMs * 4)
@@ -207,8 +207,8 @@ describe('old messages in RECOVERY', () => {
   })
 })
 
-describe('messages that no node has any more', () => {
-  it('are skipped in the transitional configuration; behind the gap only messages of survivors are delivered', () => {
+describe('old-ring messages that no surviving node has', () => {
+  it('are skipped, and after the gap only messages from surviving nodes are delivered', () => {
     const { network, members } = form([1, 2, 3])
     const ring = members[0]!.ring.ring.seq
     // Message 2 of node 3 reaches no node, and node 3 dies.
@@ -235,8 +235,8 @@ describe('messages that no node has any more', () => {
   })
 })
 
-describe('a message of a ring that was never installed', () => {
-  it('is not taken for one of the previous ring', () => {
+describe('a message from a ring that was never installed', () => {
+  it('is not mistaken for a message of the previous ring', () => {
     const { network, members } = form([1, 2, 3])
     const member = members[1]!
     new Traffic(network, (from, _to, bytes) => !(from === 2 && bytes[3] === COMMIT_TOKEN))
@@ -259,8 +259,8 @@ describe('a message of a ring that was never installed', () => {
   })
 })
 
-describe('an installation', () => {
-  it('makes these calls to the layer above in this order, within one token visit', () => {
+describe('the installation of a new ring', () => {
+  it('calls the service layer in a fixed order, within one token visit', () => {
     const { network, members } = form([1, 2, 3])
     const { calls } = members[1]!
     calls.length = 0
@@ -282,8 +282,8 @@ describe('an installation', () => {
   })
 })
 
-describe('an ordinary message of the ring being recovered', () => {
-  it('is dropped before the ring is installed', () => {
+describe('a regular multicast on a ring that is still in RECOVERY', () => {
+  it('is dropped', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network, (from, _to, bytes) => !(from === 2 && bytes[3] === TOKEN))
     members[1]!.ring.interfaceChanged(network.now)

@@ -22,8 +22,8 @@ function noteVisits(member: Member): string[] {
   return visits
 }
 
-describe('a message is safe', () => {
-  it('when every member has it, whatever the token says before', () => {
+describe('a Totem message', () => {
+  it('becomes safe only when every member has it', () => {
     const { network, members } = form([1, 2, 3])
     const three = deafen(network)
     members[0]!.send('m')
@@ -48,7 +48,7 @@ describe('a message is safe', () => {
     )
   })
 
-  it('to its sender after one rotation, and to the others one later', () => {
+  it('becomes safe at its sender after one rotation, and at the other members one rotation later', () => {
     const { network, members } = form([1, 2, 3])
     const visits = members.map(noteVisits)
     members[1]!.send('m')
@@ -61,7 +61,7 @@ describe('a message is safe', () => {
     ])
   })
 
-  it('on a ring of one, when the token has come back', () => {
+  it('becomes safe on a single-node ring when the token returns', () => {
     const { network, members } = form([1])
     const visits = noteVisits(members[0]!)
     members[0]!.send('m')
@@ -70,7 +70,7 @@ describe('a message is safe', () => {
     assert.equal(visits.filter(visit => visit === '1 0').length, 1)
   })
 
-  it('with numbers that wrap', () => {
+  it('becomes safe across sequence number wraparound', () => {
     const { network, members } = form([1, 2], {}, 0xfffffffd)
     for (let i = 0; i < 6; i++) {
       members[0]!.send(`m${i}`)
@@ -79,7 +79,7 @@ describe('a message is safe', () => {
     }
   })
 
-  it('not because a token with it comes a second time', () => {
+  it('does not become safe through a duplicate token', () => {
     const { network, members } = form([1, 2, 3])
     let copies = 0
     const traffic = new Traffic(network, (from, to, bytes) => {
@@ -97,7 +97,7 @@ describe('a message is safe', () => {
     assert.deepEqual([members[1]!.ring.position, members[1]!.safe], [1, 0])
   })
 
-  it('not because a forged aru that counts as behind is followed by a lower one that counts as ahead', () => {
+  it('does not become safe through forged aru values that exploit wraparound', () => {
     const safe = new SafeLine()
     safe.ringInstalled(45, 0)
     safe.tokenLeaves(0x80000001)
@@ -105,8 +105,8 @@ describe('a message is safe', () => {
   })
 })
 
-describe('a message that was not safe when the ring changed', () => {
-  it('does not become so, and the positions go on behind it', () => {
+describe('a message that was not yet safe when the membership changed', () => {
+  it('is not marked safe by the change, and later messages continue from its position', () => {
     const { network, members } = form([1, 2, 3])
     deafen(network)
     members[0]!.send('m')
@@ -123,7 +123,7 @@ describe('a message that was not safe when the ring changed', () => {
   })
 })
 
-describe('an idle ring that holds its token early', () => {
+describe('an idle ring that holds its token after few rotations', () => {
   function sendWithLoss(awaitsSafe: boolean) {
     const { network, members } = form([1, 2, 3], { seqnoUnchangedConst: 1 })
     for (const member of members) member.awaitsSafe = awaitsSafe
@@ -135,7 +135,7 @@ describe('an idle ring that holds its token early', () => {
     return { network, members }
   }
 
-  it('goes on while somebody waits for a safe message, and not for longer', () => {
+  it('keeps the token rotating only while a client waits for a message to become safe', () => {
     const { network, members } = sendWithLoss(true)
     assert.deepEqual(
       members.map(({ safe }) => safe),
@@ -147,7 +147,7 @@ describe('an idle ring that holds its token early', () => {
     assert.ok(traffic.tokens.length <= 6 * members.length)
   })
 
-  it('rests if nobody waits', () => {
+  it('holds the token despite an unsafe message if no client waits for safe delivery', () => {
     const { members } = sendWithLoss(false)
     assert.deepEqual(
       members.map(({ safe }) => safe),

@@ -3,7 +3,7 @@ import { it } from 'node:test'
 import { FramePool } from '../../../../../src/engine/totem/frame.js'
 import { SORT_QUEUE_SIZE, SortQueue } from '../../../../../src/engine/totem/ordering/sort-queue.js'
 
-it('a sort queue keeps frames and miss counts while it fills its window across the wrap', () => {
+it('the Totem sort queue keeps its frames and miss counts while it fills up across sequence wraparound', () => {
   for (const parity of [0, 1]) {
     const pool = new FramePool(1)
     const queue = new SortQueue(pool)

@@ -39,7 +39,7 @@ function idleRing(withoutParking = 0) {
   return { network, node, traffic, losses, write }
 }
 
-describe('token parking', () => {
+describe('token parking on an idle ring', () => {
   it('stops the token at the representative in the fourth rotation', () => {
     const { traffic, write } = idleRing()
     for (const id of [1, 3, 2, 2, 3, 1]) {
@@ -92,7 +92,7 @@ describe('token parking', () => {
     assert.equal(node(2).safe, safe + 2)
   })
 
-  it('is not used if any member lacks it', () => {
+  it('is not used if any member does not support it', () => {
     for (const id of IDS) {
       const { traffic, write } = idleRing(id)
       assert.ok(write(2) > parameters.seqnoUnchangedConst)
@@ -100,13 +100,13 @@ describe('token parking', () => {
     }
   })
 
-  it('is overridden by a number of rotations that is configured later', () => {
+  it('is turned off if the number of idle rotations is configured explicitly at run time', () => {
     const { network, node, write } = idleRing()
     for (const id of IDS) node(id).ring.setParameters(network.now, { ...parameters, parksToken: false })
     assert.ok(write(3) > parameters.seqnoUnchangedConst)
   })
 
-  it('repairs a lost hold cancel or message long before the hold ends', () => {
+  it('recovers a lost hold cancel or multicast long before the hold time ends', () => {
     for (const type of [MessageType.tokenHoldCancel, MessageType.mcast]) {
       const { losses, write } = idleRing()
       losses.push(type, type)
@@ -115,7 +115,7 @@ describe('token parking', () => {
     }
   })
 
-  it('pauses after a lost token', () => {
+  it('is suspended for a while after a token loss', () => {
     const { losses, write } = idleRing()
     losses.push(MessageType.orfToken)
     let visits = 0
